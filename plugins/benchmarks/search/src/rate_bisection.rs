@@ -1,19 +1,21 @@
 //! Chooses the rate of the next step, by doubling and then bisection.
 //!
-//! Every machine stalls occasionally, which looks like overload. So a failed rate is retried immediately. Before it
-//! counts as the upper bound, it is retried once more between two attempts at the highest passing rate: if that rate
-//! fails too, the failure is attributed to noise.
+//! A rate counts as failing while more of its tries have failed than passed. Its *margin* is the difference.
+//!
+//! Every machine stalls occasionally, which looks like overload. So a failing rate is retried immediately. Before it
+//! counts as the upper bound, it is retried between two passing tries of the highest passing rate, which show that the
+//! machine was not stalled.
 
 /// The lowest rate to try. A threshold that fails at 1 req/s does not depend on the rate.
 const MIN_RATE: f64 = 1.0;
-/// Consecutive failures of a rate before lower rates are tried.
-const FAILURES_TO_BISECT: u32 = 2;
-/// Failures that confirm a rate as the upper bound.
-const FAILURES_TO_CONFIRM: u32 = 3;
-/// The maximum number of additional failures that are required if rates both pass and fail.
-const MAX_EXTRA_FAILURES: u32 = 3;
-/// After this many consecutive failures, a rate that passed earlier no longer counts as passing.
-const MAX_RECHECK_FAILURES: u32 = 8;
+/// The margin that a failing rate needs before lower rates are tried.
+const MARGIN_TO_BISECT: u32 = 2;
+/// The margin that confirms a failing rate as the upper bound.
+const MARGIN_TO_CONFIRM: u32 = 3;
+/// The maximum additional margin that is required if rates both pass and fail.
+const MAX_EXTRA_MARGIN: u32 = 3;
+/// A failing rate is not retried after this many tries. A rate that passes half of its tries may never reach a margin.
+const MAX_TRIES: u32 = 13;
 /// A search that stops early has a result if its bounds are within this relative difference, even if the user requested
 /// a higher precision.
 const FALLBACK_PRECISION: f64 = 0.1;
@@ -30,6 +32,40 @@ pub(crate) enum StepOutcome {
     FailedPermanently,
 }
 
+/// The outcomes of all tries at one rate.
+#[derive(Clone, Copy, Debug, Default)]
+struct Tally {
+    rate: f64,
+    passes: u32,
+    failures: u32,
+    is_permanent_failure: bool,
+    has_passed_last_try: bool,
+}
+
+impl Tally {
+    fn add(&mut self, outcome: StepOutcome) {
+        self.has_passed_last_try = outcome == StepOutcome::Passed;
+        self.is_permanent_failure |= outcome == StepOutcome::FailedPermanently;
+        if self.has_passed_last_try {
+            self.passes += 1;
+        } else {
+            self.failures += 1;
+        }
+    }
+
+    /// A tie counts as passing, because a stall can fail a try but cannot pass one.
+    fn is_failing(&self) -> bool {
+        self.is_permanent_failure || self.failures > self.passes
+    }
+
+    /// Returns true if this failing rate must be retried to reach `margin`.
+    fn needs_retry(&self, margin: u32) -> bool {
+        !self.is_permanent_failure
+            && self.failures < self.passes + margin
+            && self.failures + self.passes < MAX_TRIES
+    }
+}
+
 #[derive(Clone, Debug)]
 pub(crate) struct RateSearch {
     from: f64,
@@ -38,15 +74,9 @@ pub(crate) struct RateSearch {
     precision: f64,
     /// True when searching for a count, which must be an integer.
     is_integer: bool,
-    /// The rates that passed, in ascending order.
-    passed: Vec<f64>,
-    /// The failed rates above all passing rates, each with its number of failures.
-    failed: Vec<(f64, u32)>,
-    /// How often a rate passed in one attempt and failed in another.
-    inconsistencies: u32,
-    /// Consecutive failures of the highest passing rate.
-    recheck_failures: u32,
-    /// True if the highest passing rate passed again after the last failure of another rate.
+    /// The rates that were tried, in ascending order.
+    tallies: Vec<Tally>,
+    /// True if the highest passing rate passed again after the last failure of any rate.
     is_rechecked: bool,
     step_count: u32,
 }
@@ -58,10 +88,7 @@ impl RateSearch {
             to: round_rate(to, precision),
             precision,
             is_integer: false,
-            passed: Vec::new(),
-            failed: Vec::new(),
-            inconsistencies: 0,
-            recheck_failures: 0,
+            tallies: Vec::new(),
             is_rechecked: false,
             step_count: 0,
         }
@@ -76,28 +103,33 @@ impl RateSearch {
         }
     }
 
+    /// Returns the highest passing rate below all failing rates.
     pub(crate) fn highest_passed(&self) -> Option<f64> {
-        self.passed.last().copied()
+        self.lower_bound().map(|tally| tally.rate)
     }
 
-    /// Returns the lowest failed rate above the highest passing rate.
+    /// Returns the lowest failing rate.
     pub(crate) fn lowest_failed(&self) -> Option<f64> {
-        self.lowest_failed_with_count().map(|(rate, _)| rate)
+        self.upper_bound().map(|tally| tally.rate)
     }
 
-    fn lowest_failed_with_count(&self) -> Option<(f64, u32)> {
-        let failed = self.failed.iter().copied();
-        failed.min_by(|(left, _), (right, _)| left.total_cmp(right))
+    fn lower_bound(&self) -> Option<&Tally> {
+        let tallies = self.tallies.iter();
+        tallies.take_while(|tally| !tally.is_failing()).last()
+    }
+
+    fn upper_bound(&self) -> Option<&Tally> {
+        self.tallies.iter().find(|tally| tally.is_failing())
     }
 
     /// Returns true if the bounds are a usable result although there is no time left to confirm them.
     pub(crate) fn is_close(&self) -> bool {
         // A single failure may be noise. A rate that passed but has failed since is not a valid bound either.
-        let bounds = self.highest_passed().zip(self.lowest_failed_with_count());
-        bounds.is_some_and(|(passed, (failed, failures))| {
-            self.recheck_failures == 0
-                && failures >= FAILURES_TO_BISECT
-                && failed / passed <= 1.0 + self.precision.max(FALLBACK_PRECISION)
+        let bounds = self.lower_bound().zip(self.upper_bound());
+        bounds.is_some_and(|(lower, upper)| {
+            lower.has_passed_last_try
+                && !upper.needs_retry(MARGIN_TO_BISECT)
+                && upper.rate / lower.rate <= 1.0 + self.precision.max(FALLBACK_PRECISION)
         })
     }
 
@@ -108,42 +140,24 @@ impl RateSearch {
 
     pub(crate) fn record(&mut self, rate: f64, outcome: StepOutcome) {
         self.step_count += 1;
-        let is_highest = self.highest_passed() == Some(rate);
-        if outcome == StepOutcome::Passed {
-            let failed_before = self.failed.len();
-            self.failed.retain(|(failed, _)| *failed > rate);
-            self.inconsistencies += u32::from(self.failed.len() < failed_before);
-            self.recheck_failures = 0;
-            self.is_rechecked = is_highest;
-            if !is_highest {
-                self.passed.push(rate);
-            }
-            return;
+        let previous_highest = self.highest_passed();
+        let position = self
+            .tallies
+            .binary_search_by(|tally| tally.rate.total_cmp(&rate));
+        let index = position.unwrap_or_else(|index| {
+            let tally = Tally {
+                rate,
+                ..Tally::default()
+            };
+            self.tallies.insert(index, tally);
+            index
+        });
+        if let Some(tally) = self.tallies.get_mut(index) {
+            tally.add(outcome);
         }
-        self.is_rechecked = false;
-        if is_highest {
-            self.inconsistencies += 1;
-            self.recheck_failures += 1;
-            if self.recheck_failures < MAX_RECHECK_FAILURES && outcome == StepOutcome::Failed {
-                return;
-            }
-            self.recheck_failures = 0;
-            // The server has become slower, so nearby rates may no longer pass either.
-            self.passed.retain(|passed| *passed <= rate / 2.0);
-        }
-        let new_failures = if outcome == StepOutcome::Failed {
-            1
-        } else {
-            u32::MAX
-        };
-        match self
-            .failed
-            .iter_mut()
-            .find(|(failed, _)| failed.total_cmp(&rate).is_eq())
-        {
-            Some((_, failures)) => *failures = failures.saturating_add(new_failures),
-            None => self.failed.push((rate, new_failures)),
-        }
+        self.is_rechecked = outcome == StepOutcome::Passed
+            && self.highest_passed() == previous_highest
+            && (self.is_rechecked || previous_highest == Some(rate));
     }
 
     /// Returns the next rate to try, or `None` if the search has converged or cannot find a result.
@@ -151,22 +165,27 @@ impl RateSearch {
         if self.is_unstable() {
             return None;
         }
-        let Some((failed, failures)) = self.lowest_failed_with_count() else {
+        let Some(upper) = self.upper_bound() else {
             return self.untried_rate();
         };
-        if failures < FAILURES_TO_BISECT {
-            return Some(failed);
+        if upper.needs_retry(MARGIN_TO_BISECT) {
+            return Some(upper.rate);
         }
         if let Some(rate) = self.untried_rate() {
             return Some(rate);
         }
-        let passed = self.highest_passed()?;
-        let required_failures = FAILURES_TO_CONFIRM + self.inconsistencies.min(MAX_EXTRA_FAILURES);
-        match failures {
-            u32::MAX => None,
-            _ if !self.is_rechecked => Some(passed),
-            _ => (failures < required_failures).then_some(failed),
+        let lower = self.lower_bound()?;
+        if !self.is_rechecked && !upper.is_permanent_failure {
+            return Some(lower.rate);
         }
+        let margin = MARGIN_TO_CONFIRM + self.outvoted_tries().min(MAX_EXTRA_MARGIN);
+        upper.needs_retry(margin).then_some(upper.rate)
+    }
+
+    /// Counts the tries that contradict the majority at their rate, as a measure of the noise.
+    fn outvoted_tries(&self) -> u32 {
+        let tallies = self.tallies.iter();
+        tallies.map(|tally| tally.passes.min(tally.failures)).sum()
     }
 
     /// Returns an untried rate that narrows the bounds, if there is one.

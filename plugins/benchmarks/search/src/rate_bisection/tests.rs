@@ -1,5 +1,7 @@
 use super::*;
 
+mod simulation;
+
 /// Returns the highest passing rate and the number of steps. `passes` is called with the rate and the index of the
 /// step.
 fn search(from: f64, to: f64, passes: impl Fn(f64, u32) -> bool) -> (Option<f64>, u32) {
@@ -47,6 +49,40 @@ fn search_adapts_when_capacity_drops() {
     let (highest, _) = search(100.0, 100_000.0, passes);
     let highest = highest.unwrap();
     assert!((480.0..=500.0).contains(&highest), "{highest}");
+}
+
+/// Returns the bounds after a pass at 100 req/s and these tries at 103 req/s: `P` passed and `F` failed.
+fn bounds_after(tries: &str) -> (Option<f64>, Option<f64>) {
+    let mut rates = RateSearch::new(100.0, 1000.0, 0.03);
+    rates.record(100.0, StepOutcome::Passed);
+    for letter in tries.chars() {
+        let outcome = match letter {
+            'P' => StepOutcome::Passed,
+            _ => StepOutcome::Failed,
+        };
+        rates.record(103.0, outcome);
+    }
+    (rates.highest_passed(), rates.lowest_failed())
+}
+
+#[test]
+fn rate_fails_if_most_of_its_tries_failed() {
+    for tries in ["F", "FFP", "FFFFP", "PFF", "PFFFF"] {
+        assert_eq!(bounds_after(tries), (Some(100.0), Some(103.0)), "{tries}");
+    }
+    for tries in ["P", "FP", "PF", "FFPP", "PPFPF"] {
+        assert_eq!(bounds_after(tries), (Some(103.0), None), "{tries}");
+    }
+}
+
+#[test]
+fn permanent_failure_outweighs_earlier_passes() {
+    let mut rates = RateSearch::new(100.0, 1000.0, 0.03);
+    rates.record(100.0, StepOutcome::Passed);
+    rates.record(100.0, StepOutcome::Passed);
+    rates.record(100.0, StepOutcome::FailedPermanently);
+    assert_eq!(rates.highest_passed(), None);
+    assert_eq!(rates.next(), Some(25.0));
 }
 
 #[test]
