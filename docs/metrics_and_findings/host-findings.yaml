@@ -283,6 +283,14 @@
     - code: compare/new
       severity: [info]
       meaning: "Metrics were not compared, because they have no baseline."
+    - code: compare/inconclusive
+      severity: [warning]
+      meaning: "With `--fail-on-inconclusive`: the runs vary too much to rule out a regression in the named metrics."
+      fix: "Add runs, make them longer, or raise the tolerance."
+    - code: compare/no-breakdown
+      severity: [info]
+      meaning: "A latency regression has no breakdown, because the reports of one side have none."
+      fix: "Repeat the runs of that side with this release."
     - code: compare/gone
       severity: [warning]
       meaning: "Metrics were not compared, because the most recent runs lack them."

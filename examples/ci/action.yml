@@ -6,7 +6,7 @@
 #
 # The comparison table goes to the job summary, and compare.xml to the working directory.
 name: kperf-host gate
-description: Fails if the second API server is slower than the first, or if there are too few valid runs to compare.
+description: Fails if the second API server is slower than the first, or if the runs cannot rule that out.
 inputs:
   profile:
     description: The load profile to pass to kperf-host run.

@@ -15,6 +15,7 @@ mod capacity_search;
 mod cleanup_list;
 mod clusterloader2;
 mod compare_command;
+mod compare_stored_runs;
 mod completions_and_man;
 mod compressed_watches;
 mod conformance;

@@ -142,11 +142,17 @@ fn inconclusive_comparison_shows_no_passed_metric() {
         run["run_id"] = json!(name);
         kperf.write(name, &run.to_string());
     }
-    let _ = kperf
+    let output = kperf
         .run(&["compare", "a", "b", "-o", "few.json"])
         .assert_exit_code(3);
-    let report = kperf.json("few.json");
-    assert_eq!(report["thresholds"][0]["passed"], true);
+    assert!(!output.stdout.contains("equivalent"), "{}", output.stdout);
+    let mut report = kperf.json("few.json");
+    assert!(!report.to_string().contains(r#""same""#), "{report}");
+    // Earlier releases reported such metrics as passed.
+    report["thresholds"] = json!([{"expression": "load p50", "measured": 1.0, "limit": 1.0, "unit": "seconds", "passed": true}]);
+    for metric in report["metrics"].as_array_mut().unwrap() {
+        metric["labels"]["verdict"] = json!("same");
+    }
     let [terminal, markdown, html] = assert_result(&kperf, &report, "INCONCLUSIVE");
     for text in [terminal, markdown] {
         assert!(

@@ -9,15 +9,18 @@
 //! single observation per metric, regardless of its length, and only more runs narrow the confidence interval.
 //! Latencies are compared on a logarithmic scale, because changes usually affect them multiplicatively.
 
+mod breakdown;
 mod change_points;
 mod comparability;
 mod formatting;
 mod history;
+mod inconclusive;
 mod metric_extraction;
+mod own_traffic;
 mod run_selection;
 mod significance;
 
-use kperf_report::{Finding, Report};
+use kperf_report::{Finding, Metric, Outcome, Report};
 
 pub use self::{
     formatting::percent,
@@ -58,6 +61,8 @@ pub enum Verdict {
     /// The variance between runs is too high. Contains an estimate of the additional runs needed on each side; `None`
     /// if more than 100 would be needed in total.
     Inconclusive(Option<usize>),
+    /// Inconclusive: the metric shows no regression, but too few runs are valid to rely on that.
+    TooFewRuns,
     /// Significantly better.
     Improvement,
     /// The confidence interval lies within the tolerance, or within 5 % if there is no tolerance.
@@ -83,6 +88,8 @@ pub struct Row {
     /// before the change.
     pub critical_value: f64,
     pub verdict: Verdict,
+    /// True for an inconclusive primary metric whose 95 % interval extends beyond the tolerance, on the worse side.
+    pub may_hide_regression: bool,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -93,6 +100,8 @@ pub struct Comparison {
     pub runs: (usize, usize),
     /// Sorted from worst to best.
     pub rows: Vec<Row>,
+    /// The latency breakdown as report metrics. Empty unless a latency regressed.
+    pub breakdown: Vec<Metric>,
     /// Excluded runs, and other caveats of the comparison.
     pub findings: Vec<Finding>,
 }
@@ -119,11 +128,18 @@ pub fn compare(before: &[Report], after: &[Report], tolerances: &[Tolerance]) ->
     let mut findings = run_selection::exclusion_findings(input.0, &before, "before");
     findings.extend(run_selection::exclusion_findings(input.1, &after, "after"));
     findings.append(&mut comparison.findings);
-    Comparison {
-        input_runs: (input.0.len(), input.1.len()),
-        findings,
-        ..comparison
+    comparison.findings = findings;
+    comparison.input_runs = (input.0.len(), input.1.len());
+    let is_latency_regression =
+        |row: &Row| row.verdict == Verdict::Regression && row.measure.is_latency();
+    if !comparison.has_enough_runs() {
+        inconclusive::withhold_passes(comparison.rows.iter_mut());
+    } else if comparison.rows.iter().any(is_latency_regression) {
+        comparison.breakdown = breakdown::metrics(&before, &after);
+        let finding = breakdown::one_sided_finding(&before, &after);
+        comparison.findings.extend(finding);
     }
+    comparison
 }
 
 fn compare_runs(before: &[&Report], after: &[&Report], tolerances: &[Tolerance]) -> Comparison {
@@ -175,6 +191,7 @@ fn compare_runs(before: &[&Report], after: &[&Report], tolerances: &[Tolerance])
         input_runs: runs,
         runs,
         rows,
+        breakdown: Vec::new(),
         findings,
     }
 }
@@ -285,6 +302,7 @@ impl MetricSamples {
             interval: result.interval,
             critical_value: measure.unscaled(result.critical_value),
             verdict: result.verdict,
+            may_hide_regression: self.is_primary && result.may_hide_regression,
         }
     }
 }
@@ -312,6 +330,20 @@ fn overall_latency(metrics: &[MetricSamples], runs: (usize, usize)) -> Option<Me
 impl Comparison {
     pub fn has_regression(&self) -> bool {
         self.rows.iter().any(Row::is_regression)
+    }
+
+    /// True if each side has at least two valid runs, and at least half of its runs are valid.
+    pub fn has_enough_runs(&self) -> bool {
+        let is_enough = |valid: usize, total: usize| valid >= 2 && 2 * valid >= total;
+        is_enough(self.runs.0, self.input_runs.0) && is_enough(self.runs.1, self.input_runs.1)
+    }
+
+    /// Makes a passed comparison inconclusive if a primary metric may hide a regression.
+    pub fn fail_on_inconclusive(&mut self) {
+        if self.outcome() == Outcome::Passed {
+            let finding = inconclusive::unresolved_finding(self.rows.iter());
+            self.findings.extend(finding);
+        }
     }
 }
 

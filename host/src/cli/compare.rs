@@ -40,7 +40,10 @@ pub fn run(args: &CompareArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let (before, after) = args.report_paths().or_exit(Exit::Usage)?;
     let outputs = args.prepare_outputs()?;
     let (before, after) = inputs::read_sides(before, after)?;
-    let comparison = compare(&before, &after, &args.tolerances);
+    let mut comparison = compare(&before, &after, &args.tolerances);
+    if args.fail_on_inconclusive {
+        comparison.fail_on_inconclusive();
+    }
     let (runs_before, runs_after) = comparison.runs;
     if comparison.rows.is_empty() && runs_before > 0 && runs_after > 0 {
         print_findings(&comparison.findings, live);
@@ -52,9 +55,10 @@ pub fn run(args: &CompareArgs, live: &LiveView) -> Result<Exit, ExitError> {
             .markdown
             .then(|| comparison_table::render_markdown(&comparison)),
         write_table: &|out| comparison_table::write(&comparison, out),
-        conclusion: comparison.summary(),
+        conclusion: comparison.conclusion(),
         findings: &comparison.findings,
         outcome: comparison.outcome(),
+        has_enough_runs: comparison.has_enough_runs(),
         rows: comparison.rows.iter().collect(),
         is_simulated: runs.iter().all(Report::is_simulated),
     };
@@ -65,7 +69,10 @@ pub fn run(args: &CompareArgs, live: &LiveView) -> Result<Exit, ExitError> {
 fn run_history(args: &CompareArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let outputs = args.prepare_outputs()?;
     let runs = inputs::read_history(&args.before)?;
-    let history = history(&runs, &args.tolerances);
+    let mut history = history(&runs, &args.tolerances);
+    if args.fail_on_inconclusive {
+        history.fail_on_inconclusive();
+    }
     let outcome = history.outcome();
     if history.trends.is_empty() && outcome != Outcome::Inconclusive {
         print_findings(&history.findings, live);
@@ -80,6 +87,7 @@ fn run_history(args: &CompareArgs, live: &LiveView) -> Result<Exit, ExitError> {
         conclusion: history.summary(),
         findings: &history.findings,
         outcome,
+        has_enough_runs: history.has_enough_runs(),
         rows: history.trends.iter().map(|trend| &trend.last).collect(),
         is_simulated,
     };
@@ -119,6 +127,7 @@ struct View<'a> {
     conclusion: String,
     findings: &'a [Finding],
     outcome: Outcome,
+    has_enough_runs: bool,
     /// The last comparison of each metric.
     rows: Vec<&'a Row>,
     is_simulated: bool,
@@ -136,6 +145,7 @@ impl View<'_> {
                 format!("no significant regression; {inconclusive} of {total} inconclusive")
             }
             Outcome::Passed => "no significant regression".to_owned(),
+            _ if self.has_enough_runs => "a regression cannot be ruled out".to_owned(),
             _ => "too few valid runs".to_owned(),
         };
         let result = ResultLine::new(self.outcome.into(), reason);
@@ -202,7 +212,8 @@ Each run is one sample: use five runs per side, interleaved.
 The exit code is 3 if a metric has a significant regression that exceeds its tolerance, or if the result is \
 inconclusive: BEFORE or AFTER has fewer than two valid runs, or fewer than half of the runs are valid. A comparison \
 of two single reports therefore prints their differences, but always exits with 3. With --history, the exit code is \
-3 if a metric has not recovered from a regression or is no longer reported.
+3 if a metric has not recovered from a regression or is no longer reported. Inconclusive metrics change the exit \
+code only with --fail-on-inconclusive.
 
 Examples:
   # Record five runs per side; the change lowers the latency from 30 to 20 ms
@@ -243,6 +254,13 @@ pub struct CompareArgs {
     /// requests. Repeatable.
     #[arg(long = "tolerance", value_name = "[MEASURE] PERCENT", value_parser = parse_tolerance)]
     pub tolerances: Vec<Tolerance>,
+    /// Exit with code 3 if the runs vary too much to rule out a regression.
+    ///
+    /// Applies if an overall metric of a load or a distribution is inconclusive, and its 95% confidence interval
+    /// includes a regression beyond the tolerance, or beyond 5% if there is none. The metrics of single request types
+    /// and of the server do not count.
+    #[arg(long)]
+    pub fail_on_inconclusive: bool,
     /// Print the table as Markdown, for example for a pull request.
     #[arg(long)]
     pub markdown: bool,

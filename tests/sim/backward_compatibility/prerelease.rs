@@ -43,7 +43,7 @@ fn compares_reports_with_legacy_empty_histograms() {
     }
     let output = kperf.run(&["compare", "before.json", "after.json"]);
     let stdout = output.assert_exit_code(3).stdout;
-    assert!(stdout.contains("equivalent"), "{stdout}");
+    assert!(stdout.contains("+0.0%"), "{stdout}");
 }
 
 /// Removes all fields except `count` from empty histograms. Returns the number of empty histograms.

@@ -4,8 +4,12 @@ use std::{fmt, time::SystemTime};
 
 use kperf_report::{Answer, Finding, Metric, Outcome, Report, Threshold, labels};
 use kperf_text::Amount;
+use run_result::Breakdown;
 
-use super::{Comparison, Row, Verdict, run_selection::EXCLUDED_RUNS};
+use super::{
+    Comparison, Row, Verdict, breakdown, inconclusive::unresolved_message,
+    run_selection::EXCLUDED_RUNS,
+};
 use crate::report_builder::{self, ExtraResults, RunMetadata};
 
 /// Finding code that test result exporters report as a skipped test.
@@ -14,12 +18,8 @@ const NOT_MEASURED: &str = "not-measured";
 const MAX_REASONS_LEN: usize = 500;
 
 impl Comparison {
-    /// The result is inconclusive unless each side has at least two valid runs, and at least half of its runs are
-    /// valid.
     pub fn outcome(&self) -> Outcome {
-        let is_enough = |valid: usize, total: usize| valid >= 2 && 2 * valid >= total;
-        if !is_enough(self.runs.0, self.input_runs.0) || !is_enough(self.runs.1, self.input_runs.1)
-        {
+        if !self.has_enough_runs() || unresolved_message(&self.findings).is_some() {
             Outcome::Inconclusive
         } else if self.has_regression() {
             Outcome::Failed
@@ -33,9 +33,9 @@ impl Comparison {
     pub fn summary(&self) -> String {
         let ((before, after), (total_before, total_after)) = (self.runs, self.input_runs);
         let runs = if before == 1 { "run" } else { "runs" };
-        let is_conclusive = self.outcome() != Outcome::Inconclusive;
+        let has_enough_runs = self.has_enough_runs();
         if self.runs == self.input_runs {
-            let result = if is_conclusive {
+            let result = if has_enough_runs {
                 self.describe_changes()
             } else {
                 "inconclusive: too few runs to estimate the variance; use 5 runs before and 5 after, interleaved"
@@ -45,7 +45,7 @@ impl Comparison {
         }
         let counts =
             format!("{before} of {total_before} runs before and {after} of {total_after} after");
-        if is_conclusive {
+        if has_enough_runs {
             format!("with {counts}: {}", self.describe_changes())
         } else {
             format!(
@@ -55,6 +55,9 @@ impl Comparison {
     }
 
     fn describe_changes(&self) -> String {
+        if let Some(message) = unresolved_message(&self.findings) {
+            return format!("inconclusive: {message}");
+        }
         let regressions: Vec<&Row> = self.rows.iter().filter(|row| row.is_regression()).collect();
         let inconclusive = self.rows.iter().filter(|row| row.is_inconclusive()).count();
         match regressions.as_slice() {
@@ -69,17 +72,36 @@ impl Comparison {
         }
     }
 
+    /// The summary, followed by the breakdown of the load whose mean latency grew most.
+    pub fn conclusion(&self) -> String {
+        let report = self.breakdown_report();
+        match Breakdown::from_report(&report).first() {
+            Some(largest) => format!("{}; {}", self.summary(), breakdown::describe(largest)),
+            None => self.summary(),
+        }
+    }
+
+    /// Returns a report that has only the latency breakdown, for the functions that render breakdowns.
+    pub fn breakdown_report(&self) -> Report {
+        Report {
+            metrics: self.breakdown.clone(),
+            ..Report::default()
+        }
+    }
+
     /// Converts the comparison to a report for exporters.
     pub fn report(&self, run_id: String, start: SystemTime) -> Report {
         let answer = Answer::new(
             self.outcome(),
-            result_message(&self.summary(), &self.findings),
+            result_message(&self.conclusion(), &self.findings),
         );
         let rows: Vec<&Row> = self.rows.iter().collect();
+        let mut report = report_from_rows(&rows, self.findings.clone(), run_id, start);
+        report.metrics.extend_from_slice(&self.breakdown);
         Report {
             answer,
             description: self.summary(),
-            ..report_from_rows(&rows, self.findings.clone(), run_id, start)
+            ..report
         }
     }
 }
@@ -160,7 +182,7 @@ impl Row {
     pub fn is_inconclusive(&self) -> bool {
         matches!(
             self.verdict,
-            Verdict::Inconclusive(_) | Verdict::MaskedBySendLag
+            Verdict::Inconclusive(_) | Verdict::MaskedBySendLag | Verdict::TooFewRuns
         )
     }
 
@@ -240,7 +262,7 @@ impl Verdict {
         match self {
             Self::Missing => "gone",
             Self::Regression => "worse",
-            Self::MaskedBySendLag | Self::Inconclusive(_) => "cannot tell",
+            Self::MaskedBySendLag | Self::Inconclusive(_) | Self::TooFewRuns => "cannot tell",
             Self::Improvement => "better",
             Self::Equivalent => "same",
         }
@@ -253,6 +275,7 @@ impl fmt::Display for Verdict {
             Self::Missing => f.write_str("missing"),
             Self::Regression => f.write_str("regression"),
             Self::MaskedBySendLag => f.write_str("inconclusive: send lag too high"),
+            Self::TooFewRuns => f.write_str("inconclusive: too few valid runs"),
             Self::Improvement => f.write_str("improvement"),
             Self::Equivalent => f.write_str("equivalent"),
             Self::Inconclusive(None) => f.write_str("inconclusive: variance too high"),

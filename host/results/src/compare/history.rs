@@ -14,7 +14,7 @@ use super::{
     ALPHA, Measure, MetricSamples, OVERALL_LATENCY_ALPHA, OVERALL_LATENCY_NAME, Row, Tolerance,
     Verdict, abbreviate_list,
     change_points::{MIN_SEGMENT_LEN, find_candidates},
-    comparability,
+    comparability, inconclusive,
     metric_extraction::observations,
     run_selection,
     significance::{Samples, Sampling, SplitTest},
@@ -90,13 +90,17 @@ pub fn history(reports: &[Report], tolerances: &[Tolerance]) -> History {
     let mut newest: Vec<&Report> = reports.iter().collect();
     newest.sort_by_key(|run| Reverse(run.start_unix_us));
     let mut newest = newest.into_iter().take(MIN_SEGMENT_LEN);
-    History {
+    let mut history = History {
         input_runs: reports.len(),
         is_current: newest.any(|new| included.iter().any(|run| std::ptr::eq(*run, new))),
         runs: included.iter().map(|run| Run::from_report(run)).collect(),
         trends,
         findings,
+    };
+    if !history.has_enough_runs() {
+        inconclusive::withhold_passes(history.trends.iter_mut().map(|trend| &mut trend.last));
     }
+    history
 }
 
 impl Run {

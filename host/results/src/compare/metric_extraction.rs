@@ -2,8 +2,9 @@
 
 use std::{collections::BTreeMap, fmt, str::FromStr};
 
-use kperf_report::{Finding, Histogram, Metric, Phase, Report, Series};
+use kperf_report::{Finding, Histogram, Phase, Report, Series};
 
+use super::own_traffic::OwnTraffic;
 use crate::terminal_summary::number_format::labels as format_labels;
 
 /// The value of one metric in one run.
@@ -83,6 +84,13 @@ impl Measure {
             Self::Memory => "bytes",
             _ => "seconds",
         }
+    }
+
+    pub(super) fn is_latency(self) -> bool {
+        matches!(
+            self,
+            Self::OverallLatency | Self::P50 | Self::P99 | Self::Mean
+        )
     }
 
     fn is_higher_better(self) -> bool {
@@ -192,7 +200,7 @@ pub(super) fn observations(report: &Report) -> Vec<Observation> {
     for (name, (failed, sent)) in bulks {
         collector.add_error_ratio(name, failed, sent, false);
     }
-    collector.add_server_metrics(&report.metrics);
+    collector.add_server_metrics(report);
     collector.0
 }
 
@@ -313,7 +321,8 @@ impl Collector {
         }
     }
 
-    fn add_server_metrics(&mut self, metrics: &[Metric]) {
+    fn add_server_metrics(&mut self, report: &Report) {
+        let (metrics, own_traffic) = (&report.metrics, OwnTraffic::from_report(report));
         let named = |name: &'static str| metrics.iter().filter(move |metric| metric.name == name);
         let sum = |name| named(name).map(|metric| metric.value).sum::<f64>();
         let cpu = sum("server_cpu") / sum("server_answered");
@@ -337,7 +346,7 @@ impl Collector {
                     .map(|(_, text)| &**text)
                     .collect();
                 // Skip `(others)`: it may group different series in each run.
-                if !labels.contains(&"(others)") {
+                if !labels.contains(&"(others)") && own_traffic.includes(metric) {
                     let name = format!("server: {prefix}{}", labels.join(" "));
                     self.add(&name, Measure::Mean, metric.value, false);
                 }

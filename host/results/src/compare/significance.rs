@@ -8,7 +8,7 @@ const EQUIVALENCE_MARGIN: f64 = 0.05;
 /// Smaller relative changes are ignored, even if they are significant.
 const MIN_EFFECT: f64 = 0.01;
 /// Probability in each tail outside the 95 % confidence interval.
-const ALPHA_PER_TAIL: f64 = 0.025;
+pub(super) const ALPHA_PER_TAIL: f64 = 0.025;
 /// Number of runs per side to recommend if there is only one.
 const RECOMMENDED_RUNS: usize = 5;
 /// Maximum number of runs per side to recommend; more would take too long.
@@ -73,6 +73,8 @@ pub(super) struct TestResult {
     pub(super) verdict: Verdict,
     pub(super) interval: Option<(f64, f64)>,
     pub(super) critical_value: f64,
+    /// True if the test is inconclusive, and the 95 % interval includes a regression beyond the equivalence margin.
+    pub(super) may_hide_regression: bool,
 }
 
 /// How the two samples are related.
@@ -99,6 +101,7 @@ pub(super) fn t_test(
         verdict,
         interval: None,
         critical_value: before.mean(),
+        may_hide_regression: matches!(verdict, Verdict::Inconclusive(_)),
     };
     if after.is_empty() {
         return untested(Verdict::Missing);
@@ -123,6 +126,8 @@ pub(super) fn t_test(
         ..
     } = effect;
     let verdict = rule.verdict(regression_bounds, std_error, df);
+    let worst_case = regression_bounds.1 + t_critical(df, ALPHA_PER_TAIL) * std_error;
+    let may_hide_regression = verdict.is_none() && worst_case > rule.equivalence_margin;
     let verdict = verdict.unwrap_or_else(|| {
         let may_be_regression =
             rule.is_significant(regression_bounds.1 - rule.tolerance, std_error, df);
@@ -150,6 +155,7 @@ pub(super) fn t_test(
         verdict,
         interval: Some((a.min(b), a.max(b))),
         critical_value: before.mean() + sign * critical_difference,
+        may_hide_regression,
     }
 }
 

@@ -2,9 +2,10 @@
 
 use kperf_results::{
     compare::{Comparison, Measure, Row, Verdict, percent},
-    terminal_summary::{self, Layout, Table, Tone, format_value},
+    terminal_summary::{self, Layout, Table, Tone, format_value, write_breakdown},
 };
 use kperf_text::TextBuilder;
+use run_result::Breakdown;
 
 const COLUMNS: [&str; 6] = [
     "metric",
@@ -22,7 +23,7 @@ const MAX_OTHER_ROWS: usize = 16;
 const INTERVAL_NOTE: &str = "Confidence intervals are corrected for multiple comparisons, so their level is above 95%. \
     Equivalent metrics show the uncorrected 95% interval.";
 
-/// Writes the metrics grouped by verdict, from worst to best.
+/// Writes the metrics grouped by verdict, from worst to best, and then the breakdown of a latency regression.
 pub(super) fn write(comparison: &Comparison, out: &mut Layout) {
     let mut rows: Vec<&Row> = comparison.rows.iter().collect();
     rows.sort_by_key(|row| row.verdict);
@@ -46,13 +47,14 @@ pub(super) fn write(comparison: &Comparison, out: &mut Layout) {
         out.paragraph(INTERVAL_NOTE, Tone::Faint);
         out.end_block();
     }
+    write_breakdown(&comparison.breakdown_report(), out);
 }
 
 /// Returns a row with the values before and after, and the change.
 pub(super) fn summary_row(row: &Row) -> terminal_summary::Row {
     let tone = match row.verdict {
         Verdict::Missing | Verdict::Regression => Tone::Bad,
-        Verdict::MaskedBySendLag | Verdict::Inconclusive(_) => Tone::Caution,
+        Verdict::MaskedBySendLag | Verdict::Inconclusive(_) | Verdict::TooFewRuns => Tone::Caution,
         Verdict::Improvement | Verdict::Equivalent => Tone::Good,
     };
     let cells = [
@@ -72,7 +74,11 @@ fn compact_percent(change: f64) -> String {
 
 pub(super) fn render_markdown(comparison: &Comparison) -> String {
     let mut text = TextBuilder::default();
-    writeln!(text, "**{}**", kperf_text::markdown(&comparison.summary()));
+    writeln!(
+        text,
+        "**{}**",
+        kperf_text::markdown(&comparison.conclusion())
+    );
     let count = comparison.rows.len();
     for (index, row) in comparison.rows.iter().enumerate() {
         if index == MAX_VISIBLE_ROWS {
@@ -96,6 +102,9 @@ pub(super) fn render_markdown(comparison: &Comparison) -> String {
         writeln!(text);
         writeln!(text, "</details>");
     }
+    for breakdown in Breakdown::from_report(&comparison.breakdown_report()) {
+        write_markdown_breakdown(&breakdown, &mut text);
+    }
     for (index, finding) in comparison.findings.iter().enumerate() {
         if index == 0 {
             writeln!(text);
@@ -104,6 +113,25 @@ pub(super) fn render_markdown(comparison: &Comparison) -> String {
         writeln!(text, "- {}: {message}", finding.severity);
     }
     text.into_text()
+}
+
+fn write_markdown_breakdown(breakdown: &Breakdown<'_>, text: &mut TextBuilder) {
+    let load = kperf_text::markdown(breakdown.load);
+    writeln!(text);
+    writeln!(text, "| mean latency ({load}) | before | added | share |");
+    writeln!(text, "| --- | ---: | ---: | ---: |");
+    for part in &breakdown.parts {
+        let name = part.component.title();
+        let cause = if part.is_cause { " (cause)" } else { "" };
+        let [before, added] = [part.baseline.unwrap_or(f64::NAN), part.added]
+            .map(|seconds| format_cell(seconds, Measure::Mean));
+        let sign = if part.added > 0.0 { "+" } else { "" };
+        let share = part.share_text();
+        writeln!(
+            text,
+            "| {name}{cause} | {before} | {sign}{added} | {share} |"
+        );
+    }
 }
 
 /// Formats a value, or `-` if the metric is missing.

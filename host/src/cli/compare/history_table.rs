@@ -106,7 +106,7 @@ fn omitted_summary(history: &History) -> Vec<String> {
             kperf_text::count(total, "more metric")
         )),
         (total, inconclusive) => lines.push(format!(
-            "no change in {} ({inconclusive} inconclusive because of high variance)",
+            "no change in {} ({inconclusive} inconclusive)",
             kperf_text::count(total, "more metric")
         )),
     }

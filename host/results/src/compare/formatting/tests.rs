@@ -12,6 +12,7 @@ fn infinite_confidence_bound_is_clamped_for_json() {
         interval: Some((0.0, f64::INFINITY)),
         critical_value: 1.0,
         verdict: Verdict::MaskedBySendLag,
+        may_hide_regression: true,
     };
     let high = |row: &Row| {
         row.metrics()

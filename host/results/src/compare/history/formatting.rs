@@ -8,14 +8,27 @@ use super::{History, MIN_SEGMENT_LEN, RECENT_RUNS, Run, Trend};
 use crate::compare::{
     Measure, Row,
     formatting::{and_more, no_regression_message, report_from_rows, result_message},
+    inconclusive::{unresolved_finding, unresolved_message},
 };
 
 impl History {
-    /// The result is inconclusive unless the most recent runs are valid, at least half of all runs are valid, and there
-    /// are enough runs for both sides of a change point.
-    pub fn outcome(&self) -> Outcome {
+    /// True if the most recent runs are valid, at least half of all runs are valid, and there are enough runs for both
+    /// sides of a change point.
+    pub fn has_enough_runs(&self) -> bool {
         let valid = self.runs.len();
-        if !self.is_current || valid < 2 * MIN_SEGMENT_LEN || 2 * valid < self.input_runs {
+        self.is_current && valid >= 2 * MIN_SEGMENT_LEN && 2 * valid >= self.input_runs
+    }
+
+    /// Makes a passed history inconclusive if the most recent runs of a primary metric may hide a regression.
+    pub fn fail_on_inconclusive(&mut self) {
+        if self.outcome() == Outcome::Passed {
+            let finding = unresolved_finding(self.trends.iter().map(|trend| &trend.last));
+            self.findings.extend(finding);
+        }
+    }
+
+    pub fn outcome(&self) -> Outcome {
+        if !self.has_enough_runs() || unresolved_message(&self.findings).is_some() {
             Outcome::Inconclusive
         } else if self.trends.iter().any(Trend::is_regression) {
             Outcome::Failed
@@ -32,6 +45,9 @@ impl History {
         } else {
             format!("{valid} of {}", kperf_text::count(total, "run"))
         };
+        if let Some(message) = unresolved_message(&self.findings) {
+            return format!("inconclusive: {message} ({runs})");
+        }
         match self.outcome() {
             Outcome::Inconclusive if valid < 2 * MIN_SEGMENT_LEN => format!(
                 "inconclusive: only {runs} can be used; change point detection needs at least {} valid runs",

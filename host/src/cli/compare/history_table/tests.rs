@@ -13,6 +13,7 @@ fn sparkline_marks_change_points_and_downsamples() {
         interval: None,
         critical_value: 1.0,
         verdict: Verdict::Regression,
+        may_hide_regression: false,
     };
     let render = |values: &[f64], run: usize| {
         sparkline(&Trend {

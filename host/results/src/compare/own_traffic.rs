@@ -1,0 +1,173 @@
+//! Distinguishes the server-side latencies of a run's own requests from those of the server's background traffic.
+//!
+//! The server's metrics do not identify clients, so they are matched with the series of the report, whose names have
+//! the form `VERB PATH`. A series with any other name, and an APF priority level, is matched by its request count.
+
+use std::collections::BTreeMap;
+
+use kperf_report::{Metric, Report};
+
+/// A server-side metric that counts less than this fraction of the matching requests has another source. For example,
+/// cached reads do not cause the few etcd reads of their resource.
+const MIN_COUNT_RATIO: f64 = 0.05;
+/// A priority level belongs to a load if it served at least this fraction of the load's request count.
+const MIN_PRIORITY_LEVEL_RATIO: f64 = 0.5;
+
+/// The requests that a run sent.
+pub(super) struct OwnTraffic<'a> {
+    report: &'a Report,
+    by_type: BTreeMap<RequestType<'a>, f64>,
+    /// The number of requests in series whose names do not show the request type.
+    unclassified: f64,
+}
+
+/// A request type in the terms of the server's metrics.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct RequestType<'a> {
+    verb: &'a str,
+    /// For example `pods`, or `deployments.apps/scale`.
+    resource: String,
+}
+
+impl<'a> OwnTraffic<'a> {
+    pub(super) fn from_report(report: &'a Report) -> Self {
+        let (mut by_type, mut unclassified) = (BTreeMap::new(), 0.0);
+        for series in report.phases.iter().flat_map(|phase| &phase.series) {
+            match RequestType::from_series_name(&series.name) {
+                Some(request) => *by_type.entry(request).or_default() += series.sent as f64,
+                None => unclassified += series.sent as f64,
+            }
+        }
+        Self {
+            report,
+            by_type,
+            unclassified,
+        }
+    }
+
+    /// Returns true if the run's requests contribute to this server-side latency.
+    pub(super) fn includes(&self, latency: &Metric) -> bool {
+        let label = |name| latency.label(name).unwrap_or_default();
+        match latency.name.as_str() {
+            "server_latency" => self.explains("server_requests", latency, |request| {
+                request.verb == canonical_verb(label("verb"))
+                    && request.resource == label("resource")
+            }),
+            "server_etcd_latency" => self.explains("server_etcd_requests", latency, |request| {
+                request.resource.split('/').next() == Some(label("type"))
+                    && request.uses_etcd_operation(label("operation"))
+            }),
+            "server_queue_wait" => self.uses_priority_level(label("priority_level")),
+            _ => false,
+        }
+    }
+
+    /// Returns true if the run sent requests that can have caused `latency`. `counter` names the metric with its count.
+    fn explains(
+        &self,
+        counter: &str,
+        latency: &Metric,
+        is_match: impl Fn(&RequestType<'_>) -> bool,
+    ) -> bool {
+        let count = self.metrics(counter).find(|count| {
+            let mut labels = count.labels.iter();
+            labels.all(|(name, value)| latency.labels.get(name) == Some(value))
+        });
+        let count = count.map_or(0.0, |count| count.value);
+        let matching = self.by_type.iter().filter(|(request, _)| is_match(request));
+        let classified: f64 = matching.map(|(_, sent)| sent).sum();
+        [classified, self.unclassified]
+            .into_iter()
+            .any(|sent| sent > 0.0 && count >= sent * MIN_COUNT_RATIO)
+    }
+
+    fn uses_priority_level(&self, level: &str) -> bool {
+        let loads = self.report.phases.iter().filter(|phase| !phase.is_bulk());
+        let smallest_load = loads.map(|load| load.overall.sent).min();
+        let total = self.by_type.values().sum::<f64>() + self.unclassified;
+        let sent = smallest_load.map_or(total, |sent| sent as f64);
+        self.priority_level_requests(level)
+            .is_some_and(|served| sent > 0.0 && served >= sent * MIN_PRIORITY_LEVEL_RATIO)
+    }
+
+    /// Derives the number of requests in a priority level from its queue length and mean wait, by Little's law.
+    fn priority_level_requests(&self, level: &str) -> Option<f64> {
+        let is_level = |metric: &&Metric| metric.label("priority_level") == Some(level);
+        let length = self.metrics("server_queue_length").find(is_level)?;
+        let mean_wait = self
+            .metrics("server_queue_wait")
+            .filter(|wait| wait.label("quantile") == Some("mean"))
+            .filter(|wait| wait.label("executed") == Some("true"))
+            .find(is_level)?;
+        let seconds = self.metrics("server_observed_time").map(|time| time.value);
+        Some(length.value * seconds.reduce(f64::max)? / mean_wait.value)
+    }
+
+    fn metrics(&self, name: &str) -> impl Iterator<Item = &'a Metric> {
+        let metrics = self.report.metrics.iter();
+        metrics.filter(move |metric| metric.name == name)
+    }
+}
+
+impl<'a> RequestType<'a> {
+    /// Parses a name such as `LIST /apis/apps/v1/deployments?limit=500`.
+    fn from_series_name(name: &'a str) -> Option<Self> {
+        let (verb, target) = name.split_once(' ')?;
+        let path = target.split(['?', ' ']).next()?;
+        let segments: Vec<&str> = path.split('/').collect();
+        let (group, rest) = match segments.as_slice() {
+            ["", "api", _, rest @ ..] => ("", rest),
+            ["", "apis", group, _, rest @ ..] => (*group, rest),
+            _ => return None,
+        };
+        let rest = match rest {
+            // These are subresources of a namespace, not resources in it.
+            ["namespaces", _] | ["namespaces", _, "status" | "finalize"] => rest,
+            ["namespaces", _, namespaced @ ..] => namespaced,
+            _ => rest,
+        };
+        let mut resource = (*rest.first()?).to_owned();
+        if !group.is_empty() {
+            resource.extend([".", group]);
+        }
+        if let Some(subresource) = rest.get(2) {
+            resource.extend(["/", *subresource]);
+        }
+        let verb = match canonical_verb(verb) {
+            "GET" if rest.len() == 1 => "LIST",
+            verb @ ("GET" | "LIST" | "WATCH" | "POST" | "PUT" | "PATCH" | "DELETE") => verb,
+            _ => return None,
+        };
+        Some(Self { verb, resource })
+    }
+
+    fn uses_etcd_operation(&self, operation: &str) -> bool {
+        // A POST to a subresource, such as a binding or an eviction, modifies an existing object.
+        let is_create = self.verb == "POST" && !self.resource.contains('/');
+        let is_write = !matches!(self.verb, "GET" | "LIST" | "WATCH");
+        match operation {
+            "create" => is_write && self.verb != "DELETE",
+            "update" => is_write && !is_create,
+            "delete" => is_write && !is_create && !matches!(self.verb, "PUT" | "PATCH"),
+            // Modifications read the object first, and consistent lists read the current revision.
+            "get" => !is_create,
+            _ => matches!(self.verb, "LIST" | "WATCH" | "DELETE"),
+        }
+    }
+}
+
+/// Unifies the verbs for which series names and the server's metrics differ.
+fn canonical_verb(verb: &str) -> &str {
+    match verb {
+        "APPLY" => "PATCH",
+        "CREATE" => "POST",
+        "DELETECOLLECTION" => "DELETE",
+        "POD_LOG" => "GET",
+        "UPDATE" => "PUT",
+        "WATCHLIST" => "WATCH",
+        _ => verb,
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,222 @@
+//! `compare` with modified copies of a stored report: background traffic, the latency breakdown, and inconclusive
+//! results.
+
+use kperf_tests::{Kperf, ProcessOutput, kperf, repo_root, report_assertions::metric};
+use serde_json::{Value, json};
+
+/// Writes five runs to `before/` and five to `after/`. `edit` receives each report, whether the run is after the
+/// change, and the run's deviation from the mean, from -2 to 2.
+fn write_runs(edit: impl Fn(&mut Value, bool, f64)) -> Kperf {
+    let kperf = kperf!();
+    let text = std::fs::read_to_string(repo_root().join("tests/data/summary/load.json")).unwrap();
+    for (side, directory) in ["before", "after"].into_iter().enumerate() {
+        for (run, deviation) in [0.0, -2.0, 2.0, 1.0, -1.0].into_iter().enumerate() {
+            let mut report: Value = serde_json::from_str(&text).unwrap();
+            report["run_id"] = json!(format!("{directory}-{run}"));
+            report["start_unix_us"] = json!(5 * side + run);
+            let metrics = report["metrics"].as_array_mut().unwrap();
+            metrics.retain(|metric| metric["name"] != "added_latency");
+            edit(&mut report, side == 1, deviation);
+            kperf.write(&format!("{directory}/{run}.json"), &report.to_string());
+        }
+    }
+    kperf
+}
+
+fn compare(kperf: &Kperf, flags: &[&str]) -> ProcessOutput {
+    kperf.run(&[&["compare", "before", "after", "-o", "out.json"], flags].concat())
+}
+
+/// Sets the p50 to 20 ms and the p99 to 200 ms, each multiplied by its factor.
+fn set_latency(report: &mut Value, p50_factor: f64, p99_factor: f64) {
+    let times = &mut report["phases"][0]["overall"]["response_time"];
+    let percentiles = times["percentiles_ns"].as_object_mut().unwrap();
+    for (name, value) in percentiles {
+        let ns = if name.contains("99") {
+            200e6 * p99_factor
+        } else {
+            20e6 * p50_factor
+        };
+        *value = json!(ns as u64);
+    }
+}
+
+fn add_metric(report: &mut Value, name: &str, value: f64, labels: &Value) {
+    let metric = json!({"name": name, "value": value, "unit": "seconds", "labels": labels});
+    report["metrics"].as_array_mut().unwrap().push(metric);
+}
+
+/// Adds a server-side request count and its mean latency.
+fn add_server_row(report: &mut Value, [counter, latency]: [&str; 2], mut labels: Value) {
+    add_metric(report, counter, 500.0, &labels);
+    labels["quantile"] = json!("mean");
+    add_metric(report, latency, 0.002, &labels);
+}
+
+fn add_priority_level(report: &mut Value, level: &str, requests: f64) {
+    let seconds = metric(report, "server_observed_time", &[]).unwrap();
+    let labels = json!({"priority_level": level});
+    add_metric(
+        report,
+        "server_queue_length",
+        requests * 0.001 / seconds,
+        &labels,
+    );
+    let labels = json!({"priority_level": level, "executed": "true", "quantile": "mean"});
+    add_metric(report, "server_queue_wait", 0.001, &labels);
+}
+
+/// The p99 varies too much for the overall latency to show the regression, and 80 more rows would hide it in the p50.
+#[test]
+fn background_traffic_does_not_hide_a_regression() {
+    let kperf = write_runs(|report, is_after, deviation| {
+        let slowdown = if is_after { 1.52 } else { 1.0 };
+        let noise = |std_dev: f64| (std_dev * deviation).exp();
+        set_latency(report, slowdown * noise(0.06), noise(0.3));
+        let etcd = ["server_etcd_requests", "server_etcd_latency"];
+        for index in 0..40 {
+            let resource = format!("background-{index}");
+            let labels = json!({"verb": "PUT", "resource": resource});
+            add_server_row(report, ["server_requests", "server_latency"], labels);
+            add_server_row(
+                report,
+                etcd,
+                json!({"operation": "update", "type": resource}),
+            );
+        }
+        for operation in ["get", "update"] {
+            let labels = json!({"operation": operation, "type": "namespaces"});
+            add_server_row(report, etcd, labels);
+        }
+        add_priority_level(report, "global-default", 80.0);
+        add_priority_level(report, "leader-election", 4.0);
+    });
+    let output = compare(&kperf, &[]).assert_exit_code(3);
+    let expected = "regression: load p50 +52.0 % (5 runs";
+    assert!(output.text().contains(expected), "{}", output.stdout);
+    let report = kperf.json("out.json");
+    let metrics = report["metrics"].as_array().unwrap().iter();
+    let mut server_rows: Vec<&str> = metrics
+        .filter(|metric| metric["name"] == "before" && metric["labels"]["measure"] == "mean")
+        .filter_map(|metric| metric["labels"]["number"].as_str())
+        .collect();
+    server_rows.sort_unstable();
+    let expected = [
+        "server: GET namespaces",
+        "server: LIST nodes",
+        "server: etcd namespaces get",
+        "server: queue of global-default true",
+    ];
+    assert_eq!(server_rows, expected);
+}
+
+/// Writes runs whose latency doubles. `breakdown` returns the milliseconds in each component.
+fn write_regression(breakdown: impl Fn(bool, f64) -> Vec<(&'static str, f64)>) -> Kperf {
+    write_runs(|report, is_after, deviation| {
+        let factor = (if is_after { 2.0 } else { 1.0 }) + deviation / 100.0;
+        set_latency(report, factor, factor);
+        for (component, ms) in breakdown(is_after, deviation) {
+            let labels = json!({"load": "overall", "component": component});
+            add_metric(report, "added_latency", ms / 1e3, &labels);
+        }
+    })
+}
+
+#[test]
+fn regression_shows_its_breakdown_and_cause() {
+    let kperf = write_regression(|is_after, deviation| {
+        let (etcd, apiserver) = if is_after { (23.0, 17.0) } else { (5.0, 15.0) };
+        vec![("etcd", etcd + deviation), ("apiserver", apiserver)]
+    });
+    let output = compare(&kperf, &["-o", "markdown=out.md"]).assert_exit_code(3);
+    for expected in [
+        "etcd 5.00 ms +18.0 ms 90%",
+        "API server 15.0 ms +2.00 ms 10%",
+        "mean latency (overall) +20ms, caused by etcd (90%)",
+    ] {
+        let text = output.text();
+        assert!(text.contains(expected), "{expected}: {}", output.stdout);
+    }
+    let report = kperf.json("out.json");
+    for (name, expected) in [
+        ("baseline_latency", 0.005),
+        ("added_latency", 0.018),
+        ("latency_cause", 0.9),
+    ] {
+        let value = metric(&report, name, &[("load", "overall"), ("component", "etcd")]);
+        assert!((value.unwrap() - expected).abs() < 1e-9, "{name}");
+    }
+    let exported = std::fs::read_to_string(kperf.path("out.md")).unwrap();
+    assert!(exported.contains("API server"), "{exported}");
+    let markdown = compare(&kperf, &["--markdown"]).stdout;
+    let expected = "| etcd (cause) | 5.00 ms | +18.0 ms | 90% |";
+    assert!(markdown.contains(expected), "{markdown}");
+
+    // The breakdown adds no rows, so the intervals are the same without it.
+    let plain = write_regression(|_, _| Vec::new());
+    let _ = compare(&plain, &[]).assert_exit_code(3);
+    assert_eq!(plain.json("out.json")["thresholds"], report["thresholds"]);
+
+    let _ = compare(&kperf, &["--tolerance", "200%"]).assert_exit_code(0);
+    assert_eq!(metric(&kperf.json("out.json"), "added_latency", &[]), None);
+}
+
+#[test]
+fn no_cause_is_named_without_clear_evidence() {
+    type Breakdown = fn(bool, f64) -> Vec<(&'static str, f64)>;
+    let two_causes: Breakdown = |is_after, _| {
+        let (etcd, webhook) = if is_after { (18.0, 12.0) } else { (5.0, 5.0) };
+        vec![("etcd", etcd), ("webhook", webhook)]
+    };
+    let stall_in_one_run: Breakdown = |is_after, deviation| {
+        let is_stalled = is_after && deviation > 1.5;
+        vec![("etcd", if is_stalled { 105.0 } else { 5.0 })]
+    };
+    let no_server_metrics_before: Breakdown = |is_after, _| match is_after {
+        false => vec![("client", 1.0), ("unattributed", 19.0)],
+        true => vec![("client", 1.0), ("apiserver", 39.0)],
+    };
+    for breakdown in [two_causes, stall_in_one_run, no_server_metrics_before] {
+        let kperf = write_regression(breakdown);
+        let output = compare(&kperf, &[]).assert_exit_code(3);
+        let expected = "+20ms, with no single cause identified";
+        assert!(output.text().contains(expected), "{}", output.stdout);
+        assert_eq!(metric(&kperf.json("out.json"), "latency_cause", &[]), None);
+    }
+}
+
+#[test]
+fn baseline_of_an_older_release_has_no_breakdown() {
+    let kperf = write_regression(|is_after, _| Vec::from_iter(is_after.then_some(("etcd", 40.0))));
+    let output = compare(&kperf, &[]).assert_exit_code(3);
+    let expected = "the runs before the change have no latency breakdown";
+    assert!(output.text().contains(expected), "{}", output.stdout);
+    assert_eq!(metric(&kperf.json("out.json"), "added_latency", &[]), None);
+}
+
+#[test]
+fn fail_on_inconclusive_requires_ruling_out_a_regression() {
+    let write_noisy_runs = |change: f64| {
+        write_runs(|report, is_after, deviation| {
+            let factor = (if is_after { change } else { 1.0 }) * (0.2 * deviation).exp();
+            set_latency(report, factor, factor);
+        })
+    };
+    let (slower, faster) = (write_noisy_runs(1.52), write_noisy_runs(0.6));
+    for mode in [&[][..], &["--history"]] {
+        let _ = compare(&slower, mode).assert_exit_code(0);
+        let strict = [mode, &["--fail-on-inconclusive"]].concat();
+        let output = compare(&slower, &strict).assert_exit_code(3);
+        for expected in [
+            "inconclusive: a regression cannot be ruled out in all times together, load p50, load p99;",
+            "RESULT: INCONCLUSIVE (a regression cannot be ruled out, exit code 3)",
+        ] {
+            assert!(output.text().contains(expected), "{}", output.stdout);
+        }
+        let tolerant = [&strict[..], &["--tolerance", "200%"]].concat();
+        let _ = compare(&slower, &tolerant).assert_exit_code(0);
+        // It is unclear whether these runs are faster, but they are not slower.
+        let output = compare(&faster, &strict).assert_exit_code(0);
+        assert!(output.stdout.contains("inconclusive"), "{}", output.stdout);
+    }
+}
