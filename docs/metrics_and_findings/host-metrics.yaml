@@ -14,6 +14,20 @@
     - {name: errors, unit: ratio or count, prometheus: kperf_request_errors_total, meaning: "Failed requests, and scheduled requests that were never sent if these exceed 1%."}
     - {name: watch_delivery, in: [distributions], meaning: "Time from a write to its event on each watch, if a spec writes and watches the same resource."}
 
+- title: Results by user
+  reported_in: load tests
+  example: user_response{user="alice"} p99 <= 1s
+  by: [host]
+  in: [run]
+  notes: >-
+    An [audit log replay](../guides/audit-log-replay.md#results-by-user) reports these metrics, as does any generator
+    that sets the template hint `user`. `merge` adds up the counts.
+  metrics:
+    - {name: user_response, in: [distributions], labels: [user], meaning: "`response` of the user's requests."}
+    - {name: user_sent, unit: count, labels: [user], meaning: "Requests sent."}
+    - {name: user_failed, unit: count, labels: [user], meaning: "Requests that failed."}
+    - {name: user_rejected, unit: count, labels: [user], meaning: "Requests that failed with HTTP 429."}
+
 - title: Throughput and load generator
   reported_in: load tests
   example: achieved_rate >= 950

@@ -51,6 +51,7 @@ fn source() -> SourceFactory {
             body: Bytes::new(),
             kind: ExchangeKind::Request,
             bytes_per_second: None,
+            user: None,
             capture: Vec::new(),
         }])) as Box<dyn Source>)
     })

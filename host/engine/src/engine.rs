@@ -174,8 +174,8 @@ impl Engine {
             } = message
             {
                 match result {
-                    Ok(names) => {
-                        ready.insert(shard, (names, recycle));
+                    Ok(keys) => {
+                        ready.insert(shard, (keys, recycle));
                     }
                     Err(error) => merger.fail(error),
                 }
@@ -185,8 +185,8 @@ impl Engine {
             // Dropping `start_senders` ends the phase on the shards that are ready and waiting for the start.
             return merger.finish();
         }
-        for (shard, (names, recycle)) in ready {
-            merger.add_shard(shard, &names, recycle);
+        for (shard, (keys, recycle)) in ready {
+            merger.add_shard(shard, keys, recycle);
         }
         if let Some(start_at) = start_at {
             wait_until(start_at, stop);

@@ -18,6 +18,7 @@ pub(crate) fn template(name: &str) -> Template {
         body: Bytes::new(),
         kind: ExchangeKind::Request,
         bytes_per_second: None,
+        user: None,
         capture: Vec::new(),
     }
 }

@@ -216,6 +216,8 @@ pub struct PhaseResult {
     pub length: Duration,
     /// In the order of the templates; templates of the same name share a series.
     pub series: Vec<Series>,
+    /// The sums of the requests whose templates name a user, each named after its user.
+    pub users: Vec<Series>,
     pub counters: Counters,
     pub shards: Vec<ShardReport>,
     /// Raw samples, if enabled.

@@ -20,6 +20,8 @@ use http::{HeaderMap, Method, uri::PathAndQuery};
 pub struct Template {
     /// Name of the series in which these requests are counted.
     pub series: String,
+    /// The user for whom these requests are also counted, whatever their series.
+    pub user: Option<String>,
     pub method: Method,
     /// Default path, without the target's path prefix.
     pub path: PathAndQuery,

@@ -6,6 +6,8 @@
 //! | [`report_builder`] | builds the report from the measurements of the engine and of benchmarks |
 //! | [`interval_buffer`] | stores the intervals of a run of any length |
 //! | [`series_aggregation`] | aggregates series |
+//! | [`user_results`] | reports the results of a load by user |
+//! | [`traffic_summary`] | ranks the users, user agents and request types of recorded traffic |
 //! | [`merge`] | merges the reports of many runners |
 //! | [`threshold`] | parses thresholds and evaluates them on a report |
 //! | [`overall_result`] | determines the overall result of a run, for the exit code and all outputs |
@@ -26,3 +28,5 @@ pub mod series_aggregation;
 pub mod statistics;
 pub mod terminal_summary;
 pub mod threshold;
+pub mod traffic_summary;
+pub mod user_results;

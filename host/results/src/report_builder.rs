@@ -14,6 +14,7 @@ use kperf_report::{self as report, EndState, LoadGeneratorStatus, Metric, Severi
 use crate::{
     histogram::histogram,
     series_aggregation::{self, SeriesSum},
+    user_results,
 };
 
 /// A phase in the report's format, with its findings.
@@ -26,6 +27,8 @@ pub struct MeasuredPhase {
     pub findings: Vec<report::Finding>,
     /// Latency from each write to its event on each watch.
     pub watch_delivery: TimeHistogram,
+    /// The sums of the requests by user, each named after its user.
+    pub users: Vec<report::Series>,
 }
 
 impl MeasuredPhase {
@@ -77,6 +80,7 @@ impl MeasuredPhase {
             },
             findings,
             watch_delivery: result.watch_delivery.clone(),
+            users: result.users.iter().map(series).collect(),
         }
     }
 
@@ -198,6 +202,9 @@ pub fn build(
     metrics.extend(results.metrics);
     let mut distributions = results.distributions;
     distributions.extend(watch_delivery(phases));
+    let users = series_aggregation::sum_by_name(phases.iter().flat_map(|phase| &phase.users));
+    metrics.extend(users.iter().flat_map(user_results::metrics));
+    distributions.extend(users.iter().map(user_results::distribution));
     let start_unix_us = unix_us(metadata.start);
     report::Report {
         schema: report::SCHEMA.to_owned(),

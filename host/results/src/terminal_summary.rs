@@ -16,6 +16,8 @@ mod runners;
 mod sanitise_and_wrap;
 mod server_metrics;
 mod thresholds;
+mod traffic;
+mod users;
 
 use kperf_report::Report;
 
@@ -27,6 +29,7 @@ pub use self::{
     result_line::ResultLine,
     sanitise_and_wrap::quote_keywords,
     server_metrics::BOUND_LABEL,
+    traffic::render_traffic,
 };
 
 /// Describes the target of any measurements of a simulated server.
@@ -40,6 +43,7 @@ pub fn render_report(report: &Report, style: Style) -> String {
     out.fields(&setup);
     phase_tables::write_loads(report, &mut out);
     loads::write_totals(report, &mut out);
+    users::write(report, &mut out);
     write_breakdown(report, &mut out);
     phase_tables::write_bulks(report, &mut out);
     network::write(report, &mut out);

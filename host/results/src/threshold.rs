@@ -29,7 +29,11 @@ use self::{
     selector::{Selector, names_match},
     unit::Unit,
 };
-use crate::{histogram, report_builder::WATCH_DELIVERY};
+use crate::{
+    histogram,
+    report_builder::WATCH_DELIVERY,
+    user_results::{USER_METRICS, USER_RESPONSE},
+};
 
 mod errors_under_saturation;
 mod parse;
@@ -195,9 +199,12 @@ impl ThresholdSpec {
         let is_known = match self.statistic {
             Statistic::Value => {
                 self.is_server_threshold()
-                    || LOAD_METRICS.iter().any(|known| names_match(known, name))
+                    || LOAD_METRICS
+                        .iter()
+                        .chain(&USER_METRICS)
+                        .any(|known| names_match(known, name))
             }
-            _ => names_match(WATCH_DELIVERY, name),
+            _ => names_match(WATCH_DELIVERY, name) || names_match(USER_RESPONSE, name),
         };
         (!is_known).then_some(name)
     }

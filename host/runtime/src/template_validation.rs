@@ -36,6 +36,7 @@ pub(crate) fn is_reserved_header(name: &HeaderName) -> bool {
 }
 
 const MAX_SERIES_BYTES: usize = 1024;
+const MAX_USER_BYTES: usize = 256;
 const MAX_CAPTURES: usize = 16;
 /// Maximum time to hold a watch open. A larger value probably has the wrong unit.
 const MAX_HOLD: Duration = Duration::from_secs(7 * 24 * 3600);
@@ -83,10 +84,7 @@ fn validate(template: wit::Template) -> Result<Template, String> {
             )
         })?;
     let kind = parse_kind(&template)?;
-    let bytes_per_second = template
-        .hints
-        .iter()
-        .find(|hint| hint.key == "bytes-per-second");
+    let hint = |key| template.hints.iter().find(|hint| hint.key == key);
     Ok(Template {
         needs_path: template.path.is_empty(),
         path: match &*template.path {
@@ -103,7 +101,8 @@ fn validate(template: wit::Template) -> Result<Template, String> {
         method,
         body: template.body.into(),
         kind,
-        bytes_per_second: bytes_per_second.and_then(|hint| hint.value.parse().ok()),
+        bytes_per_second: hint("bytes-per-second").and_then(|hint| hint.value.parse().ok()),
+        user: hint("user").map(|hint| one_line(&hint.value, MAX_USER_BYTES)),
     })
 }
 

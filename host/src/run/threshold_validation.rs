@@ -9,7 +9,10 @@ use std::{
 use anyhow::bail;
 use kperf_cluster::access::authorization_gate::{Access, Gate};
 use kperf_engine::request::ShardContext;
-use kperf_results::threshold::{LOAD_METRICS, SERVER_LABELS, SERVER_METRICS, ThresholdSpec};
+use kperf_results::{
+    threshold::{LOAD_METRICS, SERVER_LABELS, SERVER_METRICS, ThresholdSpec},
+    user_results::{USER_LABEL, USER_RESPONSE, is_user_result},
+};
 
 use crate::{
     load_driver::{
@@ -26,7 +29,13 @@ const MAX_LISTED_SERIES: usize = 5;
 const DEFAULT_DEADLINE: Duration = Duration::from_secs(60);
 
 /// The subjects of thresholds that take a statistic.
-const DISTRIBUTIONS: [&str; 4] = ["response", "service", "errors", "watch_delivery"];
+const DISTRIBUTIONS: [&str; 5] = [
+    "response",
+    "service",
+    "errors",
+    "watch_delivery",
+    USER_RESPONSE,
+];
 
 /// Examples of thresholds, each with the names that other tools give to its metric.
 const SYNONYMS: [(&str, &[&str]); 5] = [
@@ -132,6 +141,7 @@ impl<'a> PlannedLoad<'a> {
             threshold
                 .required_labels()
                 .find(|label| match label.replace('-', "_").as_str() {
+                    USER_LABEL => !is_user_result(name),
                     "shard" => !name.starts_with("shard_"),
                     "runner" | "run" | "of_runners" | "load" => !self.has_runners,
                     label => !(is_server_metric && SERVER_LABELS.contains(&label)),

@@ -12,7 +12,7 @@ use crate::{
     config::{EngineConfig, PhaseConfig},
     histogram::TimeHistogram,
     measure::{
-        recorder::{Recorder, ShardCounters},
+        recorder::{RecordKey, Recorder, ShardCounters},
         watch_latency::DeliveryTracker,
     },
     phase_result::{
@@ -31,6 +31,7 @@ pub(crate) struct Merger {
     start: SystemTime,
     series: Vec<Series>,
     series_by_name: BTreeMap<Arc<str>, u32>,
+    users: BTreeMap<Arc<str>, Series>,
     shard_states: BTreeMap<u32, ShardState>,
     pending_intervals: BTreeMap<u32, PendingInterval>,
     next_index: u32,
@@ -49,6 +50,8 @@ pub(crate) struct Merger {
 struct ShardState {
     /// Maps each series index of the shard to its index in `Merger::series`.
     series: Vec<u32>,
+    /// The user of each series index of the shard.
+    users: Vec<Option<Arc<str>>>,
     recycle: mpsc::Sender<Box<Recorder>>,
     /// Number of intervals delivered so far.
     delivered: u32,
@@ -74,6 +77,7 @@ impl Merger {
             start: SystemTime::now(),
             series: Vec::new(),
             series_by_name: BTreeMap::new(),
+            users: BTreeMap::new(),
             shard_states: BTreeMap::new(),
             pending_intervals: BTreeMap::new(),
             next_index: 0,
@@ -115,11 +119,11 @@ impl Merger {
     pub(crate) fn add_shard(
         &mut self,
         shard: u32,
-        names: &[Arc<str>],
+        keys: Vec<RecordKey>,
         recycle: mpsc::Sender<Box<Recorder>>,
     ) {
-        let mut series = Vec::with_capacity(names.len());
-        for name in names {
+        let mut series = Vec::with_capacity(keys.len());
+        for RecordKey { series: name, .. } in &keys {
             let next = self.series.len() as u32;
             let index = *self.series_by_name.entry(Arc::clone(name)).or_insert(next);
             if index == next {
@@ -131,6 +135,7 @@ impl Merger {
             shard,
             ShardState {
                 series,
+                users: keys.into_iter().map(|key| key.user).collect(),
                 recycle,
                 delivered: 0,
                 send_lag: TimeHistogram::default(),
@@ -200,7 +205,17 @@ impl Merger {
                 .series
                 .entry(index)
                 .or_insert_with(|| Series::empty(&total.name));
-            record.drain_into(series);
+            let Some(Some(user)) = state.users.get(shard_series_index) else {
+                record.drain_into(series);
+                continue;
+            };
+            let mut measured = Series::empty(user);
+            record.drain_into(&mut measured);
+            series.merge(&measured);
+            self.users
+                .entry(Arc::clone(user))
+                .and_modify(|sum| sum.merge(&measured))
+                .or_insert(measured);
         }
         recorder.send_lag.drain_into(&mut state.send_lag);
         add_counters(&mut pending.counters, recorder.counters);
@@ -276,6 +291,7 @@ impl Merger {
             length: elapsed,
             counters: phase_counters(self.counters, &self.series),
             series: self.series,
+            users: self.users.into_values().collect(),
             shards: self.reports,
             raw: self.raw,
             watch_delivery: self.deliveries.latencies,

@@ -4,6 +4,7 @@
 use std::{
     collections::BTreeMap,
     mem,
+    sync::Arc,
     time::{Duration, SystemTime},
 };
 
@@ -39,6 +40,13 @@ impl RawMode {
             Self::Off
         }
     }
+}
+
+/// Identifies a [`SeriesRecord`] of a shard. The engine sums the records by series, and by user.
+#[derive(Clone, Debug)]
+pub(crate) struct RecordKey {
+    pub(crate) series: Arc<str>,
+    pub(crate) user: Option<Arc<str>>,
 }
 
 #[derive(Debug, Default)]

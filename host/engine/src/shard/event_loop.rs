@@ -28,7 +28,7 @@ use super::{
 use crate::{
     config::{EngineConfig, Pacing, PhaseConfig, Target},
     histogram::TimeHistogram,
-    measure::recorder::{RawMode, Recorder},
+    measure::recorder::{RawMode, RecordKey, Recorder},
     net::{
         ConnectError, connection::Connection, connection_pool::ConnectionPool,
         in_flight_request::Clients,
@@ -84,7 +84,7 @@ pub(crate) struct Assignment {
 pub(crate) enum ShardMessage {
     /// The source is open and the clients are connected, or one of these steps failed.
     Ready {
-        result: Result<Vec<Arc<str>>, SourceError>,
+        result: Result<Vec<RecordKey>, SourceError>,
         shard: u32,
         /// Returns merged recorders to the shard, which reuses their memory.
         recycle: std_mpsc::Sender<Box<Recorder>>,
@@ -173,7 +173,7 @@ async fn run_phase(mut assignment: Assignment, pool: &ConnectionPool) {
     let (recycle, recycled) = std_mpsc::channel();
     let (result, prepared) = match prepare(&assignment, pool).await {
         Ok((workload, connections)) => (
-            Ok(workload.templates.names.clone()),
+            Ok(workload.templates.keys.clone()),
             Some((workload, connections)),
         ),
         Err(error) => (Err(error), None),

@@ -51,9 +51,8 @@ impl IntervalSplitter {
         counters: &ConnectionCounters,
     ) -> ShardInterval {
         let fresh = self.recycled.try_recv();
-        let fresh = fresh.unwrap_or_else(|_| {
-            Box::new(Recorder::new(phase.templates.names.len(), self.raw_mode))
-        });
+        let fresh = fresh
+            .unwrap_or_else(|_| Box::new(Recorder::new(phase.templates.keys.len(), self.raw_mode)));
         phase.templates.record_watches(&mut phase.recorder);
         let mut recorder = std::mem::replace(&mut phase.recorder, fresh);
         let (scheduled, dropped) = phase.rate_limiter.counts();

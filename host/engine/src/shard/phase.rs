@@ -146,7 +146,7 @@ impl Phase {
             config,
             ..
         } = assignment;
-        let recorder = Recorder::new(workload.templates.names.len(), RawMode::from_config(config));
+        let recorder = Recorder::new(workload.templates.keys.len(), RawMode::from_config(config));
         let clients = ClientPool::new(connections);
         let drain = DrainPeriod::new(config.drain, phase_config, start);
         Self {

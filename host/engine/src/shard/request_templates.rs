@@ -14,7 +14,7 @@ use http::{HeaderMap, HeaderName, HeaderValue, header, uri::PathAndQuery};
 use crate::{
     config::EngineConfig,
     measure::{
-        recorder::Recorder,
+        recorder::{RecordKey, Recorder},
         watch_latency::{RecordedVersions, VersionLog},
     },
     net::{
@@ -26,8 +26,8 @@ use crate::{
 };
 
 pub(crate) struct Templates {
-    /// Names of the series, by their index.
-    pub(crate) names: Vec<Arc<str>>,
+    /// The series and user of each record, by its index.
+    pub(crate) keys: Vec<RecordKey>,
     validated: Vec<ValidatedTemplate>,
     path_prefix_bytes: usize,
     prepared: Vec<Rc<PreparedRequest>>,
@@ -56,23 +56,27 @@ const FORBIDDEN_HEADERS: [HeaderName; 7] = [
 ];
 
 impl Templates {
-    /// Validates the templates, and assigns an index to each distinct series name.
+    /// Validates the templates, and assigns an index to each distinct pair of series name and user.
     pub(crate) fn new(templates: &[Template], path_prefix: &str) -> Result<Self, SourceError> {
         if templates.is_empty() {
             return Err(malformed(
                 "the generator provides no request templates".to_owned(),
             ));
         }
-        let mut names: Vec<Arc<str>> = Vec::new();
-        let mut index_by_name = HashMap::<&str, usize>::new();
+        let mut keys = Vec::new();
+        let mut index_by_key = HashMap::new();
         let mut validated = Vec::with_capacity(templates.len());
         let recorded_versions = Rc::default();
         let logs = VersionLog::for_templates(templates, &recorded_versions);
         for ((index, template), versions) in templates.iter().enumerate().zip(logs) {
             let pointers = validate(index, template)?;
-            let series = *index_by_name.entry(&template.series).or_insert_with(|| {
-                names.push(template.series.as_str().into());
-                names.len() - 1
+            let (name, user) = (template.series.as_str(), template.user.as_deref());
+            let series = *index_by_key.entry((name, user)).or_insert_with(|| {
+                keys.push(RecordKey {
+                    series: name.into(),
+                    user: user.map(Arc::from),
+                });
+                keys.len() - 1
             });
             let path = with_prefix(path_prefix, &template.path)?;
             validated.push(ValidatedTemplate {
@@ -87,7 +91,7 @@ impl Templates {
             });
         }
         Ok(Self {
-            names,
+            keys,
             validated,
             path_prefix_bytes: path_prefix.len(),
             prepared: Vec::new(),

@@ -77,6 +77,7 @@ fn template(path: &'static str) -> Template {
         body: Bytes::new(),
         kind: ExchangeKind::Request,
         bytes_per_second: None,
+        user: None,
         capture: Vec::new(),
     }
 }

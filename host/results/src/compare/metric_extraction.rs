@@ -5,7 +5,9 @@ use std::{collections::BTreeMap, fmt, str::FromStr};
 use kperf_report::{Finding, Histogram, Phase, Report, Series};
 
 use super::own_traffic::OwnTraffic;
-use crate::terminal_summary::number_format::labels as format_labels;
+use crate::{
+    terminal_summary::number_format::labels as format_labels, user_results::is_user_result,
+};
 
 /// The value of one metric in one run.
 pub(super) struct Observation {
@@ -183,7 +185,9 @@ pub(super) fn observations(report: &Report) -> Vec<Observation> {
             .0
             .retain(|observation| observation.measure == Measure::ErrorRatio);
     }
-    for distribution in &report.distributions {
+    // The results by user repeat the requests of the loads, and further metrics would widen all confidence intervals.
+    let distributions = report.distributions.iter();
+    for distribution in distributions.filter(|distribution| !is_user_result(&distribution.name)) {
         let labels = format_labels(&distribution.labels);
         let name = format!("{}{labels}", distribution.name);
         collector.add_quantiles(&name, &distribution.times, true);

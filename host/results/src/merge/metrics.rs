@@ -1,6 +1,6 @@
 //! Merges metrics, with an aggregation that depends on the metric.
 //!
-//! CPU time is summed. Quantiles, such as those of the send lag, cannot be summed, so the maximum is reported with its
+//! CPU time and counts are summed. Quantiles, such as those of the send lag, cannot be summed, so the maximum is reported with its
 //! runner. Rates are recomputed from the sums.
 //!
 //! Other metrics have unknown semantics and are not summed; for example, several runners may report the memory of the
@@ -11,7 +11,7 @@
 use kperf_report::{Labels, Metric};
 
 use super::active_periods::{LONGEST_RUNNER, START_SKEW};
-use crate::ordered_map::OrderedMap;
+use crate::{ordered_map::OrderedMap, user_results::USER_METRICS};
 
 /// Maximum number of individual values to store per metric.
 const MAX_VALUES: usize = 16;
@@ -38,6 +38,7 @@ fn aggregation(name: &str) -> Aggregation {
         "achieved_rate" | "received_rate" | "cpu_per_request" | START_SKEW | LONGEST_RUNNER => {
             Aggregation::Derived
         }
+        _ if USER_METRICS.contains(&name) => Aggregation::Sum,
         _ if name.starts_with("runner_") => Aggregation::Derived,
         _ => Aggregation::PerRunner,
     }

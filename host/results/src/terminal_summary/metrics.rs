@@ -9,6 +9,7 @@ use super::{
     layout::{Layout, Row, Table},
     network, number_format, phase_tables, runners, server_metrics,
 };
+use crate::user_results::is_user_result;
 
 const MAX_METRICS: usize = 12;
 const MAX_METRICS_PER_NAME: usize = 4;
@@ -27,6 +28,7 @@ pub(super) fn write_distributions(report: &Report, out: &mut Layout) {
     let distributions: Vec<&Distribution> = report
         .distributions
         .iter()
+        .filter(|distribution| !is_user_result(&distribution.name))
         .filter(|distribution| distribution.times.count > 0 || distribution.missing > 0)
         .filter(|distribution| out.is_verbose() || !is_subset(&distribution.labels))
         .collect();
@@ -66,6 +68,7 @@ pub(super) fn write_metrics(report: &Report, out: &mut Layout) {
         .filter(|metric| {
             !server_metrics::is_server_metric(metric)
                 && !runners::is_runner_metric(metric)
+                && !is_user_result(&metric.name)
                 && !phase_tables::is_step_metric(metric)
                 && !Breakdown::covers(metric)
                 && !Impact::covers(metric)

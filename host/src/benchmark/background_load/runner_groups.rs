@@ -397,6 +397,7 @@ fn to_run_phases(load: &str, merged: &report::Report) -> Vec<MeasuredPhase> {
                 phase_findings.cloned().collect()
             },
             watch_delivery: TimeHistogram::default(),
+            users: Vec::new(),
         })
         .collect()
 }

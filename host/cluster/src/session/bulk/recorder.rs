@@ -183,6 +183,7 @@ impl Recorder {
                 shards: Vec::new(),
                 raw: None,
                 watch_delivery: TimeHistogram::default(),
+                users: Vec::new(),
                 is_replay: false,
                 end_reason: ended,
             },

@@ -40,6 +40,7 @@ fn result(counters: &[(&'static str, u64)], cpu: Duration, lag: Duration) -> Pha
         }],
         raw: None,
         watch_delivery: TimeHistogram::default(),
+        users: Vec::new(),
         is_replay: false,
         end_reason: EndReason::Completed,
     }
