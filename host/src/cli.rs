@@ -53,7 +53,9 @@ pub mod server_metrics_flags;
 pub mod sim;
 pub mod table;
 pub mod target_flags;
+pub mod top;
 pub mod usage_errors;
+pub mod user_selection_flags;
 pub mod validate;
 pub mod virtual_cluster;
 pub mod warmup;
@@ -121,6 +123,10 @@ pub enum Command {
     ///
     /// Compares runs before and after a change, or finds the change points in a history of runs.
     Compare(Box<compare::CompareArgs>),
+    /// List the most expensive users and requests in an audit log.
+    ///
+    /// Ranks users, user agents and request types by server time and by count. Needs no cluster.
+    Top(top::TopArgs),
     /// Run network benchmarks with tools such as iperf3.
     Net {
         #[command(subcommand)]
@@ -174,6 +180,7 @@ pub fn dispatch(cli: Cli) -> Result<Exit, ExitError> {
         Command::Report(args) => report::run(&args),
         Command::Merge(args) => merge::run(&args, &live),
         Command::Compare(args) => compare::run(&args, &live),
+        Command::Top(args) => top::run(&args),
         Command::Net { command } => net::run(command, &live),
         Command::Data { command } => data_command::run(command, &live),
         Command::Vc { command } => virtual_cluster::run(command, &live),

@@ -7,6 +7,7 @@
 )]
 
 mod attacks;
+mod audit_log_users;
 mod backward_compatibility;
 mod basic_load;
 mod benchmarks;

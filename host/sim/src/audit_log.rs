@@ -89,6 +89,10 @@ fn new_event(head: &Parts, request_body: &[u8], received: Timestamp, code: u16) 
         "responseStatus": {"metadata": {}, "code": code},
         "requestReceivedTimestamp": format_micro_time(received),
     });
+    let user_agent = head.headers.get("user-agent");
+    if let Some(user_agent) = user_agent.and_then(|agent| agent.to_str().ok()) {
+        event["userAgent"] = json!(user_agent);
+    }
     let user = head.headers.get("impersonate-user");
     if let Some(user) = user.and_then(|user| user.to_str().ok()) {
         event["impersonatedUser"] = json!({"username": user});

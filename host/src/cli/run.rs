@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use anyhow::{Context as _, anyhow};
 use clap::Args;
 use kperf_runtime::{Plugin, World};
+use serde_json::{Map, Value};
 
 use crate::{
     cli::{
@@ -16,6 +17,7 @@ use crate::{
         plugin_config::{apply_sets, generator_defaults, read_config},
         prometheus_flags::PrometheusArgs,
         server_metrics_flags::ServerArgs,
+        user_selection_flags::{UserSelectionArgs, parse_user_factor},
     },
     input::{profile::Profile, units::parse_factor},
     output::live_progress::LiveView,
@@ -50,6 +52,7 @@ pub fn run(mut args: RunArgs, live: LiveView) -> Result<Exit, ExitError> {
     if let Some(file) = args.inputs.pop() {
         args.apply_file(file, &mut plugins).or_exit(Exit::Usage)?;
     }
+    args.apply_user_flags(&mut plugins)?;
     let Some(name) = &args.plugin else {
         let profile = args.read_profile(&live)?;
         return load_test::run(args, profile, false, plugins, live);
@@ -82,6 +85,8 @@ pub fn run(mut args: RunArgs, live: LiveView) -> Result<Exit, ExitError> {
     --output html=report.html
   # Replay an audit log at twice its speed
   kperf-host run examples/audit-logs/audit.log --speed 2 --sim
+  # Replay an audit log with three times the requests of one user
+  kperf-host run examples/audit-logs/audit.log --scale-user alice=3 --sim
   # Print the plan of a ClusterLoader2 test
   kperf-host run examples/workloads/clusterloader2/config.yaml --dry-run
   # Run built-in benchmarks
@@ -92,6 +97,10 @@ pub fn run(mut args: RunArgs, live: LiveView) -> Result<Exit, ExitError> {
   # Push the results to a Pushgateway
   kperf-host run --plugin quorum_list --sim --total 1000 \\
     --output pushgateway=http://127.0.0.1:9091")]
+#[command(
+    mut_arg("only_users", |arg| arg.hide_short_help(true)),
+    mut_arg("exclude_users", |arg| arg.hide_short_help(true))
+)]
 pub struct RunArgs {
     /// Load profiles, workloads or audit logs to run, in order.
     ///
@@ -163,6 +172,20 @@ pub struct RunArgs {
         hide_short_help = true
     )]
     pub speed: Option<f64>,
+    #[command(flatten)]
+    pub users: UserSelectionArgs,
+    /// Multiply the number of this user's requests in an audit log.
+    ///
+    /// Other users are replayed as recorded. FACTOR is between 0.01 and 1000. `*` in USER matches any text, and the
+    /// longest matching pattern applies. Repeatable.
+    #[arg(
+        long = "scale-user",
+        value_name = "USER=FACTOR",
+        value_parser = parse_user_factor,
+        help_heading = "Input",
+        hide_short_help = true
+    )]
+    pub scale_users: Vec<(String, f64)>,
     /// Warn about unknown keys in the profile instead of failing.
     #[arg(
         long,
@@ -216,6 +239,34 @@ pub struct RunArgs {
 }
 
 impl RunArgs {
+    /// Translates the flags that select and scale users into `--set`.
+    fn apply_user_flags(&mut self, plugins: &mut Plugins) -> Result<(), ExitError> {
+        let mut config = self.users.to_config();
+        if !self.scale_users.is_empty() {
+            let factors = self.scale_users.iter();
+            let factors: Map<String, Value> = factors
+                .map(|(user, factor)| (user.clone(), (*factor).into()))
+                .collect();
+            config.insert("scale_users".to_owned(), factors.into());
+        }
+        for (key, value) in config {
+            let plugin = self
+                .plugin
+                .as_deref()
+                .map(|name| plugins.load_argument(name));
+            let plugin = plugin.transpose().or_exit(Exit::Plugin)?;
+            if !plugin
+                .is_some_and(|plugin| plugin.info().config_schema["properties"][&key].is_object())
+            {
+                return Err(Exit::Usage.with_error(anyhow!(
+                    "--only-user, --exclude-user and --scale-user apply only to the replay of an audit log"
+                )));
+            }
+            self.sets.push(format!("{key}={value}"));
+        }
+        Ok(())
+    }
+
     fn read_profile(&self, live: &LiveView) -> Result<Profile, ExitError> {
         match &self.profile {
             Some(path) => prepared_run::read_profile(path, self.lenient, live),

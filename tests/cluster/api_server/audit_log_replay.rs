@@ -71,6 +71,12 @@ fn replays_requests_from_audit_log() {
         .collect();
     let recorded_file = kperf.write("recorded.log", &recorded);
 
+    let top = kperf.run(&["top", "recorded.log", "-o", "json"]);
+    let top: Value = serde_json::from_str(&top.assert_exit_code(0).stdout).unwrap();
+    assert_eq!(top["users"][0]["requests"], recorded.lines().count());
+    let user_agent = top["user_agents"][0]["name"].as_str().unwrap();
+    assert!(user_agent.starts_with("kperf-host/"), "{top:#}");
+
     let generator = format!("replay log={} writes=true", "recorded.log");
     let directory = recorded_file.parent().unwrap();
     let files = ["--files", path_str(directory)];

@@ -8,7 +8,10 @@ use crate::process::exit_code::Exit;
 /// The top-level commands by purpose, in the order of the help page. Every command belongs to exactly one group.
 pub const GROUPS: [(&str, &[&str]); 6] = [
     ("Run tests", &["run", "search", "runnergroup", "net"]),
-    ("Analyse results", &["report", "compare", "merge", "audit"]),
+    (
+        "Analyse results",
+        &["report", "compare", "merge", "audit", "top"],
+    ),
     (
         "Prepare and clean up a cluster",
         &["data", "virtualcluster", "warmup", "cleanup"],

@@ -12,13 +12,21 @@
 //! starts from the current one, which is fetched once a minute by listing one namespace. Writes are skipped unless the
 //! configuration enables them, and writes of secrets are always skipped. An update becomes a merge patch if its kind
 //! cannot be updated without the current resource version. Each shard sends every n-th request.
+//!
+//! For `kperf-host top`, the plugin sends nothing and summarises the log's traffic instead.
 
 mod audit_event_extraction;
+mod cost_table;
 mod line_parser;
 mod line_reader;
 mod namespace_mapping;
 mod ordered_requests;
+mod replay_rules;
 mod request_rewrite;
+mod template_table;
+mod traffic_analysis;
+mod user_scaling;
+mod user_selection;
 mod watch_lookahead;
 
 use std::{
@@ -29,9 +37,12 @@ use std::{
 use kperf_sdk::generator::prelude::*;
 pub use line_parser::Record;
 use namespace_mapping::NamespaceRenamer;
-use ordered_requests::{Log, MAX_SHAPES, ReplayRules, TimedRequest};
+use ordered_requests::{Log, TimedRequest};
+use replay_rules::ReplayRules;
 pub use request_rewrite::PathInfo;
-use request_rewrite::RequestShape;
+use template_table::TemplateTable;
+use user_scaling::Scaler;
+use user_selection::UserSelection;
 
 /// Which requests to replay, and how.
 #[derive(Deserialize, JsonSchema)]
@@ -57,6 +68,36 @@ pub struct Config {
     /// permission to impersonate them.
     #[serde(default)]
     impersonate: bool,
+    /// Replay only the requests of these users. `*` matches any text.
+    #[serde(default)]
+    only_users: Vec<String>,
+    /// Skip the requests of these users. `*` matches any text.
+    #[serde(default)]
+    exclude_users: Vec<String>,
+    /// Factors from 0.01 to 1000 for the number of requests of some users: `{"system:node:*": 3}`. Other users are
+    /// replayed as recorded.
+    #[serde(default)]
+    scale_users: BTreeMap<String, f64>,
+}
+
+impl Config {
+    fn rules(&self) -> Result<ReplayRules, Failure> {
+        let users = UserSelection {
+            only: self.only_users.clone(),
+            excluded: self.exclude_users.clone(),
+            factors: self.scale_users.clone(),
+        };
+        if let Some(message) = users.invalid_factor() {
+            return Err(Failure::invalid_config("scale_users", message));
+        }
+        Ok(ReplayRules {
+            log: self.log.clone(),
+            rename: NamespaceRenamer::new(self.namespaces.clone())?,
+            writes: self.writes,
+            impersonate: self.impersonate,
+            users,
+        })
+    }
 }
 
 fn default_speed() -> f64 {
@@ -71,15 +112,21 @@ const RESOURCE_VERSION_TTL_NS: u64 = 60_000_000_000;
 const MAX_SCHEDULE_NS: u64 = 100 * 24 * 3600 * 1_000_000_000;
 /// Maximum number of requests read per call. It is small because reading delays pending requests.
 const MAX_REQUESTS_PER_CALL: u32 = 16;
+/// The label with which the host requests a summary of the traffic. Its value is the number of rows per ranking. The
+/// summary is the body of the only template.
+const TRAFFIC_SUMMARY: &str = "traffic-summary";
 
+#[derive(Default)]
 pub struct Replay {
-    log: Log,
+    /// `None` if the plugin was opened for a traffic summary.
+    log: Option<Log>,
+    scaler: Scaler,
     /// True if the log was not fully read before the first request.
     is_streaming: bool,
     /// True if all remaining requests are scheduled after [`MAX_SCHEDULE_NS`].
     is_past_max_schedule: bool,
     speed: f64,
-    templates: BTreeMap<RequestShape, TemplateId>,
+    templates: TemplateTable,
     shard: u64,
     shards: u64,
     /// Number of requests read so far, across all shards.
@@ -96,6 +143,7 @@ enum PendingRequest {
     FetchResourceVersion(TemplateId),
 }
 
+#[derive(Default)]
 struct ResourceVersionState {
     /// Template of the request that fetches the resource version; `None` if no watch needs one.
     fetch_template: Option<TemplateId>,
@@ -113,15 +161,13 @@ impl Generator for Replay {
         config: Config,
         templates: &mut Templates,
     ) -> Result<Self, Failure> {
-        let rules = ReplayRules {
-            log: config.log,
-            rename: NamespaceRenamer::new(config.namespaces)?,
-            writes: config.writes,
-            impersonate: config.impersonate,
-        };
-        let (path, impersonates, writes) = (rules.log.clone(), rules.impersonate, rules.writes);
+        let rules = config.rules()?;
+        if let Some(limit) = context.label(TRAFFIC_SUMMARY) {
+            return Self::summarise_traffic(&rules, limit, templates);
+        }
         // Without a run ID, the host is opening the plugin for validation before the run: summarise the log.
         let log = if context.label("run-id").is_none() {
+            traffic_analysis::check_selection(&rules.log, &rules.users)?;
             let log = Log::open_for_summary(rules)?;
             kperf_sdk::warn!("{}", log.summary());
             log
@@ -134,27 +180,8 @@ impl Generator for Replay {
                 format!("no requests to replay: {}", log.summary()),
             ));
         }
-        let shapes = log.shapes()?;
-        let count = shapes.len();
-        if count > MAX_SHAPES && impersonates {
-            return Err(Failure::invalid_config(
-                "impersonate",
-                format!(
-                    "{path} exceeds the limit of {MAX_SHAPES} distinct combinations of user and request type; replay a shorter part of the log, or disable `impersonate`"
-                ),
-            ));
-        }
+        let template_table = TemplateTable::declare(&log, templates)?;
         let is_streaming = !log.is_fully_read();
-        let fallbacks = if !impersonates && (is_streaming || count > MAX_SHAPES) {
-            RequestShape::all_fallbacks(writes)
-        } else {
-            Vec::new()
-        };
-        let mut template_ids = BTreeMap::new();
-        for shape in shapes.into_iter().take(MAX_SHAPES).chain(fallbacks) {
-            let id = templates.add(template(&shape));
-            template_ids.insert(shape, id);
-        }
         let needs_resource_version = log.needs_resource_version();
         let fetch_template = (is_streaming || needs_resource_version).then(|| {
             let path = "/api/v1/namespaces?limit=1";
@@ -164,22 +191,18 @@ impl Generator for Replay {
             templates.add(list.capture("/metadata/resourceVersion"))
         });
         let mut replay = Self {
-            log,
+            log: Some(log),
             is_streaming,
-            is_past_max_schedule: false,
             speed: config.speed,
-            templates: template_ids,
+            templates: template_table,
             shard: context.shard.into(),
             shards: context.shards.max(1).into(),
-            request_count: 0,
-            last_scheduled_ns: 0,
-            send_times_ns: VecDeque::new(),
-            requests: VecDeque::new(),
             resource_version: ResourceVersionState {
                 fetch_template,
                 next_fetch_ns: 0,
                 current: None,
             },
+            ..Self::default()
         };
         if needs_resource_version {
             replay.schedule_version_fetch(0);
@@ -215,9 +238,7 @@ impl Generator for Replay {
             let TimedRequest {
                 hold_ns, request, ..
             } = *timed;
-            let exact = self.templates.get(&request.shape);
-            let Some(&template) = exact.or_else(|| self.templates.get(&request.shape.fallback()))
-            else {
+            let Some(template) = self.templates.find(&request) else {
                 return Err("the audit log changed while it was being read; replay a copy of the log instead".into());
             };
             let mut builder = batch.request(template).path(&request.uri);
@@ -271,21 +292,35 @@ impl ReplayGenerator for Replay {
 }
 
 impl Replay {
+    fn summarise_traffic(
+        rules: &ReplayRules,
+        limit: &str,
+        templates: &mut Templates,
+    ) -> Result<Self, Failure> {
+        let limit = limit.parse().unwrap_or(usize::MAX);
+        let summary = traffic_analysis::summarise(&rules.log, &rules.users, limit)?;
+        templates.add(Template::get(TRAFFIC_SUMMARY, "/").body(summary.to_string()));
+        Ok(Self::default())
+    }
+
     /// Reads until a request for this shard is queued. Returns false at the end of the log.
     fn queue_next(&mut self) -> Result<bool, Failure> {
+        let Some(log) = &mut self.log else {
+            return Ok(false);
+        };
         while !self.is_past_max_schedule
-            && let Some(timed) = self.log.next()?
+            && let Some(timed) = self.scaler.next(log)?
         {
             self.request_count += 1;
             if self.shard == 0
-                && let Some(warning) = self.log.take_out_of_order_warning()
+                && let Some(warning) = log.take_out_of_order_warning()
             {
                 kperf_sdk::warn!("{warning}");
             }
             if self.request_count % self.shards != self.shard {
                 continue;
             }
-            let since_first_ns = timed.start_ns.saturating_sub(self.log.first_ns);
+            let since_first_ns = timed.start_ns.saturating_sub(log.first_ns);
             let scheduled_ns =
                 START_DELAY_NS.saturating_add((since_first_ns as f64 / self.speed) as u64);
             if scheduled_ns > MAX_SCHEDULE_NS {
@@ -308,7 +343,7 @@ impl Replay {
         }
         // The skipped requests are only known once the whole log has been read.
         if std::mem::take(&mut self.is_streaming) && self.shard == 0 {
-            kperf_sdk::warn!("{}", self.log.summary());
+            kperf_sdk::warn!("{}", log.summary());
         }
         Ok(false)
     }
@@ -322,31 +357,6 @@ impl Replay {
             .push_back(PendingRequest::FetchResourceVersion(fetch_template));
         self.resource_version.next_fetch_ns = scheduled_ns + RESOURCE_VERSION_TTL_NS;
     }
-}
-
-fn template(shape: &RequestShape) -> Template {
-    let series = format!("{} {}", shape.verb, shape.path);
-    let template = match shape.verb {
-        // Only a default: each watch request sets its own duration.
-        "WATCH" => Template::watch(series, &shape.path, Duration::from_secs(1)),
-        _ => Template::new(series, shape.method, &shape.path),
-    };
-    let template = match shape.content_type {
-        "" => template,
-        content_type => template.header("content-type", content_type),
-    };
-    let Some(user) = &shape.user else {
-        return template;
-    };
-    // The server adds `system:authenticated` automatically.
-    let groups = user
-        .groups
-        .iter()
-        .filter(|group| *group != "system:authenticated");
-    groups.fold(
-        template.header("impersonate-user", &user.name),
-        |template, group| template.header("impersonate-group", group),
-    )
 }
 
 kperf_sdk::export_generator!(Replay: ReactiveGenerator + ReplayGenerator, name = "replay");

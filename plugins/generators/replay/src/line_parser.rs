@@ -11,7 +11,7 @@ use crate::request_rewrite::{PathInfo, SkipReason};
 const UNREADABLE: SkipReason = "unreadable line";
 const OTHER_SERVICES: SkipReason = "log entry of a Google service other than GKE";
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Record<'a> {
     /// Start of the request in nanoseconds, from an origin that depends on the log. It is 0 for the end of a watch in
     /// Cloud Logging, which does not repeat the start time.
@@ -31,6 +31,12 @@ pub struct Record<'a> {
     pub body: Option<Cow<'a, str>>,
     /// The [`User`] that the server authorised, as JSON.
     pub user: Option<Cow<'a, str>>,
+    /// The [`User`] that impersonated `user`, as JSON.
+    pub(crate) impersonator: Option<Cow<'a, str>>,
+    /// The user agent, as a JSON string.
+    pub(crate) user_agent: Option<Cow<'a, str>>,
+    /// The `Status` of the response, as JSON.
+    pub(crate) status: Option<Cow<'a, str>>,
 }
 
 /// A user with groups, as the API server sees them.
@@ -64,8 +70,12 @@ struct Event<'a> {
     request_object: Option<&'a RawValue>,
     #[serde(alias = "User", borrow, default)]
     user: Option<&'a RawValue>,
-    #[serde(borrow, default)]
+    #[serde(alias = "ImpersonatedUser", borrow, default)]
     impersonated_user: Option<&'a RawValue>,
+    #[serde(alias = "UserAgent", borrow, default)]
+    user_agent: Option<&'a RawValue>,
+    #[serde(alias = "ResponseStatus", borrow, default)]
+    response_status: Option<&'a RawValue>,
 }
 
 /// Returns the JSON of an object in an event. Log Analytics exports objects as strings, and replaces oversized objects
@@ -109,6 +119,33 @@ impl<'a> Record<'a> {
         Self::from_trace_line(line).map(Some).ok_or(UNREADABLE)
     }
 
+    /// Returns the name of the user that the server authorised; empty if the log has none.
+    pub(crate) fn user_name(&self) -> String {
+        self.user.as_deref().map(user_name).unwrap_or_default()
+    }
+
+    pub(crate) fn impersonator_name(&self) -> Option<String> {
+        self.impersonator.as_deref().map(user_name)
+    }
+
+    /// Returns the user agent; empty if the log has none.
+    pub(crate) fn user_agent(&self) -> String {
+        let json = self.user_agent.as_deref();
+        json.and_then(|json| serde_json::from_str(json).ok())
+            .unwrap_or_default()
+    }
+
+    /// Returns the HTTP status of the response; 0 if the log has none.
+    pub(crate) fn status_code(&self) -> u16 {
+        #[derive(Deserialize)]
+        struct Status {
+            code: u16,
+        }
+        let json = self.status.as_deref();
+        json.and_then(|json| serde_json::from_str::<Status>(json).ok())
+            .map_or(0, |status| status.code)
+    }
+
     fn from_event(event: Event<'a>) -> Result<Option<Self>, ()> {
         let is_open = match &*event.stage {
             "ResponseComplete" | "Panic" => false,
@@ -117,6 +154,12 @@ impl<'a> Record<'a> {
         };
         let start_ns = rfc3339::parse_unix_ns(&event.request_received_timestamp).ok_or(())?;
         let end_ns = rfc3339::parse_unix_ns(&event.stage_timestamp).ok_or(())?;
+        let authenticated = event.user.and_then(embedded_json);
+        let impersonated = event.impersonated_user.and_then(embedded_json);
+        let (user, impersonator) = match impersonated.filter(|user| !user_name(user).is_empty()) {
+            Some(user) => (Some(user), authenticated),
+            None => (authenticated, None),
+        };
         Ok(Some(Self {
             start_ns,
             end_ns: end_ns.max(start_ns),
@@ -126,10 +169,10 @@ impl<'a> Record<'a> {
             uri: event.request_uri,
             is_gke: false,
             body: event.request_object.and_then(embedded_json),
-            user: event
-                .impersonated_user
-                .or(event.user)
-                .and_then(embedded_json),
+            user,
+            impersonator,
+            user_agent: event.user_agent.map(|agent| agent.get().into()),
+            status: event.response_status.and_then(embedded_json),
         }))
     }
 
@@ -152,6 +195,10 @@ impl<'a> Record<'a> {
         let (is_start, is_end) = (operation["first"] == true, operation["last"] == true);
         let ends_watch = verb == "watch" && is_end && !is_start;
         let user = text("/protoPayload/authenticationInfo/principalEmail");
+        let user_agent = entry.pointer("/protoPayload/requestMetadata/callerSuppliedUserAgent");
+        let code = entry
+            .pointer("/protoPayload/status/code")
+            .and_then(Value::as_u64);
         Some(Self {
             start_ns: if ends_watch { 0 } else { time_ns },
             end_ns: time_ns,
@@ -164,6 +211,9 @@ impl<'a> Record<'a> {
                 .pointer("/protoPayload/request")
                 .map(|body| body.to_string().into()),
             user: user.map(|user| json!({"username": user}).to_string().into()),
+            impersonator: None,
+            user_agent: user_agent.map(|agent| agent.to_string().into()),
+            status: code.map(|code| json!({"code": http_status(code)}).to_string().into()),
         })
     }
 
@@ -203,8 +253,30 @@ impl<'a> Record<'a> {
                 // Other tools write additional columns, such as the status code.
                 .filter(|body| body.starts_with(['{', '[']))
                 .map(Cow::Borrowed),
-            user: None,
+            ..Self::default()
         })
+    }
+}
+
+/// Returns the name of a [`User`] without parsing its groups.
+fn user_name(json: &str) -> String {
+    #[derive(Deserialize)]
+    struct Name {
+        username: String,
+    }
+    serde_json::from_str::<Name>(json)
+        .map(|user| user.username)
+        .unwrap_or_default()
+}
+
+/// Converts the `google.rpc.Code` of a Cloud Logging entry. Only success and 429 are distinguished from other errors.
+fn http_status(rpc_code: u64) -> u16 {
+    const OK: u64 = 0;
+    const RESOURCE_EXHAUSTED: u64 = 8;
+    match rpc_code {
+        OK => 200,
+        RESOURCE_EXHAUSTED => 429,
+        _ => 500,
     }
 }
 

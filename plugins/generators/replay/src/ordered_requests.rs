@@ -13,10 +13,10 @@ use std::{
 use kperf_sdk::Failure;
 
 use crate::{
-    line_parser::{Record, User},
+    line_parser::Record,
     line_reader::LineReader,
-    namespace_mapping::NamespaceRenamer,
-    request_rewrite::{Request, RequestShape, SkipReason},
+    replay_rules::ReplayRules,
+    request_rewrite::{Request, RequestShape, SkipReason, UNSELECTED_USER},
     watch_lookahead::{WATCH_READ_AHEAD_BYTES, WatchScanner},
 };
 
@@ -36,53 +36,6 @@ const PREDATES_LOG_NS: u64 = 10_000_000_000;
 /// Lines that are further out of order than this cause a warning. Only watches take longer than a minute.
 const OUT_OF_ORDER_THRESHOLD: Duration = Duration::from_secs(120);
 
-/// Decides which requests of a log are sent, and how.
-#[derive(Debug)]
-pub(crate) struct ReplayRules {
-    pub(crate) log: String,
-    pub(crate) rename: NamespaceRenamer,
-    pub(crate) writes: bool,
-    pub(crate) impersonate: bool,
-}
-
-impl ReplayRules {
-    pub(crate) fn build_request(&self, record: &mut Record<'_>) -> Result<Request, SkipReason> {
-        let mut request = Request::from_record(record, &self.rename, self.writes)?;
-        if self.impersonate {
-            let user = record.user.take();
-            let user = user.and_then(|user| serde_json::from_str::<User>(&user).ok());
-            let mut user = user.filter(|user| !user.name.is_empty());
-            for name in user
-                .iter_mut()
-                .flat_map(|user| std::iter::once(&mut user.name).chain(&mut user.groups))
-            {
-                *name = self.rename.user(name);
-            }
-            request.shape.user = user;
-        }
-        Ok(request)
-    }
-
-    /// Returns the request shapes of the whole log, stopping once the limit is exceeded. This is slow, because it reads
-    /// the entire log.
-    fn all_shapes(&self) -> Result<BTreeSet<RequestShape>, Failure> {
-        let mut lines = LineReader::open(&self.log)?;
-        let mut shapes = BTreeSet::new();
-        while shapes.len() <= MAX_SHAPES
-            && let Some(line) = lines.next()?
-        {
-            let record = Record::parse(line).ok().flatten();
-            let request = record.and_then(|mut record| self.build_request(&mut record).ok());
-            if let Some(request) = request
-                && !shapes.contains(&request.shape)
-            {
-                shapes.insert(request.shape);
-            }
-        }
-        Ok(shapes)
-    }
-}
-
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct TimedRequest {
     pub(crate) start_ns: u64,
@@ -98,6 +51,8 @@ struct LogStats {
     watches: u64,
     /// Time of the earliest Cloud Logging entry; `None` for other logs.
     gke_since_ns: Option<u64>,
+    /// The earliest start of a request, other than a watch, of a user who is not selected.
+    first_unselected_ns: Option<u64>,
     skipped: BTreeMap<SkipReason, u64>,
     latest_start_ns: u64,
     latest_end_ns: u64,
@@ -113,6 +68,14 @@ struct LogStats {
 impl LogStats {
     fn count_skipped(&mut self, reason: SkipReason) {
         *self.skipped.entry(reason).or_default() += 1;
+    }
+
+    fn add_unselected(&mut self, record: &Record<'_>) {
+        self.count_skipped(UNSELECTED_USER);
+        if record.verb != "watch" {
+            let first_ns = self.first_unselected_ns.unwrap_or(u64::MAX);
+            self.first_unselected_ns = Some(first_ns.min(record.start_ns));
+        }
     }
 
     fn add_time(&mut self, record: &Record<'_>) {
@@ -154,7 +117,7 @@ impl LogStats {
 }
 
 pub(crate) struct Log {
-    rules: ReplayRules,
+    pub(crate) rules: ReplayRules,
     lines: LineReader,
     watches: WatchScanner,
     buffer: BinaryHeap<Reverse<BufferedRequest>>,
@@ -228,7 +191,11 @@ impl Log {
             has_warned_out_of_order: false,
         };
         let mut lines = 0;
-        while log.can_read_ahead() && (lines < INITIAL_LINES || log.stats.is_empty()) {
+        // The requests of selected users may be too far apart to find within the time limit of a later call.
+        let fills_buffer = log.rules.users.is_filtering();
+        while log.can_read_ahead()
+            && (lines < INITIAL_LINES || log.stats.is_empty() || fills_buffer)
+        {
             log.read_line()?;
             lines += 1;
         }
@@ -247,17 +214,31 @@ impl Log {
         let end = log.lines.bytes_read + watch_read_ahead_bytes + u64::from(log.is_fully_read);
         log.watches.scan(&log.rules, end, u64::MAX)?;
         let first_request_ns = log.buffer.peek().map(|Reverse(first)| first.sort_key.0);
-        let since_ns =
-            first_request_ns.map_or(0, |start_ns| start_ns.saturating_sub(PREDATES_LOG_NS));
+        let log_start_ns = first_request_ns
+            .into_iter()
+            .chain(log.stats.first_unselected_ns)
+            .min();
+        let since_ns = log_start_ns.map_or(0, |start_ns| start_ns.saturating_sub(PREDATES_LOG_NS));
+        // Watches that predate the log start with the log, even if the first selected request is much later.
+        let has_earlier_watch = log
+            .watches
+            .first_since(0)
+            .is_some_and(|start_ns| start_ns < since_ns);
+        let earlier_watch_ns = log_start_ns.filter(|_| has_earlier_watch);
         // In Cloud Logging, watches that predate the log have the start time 0. They start at the log's earliest entry.
         let has_unknown_start = log.watches.first_since(since_ns) == Some(0);
         let assumed_watch_start_ns = log.stats.gke_since_ns.filter(|_| has_unknown_start);
         let first_watch_ns = log
             .watches
             .first_since(since_ns + u64::from(assumed_watch_start_ns.is_some()));
-        let candidates = [first_request_ns, first_watch_ns, assumed_watch_start_ns]
-            .into_iter()
-            .flatten();
+        let candidates = [
+            first_request_ns,
+            first_watch_ns,
+            earlier_watch_ns,
+            assumed_watch_start_ns,
+        ]
+        .into_iter()
+        .flatten();
         log.first_ns = candidates.min().unwrap_or(log.stats.latest_end_ns);
         log.now_ns = log.first_ns;
         Ok(log)
@@ -281,14 +262,20 @@ impl Log {
     /// impersonated.
     pub(crate) fn shapes(&self) -> Result<BTreeSet<RequestShape>, Failure> {
         if self.rules.impersonate && !self.is_fully_read {
-            return self.rules.all_shapes();
+            return self.rules.all_shapes(MAX_SHAPES);
         }
+        let shapes: BTreeSet<&RequestShape> =
+            self.pending().map(|request| &request.shape).collect();
+        Ok(shapes.into_iter().cloned().collect())
+    }
+
+    /// Returns the requests that have been read but not returned, in no particular order.
+    pub(crate) fn pending(&self) -> impl Iterator<Item = &Request> {
         let buffered = self
             .buffer
             .iter()
-            .map(|Reverse(buffered)| &buffered.request.shape);
-        let shapes: BTreeSet<&RequestShape> = buffered.chain(self.watches.shapes()).collect();
-        Ok(shapes.into_iter().cloned().collect())
+            .map(|Reverse(buffered)| &buffered.request);
+        buffered.chain(self.watches.requests())
     }
 
     fn can_read_ahead(&self) -> bool {
@@ -352,6 +339,7 @@ impl Log {
             return Ok(());
         }
         match self.rules.build_request(&mut record) {
+            Err(_) if !self.rules.selects(&record) => self.stats.add_unselected(&record),
             Err(reason) => self.stats.count_skipped(reason),
             Ok(_) if record.verb == "watch" => self.stats.watches += 1,
             Ok(request) => {
@@ -397,6 +385,9 @@ impl Log {
         };
         if let Some(warning) = warning {
             text.push_str(&format!("; {warning}"));
+        }
+        if !self.rules.users.factors.is_empty() {
+            text.push_str("; counted before scaling");
         }
         if self.stats.gke_since_ns.is_some() {
             text.push_str(

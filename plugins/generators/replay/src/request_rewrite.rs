@@ -10,6 +10,8 @@ use crate::{
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Request {
     pub(crate) shape: RequestShape,
+    /// The name of the recorded user; empty if the log has none.
+    pub(crate) user: String,
     /// Path and query.
     pub(crate) uri: String,
     pub(crate) body: Vec<u8>,
@@ -122,6 +124,7 @@ pub(crate) const STREAMING: SkipReason = "exec/attach/port-forward/proxy/log-fol
 pub(crate) const WRITES: SkipReason = "write (set `writes: true` to replay writes)";
 pub(crate) const WITHOUT_BODY: SkipReason = "write without a recorded body";
 pub(crate) const SECRETS: SkipReason = "write of a secret or token";
+pub(crate) const UNSELECTED_USER: SkipReason = "request of a user who is not selected";
 pub(crate) const UNKNOWN_METHOD: SkipReason = "request with an unknown method";
 
 impl Request {
@@ -154,6 +157,7 @@ impl Request {
                 content_type: "",
                 user: None,
             },
+            user: record.user_name(),
             uri: rename.path(path),
             body: Vec::new(),
             needs_resource_version: false,
@@ -207,6 +211,7 @@ pub struct PathInfo<'a> {
     pub subresource: &'a str,
     /// True if the path has no object name after the resource.
     pub is_collection: bool,
+    pub is_namespaced: bool,
     pub masked: String,
 }
 
@@ -238,6 +243,7 @@ impl<'a> PathInfo<'a> {
                 resource: "",
                 subresource: "",
                 is_collection: false,
+                is_namespaced: false,
                 masked,
             };
         };
@@ -258,6 +264,7 @@ impl<'a> PathInfo<'a> {
             resource,
             subresource,
             is_collection: rest.is_empty(),
+            is_namespaced: !namespace.is_empty(),
             masked,
         }
     }

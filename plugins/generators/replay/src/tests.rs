@@ -319,3 +319,34 @@ fn skips_request_with_out_of_range_timestamp() {
             .any(|(_, message)| message.contains("100 days"))
     );
 }
+
+fn as_user(user: &str, event: &str) -> String {
+    event.replacen('{', &format!(r#"{{"user":{{"username":"{user}"}},"#), 1)
+}
+
+#[test]
+fn scaling_spreads_copies_and_keeps_the_timing_of_other_users() {
+    let log = [
+        as_user("a", &event(0, 1, "get", "/a")),
+        as_user("b", &event(300, 1, "get", "/b")),
+    ];
+    let sent = replay_all(&open(&log.concat(), json!({"scale_users": {"a": 4}})).unwrap());
+    let expected = [
+        (100, "GET /a"),
+        (350, "GET /a"),
+        (400, "GET /b"),
+        (600, "GET /a"),
+        (850, "GET /a"),
+    ];
+    assert_eq!(sent, expected.map(|(ms, request)| (ms, request.to_owned())));
+}
+
+#[test]
+fn selected_watch_keeps_its_duration_within_the_log() {
+    let log = [
+        as_user("b", &event(60_000, 1, "get", "/readyz")),
+        as_user("a", &event(0, 65_000, "watch", "/api/v1/pods?watch=true")),
+    ];
+    let sent = replay_all(&open(&log.concat(), json!({"only_users": ["a"]})).unwrap());
+    assert_eq!(sent, [(100, "GET /api/v1/pods?watch=true 5s".to_owned())]);
+}

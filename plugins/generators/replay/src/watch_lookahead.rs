@@ -7,10 +7,8 @@ use kperf_sdk::Failure;
 use memchr::memmem::Finder;
 
 use crate::{
-    line_parser::Record,
-    line_reader::LineReader,
-    ordered_requests::{ReplayRules, TimedRequest},
-    request_rewrite::{Request, RequestShape},
+    line_parser::Record, line_reader::LineReader, ordered_requests::TimedRequest,
+    replay_rules::ReplayRules, request_rewrite::Request,
 };
 
 /// How far to read ahead. Clients end a watch after five to ten minutes, and 1000 req/s produce about 700 KB of log per
@@ -136,8 +134,8 @@ impl WatchScanner {
         self.pending.len()
     }
 
-    pub(crate) fn shapes(&self) -> impl Iterator<Item = &RequestShape> {
-        self.pending.values().map(|watch| &watch.request.shape)
+    pub(crate) fn requests(&self) -> impl Iterator<Item = &Request> {
+        self.pending.values().map(|watch| &watch.request)
     }
 
     pub(crate) fn needs_resource_version(&self) -> bool {

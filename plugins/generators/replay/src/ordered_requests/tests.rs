@@ -1,4 +1,5 @@
 use super::*;
+use crate::{namespace_mapping::NamespaceRenamer, user_selection::UserSelection};
 
 fn rules(log: &str) -> ReplayRules {
     ReplayRules {
@@ -6,6 +7,7 @@ fn rules(log: &str) -> ReplayRules {
         rename: NamespaceRenamer::default(),
         writes: false,
         impersonate: false,
+        users: UserSelection::default(),
     }
 }
 

@@ -2,15 +2,10 @@ use super::*;
 
 fn request(verb: &str, uri: &str, body: Option<&str>) -> Result<Request, SkipReason> {
     let record = Record {
-        start_ns: 0,
-        end_ns: 0,
-        is_open: false,
-        id: "".into(),
         verb: verb.into(),
         uri: uri.into(),
-        is_gke: false,
         body: body.map(Into::into),
-        user: None,
+        ..Record::default()
     };
     let rename = [("prod-*".to_owned(), "test-*".to_owned())];
     Request::from_record(

@@ -1,0 +1,149 @@
+//! `kperf-host top`: lists the most expensive users, user agents and request types of an audit log.
+//!
+//! The command is short for opening the built-in generator `replay`, which parses the log. With the label
+//! `traffic-summary`, the generator returns the sums as the body of its only template.
+
+use std::{
+    fs::File,
+    io::{self, Read},
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use anyhow::{Context as _, anyhow};
+use clap::{Args, ValueEnum};
+use kperf_results::{
+    terminal_summary::render_traffic,
+    traffic_summary::{Ranking, TrafficSummary},
+};
+use kperf_runtime::{DataFiles, Failure, OpenContext, PluginError, failure};
+use kperf_text::file::{self, FileError};
+
+use crate::{
+    cli::{
+        table::{self, ListFormat},
+        user_selection_flags::UserSelectionArgs,
+    },
+    plugins::Plugins,
+    process::exit_code::{Exit, ExitError, OrExit as _},
+};
+
+#[derive(Debug, Args)]
+#[command(after_long_help = "Examples:
+  # List the most expensive users, user agents and request types
+  kperf-host top examples/audit-logs/audit.log
+  # Show the requests of one user
+  kperf-host top examples/audit-logs/audit.log --only-user alice
+  # Print the 20 most frequent of each as JSON
+  kperf-host top examples/audit-logs/audit.log --sort-by count -n 20 -o json")]
+pub struct TopArgs {
+    /// Audit logs, in any format that `run` replays; - reads standard input.
+    ///
+    /// Several files, such as rotated logs or the logs of several API servers, are counted together.
+    #[arg(value_name = "FILE", required = true)]
+    pub logs: Vec<PathBuf>,
+    /// Rankings to list, separated by commas.
+    #[arg(
+        long,
+        value_name = "KEY",
+        value_delimiter = ',',
+        default_value = "time,count"
+    )]
+    pub sort_by: Vec<SortKey>,
+    /// Number of rows in each table.
+    #[arg(long, short = 'n', value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u16).range(1..=1000))]
+    pub limit: u16,
+    /// Output format.
+    #[arg(long, short, value_name = "FORMAT", default_value = "table")]
+    pub output: ListFormat,
+    #[command(flatten)]
+    pub users: UserSelectionArgs,
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+pub enum SortKey {
+    /// Total server time, without watches and other long-running requests.
+    Time,
+    /// Number of requests.
+    Count,
+    /// Number of responses with a status of 400 or above.
+    Errors,
+}
+
+impl SortKey {
+    fn ranking(self) -> Ranking {
+        match self {
+            Self::Time => Ranking::Time,
+            Self::Count => Ranking::Count,
+            Self::Errors => Ranking::Errors,
+        }
+    }
+}
+
+pub fn run(args: &TopArgs) -> Result<Exit, ExitError> {
+    let rankings: Vec<Ranking> = args.sort_by.iter().map(|key| key.ranking()).collect();
+    let summary = summarise(args)?.ranked(&rankings, args.limit.into());
+    let data = serde_json::to_value(&summary).or_exit(Exit::Failure)?;
+    let text = render_traffic(&summary, &rankings, args.limit.into());
+    table::print(args.output, &kperf_text::sanitise_json(&data), &text)?;
+    Ok(Exit::Success)
+}
+
+fn summarise(args: &TopArgs) -> Result<TrafficSummary, ExitError> {
+    let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
+    let plugin = plugins.load("replay").or_exit(Exit::Plugin)?;
+    let name = match args.logs.as_slice() {
+        [log] if log != Path::new("-") => log.display().to_string(),
+        _ => "the input".to_owned(),
+    };
+    let mut config = args.users.to_config();
+    config.insert("log".to_owned(), name.into());
+    let context = OpenContext {
+        shards: 1,
+        labels: vec![("traffic-summary", args.limit.to_string()).into()],
+        files: Some(Arc::new(ConcatenatedFiles(args.logs.clone()))),
+        ..OpenContext::default()
+    };
+    let generator = plugin
+        .open_generator(context, &config.into())
+        .map_err(to_exit_error)?;
+    let body = generator
+        .templates()
+        .first()
+        .map(|template| &*template.body);
+    serde_json::from_slice(body.unwrap_or_default())
+        .context("plugin replay returned an invalid traffic summary")
+        .or_exit(Exit::Plugin)
+}
+
+/// A failure that the plugin returns describes a problem of the input.
+fn to_exit_error(error: PluginError) -> ExitError {
+    match &error.details().plugin_message {
+        Some(message) => Exit::Usage.with_error(anyhow!("{message}")),
+        None => Exit::Plugin.with_error(anyhow!("{error}")),
+    }
+}
+
+/// Presents the user's files to the plugin as one file, under any name.
+#[derive(Debug)]
+struct ConcatenatedFiles(Vec<PathBuf>);
+
+impl DataFiles for ConcatenatedFiles {
+    fn open(&self, _: &str) -> Result<Box<dyn Read + Send>, Failure> {
+        let mut all: Box<dyn Read + Send> = Box::new(io::empty());
+        for path in &self.0 {
+            let content = if path == Path::new("-") {
+                file::stream(io::stdin())
+            } else {
+                File::open(path).and_then(file::stream)
+            };
+            let content = content.map_err(|error| {
+                let (path, problem) = (path.clone(), error.into());
+                failure("invalid", FileError { path, problem }.to_string())
+            })?;
+            // The last line of a file may lack its line feed.
+            all = Box::new(all.chain(content).chain(&b"\n"[..]));
+        }
+        Ok(all)
+    }
+}

@@ -1,0 +1,139 @@
+//! Selects users by name, with patterns in which `*` matches any text.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The range of a user's scale factor. One plugin call reads all requests that are dropped between two sent requests,
+/// and its time limit sets the minimum.
+const SCALE_FACTORS: std::ops::RangeInclusive<f64> = 0.01..=1000.0;
+
+/// The users whose requests are replayed, and the factors by which their load is scaled.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct UserSelection {
+    /// Empty means all users.
+    pub(crate) only: Vec<String>,
+    pub(crate) excluded: Vec<String>,
+    pub(crate) factors: BTreeMap<String, f64>,
+}
+
+impl UserSelection {
+    /// Returns true if some users may be left out.
+    pub(crate) fn is_filtering(&self) -> bool {
+        !self.only.is_empty() || !self.excluded.is_empty()
+    }
+
+    pub(crate) fn contains(&self, user: &str) -> bool {
+        let has_match = |patterns: &[String]| patterns.iter().any(|pattern| matches(pattern, user));
+        (self.only.is_empty() || has_match(&self.only)) && !has_match(&self.excluded)
+    }
+
+    /// Returns the longest scale pattern that matches the user, and its factor.
+    pub(crate) fn scale(&self, user: &str) -> Option<(&str, f64)> {
+        self.factors
+            .iter()
+            .filter(|(pattern, _)| matches(pattern, user))
+            .max_by_key(|(pattern, _)| pattern.bytes().filter(|byte| *byte != b'*').count())
+            .map(|(pattern, factor)| (pattern.as_str(), *factor))
+    }
+
+    /// Returns a message if a scale factor is out of range.
+    pub(crate) fn invalid_factor(&self) -> Option<String> {
+        let mut factors = self.factors.iter();
+        let (pattern, factor) = factors.find(|(_, factor)| !SCALE_FACTORS.contains(*factor))?;
+        Some(format!(
+            "the factor of `{pattern}` is {factor}, but must be between {} and {}; to send no requests of a user, exclude the user",
+            SCALE_FACTORS.start(),
+            SCALE_FACTORS.end()
+        ))
+    }
+
+    /// Returns the patterns without a wildcard that select or scale a user.
+    pub(crate) fn named_users(&self) -> impl Iterator<Item = &str> {
+        let patterns = self.only.iter().chain(self.factors.keys());
+        patterns
+            .map(String::as_str)
+            .filter(|pattern| !pattern.contains('*'))
+    }
+}
+
+/// The patterns of a selection that no user has matched yet, each with its configuration key.
+pub(crate) struct UnmatchedPatterns<'a> {
+    selection: &'a UserSelection,
+    patterns: BTreeSet<(&'static str, &'a str)>,
+}
+
+const SCALE_KEY: &str = "scale_users";
+
+impl<'a> UnmatchedPatterns<'a> {
+    pub(crate) fn new(selection: &'a UserSelection) -> Self {
+        let only = selection
+            .only
+            .iter()
+            .map(|pattern| ("only_users", &**pattern));
+        let excluded = selection
+            .excluded
+            .iter()
+            .map(|pattern| ("exclude_users", &**pattern));
+        let scaled = selection
+            .factors
+            .keys()
+            .map(|pattern| (SCALE_KEY, &**pattern));
+        Self {
+            selection,
+            patterns: only.chain(excluded).chain(scaled).collect(),
+        }
+    }
+
+    /// Removes the patterns that match a user. Scaling a user who is not selected has no effect, so it is no match.
+    pub(crate) fn observe(&mut self, user: &str) {
+        let selection = self.selection;
+        self.patterns.retain(|(key, pattern)| {
+            !matches(pattern, user) || *key == SCALE_KEY && !selection.contains(user)
+        });
+    }
+
+    /// Returns the configuration key of an unmatched pattern, and a description of the problem.
+    pub(crate) fn first(&self) -> Option<(&'static str, String)> {
+        let (key, pattern) = *self.patterns.first()?;
+        let is_limited = key == SCALE_KEY && self.selection.is_filtering();
+        let user = if is_limited { "selected user" } else { "user" };
+        Some((key, format!("`{pattern}` matches no {user}")))
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.patterns.is_empty()
+    }
+}
+
+fn matches(pattern: &str, name: &str) -> bool {
+    let Some((prefix, rest)) = pattern.split_once('*') else {
+        return pattern == name;
+    };
+    let (middle, suffix) = rest.rsplit_once('*').unwrap_or(("", rest));
+    name.strip_prefix(prefix)
+        .and_then(|name| name.strip_suffix(suffix))
+        .and_then(|name| {
+            let mut parts = middle.split('*');
+            parts.try_fold(name, |rest, part| Some(rest.split_once(part)?.1))
+        })
+        .is_some()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn wildcards_match_any_text() {
+        for (pattern, name, expected) in [
+            ("alice", "alice", true),
+            ("alice", "alice2", false),
+            ("*", "", true),
+            ("system:node:*", "system:node:a", true),
+            ("*controller*", "system:kube-controller-manager", true),
+            ("a*b*c*d", "a-c-b-d", false),
+            ("ab*ba", "aba", false),
+        ] {
+            assert_eq!(matches(pattern, name), expected, "{pattern} {name}");
+        }
+    }
+}
