@@ -77,6 +77,13 @@ pub(crate) fn count_error(errors: &mut BTreeMap<String, u64>, key: String, count
     }
 }
 
+/// Returns true if an API server responds with this error status only after the request has passed authentication,
+/// authorisation and API Priority and Fairness. The server measures the duration of only those requests.
+#[must_use]
+pub fn reaches_handler(status: u16) -> bool {
+    status >= 400 && !matches!(status, 401 | 403 | 429)
+}
+
 /// Counters by name; see [`counter`].
 pub type Counters = BTreeMap<&'static str, u64>;
 
@@ -101,6 +108,11 @@ pub mod counter {
     /// Uncompressed size of the response bodies. Only in the counters of a series. Watches and truncated compressed
     /// bodies count with their received size.
     pub const UNCOMPRESSED_BYTES: &str = "uncompressed_bytes";
+    /// Pages of paginated lists after the first page. Only in the counters of a series.
+    pub const EXTRA_PAGES: &str = "extra_pages";
+    /// Total service time, in microseconds, of the failed requests that [reached a handler](super::reaches_handler).
+    /// The latency histograms exclude these requests. Only in the counters of a series.
+    pub const FAILED_SERVICE_US: &str = "failed_service_us";
     /// Connections on which the server sent a GOAWAY.
     pub const GOAWAYS: &str = "goaways";
     /// Connections that were reopened during the phase.
@@ -164,6 +176,8 @@ pub struct ShardReport {
     pub sending_cpu_wait: Duration,
     /// Maximum time that a request waited past its scheduled time because all clients were busy.
     pub max_client_wait: Duration,
+    /// The longest time without a successful response.
+    pub longest_gap: Duration,
     /// The engine's own delay of each request in nanoseconds: from when the request was scheduled and a client was
     /// idle, until the request was sent. In a closed loop, it starts at the receipt of the client's previous response.
     pub send_lag: TimeHistogram,

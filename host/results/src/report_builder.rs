@@ -471,7 +471,15 @@ fn phase_metrics(result: &PhaseResult) -> Vec<Metric> {
     }
     // A benchmark's bulk operations have no shards, and do not use the engine's connections.
     if !result.shards.is_empty() {
-        metrics.extend(stream_wait_metrics(&result.streams().waits, sent));
+        let waits = result.streams().waits;
+        let mean_wait_ns = waits.mean() * waits.len() as f64 / sent.max(1) as f64;
+        metrics.extend(stream_wait_metrics(&waits, sent));
+        metrics.push(Metric::new("stream_wait_mean", mean_wait_ns / 1e9, "seconds"));
+        metrics.push(Metric::new("send_lag_mean", lag.mean() / 1e9, "seconds"));
+    }
+    // A gap of the whole load is a gap of every shard.
+    if let Some(gap) = result.shards.iter().map(|shard| shard.longest_gap).min() {
+        metrics.push(Metric::new("longest_gap", gap.as_secs_f64(), "seconds"));
     }
     metrics
 }

@@ -46,7 +46,7 @@ pub use parse::ParseError;
 pub use server_metric_names::{SERVER_LABELS, SERVER_METRICS};
 
 /// Names of all metrics and counters of a load, except for the server's own metrics.
-pub const LOAD_METRICS: [&str; 30] = [
+pub const LOAD_METRICS: [&str; 35] = [
     "achieved_rate",
     "received_rate",
     "cpu",
@@ -56,9 +56,12 @@ pub const LOAD_METRICS: [&str; 30] = [
     "send_lag_p50",
     "send_lag_p99",
     "send_lag_max",
+    "send_lag_mean",
     "stream_wait_p50",
     "stream_wait_p99",
     "stream_wait_max",
+    "stream_wait_mean",
+    "longest_gap",
     "succeeded",
     "failed",
     counter::SCHEDULED,
@@ -70,6 +73,8 @@ pub const LOAD_METRICS: [&str; 30] = [
     counter::WATCH_EVENTS,
     counter::WATCHES_ENDED,
     counter::UNCOMPRESSED_BYTES,
+    counter::EXTRA_PAGES,
+    counter::FAILED_SERVICE_US,
     counter::GOAWAYS,
     counter::REDIALS,
     counter::RESENT,

@@ -100,7 +100,7 @@ pub const SUPPORTED_PACKAGES: [(&str, &str); 5] = [
     ("kperf:core", "0.1.0"),
     ("kperf:workload", "0.1.0"),
     ("kperf:report", "0.1.0"),
-    ("kperf:benchmark", "0.1.3"),
+    ("kperf:benchmark", "0.1.4"),
     ("kperf:tool", "0.1.0"),
 ];
 

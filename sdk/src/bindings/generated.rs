@@ -177,7 +177,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.3")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.4")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]bulk"]
             fn drop(_: i32, );
@@ -225,7 +225,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.3")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.4")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]webhook"]
             fn drop(_: i32, );
@@ -302,7 +302,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.3")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.4")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]call"]
             fn drop(_: i32, );
@@ -359,7 +359,7 @@ pub mod kperf {
           }
           let ptr5 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.3")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.4")]
           unsafe extern "C" {
             #[link_name = "create-namespace"]
             fn wit_import6(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -446,7 +446,7 @@ pub mod kperf {
           let len0 = vec0.len();
           let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.3")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.4")]
           unsafe extern "C" {
             #[link_name = "delete-namespace"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -545,7 +545,7 @@ pub mod kperf {
           }
           let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.3")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.4")]
           unsafe extern "C" {
             #[link_name = "wait-namespaces-gone"]
             fn wit_import3(_: *mut u8, _: usize, _: i64, _: *mut u8, );
@@ -636,7 +636,7 @@ pub mod kperf {
           let len0 = vec0.len();
           let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.3")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.4")]
           unsafe extern "C" {
             #[link_name = "create"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -734,7 +734,7 @@ pub mod kperf {
           let len0 = vec0.len();
           let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.3")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.4")]
           unsafe extern "C" {
             #[link_name = "apply"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -841,7 +841,7 @@ pub mod kperf {
           let len4 = vec4.len();
           let ptr5 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.3")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.4")]
           unsafe extern "C" {
             #[link_name = "get"]
             fn wit_import6(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -951,7 +951,7 @@ pub mod kperf {
           let len6 = vec6.len();
           let ptr7 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.3")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.4")]
           unsafe extern "C" {
             #[link_name = "list"]
             fn wit_import8(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -1079,7 +1079,7 @@ pub mod kperf {
           let len7 = vec7.len();
           let ptr8 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.3")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.4")]
           unsafe extern "C" {
             #[link_name = "patch"]
             fn wit_import9(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -1182,7 +1182,7 @@ pub mod kperf {
           let len4 = vec4.len();
           let ptr5 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.3")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.4")]
           unsafe extern "C" {
             #[link_name = "delete"]
             fn wit_import6(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -1282,7 +1282,7 @@ pub mod kperf {
           let len6 = vec6.len();
           let ptr7 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.3")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.4")]
           unsafe extern "C" {
             #[link_name = "delete-all"]
             fn wit_import8(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -1365,7 +1365,7 @@ pub mod kperf {
             let len1 = vec1.len();
 
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.3")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.4")]
             unsafe extern "C" {
               #[link_name = "[constructor]bulk"]
               fn wit_import2(_: *mut u8, _: usize, _: f64, _: i32, _: i32, _: i32, _: i32, ) -> i32;
@@ -1470,7 +1470,7 @@ pub mod kperf {
             }
             let ptr13 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.3")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.4")]
             unsafe extern "C" {
               #[link_name = "[method]bulk.push"]
               fn wit_import14(_: i32, _: *mut u8, _: usize, _: *mut u8, );
@@ -1558,7 +1558,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 56+4*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.3")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.4")]
             unsafe extern "C" {
               #[link_name = "[method]bulk.finish"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -1710,7 +1710,7 @@ pub mod kperf {
             let len0 = vec0.len();
             let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.3")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.4")]
             unsafe extern "C" {
               #[link_name = "[static]webhook.start"]
               fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -1815,7 +1815,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 2*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.3")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.4")]
             unsafe extern "C" {
               #[link_name = "[method]webhook.client-config"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -1851,7 +1851,7 @@ pub mod kperf {
           unsafe {
 
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.3")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.4")]
             unsafe extern "C" {
               #[link_name = "[method]webhook.delay"]
               fn wit_import0(_: i32, _: i64, );
@@ -1880,7 +1880,7 @@ pub mod kperf {
           unsafe {
 
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.3")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.4")]
             unsafe extern "C" {
               #[link_name = "[method]webhook.calls"]
               fn wit_import0(_: i32, ) -> i64;
@@ -1919,7 +1919,7 @@ pub mod kperf {
             let CallTimes{ after_ms:after_ms1, every_ms:every_ms1, } = times;
             let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.3")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.4")]
             unsafe extern "C" {
               #[link_name = "[static]call.fetch"]
               fn wit_import3(_: *mut u8, _: usize, _: i64, _: i64, _: *mut u8, );
@@ -2033,7 +2033,7 @@ pub mod kperf {
             let CallTimes{ after_ms:after_ms5, every_ms:every_ms5, } = times;
             let ptr6 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.3")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.4")]
             unsafe extern "C" {
               #[link_name = "[static]call.exec"]
               fn wit_import7(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: i64, _: i64, _: *mut u8, );
@@ -2123,7 +2123,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 24+4*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.3")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.4")]
             unsafe extern "C" {
               #[link_name = "[method]call.next"]
               fn wit_import1(_: i32, _: i64, _: *mut u8, );
@@ -2389,7 +2389,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.3")]
+          #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.4")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]tracker"]
             fn drop(_: i32, );
@@ -2537,7 +2537,7 @@ pub mod kperf {
             }
             let ptr20 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.3")]
+            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.4")]
             unsafe extern "C" {
               #[link_name = "[static]tracker.start"]
               fn wit_import21(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -2628,7 +2628,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 40+2*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.3")]
+            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.4")]
             unsafe extern "C" {
               #[link_name = "[method]tracker.counts"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -2701,7 +2701,7 @@ pub mod kperf {
             let len0 = vec0.len();
             let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.3")]
+            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.4")]
             unsafe extern "C" {
               #[link_name = "[method]tracker.wait"]
               fn wit_import2(_: i32, _: *mut u8, _: usize, _: i64, _: i64, _: *mut u8, );
@@ -2796,7 +2796,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 2*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.3")]
+            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.4")]
             unsafe extern "C" {
               #[link_name = "[method]tracker.objects"]
               fn wit_import1(_: i32, _: i64, _: *mut u8, );
@@ -2939,7 +2939,7 @@ pub mod kperf {
             let len7 = vec7.len();
             let ptr8 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.3")]
+            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.4")]
             unsafe extern "C" {
               #[link_name = "[method]tracker.report-latency"]
               fn wit_import9(_: i32, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -3042,7 +3042,7 @@ pub mod kperf {
           unsafe {
 
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.3")]
+            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.4")]
             unsafe extern "C" {
               #[link_name = "[method]tracker.report-objects"]
               fn wit_import0(_: i32, );
@@ -3070,7 +3070,7 @@ pub mod kperf {
           unsafe {
 
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.3")]
+            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.4")]
             unsafe extern "C" {
               #[link_name = "[method]tracker.stop"]
               fn wit_import0(_: i32, );
@@ -3157,7 +3157,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/load@0.1.3")]
+          #[link(wasm_import_module = "kperf:benchmark/load@0.1.4")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]phase"]
             fn drop(_: i32, );
@@ -3201,7 +3201,7 @@ pub mod kperf {
           let len1 = vec1.len();
           let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/load@0.1.3")]
+          #[link(wasm_import_module = "kperf:benchmark/load@0.1.4")]
           unsafe extern "C" {
             #[link_name = "validate"]
             fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: i32, _: *mut u8, );
@@ -3302,7 +3302,7 @@ pub mod kperf {
             let len1 = vec1.len();
             let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/load@0.1.3")]
+            #[link(wasm_import_module = "kperf:benchmark/load@0.1.4")]
             unsafe extern "C" {
               #[link_name = "[static]phase.start"]
               fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: i32, _: *mut u8, );
@@ -3394,7 +3394,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/load@0.1.3")]
+            #[link(wasm_import_module = "kperf:benchmark/load@0.1.4")]
             unsafe extern "C" {
               #[link_name = "[method]phase.ended-within"]
               fn wit_import1(_: i32, _: i64, _: *mut u8, );
@@ -3485,7 +3485,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 64+4*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/load@0.1.3")]
+            #[link(wasm_import_module = "kperf:benchmark/load@0.1.4")]
             unsafe extern "C" {
               #[link_name = "[method]phase.wait"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -3599,7 +3599,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 64+4*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/load@0.1.3")]
+            #[link(wasm_import_module = "kperf:benchmark/load@0.1.4")]
             unsafe extern "C" {
               #[link_name = "[method]phase.stop"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -3780,7 +3780,7 @@ pub mod kperf {
           }
           let ptr6 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/nodes@0.1.3")]
+          #[link(wasm_import_module = "kperf:benchmark/nodes@0.1.4")]
           unsafe extern "C" {
             #[link_name = "add-pool"]
             fn wit_import7(_: *mut u8, _: usize, _: i32, _: i32, _: i32, _: i32, _: *mut u8, _: usize, _: *mut u8, );
@@ -3866,7 +3866,7 @@ pub mod kperf {
           let len0 = vec0.len();
           let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/nodes@0.1.3")]
+          #[link(wasm_import_module = "kperf:benchmark/nodes@0.1.4")]
           unsafe extern "C" {
             #[link_name = "delete-pool"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -4031,7 +4031,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/servers@0.1.3")]
+          #[link(wasm_import_module = "kperf:benchmark/servers@0.1.4")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]reading"]
             fn drop(_: i32, );
@@ -4093,7 +4093,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/servers@0.1.3")]
+          #[link(wasm_import_module = "kperf:benchmark/servers@0.1.4")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]probe"]
             fn drop(_: i32, );
@@ -4126,7 +4126,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.3")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.4")]
             unsafe extern "C" {
               #[link_name = "[static]reading.start"]
               fn wit_import1(_: *mut u8, );
@@ -4218,7 +4218,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.3")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.4")]
             unsafe extern "C" {
               #[link_name = "[method]reading.answered"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -4352,7 +4352,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.3")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.4")]
             unsafe extern "C" {
               #[link_name = "[method]reading.measures"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -4473,6 +4473,92 @@ pub mod kperf {
           }
         }
       }
+      #[allow(unused_unsafe, clippy::all)]
+      /// Scrapes the servers' metrics for `run.diagnose`, which uses the checkpoints nearest to the start and to the end of a part.
+      /// Take a checkpoint before a load starts and after it has ended. The call waits up to the timeout, and a slower scrape
+      /// continues in the background. A failed scrape is not an error, because the diagnosis reports what is missing. Failure codes:
+      /// `interrupted`, `too-many` (at most 1000 per run). Since 0.1.4.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// servers::checkpoint(10_000)?;
+      /// # Ok(()) }
+      /// ```
+      #[allow(async_fn_in_trait)]
+      pub fn checkpoint(timeout_ms: u64,) -> ::core::result::Result<(),Failure>{
+        unsafe {
+
+          #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+          #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+          struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
+          let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
+          let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
+          #[cfg(target_arch = "wasm32")]
+          #[link(wasm_import_module = "kperf:benchmark/servers@0.1.4")]
+          unsafe extern "C" {
+            #[link_name = "checkpoint"]
+            fn wit_import1(_: i64, _: *mut u8, );
+          }
+
+          #[cfg(not(target_arch = "wasm32"))]
+          unsafe extern "C" fn wit_import1(_: i64, _: *mut u8, ) { unreachable!() }
+          wit_import1(_rt::as_i64(&timeout_ms), ptr0);
+          let l2 = i32::from(*ptr0.add(0).cast::<u8>());
+          let result18 = match l2 {
+            0 => {
+              let e = ();
+              Ok(e)
+            }
+            1 => {
+              let e = {
+                let l3 = *ptr0.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l4 = *ptr0.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let len5 = l4;
+                let bytes5 = _rt::Vec::from_raw_parts(l3.cast(), len5, len5);
+                let l6 = *ptr0.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l7 = *ptr0.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let len8 = l7;
+                let bytes8 = _rt::Vec::from_raw_parts(l6.cast(), len8, len8);
+                let l9 = *ptr0.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l10 = *ptr0.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let base17 = l9;
+                let len17 = l10;
+                let mut result17 = _rt::Vec::with_capacity(len17);
+                for i in 0..len17 {
+                  let base = base17.add(i * (4*::core::mem::size_of::<*const u8>()));
+                  let e17 = {
+                    let l11 = *base.add(0).cast::<*mut u8>();
+                    let l12 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len13 = l12;
+                    let bytes13 = _rt::Vec::from_raw_parts(l11.cast(), len13, len13);
+                    let l14 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l15 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len16 = l15;
+                    let bytes16 = _rt::Vec::from_raw_parts(l14.cast(), len16, len16);
+
+                    super::super::super::kperf::core::vocabulary::Label{
+                      key: _rt::string_lift(bytes13),
+                      value: _rt::string_lift(bytes16),
+                    }
+                  };
+                  result17.push(e17);
+                }
+                _rt::cabi_dealloc(base17, len17 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                super::super::super::kperf::core::vocabulary::Failure{
+                  code: _rt::string_lift(bytes5),
+                  message: _rt::string_lift(bytes8),
+                  hints: result17,
+                }
+              };
+              Err(e)
+            }
+            _ => _rt::invalid_enum_discriminant(),
+          };
+          result18
+        }
+      }
       impl Probe {
         #[allow(unused_unsafe, clippy::all)]
         /// Starts polling at the given interval, at least 10 ms. Failure codes: `invalid`, `too-many` (at most 16 may be open).
@@ -4493,7 +4579,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.3")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.4")]
             unsafe extern "C" {
               #[link_name = "[static]probe.start"]
               fn wit_import1(_: i64, _: *mut u8, );
@@ -4580,7 +4666,7 @@ pub mod kperf {
           unsafe {
 
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.3")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.4")]
             unsafe extern "C" {
               #[link_name = "[method]probe.pause"]
               fn wit_import0(_: i32, _: i32, );
@@ -4612,7 +4698,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 24]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.3")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.4")]
             unsafe extern "C" {
               #[link_name = "[method]probe.found"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -4685,7 +4771,7 @@ pub mod kperf {
           let len0 = vec0.len();
           let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/prometheus@0.1.3")]
+          #[link(wasm_import_module = "kperf:benchmark/prometheus@0.1.4")]
           unsafe extern "C" {
             #[link_name = "query"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -4856,7 +4942,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.3")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.4")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]program"]
             fn drop(_: i32, );
@@ -4906,6 +4992,101 @@ pub mod kperf {
           f.debug_struct("Second").field("begin-ns", &self.begin_ns).field("sent", &self.sent).field("succeeded", &self.succeeded).field("failed", &self.failed).field("response-p50-ns", &self.response_p50_ns).field("response-p99-ns", &self.response_p99_ns).finish()
         }
       }
+      /// Statistics of all requests of a part. Timeouts count with the time until they were cancelled. Requests that were never sent
+      /// count with the longest response time of the part. Other failures have no latency.
+      #[repr(C)]
+      #[derive(Clone, Copy, PartialEq)]
+      pub struct RequestStats {
+        /// Requests that were scheduled, whether or not they were sent.
+        pub scheduled: u64,
+        /// Requests that were sent and failed.
+        pub failed: u64,
+        /// Requests that were never sent, because all clients were busy until the end of the part.
+        pub never_sent: u64,
+        /// Median response time; none if no request has a latency.
+        pub p50_seconds: ::core::option::Option<f64>,
+        /// 99th percentile of the response time; none if no request has a latency.
+        pub p99_seconds: ::core::option::Option<f64>,
+        /// The longest time without a successful response; none for bulks.
+        pub longest_gap_seconds: ::core::option::Option<f64>,
+      }
+      impl ::core::fmt::Debug for RequestStats {
+        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+          f.debug_struct("RequestStats").field("scheduled", &self.scheduled).field("failed", &self.failed).field("never-sent", &self.never_sent).field("p50-seconds", &self.p50_seconds).field("p99-seconds", &self.p99_seconds).field("longest-gap-seconds", &self.longest_gap_seconds).finish()
+        }
+      }
+      /// The requests of a part, compared with those of a baseline.
+      #[derive(Clone, PartialEq)]
+      pub struct LoadImpact {
+        /// The requests of the baseline.
+        pub baseline: RequestStats,
+        /// The requests of the part.
+        pub measured: RequestStats,
+        /// The statistics that worsened significantly: `p50`, `p99`, `errors`, `gap`. Empty if the load was not degraded.
+        pub worsened: _rt::Vec::<_rt::String>,
+        /// False if the load generator's own delays may have caused or hidden the impact.
+        pub is_valid: bool,
+      }
+      impl ::core::fmt::Debug for LoadImpact {
+        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+          f.debug_struct("LoadImpact").field("baseline", &self.baseline).field("measured", &self.measured).field("worsened", &self.worsened).field("is-valid", &self.is_valid).finish()
+        }
+      }
+      /// The mean time per request that was spent in one component.
+      #[derive(Clone, PartialEq)]
+      pub struct ComponentTime {
+        /// `client`, `network`, `apf_queue`, `webhook`, `etcd`, `apiserver` or `unattributed`. Later versions may add components.
+        pub component: _rt::String,
+        /// The time in the baseline; none if there is no baseline.
+        pub baseline_seconds: ::core::option::Option<f64>,
+        /// The time minus the baseline's, which may be negative. Without a baseline, the whole time.
+        pub added_seconds: f64,
+      }
+      impl ::core::fmt::Debug for ComponentTime {
+        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+          f.debug_struct("ComponentTime").field("component", &self.component).field("baseline-seconds", &self.baseline_seconds).field("added-seconds", &self.added_seconds).finish()
+        }
+      }
+      /// A finding for the report; see `report_finding`.
+      #[derive(Clone, PartialEq)]
+      pub struct DiagnosisFinding {
+        /// `info` or `warning`.
+        pub severity: _rt::String,
+        /// `diagnosis/restart`, `diagnosis/rejections`, `diagnosis/instance` or `diagnosis/incomplete`. Later versions may add codes.
+        pub code: _rt::String,
+        /// One sentence.
+        pub message: _rt::String,
+      }
+      impl ::core::fmt::Debug for DiagnosisFinding {
+        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+          f.debug_struct("DiagnosisFinding").field("severity", &self.severity).field("code", &self.code).field("message", &self.message).finish()
+        }
+      }
+      /// A breakdown of latency into components, and its cause.
+      #[derive(Clone, PartialEq)]
+      pub struct Diagnosis {
+        /// The components that could be measured. Empty if no request has a latency.
+        pub components: _rt::Vec::<ComponentTime>,
+        /// The component that explains at least two thirds of the added latency, if there is one.
+        pub cause: ::core::option::Option<_rt::String>,
+        /// The fraction of the added latency that the cause explains; 0 if there is no cause.
+        pub cause_share: f64,
+        /// True if the load generator itself added most of the latency, so that the result does not describe the server.
+        pub is_generator_limited: bool,
+        /// The components as text, for example "+3.1s per request: APF queue 2.9s (94%), API server 200ms (6%)".
+        pub breakdown: _rt::String,
+        /// Describes the cause, or the reason why none is named. The text can follow "Cause: ".
+        pub explanation: _rt::String,
+        /// Describes how the API servers were short of CPU or memory; none if they were not.
+        pub server_pressure: ::core::option::Option<_rt::String>,
+        /// Events that a breakdown does not show, and notes about missing metrics.
+        pub findings: _rt::Vec::<DiagnosisFinding>,
+      }
+      impl ::core::fmt::Debug for Diagnosis {
+        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+          f.debug_struct("Diagnosis").field("components", &self.components).field("cause", &self.cause).field("cause-share", &self.cause_share).field("is-generator-limited", &self.is_generator_limited).field("breakdown", &self.breakdown).field("explanation", &self.explanation).field("server-pressure", &self.server_pressure).field("findings", &self.findings).finish()
+        }
+      }
       #[allow(unused_unsafe, clippy::all)]
       /// Reads a text file of at most 4 MiB. `path` is relative to the `--files` directory. Credentials files cannot be read. Failure
       /// codes: `not-found`, `denied`, `too-large`, `invalid`.
@@ -4930,7 +5111,7 @@ pub mod kperf {
           let len0 = vec0.len();
           let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.3")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.4")]
           unsafe extern "C" {
             #[link_name = "read-file"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -5034,7 +5215,7 @@ pub mod kperf {
           }
           let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.3")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.4")]
           unsafe extern "C" {
             #[link_name = "validate-command"]
             fn wit_import3(_: *mut u8, _: usize, _: i32, _: *mut u8, );
@@ -5134,7 +5315,7 @@ pub mod kperf {
             }
             let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/run@0.1.3")]
+            #[link(wasm_import_module = "kperf:benchmark/run@0.1.4")]
             unsafe extern "C" {
               #[link_name = "[static]program.start"]
               fn wit_import3(_: *mut u8, _: usize, _: i32, _: *mut u8, );
@@ -5226,7 +5407,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/run@0.1.3")]
+            #[link(wasm_import_module = "kperf:benchmark/run@0.1.4")]
             unsafe extern "C" {
               #[link_name = "[method]program.wait"]
               fn wit_import1(_: i32, _: i64, _: *mut u8, );
@@ -5318,7 +5499,7 @@ pub mod kperf {
         unsafe {
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.3")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.4")]
           unsafe extern "C" {
             #[link_name = "now-ns"]
             fn wit_import0() -> i64;
@@ -5350,7 +5531,7 @@ pub mod kperf {
           let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
           let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.3")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.4")]
           unsafe extern "C" {
             #[link_name = "sleep"]
             fn wit_import1(_: i64, _: *mut u8, );
@@ -5435,7 +5616,7 @@ pub mod kperf {
           let len0 = vec0.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.3")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.4")]
           unsafe extern "C" {
             #[link_name = "progress"]
             fn wit_import1(_: *mut u8, _: usize, _: i64, _: i64, );
@@ -5463,7 +5644,7 @@ pub mod kperf {
           let len0 = vec0.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.3")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.4")]
           unsafe extern "C" {
             #[link_name = "describe"]
             fn wit_import1(_: *mut u8, _: usize, );
@@ -5494,7 +5675,7 @@ pub mod kperf {
           let len1 = vec1.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.3")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.4")]
           unsafe extern "C" {
             #[link_name = "report-fact"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, _: usize, );
@@ -5545,7 +5726,7 @@ pub mod kperf {
           }
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.3")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.4")]
           unsafe extern "C" {
             #[link_name = "report-metric"]
             fn wit_import6(_: *mut u8, _: usize, _: f64, _: *mut u8, _: usize, _: *mut u8, _: usize, );
@@ -5596,7 +5777,7 @@ pub mod kperf {
           let len5 = vec5.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.3")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.4")]
           unsafe extern "C" {
             #[link_name = "report-distribution"]
             fn wit_import6(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, );
@@ -5652,7 +5833,7 @@ pub mod kperf {
             },
           };let ptr4 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.3")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.4")]
           unsafe extern "C" {
             #[link_name = "judge"]
             fn wit_import5(_: *mut u8, _: usize, _: *mut u8, _: usize, _: i32, _: i32, _: *mut u8, );
@@ -5778,7 +5959,7 @@ pub mod kperf {
           let len0 = vec0.len();
           let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.3")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.4")]
           unsafe extern "C" {
             #[link_name = "seconds"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -5792,6 +5973,567 @@ pub mod kperf {
           let len5 = l4;
           let result6 = <_ as From<_rt::Vec<_>>>::from(_rt::Vec::from_raw_parts(l3.cast(), len5, len5));
           result6
+        }
+      }
+      #[allow(unused_unsafe, clippy::all)]
+      /// Compares the finished loads named `part` with those named `baseline`. Failure code: `not-found`. Since 0.1.4.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// let impact = run::impact("reads during", "reads before")?;
+      /// if impact.is_valid && !impact.worsened.is_empty() {
+      ///     findings::warning("degraded", &format!("worsened: {}", impact.worsened.join(", ")));
+      /// }
+      /// # Ok(()) }
+      /// ```
+      #[allow(async_fn_in_trait)]
+      pub fn impact(part: &str,baseline: &str,) -> ::core::result::Result<LoadImpact,Failure>{
+        unsafe {
+
+          #[repr(align(8))]
+          struct RetArea([::core::mem::MaybeUninit::<u8>; 160+2*::core::mem::size_of::<*const u8>()]);
+          let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 160+2*::core::mem::size_of::<*const u8>()]);
+          let vec0 = part;
+          let ptr0 = vec0.as_ptr().cast::<u8>();
+          let len0 = vec0.len();
+          let vec1 = baseline;
+          let ptr1 = vec1.as_ptr().cast::<u8>();
+          let len1 = vec1.len();
+          let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
+          #[cfg(target_arch = "wasm32")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.4")]
+          unsafe extern "C" {
+            #[link_name = "impact"]
+            fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
+          }
+
+          #[cfg(not(target_arch = "wasm32"))]
+          unsafe extern "C" fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
+          wit_import3(ptr0.cast_mut(), len0, ptr1.cast_mut(), len1, ptr2);
+          let l4 = i32::from(*ptr2.add(0).cast::<u8>());
+          let result45 = match l4 {
+            0 => {
+              let e = {
+                let l5 = *ptr2.add(8).cast::<i64>();
+                let l6 = *ptr2.add(16).cast::<i64>();
+                let l7 = *ptr2.add(24).cast::<i64>();
+                let l8 = i32::from(*ptr2.add(32).cast::<u8>());
+                let l10 = i32::from(*ptr2.add(48).cast::<u8>());
+                let l12 = i32::from(*ptr2.add(64).cast::<u8>());
+                let l14 = *ptr2.add(80).cast::<i64>();
+                let l15 = *ptr2.add(88).cast::<i64>();
+                let l16 = *ptr2.add(96).cast::<i64>();
+                let l17 = i32::from(*ptr2.add(104).cast::<u8>());
+                let l19 = i32::from(*ptr2.add(120).cast::<u8>());
+                let l21 = i32::from(*ptr2.add(136).cast::<u8>());
+                let l23 = *ptr2.add(152).cast::<*mut u8>();
+                let l24 = *ptr2.add(152+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let base28 = l23;
+                let len28 = l24;
+                let mut result28 = _rt::Vec::with_capacity(len28);
+                for i in 0..len28 {
+                  let base = base28.add(i * (2*::core::mem::size_of::<*const u8>()));
+                  let e28 = {
+                    let l25 = *base.add(0).cast::<*mut u8>();
+                    let l26 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len27 = l26;
+                    let bytes27 = _rt::Vec::from_raw_parts(l25.cast(), len27, len27);
+
+                    _rt::string_lift(bytes27)
+                  };
+                  result28.push(e28);
+                }
+                _rt::cabi_dealloc(base28, len28 * (2*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+                let l29 = i32::from(*ptr2.add(152+2*::core::mem::size_of::<*const u8>()).cast::<u8>());
+
+                LoadImpact{
+                  baseline: RequestStats{
+                    scheduled: l5 as u64,
+                    failed: l6 as u64,
+                    never_sent: l7 as u64,
+                    p50_seconds: match l8 {
+                      0 => None,
+                      1 => {
+                        let e = {
+                          let l9 = *ptr2.add(40).cast::<f64>();
+
+                          l9
+                        };
+                        Some(e)
+                      }
+                      _ => _rt::invalid_enum_discriminant(),
+                    },
+                    p99_seconds: match l10 {
+                      0 => None,
+                      1 => {
+                        let e = {
+                          let l11 = *ptr2.add(56).cast::<f64>();
+
+                          l11
+                        };
+                        Some(e)
+                      }
+                      _ => _rt::invalid_enum_discriminant(),
+                    },
+                    longest_gap_seconds: match l12 {
+                      0 => None,
+                      1 => {
+                        let e = {
+                          let l13 = *ptr2.add(72).cast::<f64>();
+
+                          l13
+                        };
+                        Some(e)
+                      }
+                      _ => _rt::invalid_enum_discriminant(),
+                    },
+                  },
+                  measured: RequestStats{
+                    scheduled: l14 as u64,
+                    failed: l15 as u64,
+                    never_sent: l16 as u64,
+                    p50_seconds: match l17 {
+                      0 => None,
+                      1 => {
+                        let e = {
+                          let l18 = *ptr2.add(112).cast::<f64>();
+
+                          l18
+                        };
+                        Some(e)
+                      }
+                      _ => _rt::invalid_enum_discriminant(),
+                    },
+                    p99_seconds: match l19 {
+                      0 => None,
+                      1 => {
+                        let e = {
+                          let l20 = *ptr2.add(128).cast::<f64>();
+
+                          l20
+                        };
+                        Some(e)
+                      }
+                      _ => _rt::invalid_enum_discriminant(),
+                    },
+                    longest_gap_seconds: match l21 {
+                      0 => None,
+                      1 => {
+                        let e = {
+                          let l22 = *ptr2.add(144).cast::<f64>();
+
+                          l22
+                        };
+                        Some(e)
+                      }
+                      _ => _rt::invalid_enum_discriminant(),
+                    },
+                  },
+                  worsened: result28,
+                  is_valid: _rt::bool_lift(l29 as u8),
+                }
+              };
+              Ok(e)
+            }
+            1 => {
+              let e = {
+                let l30 = *ptr2.add(8).cast::<*mut u8>();
+                let l31 = *ptr2.add(8+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let len32 = l31;
+                let bytes32 = _rt::Vec::from_raw_parts(l30.cast(), len32, len32);
+                let l33 = *ptr2.add(8+2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l34 = *ptr2.add(8+3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let len35 = l34;
+                let bytes35 = _rt::Vec::from_raw_parts(l33.cast(), len35, len35);
+                let l36 = *ptr2.add(8+4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l37 = *ptr2.add(8+5*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let base44 = l36;
+                let len44 = l37;
+                let mut result44 = _rt::Vec::with_capacity(len44);
+                for i in 0..len44 {
+                  let base = base44.add(i * (4*::core::mem::size_of::<*const u8>()));
+                  let e44 = {
+                    let l38 = *base.add(0).cast::<*mut u8>();
+                    let l39 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len40 = l39;
+                    let bytes40 = _rt::Vec::from_raw_parts(l38.cast(), len40, len40);
+                    let l41 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l42 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len43 = l42;
+                    let bytes43 = _rt::Vec::from_raw_parts(l41.cast(), len43, len43);
+
+                    super::super::super::kperf::core::vocabulary::Label{
+                      key: _rt::string_lift(bytes40),
+                      value: _rt::string_lift(bytes43),
+                    }
+                  };
+                  result44.push(e44);
+                }
+                _rt::cabi_dealloc(base44, len44 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                super::super::super::kperf::core::vocabulary::Failure{
+                  code: _rt::string_lift(bytes32),
+                  message: _rt::string_lift(bytes35),
+                  hints: result44,
+                }
+              };
+              Err(e)
+            }
+            _ => _rt::invalid_enum_discriminant(),
+          };
+          result45
+        }
+      }
+      #[allow(unused_unsafe, clippy::all)]
+      /// Breaks down the latency that the finished loads and bulks named `part` added to that of `baseline`. Without a baseline, breaks
+      /// down their whole latency. The server's components need a `servers.checkpoint` at the start and at the end of each part.
+      /// Failure codes: `not-found`, `interrupted`. Since 0.1.4.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// let profile = run::read_file("profile.yaml")?;
+      /// for name in ["baseline", "experiment"] {
+      ///     servers::checkpoint(10_000)?;
+      ///     load::Phase::start(name, &profile, 1)?.wait()?;
+      /// }
+      /// servers::checkpoint(10_000)?;
+      /// let diagnosis = run::diagnose("experiment", Some("baseline"))?;
+      /// kperf_sdk::info!("{}. Cause: {}", diagnosis.breakdown, diagnosis.explanation);
+      /// # Ok(()) }
+      /// ```
+      #[allow(async_fn_in_trait)]
+      pub fn diagnose(part: &str,baseline: ::core::option::Option<&str>,) -> ::core::result::Result<Diagnosis,Failure>{
+        unsafe {
+
+          #[repr(align(8))]
+          struct RetArea([::core::mem::MaybeUninit::<u8>; 24+14*::core::mem::size_of::<*const u8>()]);
+          let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 24+14*::core::mem::size_of::<*const u8>()]);
+          let vec0 = part;
+          let ptr0 = vec0.as_ptr().cast::<u8>();
+          let len0 = vec0.len();
+          let (result2_0,result2_1,result2_2,) = match baseline {
+            Some(e) => {
+              let vec1 = e;
+              let ptr1 = vec1.as_ptr().cast::<u8>();
+              let len1 = vec1.len();
+
+              (1i32, ptr1.cast_mut(), len1)
+            },
+            None => {
+              (0i32, ::core::ptr::null_mut(), 0usize)
+            },
+          };let ptr3 = ret_area.0.as_mut_ptr().cast::<u8>();
+          #[cfg(target_arch = "wasm32")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.4")]
+          unsafe extern "C" {
+            #[link_name = "diagnose"]
+            fn wit_import4(_: *mut u8, _: usize, _: i32, _: *mut u8, _: usize, _: *mut u8, );
+          }
+
+          #[cfg(not(target_arch = "wasm32"))]
+          unsafe extern "C" fn wit_import4(_: *mut u8, _: usize, _: i32, _: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
+          wit_import4(ptr0.cast_mut(), len0, result2_0, result2_1, result2_2, ptr3);
+          let l5 = i32::from(*ptr3.add(0).cast::<u8>());
+          let result58 = match l5 {
+            0 => {
+              let e = {
+                let l6 = *ptr3.add(8).cast::<*mut u8>();
+                let l7 = *ptr3.add(8+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let base14 = l6;
+                let len14 = l7;
+                let mut result14 = _rt::Vec::with_capacity(len14);
+                for i in 0..len14 {
+                  let base = base14.add(i * (24+2*::core::mem::size_of::<*const u8>()));
+                  let e14 = {
+                    let l8 = *base.add(0).cast::<*mut u8>();
+                    let l9 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len10 = l9;
+                    let bytes10 = _rt::Vec::from_raw_parts(l8.cast(), len10, len10);
+                    let l11 = i32::from(*base.add(2*::core::mem::size_of::<*const u8>()).cast::<u8>());
+                    let l13 = *base.add(16+2*::core::mem::size_of::<*const u8>()).cast::<f64>();
+
+                    ComponentTime{
+                      component: _rt::string_lift(bytes10),
+                      baseline_seconds: match l11 {
+                        0 => None,
+                        1 => {
+                          let e = {
+                            let l12 = *base.add(8+2*::core::mem::size_of::<*const u8>()).cast::<f64>();
+
+                            l12
+                          };
+                          Some(e)
+                        }
+                        _ => _rt::invalid_enum_discriminant(),
+                      },
+                      added_seconds: l13,
+                    }
+                  };
+                  result14.push(e14);
+                }
+                _rt::cabi_dealloc(base14, len14 * (24+2*::core::mem::size_of::<*const u8>()), 8);
+                let l15 = i32::from(*ptr3.add(8+2*::core::mem::size_of::<*const u8>()).cast::<u8>());
+                let l19 = *ptr3.add(16+4*::core::mem::size_of::<*const u8>()).cast::<f64>();
+                let l20 = i32::from(*ptr3.add(24+4*::core::mem::size_of::<*const u8>()).cast::<u8>());
+                let l21 = *ptr3.add(24+5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l22 = *ptr3.add(24+6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let len23 = l22;
+                let bytes23 = _rt::Vec::from_raw_parts(l21.cast(), len23, len23);
+                let l24 = *ptr3.add(24+7*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l25 = *ptr3.add(24+8*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let len26 = l25;
+                let bytes26 = _rt::Vec::from_raw_parts(l24.cast(), len26, len26);
+                let l27 = i32::from(*ptr3.add(24+9*::core::mem::size_of::<*const u8>()).cast::<u8>());
+                let l31 = *ptr3.add(24+12*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l32 = *ptr3.add(24+13*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let base42 = l31;
+                let len42 = l32;
+                let mut result42 = _rt::Vec::with_capacity(len42);
+                for i in 0..len42 {
+                  let base = base42.add(i * (6*::core::mem::size_of::<*const u8>()));
+                  let e42 = {
+                    let l33 = *base.add(0).cast::<*mut u8>();
+                    let l34 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len35 = l34;
+                    let bytes35 = _rt::Vec::from_raw_parts(l33.cast(), len35, len35);
+                    let l36 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l37 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len38 = l37;
+                    let bytes38 = _rt::Vec::from_raw_parts(l36.cast(), len38, len38);
+                    let l39 = *base.add(4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l40 = *base.add(5*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len41 = l40;
+                    let bytes41 = _rt::Vec::from_raw_parts(l39.cast(), len41, len41);
+
+                    DiagnosisFinding{
+                      severity: _rt::string_lift(bytes35),
+                      code: _rt::string_lift(bytes38),
+                      message: _rt::string_lift(bytes41),
+                    }
+                  };
+                  result42.push(e42);
+                }
+                _rt::cabi_dealloc(base42, len42 * (6*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                Diagnosis{
+                  components: result14,
+                  cause: match l15 {
+                    0 => None,
+                    1 => {
+                      let e = {
+                        let l16 = *ptr3.add(8+3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                        let l17 = *ptr3.add(8+4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                        let len18 = l17;
+                        let bytes18 = _rt::Vec::from_raw_parts(l16.cast(), len18, len18);
+
+                        _rt::string_lift(bytes18)
+                      };
+                      Some(e)
+                    }
+                    _ => _rt::invalid_enum_discriminant(),
+                  },
+                  cause_share: l19,
+                  is_generator_limited: _rt::bool_lift(l20 as u8),
+                  breakdown: _rt::string_lift(bytes23),
+                  explanation: _rt::string_lift(bytes26),
+                  server_pressure: match l27 {
+                    0 => None,
+                    1 => {
+                      let e = {
+                        let l28 = *ptr3.add(24+10*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                        let l29 = *ptr3.add(24+11*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                        let len30 = l29;
+                        let bytes30 = _rt::Vec::from_raw_parts(l28.cast(), len30, len30);
+
+                        _rt::string_lift(bytes30)
+                      };
+                      Some(e)
+                    }
+                    _ => _rt::invalid_enum_discriminant(),
+                  },
+                  findings: result42,
+                }
+              };
+              Ok(e)
+            }
+            1 => {
+              let e = {
+                let l43 = *ptr3.add(8).cast::<*mut u8>();
+                let l44 = *ptr3.add(8+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let len45 = l44;
+                let bytes45 = _rt::Vec::from_raw_parts(l43.cast(), len45, len45);
+                let l46 = *ptr3.add(8+2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l47 = *ptr3.add(8+3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let len48 = l47;
+                let bytes48 = _rt::Vec::from_raw_parts(l46.cast(), len48, len48);
+                let l49 = *ptr3.add(8+4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l50 = *ptr3.add(8+5*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let base57 = l49;
+                let len57 = l50;
+                let mut result57 = _rt::Vec::with_capacity(len57);
+                for i in 0..len57 {
+                  let base = base57.add(i * (4*::core::mem::size_of::<*const u8>()));
+                  let e57 = {
+                    let l51 = *base.add(0).cast::<*mut u8>();
+                    let l52 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len53 = l52;
+                    let bytes53 = _rt::Vec::from_raw_parts(l51.cast(), len53, len53);
+                    let l54 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l55 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len56 = l55;
+                    let bytes56 = _rt::Vec::from_raw_parts(l54.cast(), len56, len56);
+
+                    super::super::super::kperf::core::vocabulary::Label{
+                      key: _rt::string_lift(bytes53),
+                      value: _rt::string_lift(bytes56),
+                    }
+                  };
+                  result57.push(e57);
+                }
+                _rt::cabi_dealloc(base57, len57 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                super::super::super::kperf::core::vocabulary::Failure{
+                  code: _rt::string_lift(bytes45),
+                  message: _rt::string_lift(bytes48),
+                  hints: result57,
+                }
+              };
+              Err(e)
+            }
+            _ => _rt::invalid_enum_discriminant(),
+          };
+          result58
+        }
+      }
+      #[allow(unused_unsafe, clippy::all)]
+      /// Adds a diagnosis to the report: its findings, and the metrics `added_latency`, `baseline_latency` and `latency_cause` with the
+      /// label `load`. The summary and the HTML report show these metrics. Since 0.1.4.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// run::report_diagnosis("reads", &run::diagnose("reads", None)?);
+      /// # Ok(()) }
+      /// ```
+      #[allow(async_fn_in_trait)]
+      pub fn report_diagnosis(load: &str,diagnosis: &Diagnosis,) -> (){
+        unsafe {
+
+          #[repr(align(8))]
+          struct RetArea([::core::mem::MaybeUninit::<u8>; 16+16*::core::mem::size_of::<*const u8>()]);
+          let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 16+16*::core::mem::size_of::<*const u8>()]);
+          let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();let vec1 = load;
+          let ptr1 = vec1.as_ptr().cast::<u8>();
+          let len1 = vec1.len();
+          *ptr0.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len1;
+          *ptr0.add(0).cast::<*mut u8>() = ptr1.cast_mut();
+          let Diagnosis{ components:components2, cause:cause2, cause_share:cause_share2, is_generator_limited:is_generator_limited2, breakdown:breakdown2, explanation:explanation2, server_pressure:server_pressure2, findings:findings2, } = diagnosis;
+          let vec5 = components2;
+          let len5 = vec5.len();
+          let layout5 = _rt::alloc::Layout::from_size_align(vec5.len() * (24+2*::core::mem::size_of::<*const u8>()), 8).unwrap();
+          let (result5, _cleanup5) = wit_bindgen::rt::Cleanup::new(layout5);for (i, e) in vec5.into_iter().enumerate() {
+            let base = result5.add(i * (24+2*::core::mem::size_of::<*const u8>()));
+            {
+              let ComponentTime{ component:component3, baseline_seconds:baseline_seconds3, added_seconds:added_seconds3, } = e;
+              let vec4 = component3;
+              let ptr4 = vec4.as_ptr().cast::<u8>();
+              let len4 = vec4.len();
+              *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len4;
+              *base.add(0).cast::<*mut u8>() = ptr4.cast_mut();
+              match baseline_seconds3 {
+                Some(e) => {
+                  *base.add(2*::core::mem::size_of::<*const u8>()).cast::<u8>() = (1i32) as u8;
+                  *base.add(8+2*::core::mem::size_of::<*const u8>()).cast::<f64>() = _rt::as_f64(e);
+                },
+                None => {
+                  {
+                    *base.add(2*::core::mem::size_of::<*const u8>()).cast::<u8>() = (0i32) as u8;
+                  }
+                },
+              };*base.add(16+2*::core::mem::size_of::<*const u8>()).cast::<f64>() = _rt::as_f64(added_seconds3);
+            }
+          }
+          *ptr0.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len5;
+          *ptr0.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result5;
+          match cause2 {
+            Some(e) => {
+              *ptr0.add(4*::core::mem::size_of::<*const u8>()).cast::<u8>() = (1i32) as u8;
+              let vec6 = e;
+              let ptr6 = vec6.as_ptr().cast::<u8>();
+              let len6 = vec6.len();
+              *ptr0.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>() = len6;
+              *ptr0.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr6.cast_mut();
+            },
+            None => {
+              {
+                *ptr0.add(4*::core::mem::size_of::<*const u8>()).cast::<u8>() = (0i32) as u8;
+              }
+            },
+          };*ptr0.add(8+6*::core::mem::size_of::<*const u8>()).cast::<f64>() = _rt::as_f64(cause_share2);
+          *ptr0.add(16+6*::core::mem::size_of::<*const u8>()).cast::<u8>() = (match is_generator_limited2 { true => 1, false => 0 }) as u8;
+          let vec7 = breakdown2;
+          let ptr7 = vec7.as_ptr().cast::<u8>();
+          let len7 = vec7.len();
+          *ptr0.add(16+8*::core::mem::size_of::<*const u8>()).cast::<usize>() = len7;
+          *ptr0.add(16+7*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr7.cast_mut();
+          let vec8 = explanation2;
+          let ptr8 = vec8.as_ptr().cast::<u8>();
+          let len8 = vec8.len();
+          *ptr0.add(16+10*::core::mem::size_of::<*const u8>()).cast::<usize>() = len8;
+          *ptr0.add(16+9*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr8.cast_mut();
+          match server_pressure2 {
+            Some(e) => {
+              *ptr0.add(16+11*::core::mem::size_of::<*const u8>()).cast::<u8>() = (1i32) as u8;
+              let vec9 = e;
+              let ptr9 = vec9.as_ptr().cast::<u8>();
+              let len9 = vec9.len();
+              *ptr0.add(16+13*::core::mem::size_of::<*const u8>()).cast::<usize>() = len9;
+              *ptr0.add(16+12*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr9.cast_mut();
+            },
+            None => {
+              {
+                *ptr0.add(16+11*::core::mem::size_of::<*const u8>()).cast::<u8>() = (0i32) as u8;
+              }
+            },
+          };let vec14 = findings2;
+          let len14 = vec14.len();
+          let layout14 = _rt::alloc::Layout::from_size_align(vec14.len() * (6*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
+          let (result14, _cleanup14) = wit_bindgen::rt::Cleanup::new(layout14);for (i, e) in vec14.into_iter().enumerate() {
+            let base = result14.add(i * (6*::core::mem::size_of::<*const u8>()));
+            {
+              let DiagnosisFinding{ severity:severity10, code:code10, message:message10, } = e;
+              let vec11 = severity10;
+              let ptr11 = vec11.as_ptr().cast::<u8>();
+              let len11 = vec11.len();
+              *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len11;
+              *base.add(0).cast::<*mut u8>() = ptr11.cast_mut();
+              let vec12 = code10;
+              let ptr12 = vec12.as_ptr().cast::<u8>();
+              let len12 = vec12.len();
+              *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len12;
+              *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr12.cast_mut();
+              let vec13 = message10;
+              let ptr13 = vec13.as_ptr().cast::<u8>();
+              let len13 = vec13.len();
+              *base.add(5*::core::mem::size_of::<*const u8>()).cast::<usize>() = len13;
+              *base.add(4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr13.cast_mut();
+            }
+          }
+          *ptr0.add(16+15*::core::mem::size_of::<*const u8>()).cast::<usize>() = len14;
+          *ptr0.add(16+14*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result14;
+
+          #[cfg(target_arch = "wasm32")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.4")]
+          unsafe extern "C" {
+            #[link_name = "report-diagnosis"]
+            fn wit_import15(_: *mut u8, );
+          }
+
+          #[cfg(not(target_arch = "wasm32"))]
+          unsafe extern "C" fn wit_import15(_: *mut u8, ) { unreachable!() }
+          wit_import15(ptr0);
         }
       }
       #[allow(unused_unsafe, clippy::all)]
@@ -5812,7 +6554,7 @@ pub mod kperf {
           let len0 = vec0.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.3")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.4")]
           unsafe extern "C" {
             #[link_name = "conclude-from"]
             fn wit_import1(_: *mut u8, _: usize, );
@@ -5864,7 +6606,7 @@ pub mod kperf {
           let len5 = vec5.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.3")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.4")]
           unsafe extern "C" {
             #[link_name = "report-document"]
             fn wit_import6(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, );
@@ -5898,7 +6640,7 @@ pub mod kperf {
           let len2 = vec2.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.3")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.4")]
           unsafe extern "C" {
             #[link_name = "report-finding"]
             fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, );
@@ -7235,29 +7977,29 @@ pub mod exports {
     }
     #[doc(hidden)]
     #[macro_export]
-    macro_rules! __export_kperf_benchmark_benchmark_0_1_3_cabi{
+    macro_rules! __export_kperf_benchmark_benchmark_0_1_4_cabi{
       ($ty:ident with_types_in $($path_to_types:tt)*) => (const _: () = {
 
-        #[unsafe(export_name = "kperf:benchmark/benchmark@0.1.3#wanted-grants")]
+        #[unsafe(export_name = "kperf:benchmark/benchmark@0.1.4#wanted-grants")]
         unsafe extern "C" fn export_wanted_grants() -> *mut u8 {
           unsafe { $($path_to_types)*::_export_wanted_grants_cabi::<$ty>() }
         }
-        #[unsafe(export_name = "cabi_post_kperf:benchmark/benchmark@0.1.3#wanted-grants")]
+        #[unsafe(export_name = "cabi_post_kperf:benchmark/benchmark@0.1.4#wanted-grants")]
         unsafe extern "C" fn _post_return_wanted_grants(arg0: *mut u8,) {
           unsafe { $($path_to_types)*::__post_return_wanted_grants::<$ty>(arg0) }
         }
-        #[unsafe(export_name = "kperf:benchmark/benchmark@0.1.3#run")]
+        #[unsafe(export_name = "kperf:benchmark/benchmark@0.1.4#run")]
         unsafe extern "C" fn export_run(arg0: *mut u8,arg1: usize,arg2: i64,arg3: i64,arg4: i32,arg5: *mut u8,arg6: usize,arg7: *mut u8,arg8: usize,) -> *mut u8 {
           unsafe { $($path_to_types)*::_export_run_cabi::<$ty>(arg0, arg1, arg2, arg3, arg4, arg5, arg6, arg7, arg8) }
         }
-        #[unsafe(export_name = "cabi_post_kperf:benchmark/benchmark@0.1.3#run")]
+        #[unsafe(export_name = "cabi_post_kperf:benchmark/benchmark@0.1.4#run")]
         unsafe extern "C" fn _post_return_run(arg0: *mut u8,) {
           unsafe { $($path_to_types)*::__post_return_run::<$ty>(arg0) }
         }
       };);
     }
     #[doc(hidden)]
-    pub use __export_kperf_benchmark_benchmark_0_1_3_cabi;
+    pub use __export_kperf_benchmark_benchmark_0_1_4_cabi;
 
     #[cfg_attr(target_pointer_width="64", repr(align(8)))]
     #[cfg_attr(target_pointer_width="32", repr(align(4)))]
@@ -9974,7 +10716,7 @@ macro_rules! __export_everything_impl {
   $($path_to_types_root)*::exports::kperf::workload::feedback::__export_kperf_workload_feedback_0_1_0_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::workload::feedback);
   $($path_to_types_root)*::exports::kperf::workload::arrivals::__export_kperf_workload_arrivals_0_1_0_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::workload::arrivals);
   $($path_to_types_root)*::exports::kperf::report::exporter::__export_kperf_report_exporter_0_1_0_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::report::exporter);
-  $($path_to_types_root)*::exports::kperf::benchmark::benchmark::__export_kperf_benchmark_benchmark_0_1_3_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::benchmark::benchmark);
+  $($path_to_types_root)*::exports::kperf::benchmark::benchmark::__export_kperf_benchmark_benchmark_0_1_4_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::benchmark::benchmark);
   $($path_to_types_root)*::exports::kperf::tool::tool::__export_kperf_tool_tool_0_1_0_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::tool::tool);
   const _: () = {
 
@@ -9982,8 +10724,8 @@ macro_rules! __export_everything_impl {
     #[unsafe(link_section = "component-type:wit-bindgen:0.61.1:kperf:sdk:everything:imports and exports")]
     #[doc(hidden)]
     #[allow(clippy::octal_escapes)]
-    pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 7873] = *b"\
-\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xc0<\x01A\x02\x01A3\x01\
+    pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 8441] = *b"\
+\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xf8@\x01A\x02\x01A3\x01\
 B\x07\x01r\x02\x03keys\x05values\x04\0\x05label\x03\0\0\x01p\x01\x01r\x03\x04cod\
 es\x07messages\x05hints\x02\x04\0\x07failure\x03\0\x03\x01r\x04\x04names\x07vers\
 ions\x07summarys\x0dconfig-schemas\x04\0\x0bplugin-info\x03\0\x05\x03\0\x1bkperf\
@@ -10038,7 +10780,7 @@ espaces-gone\x014\x01j\x01s\x01\x01\x01@\x01\x08manifests\05\x04\0\x06create\x01
 @\x06\x02of\x05\x09namespaces\x04names\x0apatch-types\x0bsubresources\x04bodys\0\
 5\x04\0\x05patch\x01:\x01@\x03\x02of\x05\x09namespaces\x04names\0\x1f\x04\0\x06d\
 elete\x01;\x01@\x02\x02of\x05\x06within\x07\0\x1f\x04\0\x0adelete-all\x01<\x03\0\
-\x1dkperf:benchmark/cluster@0.1.3\x05\x07\x02\x03\0\x05\x04kind\x02\x03\0\x05\x05\
+\x1dkperf:benchmark/cluster@0.1.4\x05\x07\x02\x03\0\x05\x04kind\x02\x03\0\x05\x05\
 scope\x01B2\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\
 \0\x05label\x03\0\x02\x02\x03\x02\x01\x08\x04\0\x04kind\x03\0\x04\x02\x03\x02\x01\
 \x09\x04\0\x05scope\x03\0\x06\x01r\x03\x04paths\x02ops\x05values\x04\0\x05check\x03\
@@ -10059,7 +10801,7 @@ j\x01\x1e\x01\x01\x01@\x01\x07options\x10\0\x1f\x04\0\x15[static]tracker.start\x
 hod]tracker.objects\x01&\x01p\x03\x01j\x01\x1d\x01\x01\x01@\x06\x04self!\x04name\
 s\x06labels'\x04froms\x02tos\x05clocks\0(\x04\0\x1e[method]tracker.report-latenc\
 y\x01)\x01@\x01\x04self!\x01\0\x04\0\x1e[method]tracker.report-objects\x01*\x04\0\
-\x14[method]tracker.stop\x01*\x03\0\x1ekperf:benchmark/tracking@0.1.3\x05\x0a\x01\
+\x14[method]tracker.stop\x01*\x03\0\x1ekperf:benchmark/tracking@0.1.4\x05\x0a\x01\
 B\x14\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x01r\x09\x04sentw\x09succeede\
 dw\x06failedw\x09length-nsw\x0dachieved-rateu\x0fresponse-p50-nsw\x0fresponse-p9\
 9-nsw\x05endeds\x06reasons\x04\0\x07outcome\x03\0\x02\x04\0\x05phase\x03\x01\x01\
@@ -10068,12 +10810,12 @@ i\x04\x01j\x01\x05\x01\x01\x01@\x03\x04names\x07profiles\x07runnersy\0\x06\x04\0
 \x0atimeout-msw\0\x09\x04\0\x1a[method]phase.ended-within\x01\x0a\x01j\x01\x03\x01\
 \x01\x01@\x01\x04self\x08\0\x0b\x04\0\x12[method]phase.wait\x01\x0c\x04\0\x12[me\
 thod]phase.stop\x01\x0c\x01j\0\x01\x01\x01@\x03\x04names\x07profiles\x07runnersy\
-\0\x0d\x04\0\x08validate\x01\x0e\x03\0\x1akperf:benchmark/load@0.1.3\x05\x0b\x01\
+\0\x0d\x04\0\x08validate\x01\x0e\x03\0\x1akperf:benchmark/load@0.1.4\x05\x0b\x01\
 B\x0c\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05\
 label\x03\0\x02\x01p\x03\x01r\x06\x04names\x05nodesy\x03cpuy\x0amemory-giby\x08m\
 ax-podsy\x06labels\x04\x04\0\x04pool\x03\0\x05\x01j\0\x01\x01\x01@\x01\x04pool\x06\
 \0\x07\x04\0\x08add-pool\x01\x08\x01@\x01\x04names\0\x07\x04\0\x0bdelete-pool\x01\
-\x09\x03\0\x1bkperf:benchmark/nodes@0.1.3\x05\x0c\x01B&\x02\x03\x02\x01\x03\x04\0\
+\x09\x03\0\x1bkperf:benchmark/nodes@0.1.4\x05\x0c\x01B)\x02\x03\x02\x01\x03\x04\0\
 \x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01r\x02\x0fat-\
 most-secondsu\x05countw\x04\0\x06bucket\x03\0\x04\x01p\x05\x01r\x06\x04verbs\x05\
 groups\x08resources\x0bsubresources\x05scopes\x05times\x06\x04\0\x08answered\x03\
@@ -10086,32 +10828,43 @@ nswered\x01\x16\x01p\x0b\x01j\x01\x17\x01\x01\x01@\x01\x04self\x13\0\x18\x04\0\x
 [method]reading.measures\x01\x19\x01i\x0f\x01j\x01\x1a\x01\x01\x01@\x01\x08every\
 -msw\0\x1b\x04\0\x13[static]probe.start\x01\x1c\x01h\x0f\x01@\x02\x04self\x1d\x06\
 paused\x7f\x01\0\x04\0\x13[method]probe.pause\x01\x1e\x01@\x01\x04self\x1d\0\x0e\
-\x04\0\x13[method]probe.found\x01\x1f\x03\0\x1dkperf:benchmark/servers@0.1.3\x05\
-\x0d\x01B\x0b\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\
-\0\x05label\x03\0\x02\x01p\x03\x01r\x02\x06labels\x04\x05valueu\x04\0\x06sample\x03\
-\0\x05\x01p\x06\x01j\x01\x07\x01\x01\x01@\x01\x0aexpressions\0\x08\x04\0\x05quer\
-y\x01\x09\x03\0\x20kperf:benchmark/prometheus@0.1.3\x05\x0e\x02\x03\0\x09\x07rea\
-ding\x01B<\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\
-\x05label\x03\0\x02\x02\x03\x02\x01\x0f\x04\0\x07reading\x03\0\x04\x01r\x02\x09e\
-xit-codez\x06outputs\x04\0\x0bprogram-end\x03\0\x06\x04\0\x07program\x03\x01\x01\
-ku\x01r\x03\x08measured\x09\x04units\x06passed\x7f\x04\0\x06judged\x03\0\x0a\x01\
-r\x06\x08begin-nsw\x04sentw\x09succeededw\x06failedw\x0fresponse-p50-nsw\x0fresp\
-onse-p99-nsw\x04\0\x06second\x03\0\x0c\x01ps\x01i\x08\x01j\x01\x0f\x01\x01\x01@\x02\
-\x07command\x0e\x06expand\x7f\0\x10\x04\0\x15[static]program.start\x01\x11\x01h\x08\
-\x01j\x01\x07\x01\x01\x01@\x02\x04self\x12\x0atimeout-msw\0\x13\x04\0\x14[method\
-]program.wait\x01\x14\x01j\x01s\x01\x01\x01@\x01\x04paths\0\x15\x04\0\x09read-fi\
-le\x01\x16\x01j\0\x01\x01\x01@\x02\x07command\x0e\x06expand\x7f\0\x17\x04\0\x10v\
-alidate-command\x01\x18\x01@\0\0w\x04\0\x06now-ns\x01\x19\x01@\x01\x02msw\0\x17\x04\
-\0\x05sleep\x01\x1a\x01@\x03\x04whats\x04donew\x05totalw\x01\0\x04\0\x08progress\
-\x01\x1b\x01@\x01\x04texts\x01\0\x04\0\x08describe\x01\x1c\x01@\x02\x04names\x05\
-values\x01\0\x04\0\x0breport-fact\x01\x1d\x01p\x03\x01@\x04\x04names\x05valueu\x04\
-units\x06labels\x1e\x01\0\x04\0\x0dreport-metric\x01\x1f\x01pw\x01@\x03\x04names\
-\x06labels\x1e\x09values-ns\x20\x01\0\x04\0\x13report-distribution\x01!\x01h\x05\
-\x01k\"\x01p\x0b\x01j\x01$\x01\x01\x01@\x03\x04parts\x06limits\x0e\x05since#\0%\x04\
-\0\x05judge\x01&\x01p\x0d\x01@\x01\x04parts\0'\x04\0\x07seconds\x01(\x01@\x01\x04\
-parts\x01\0\x04\0\x0dconclude-from\x01)\x01@\x03\x04names\x06labels\x1e\x04texts\
-\x01\0\x04\0\x0freport-document\x01*\x01@\x03\x08severitys\x04codes\x07messages\x01\
-\0\x04\0\x0ereport-finding\x01+\x03\0\x19kperf:benchmark/run@0.1.3\x05\x10\x01B\x12\
+\x04\0\x13[method]probe.found\x01\x1f\x01j\0\x01\x01\x01@\x01\x0atimeout-msw\0\x20\
+\x04\0\x0acheckpoint\x01!\x03\0\x1dkperf:benchmark/servers@0.1.4\x05\x0d\x01B\x0b\
+\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\
+\x03\0\x02\x01p\x03\x01r\x02\x06labels\x04\x05valueu\x04\0\x06sample\x03\0\x05\x01\
+p\x06\x01j\x01\x07\x01\x01\x01@\x01\x0aexpressions\0\x08\x04\0\x05query\x01\x09\x03\
+\0\x20kperf:benchmark/prometheus@0.1.4\x05\x0e\x02\x03\0\x09\x07reading\x01BQ\x02\
+\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\
+\0\x02\x02\x03\x02\x01\x0f\x04\0\x07reading\x03\0\x04\x01r\x02\x09exit-codez\x06\
+outputs\x04\0\x0bprogram-end\x03\0\x06\x04\0\x07program\x03\x01\x01ku\x01r\x03\x08\
+measured\x09\x04units\x06passed\x7f\x04\0\x06judged\x03\0\x0a\x01r\x06\x08begin-\
+nsw\x04sentw\x09succeededw\x06failedw\x0fresponse-p50-nsw\x0fresponse-p99-nsw\x04\
+\0\x06second\x03\0\x0c\x01r\x06\x09scheduledw\x06failedw\x0anever-sentw\x0bp50-s\
+econds\x09\x0bp99-seconds\x09\x13longest-gap-seconds\x09\x04\0\x0drequest-stats\x03\
+\0\x0e\x01ps\x01r\x04\x08baseline\x0f\x08measured\x0f\x08worsened\x10\x08is-vali\
+d\x7f\x04\0\x0bload-impact\x03\0\x11\x01r\x03\x09components\x10baseline-seconds\x09\
+\x0dadded-secondsu\x04\0\x0ecomponent-time\x03\0\x13\x01r\x03\x08severitys\x04co\
+des\x07messages\x04\0\x11diagnosis-finding\x03\0\x15\x01p\x14\x01ks\x01p\x16\x01\
+r\x08\x0acomponents\x17\x05cause\x18\x0bcause-shareu\x14is-generator-limited\x7f\
+\x09breakdowns\x0bexplanations\x0fserver-pressure\x18\x08findings\x19\x04\0\x09d\
+iagnosis\x03\0\x1a\x01i\x08\x01j\x01\x1c\x01\x01\x01@\x02\x07command\x10\x06expa\
+nd\x7f\0\x1d\x04\0\x15[static]program.start\x01\x1e\x01h\x08\x01j\x01\x07\x01\x01\
+\x01@\x02\x04self\x1f\x0atimeout-msw\0\x20\x04\0\x14[method]program.wait\x01!\x01\
+j\x01s\x01\x01\x01@\x01\x04paths\0\"\x04\0\x09read-file\x01#\x01j\0\x01\x01\x01@\
+\x02\x07command\x10\x06expand\x7f\0$\x04\0\x10validate-command\x01%\x01@\0\0w\x04\
+\0\x06now-ns\x01&\x01@\x01\x02msw\0$\x04\0\x05sleep\x01'\x01@\x03\x04whats\x04do\
+new\x05totalw\x01\0\x04\0\x08progress\x01(\x01@\x01\x04texts\x01\0\x04\0\x08desc\
+ribe\x01)\x01@\x02\x04names\x05values\x01\0\x04\0\x0breport-fact\x01*\x01p\x03\x01\
+@\x04\x04names\x05valueu\x04units\x06labels+\x01\0\x04\0\x0dreport-metric\x01,\x01\
+pw\x01@\x03\x04names\x06labels+\x09values-ns-\x01\0\x04\0\x13report-distribution\
+\x01.\x01h\x05\x01k/\x01p\x0b\x01j\x011\x01\x01\x01@\x03\x04parts\x06limits\x10\x05\
+since0\02\x04\0\x05judge\x013\x01p\x0d\x01@\x01\x04parts\04\x04\0\x07seconds\x01\
+5\x01j\x01\x12\x01\x01\x01@\x02\x04parts\x08baselines\06\x04\0\x06impact\x017\x01\
+j\x01\x1b\x01\x01\x01@\x02\x04parts\x08baseline\x18\08\x04\0\x08diagnose\x019\x01\
+@\x02\x04loads\x09diagnosis\x1b\x01\0\x04\0\x10report-diagnosis\x01:\x01@\x01\x04\
+parts\x01\0\x04\0\x0dconclude-from\x01;\x01@\x03\x04names\x06labels+\x04texts\x01\
+\0\x04\0\x0freport-document\x01<\x01@\x03\x08severitys\x04codes\x07messages\x01\0\
+\x04\0\x0ereport-finding\x01=\x03\0\x19kperf:benchmark/run@0.1.4\x05\x10\x01B\x12\
 \x02\x03\x02\x01\x01\x04\0\x05label\x03\0\0\x01p\x01\x01p}\x01ps\x01r\x08\x06ser\
 iess\x06methods\x04paths\x07headers\x02\x04body\x03\x04kinds\x07capture\x04\x05h\
 ints\x02\x04\0\x08template\x03\0\x05\x01pw\x01r\x03\x04names\x07numbers\x07\x04t\
@@ -10149,7 +10902,7 @@ context\x06\x06configs\0\x07\x04\0\x05begin\x01\x08\x01@\x01\x05batchs\0\x07\x04
 -context\x03\0\x05\x01r\x02\x06passed\x7f\x07messages\x04\0\x07verdict\x03\0\x07\
 \x01ps\x01@\0\0\x09\x04\0\x0dwanted-grants\x01\x0a\x01j\x01\x08\x01\x01\x01@\x02\
 \x07context\x06\x06configs\0\x0b\x04\0\x03run\x01\x0c\x04\0\x1fkperf:benchmark/b\
-enchmark@0.1.3\x05\x1d\x01B\x1b\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\
+enchmark@0.1.4\x05\x1d\x01B\x1b\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\
 \x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01ps\x01p\x03\x01r\x03\x07programs\x09\
 arguments\x04\x0benvironment\x05\x04\0\x07command\x03\0\x06\x01r\x03\x06number{\x08\
 protocols\x07purposes\x04\0\x04port\x03\0\x08\x01r\x02\x0bserver-hosts\x06labels\
@@ -10174,8 +10927,8 @@ pub use __export_everything_impl as export;
 #[unsafe(link_section = "component-type:wit-bindgen:0.61.1:kperf:sdk:everything-with-all-of-its-exports-removed:encoded world")]
 #[doc(hidden)]
 #[allow(clippy::octal_escapes)]
-pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 6289] = *b"\
-\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xf0/\x01A\x02\x01A\x1f\
+pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 6857] = *b"\
+\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xa84\x01A\x02\x01A\x1f\
 \x01B\x07\x01r\x02\x03keys\x05values\x04\0\x05label\x03\0\0\x01p\x01\x01r\x03\x04\
 codes\x07messages\x05hints\x02\x04\0\x07failure\x03\0\x03\x01r\x04\x04names\x07v\
 ersions\x07summarys\x0dconfig-schemas\x04\0\x0bplugin-info\x03\0\x05\x03\0\x1bkp\
@@ -10230,7 +10983,7 @@ espaces-gone\x014\x01j\x01s\x01\x01\x01@\x01\x08manifests\05\x04\0\x06create\x01
 @\x06\x02of\x05\x09namespaces\x04names\x0apatch-types\x0bsubresources\x04bodys\0\
 5\x04\0\x05patch\x01:\x01@\x03\x02of\x05\x09namespaces\x04names\0\x1f\x04\0\x06d\
 elete\x01;\x01@\x02\x02of\x05\x06within\x07\0\x1f\x04\0\x0adelete-all\x01<\x03\0\
-\x1dkperf:benchmark/cluster@0.1.3\x05\x07\x02\x03\0\x05\x04kind\x02\x03\0\x05\x05\
+\x1dkperf:benchmark/cluster@0.1.4\x05\x07\x02\x03\0\x05\x04kind\x02\x03\0\x05\x05\
 scope\x01B2\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\
 \0\x05label\x03\0\x02\x02\x03\x02\x01\x08\x04\0\x04kind\x03\0\x04\x02\x03\x02\x01\
 \x09\x04\0\x05scope\x03\0\x06\x01r\x03\x04paths\x02ops\x05values\x04\0\x05check\x03\
@@ -10251,7 +11004,7 @@ j\x01\x1e\x01\x01\x01@\x01\x07options\x10\0\x1f\x04\0\x15[static]tracker.start\x
 hod]tracker.objects\x01&\x01p\x03\x01j\x01\x1d\x01\x01\x01@\x06\x04self!\x04name\
 s\x06labels'\x04froms\x02tos\x05clocks\0(\x04\0\x1e[method]tracker.report-latenc\
 y\x01)\x01@\x01\x04self!\x01\0\x04\0\x1e[method]tracker.report-objects\x01*\x04\0\
-\x14[method]tracker.stop\x01*\x03\0\x1ekperf:benchmark/tracking@0.1.3\x05\x0a\x01\
+\x14[method]tracker.stop\x01*\x03\0\x1ekperf:benchmark/tracking@0.1.4\x05\x0a\x01\
 B\x14\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x01r\x09\x04sentw\x09succeede\
 dw\x06failedw\x09length-nsw\x0dachieved-rateu\x0fresponse-p50-nsw\x0fresponse-p9\
 9-nsw\x05endeds\x06reasons\x04\0\x07outcome\x03\0\x02\x04\0\x05phase\x03\x01\x01\
@@ -10260,12 +11013,12 @@ i\x04\x01j\x01\x05\x01\x01\x01@\x03\x04names\x07profiles\x07runnersy\0\x06\x04\0
 \x0atimeout-msw\0\x09\x04\0\x1a[method]phase.ended-within\x01\x0a\x01j\x01\x03\x01\
 \x01\x01@\x01\x04self\x08\0\x0b\x04\0\x12[method]phase.wait\x01\x0c\x04\0\x12[me\
 thod]phase.stop\x01\x0c\x01j\0\x01\x01\x01@\x03\x04names\x07profiles\x07runnersy\
-\0\x0d\x04\0\x08validate\x01\x0e\x03\0\x1akperf:benchmark/load@0.1.3\x05\x0b\x01\
+\0\x0d\x04\0\x08validate\x01\x0e\x03\0\x1akperf:benchmark/load@0.1.4\x05\x0b\x01\
 B\x0c\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05\
 label\x03\0\x02\x01p\x03\x01r\x06\x04names\x05nodesy\x03cpuy\x0amemory-giby\x08m\
 ax-podsy\x06labels\x04\x04\0\x04pool\x03\0\x05\x01j\0\x01\x01\x01@\x01\x04pool\x06\
 \0\x07\x04\0\x08add-pool\x01\x08\x01@\x01\x04names\0\x07\x04\0\x0bdelete-pool\x01\
-\x09\x03\0\x1bkperf:benchmark/nodes@0.1.3\x05\x0c\x01B&\x02\x03\x02\x01\x03\x04\0\
+\x09\x03\0\x1bkperf:benchmark/nodes@0.1.4\x05\x0c\x01B)\x02\x03\x02\x01\x03\x04\0\
 \x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01r\x02\x0fat-\
 most-secondsu\x05countw\x04\0\x06bucket\x03\0\x04\x01p\x05\x01r\x06\x04verbs\x05\
 groups\x08resources\x0bsubresources\x05scopes\x05times\x06\x04\0\x08answered\x03\
@@ -10278,32 +11031,43 @@ nswered\x01\x16\x01p\x0b\x01j\x01\x17\x01\x01\x01@\x01\x04self\x13\0\x18\x04\0\x
 [method]reading.measures\x01\x19\x01i\x0f\x01j\x01\x1a\x01\x01\x01@\x01\x08every\
 -msw\0\x1b\x04\0\x13[static]probe.start\x01\x1c\x01h\x0f\x01@\x02\x04self\x1d\x06\
 paused\x7f\x01\0\x04\0\x13[method]probe.pause\x01\x1e\x01@\x01\x04self\x1d\0\x0e\
-\x04\0\x13[method]probe.found\x01\x1f\x03\0\x1dkperf:benchmark/servers@0.1.3\x05\
-\x0d\x01B\x0b\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\
-\0\x05label\x03\0\x02\x01p\x03\x01r\x02\x06labels\x04\x05valueu\x04\0\x06sample\x03\
-\0\x05\x01p\x06\x01j\x01\x07\x01\x01\x01@\x01\x0aexpressions\0\x08\x04\0\x05quer\
-y\x01\x09\x03\0\x20kperf:benchmark/prometheus@0.1.3\x05\x0e\x02\x03\0\x09\x07rea\
-ding\x01B<\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\
-\x05label\x03\0\x02\x02\x03\x02\x01\x0f\x04\0\x07reading\x03\0\x04\x01r\x02\x09e\
-xit-codez\x06outputs\x04\0\x0bprogram-end\x03\0\x06\x04\0\x07program\x03\x01\x01\
-ku\x01r\x03\x08measured\x09\x04units\x06passed\x7f\x04\0\x06judged\x03\0\x0a\x01\
-r\x06\x08begin-nsw\x04sentw\x09succeededw\x06failedw\x0fresponse-p50-nsw\x0fresp\
-onse-p99-nsw\x04\0\x06second\x03\0\x0c\x01ps\x01i\x08\x01j\x01\x0f\x01\x01\x01@\x02\
-\x07command\x0e\x06expand\x7f\0\x10\x04\0\x15[static]program.start\x01\x11\x01h\x08\
-\x01j\x01\x07\x01\x01\x01@\x02\x04self\x12\x0atimeout-msw\0\x13\x04\0\x14[method\
-]program.wait\x01\x14\x01j\x01s\x01\x01\x01@\x01\x04paths\0\x15\x04\0\x09read-fi\
-le\x01\x16\x01j\0\x01\x01\x01@\x02\x07command\x0e\x06expand\x7f\0\x17\x04\0\x10v\
-alidate-command\x01\x18\x01@\0\0w\x04\0\x06now-ns\x01\x19\x01@\x01\x02msw\0\x17\x04\
-\0\x05sleep\x01\x1a\x01@\x03\x04whats\x04donew\x05totalw\x01\0\x04\0\x08progress\
-\x01\x1b\x01@\x01\x04texts\x01\0\x04\0\x08describe\x01\x1c\x01@\x02\x04names\x05\
-values\x01\0\x04\0\x0breport-fact\x01\x1d\x01p\x03\x01@\x04\x04names\x05valueu\x04\
-units\x06labels\x1e\x01\0\x04\0\x0dreport-metric\x01\x1f\x01pw\x01@\x03\x04names\
-\x06labels\x1e\x09values-ns\x20\x01\0\x04\0\x13report-distribution\x01!\x01h\x05\
-\x01k\"\x01p\x0b\x01j\x01$\x01\x01\x01@\x03\x04parts\x06limits\x0e\x05since#\0%\x04\
-\0\x05judge\x01&\x01p\x0d\x01@\x01\x04parts\0'\x04\0\x07seconds\x01(\x01@\x01\x04\
-parts\x01\0\x04\0\x0dconclude-from\x01)\x01@\x03\x04names\x06labels\x1e\x04texts\
-\x01\0\x04\0\x0freport-document\x01*\x01@\x03\x08severitys\x04codes\x07messages\x01\
-\0\x04\0\x0ereport-finding\x01+\x03\0\x19kperf:benchmark/run@0.1.3\x05\x10\x01B\x12\
+\x04\0\x13[method]probe.found\x01\x1f\x01j\0\x01\x01\x01@\x01\x0atimeout-msw\0\x20\
+\x04\0\x0acheckpoint\x01!\x03\0\x1dkperf:benchmark/servers@0.1.4\x05\x0d\x01B\x0b\
+\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\
+\x03\0\x02\x01p\x03\x01r\x02\x06labels\x04\x05valueu\x04\0\x06sample\x03\0\x05\x01\
+p\x06\x01j\x01\x07\x01\x01\x01@\x01\x0aexpressions\0\x08\x04\0\x05query\x01\x09\x03\
+\0\x20kperf:benchmark/prometheus@0.1.4\x05\x0e\x02\x03\0\x09\x07reading\x01BQ\x02\
+\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\
+\0\x02\x02\x03\x02\x01\x0f\x04\0\x07reading\x03\0\x04\x01r\x02\x09exit-codez\x06\
+outputs\x04\0\x0bprogram-end\x03\0\x06\x04\0\x07program\x03\x01\x01ku\x01r\x03\x08\
+measured\x09\x04units\x06passed\x7f\x04\0\x06judged\x03\0\x0a\x01r\x06\x08begin-\
+nsw\x04sentw\x09succeededw\x06failedw\x0fresponse-p50-nsw\x0fresponse-p99-nsw\x04\
+\0\x06second\x03\0\x0c\x01r\x06\x09scheduledw\x06failedw\x0anever-sentw\x0bp50-s\
+econds\x09\x0bp99-seconds\x09\x13longest-gap-seconds\x09\x04\0\x0drequest-stats\x03\
+\0\x0e\x01ps\x01r\x04\x08baseline\x0f\x08measured\x0f\x08worsened\x10\x08is-vali\
+d\x7f\x04\0\x0bload-impact\x03\0\x11\x01r\x03\x09components\x10baseline-seconds\x09\
+\x0dadded-secondsu\x04\0\x0ecomponent-time\x03\0\x13\x01r\x03\x08severitys\x04co\
+des\x07messages\x04\0\x11diagnosis-finding\x03\0\x15\x01p\x14\x01ks\x01p\x16\x01\
+r\x08\x0acomponents\x17\x05cause\x18\x0bcause-shareu\x14is-generator-limited\x7f\
+\x09breakdowns\x0bexplanations\x0fserver-pressure\x18\x08findings\x19\x04\0\x09d\
+iagnosis\x03\0\x1a\x01i\x08\x01j\x01\x1c\x01\x01\x01@\x02\x07command\x10\x06expa\
+nd\x7f\0\x1d\x04\0\x15[static]program.start\x01\x1e\x01h\x08\x01j\x01\x07\x01\x01\
+\x01@\x02\x04self\x1f\x0atimeout-msw\0\x20\x04\0\x14[method]program.wait\x01!\x01\
+j\x01s\x01\x01\x01@\x01\x04paths\0\"\x04\0\x09read-file\x01#\x01j\0\x01\x01\x01@\
+\x02\x07command\x10\x06expand\x7f\0$\x04\0\x10validate-command\x01%\x01@\0\0w\x04\
+\0\x06now-ns\x01&\x01@\x01\x02msw\0$\x04\0\x05sleep\x01'\x01@\x03\x04whats\x04do\
+new\x05totalw\x01\0\x04\0\x08progress\x01(\x01@\x01\x04texts\x01\0\x04\0\x08desc\
+ribe\x01)\x01@\x02\x04names\x05values\x01\0\x04\0\x0breport-fact\x01*\x01p\x03\x01\
+@\x04\x04names\x05valueu\x04units\x06labels+\x01\0\x04\0\x0dreport-metric\x01,\x01\
+pw\x01@\x03\x04names\x06labels+\x09values-ns-\x01\0\x04\0\x13report-distribution\
+\x01.\x01h\x05\x01k/\x01p\x0b\x01j\x011\x01\x01\x01@\x03\x04parts\x06limits\x10\x05\
+since0\02\x04\0\x05judge\x013\x01p\x0d\x01@\x01\x04parts\04\x04\0\x07seconds\x01\
+5\x01j\x01\x12\x01\x01\x01@\x02\x04parts\x08baselines\06\x04\0\x06impact\x017\x01\
+j\x01\x1b\x01\x01\x01@\x02\x04parts\x08baseline\x18\08\x04\0\x08diagnose\x019\x01\
+@\x02\x04loads\x09diagnosis\x1b\x01\0\x04\0\x10report-diagnosis\x01:\x01@\x01\x04\
+parts\x01\0\x04\0\x0dconclude-from\x01;\x01@\x03\x04names\x06labels+\x04texts\x01\
+\0\x04\0\x0freport-document\x01<\x01@\x03\x08severitys\x04codes\x07messages\x01\0\
+\x04\0\x0ereport-finding\x01=\x03\0\x19kperf:benchmark/run@0.1.4\x05\x10\x01B\x12\
 \x02\x03\x02\x01\x01\x04\0\x05label\x03\0\0\x01p\x01\x01p}\x01ps\x01r\x08\x06ser\
 iess\x06methods\x04paths\x07headers\x02\x04body\x03\x04kinds\x07capture\x04\x05h\
 ints\x02\x04\0\x08template\x03\0\x05\x01pw\x01r\x03\x04names\x07numbers\x07\x04t\

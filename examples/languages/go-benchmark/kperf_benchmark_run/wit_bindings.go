@@ -2,7 +2,7 @@
 //
 // This code was generated from the following packages:
 //     kperf:core@0.1.0
-//     kperf:benchmark@0.1.3
+//     kperf:benchmark@0.1.4
 //     kperf:workload@0.1.0
 //     kperf:report@0.1.0
 //     kperf:tool@0.1.0
@@ -31,7 +31,7 @@ type ProgramEnd struct {
 	Output string
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.3 [resource-drop]program
+//go:wasmimport kperf:benchmark/run@0.1.4 [resource-drop]program
 func resourceDropProgram(handle int32)
 
 // A local program, for commands specified in the user's files. Each program must be allowed by name with `--allow`.
@@ -101,7 +101,76 @@ type Second struct {
 	ResponseP99Ns uint64
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.3 read-file
+// Statistics of all requests of a part. Timeouts count with the time until they were cancelled. Requests that were never sent
+// count with the longest response time of the part. Other failures have no latency.
+type RequestStats struct {
+	// Requests that were scheduled, whether or not they were sent.
+	Scheduled uint64
+	// Requests that were sent and failed.
+	Failed uint64
+	// Requests that were never sent, because all clients were busy until the end of the part.
+	NeverSent uint64
+	// Median response time; none if no request has a latency.
+	P50Seconds witTypes.Option[float64]
+	// 99th percentile of the response time; none if no request has a latency.
+	P99Seconds witTypes.Option[float64]
+	// The longest time without a successful response; none for bulks.
+	LongestGapSeconds witTypes.Option[float64]
+}
+
+// The requests of a part, compared with those of a baseline.
+type LoadImpact struct {
+	// The requests of the baseline.
+	Baseline RequestStats
+	// The requests of the part.
+	Measured RequestStats
+	// The statistics that worsened significantly: `p50`, `p99`, `errors`, `gap`. Empty if the load was not degraded.
+	Worsened []string
+	// False if the load generator's own delays may have caused or hidden the impact.
+	IsValid bool
+}
+
+// The mean time per request that was spent in one component.
+type ComponentTime struct {
+	// `client`, `network`, `apf_queue`, `webhook`, `etcd`, `apiserver` or `unattributed`. Later versions may add components.
+	Component string
+	// The time in the baseline; none if there is no baseline.
+	BaselineSeconds witTypes.Option[float64]
+	// The time minus the baseline's, which may be negative. Without a baseline, the whole time.
+	AddedSeconds float64
+}
+
+// A finding for the report; see `report-finding`.
+type DiagnosisFinding struct {
+	// `info` or `warning`.
+	Severity string
+	// `diagnosis/restart`, `diagnosis/rejections`, `diagnosis/instance` or `diagnosis/incomplete`. Later versions may add codes.
+	Code string
+	// One sentence.
+	Message string
+}
+
+// A breakdown of latency into components, and its cause.
+type Diagnosis struct {
+	// The components that could be measured. Empty if no request has a latency.
+	Components []ComponentTime
+	// The component that explains at least two thirds of the added latency, if there is one.
+	Cause witTypes.Option[string]
+	// The fraction of the added latency that the cause explains; 0 if there is no cause.
+	CauseShare float64
+	// True if the load generator itself added most of the latency, so that the result does not describe the server.
+	IsGeneratorLimited bool
+	// The components as text, for example "+3.1s per request: APF queue 2.9s (94%), API server 200ms (6%)".
+	Breakdown string
+	// Describes the cause, or the reason why none is named. The text can follow "Cause: ".
+	Explanation string
+	// Describes how the API servers were short of CPU or memory; none if they were not.
+	ServerPressure witTypes.Option[string]
+	// Events that a breakdown does not show, and notes about missing metrics.
+	Findings []DiagnosisFinding
+}
+
+//go:wasmimport kperf:benchmark/run@0.1.4 read-file
 func wasm_import_read_file(arg0 uintptr, arg1 uint32, arg2 uintptr)
 
 func ReadFile(path string) witTypes.Result[string, kperf_core_vocabulary.Failure] {
@@ -139,7 +208,7 @@ func ReadFile(path string) witTypes.Result[string, kperf_core_vocabulary.Failure
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.3 validate-command
+//go:wasmimport kperf:benchmark/run@0.1.4 validate-command
 func wasm_import_validate_command(arg0 uintptr, arg1 uint32, arg2 int32, arg3 uintptr)
 
 func ValidateCommand(command []string, expand bool) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -192,7 +261,7 @@ func ValidateCommand(command []string, expand bool) witTypes.Result[witTypes.Uni
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.3 [static]program.start
+//go:wasmimport kperf:benchmark/run@0.1.4 [static]program.start
 func wasm_import_static_program_start(arg0 uintptr, arg1 uint32, arg2 int32, arg3 uintptr)
 
 func ProgramStart(command []string, expand bool) witTypes.Result[*Program, kperf_core_vocabulary.Failure] {
@@ -245,7 +314,7 @@ func ProgramStart(command []string, expand bool) witTypes.Result[*Program, kperf
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.3 [method]program.wait
+//go:wasmimport kperf:benchmark/run@0.1.4 [method]program.wait
 func wasm_import_method_program_wait(arg0 int32, arg1 int64, arg2 uintptr)
 
 func (self *Program) Wait(timeoutMs uint64) witTypes.Result[ProgramEnd, kperf_core_vocabulary.Failure] {
@@ -281,7 +350,7 @@ func (self *Program) Wait(timeoutMs uint64) witTypes.Result[ProgramEnd, kperf_co
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.3 now-ns
+//go:wasmimport kperf:benchmark/run@0.1.4 now-ns
 func wasm_import_now_ns() int64
 
 func NowNs() uint64 {
@@ -291,7 +360,7 @@ func NowNs() uint64 {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.3 sleep
+//go:wasmimport kperf:benchmark/run@0.1.4 sleep
 func wasm_import_sleep(arg0 int64, arg1 uintptr)
 
 func Sleep(ms uint64) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -326,7 +395,7 @@ func Sleep(ms uint64) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failu
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.3 progress
+//go:wasmimport kperf:benchmark/run@0.1.4 progress
 func wasm_import_progress(arg0 uintptr, arg1 uint32, arg2 int64, arg3 int64)
 
 func Progress(what string, done uint64, total uint64) {
@@ -339,7 +408,7 @@ func Progress(what string, done uint64, total uint64) {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.3 describe
+//go:wasmimport kperf:benchmark/run@0.1.4 describe
 func wasm_import_describe(arg0 uintptr, arg1 uint32)
 
 func Describe(text string) {
@@ -352,7 +421,7 @@ func Describe(text string) {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.3 report-fact
+//go:wasmimport kperf:benchmark/run@0.1.4 report-fact
 func wasm_import_report_fact(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32)
 
 func ReportFact(name string, value string) {
@@ -367,7 +436,7 @@ func ReportFact(name string, value string) {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.3 report-metric
+//go:wasmimport kperf:benchmark/run@0.1.4 report-metric
 func wasm_import_report_metric(arg0 uintptr, arg1 uint32, arg2 float64, arg3 uintptr, arg4 uint32, arg5 uintptr, arg6 uint32)
 
 func ReportMetric(name string, value float64, unit string, labels []kperf_core_vocabulary.Label) {
@@ -398,7 +467,7 @@ func ReportMetric(name string, value float64, unit string, labels []kperf_core_v
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.3 report-distribution
+//go:wasmimport kperf:benchmark/run@0.1.4 report-distribution
 func wasm_import_report_distribution(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32)
 
 func ReportDistribution(name string, labels []kperf_core_vocabulary.Label, valuesNs []uint64) {
@@ -429,7 +498,7 @@ func ReportDistribution(name string, labels []kperf_core_vocabulary.Label, value
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.3 judge
+//go:wasmimport kperf:benchmark/run@0.1.4 judge
 func wasm_import_judge(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 int32, arg5 int32, arg6 uintptr)
 
 func Judge(part string, limits []string, since witTypes.Option[*kperf_benchmark_servers.Reading]) witTypes.Result[[]Judged, kperf_core_vocabulary.Failure] {
@@ -511,7 +580,7 @@ func Judge(part string, limits []string, since witTypes.Option[*kperf_benchmark_
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.3 seconds
+//go:wasmimport kperf:benchmark/run@0.1.4 seconds
 func wasm_import_seconds(arg0 uintptr, arg1 uint32, arg2 uintptr)
 
 func Seconds(part string) []Second {
@@ -534,7 +603,344 @@ func Seconds(part string) []Second {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.3 conclude-from
+//go:wasmimport kperf:benchmark/run@0.1.4 impact
+func wasm_import_impact(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr)
+
+func Impact(part string, baseline string) witTypes.Result[LoadImpact, kperf_core_vocabulary.Failure] {
+	pinner := &runtime.Pinner{}
+	defer pinner.Unpin()
+
+	returnArea := uintptr(witRuntime.Allocate(pinner, (160 + 2*4), 8))
+	utf8 := unsafe.Pointer(unsafe.StringData(part))
+	pinner.Pin(utf8)
+	utf80 := unsafe.Pointer(unsafe.StringData(baseline))
+	pinner.Pin(utf80)
+	wasm_import_impact(uintptr(utf8), uint32(len(part)), uintptr(utf80), uint32(len(baseline)), returnArea)
+	var result11 witTypes.Result[LoadImpact, kperf_core_vocabulary.Failure]
+	switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 0))) {
+	case 0:
+		var option witTypes.Option[float64]
+		switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 32))) {
+		case 0:
+
+			option = witTypes.None[float64]()
+		case 1:
+
+			option = witTypes.Some[float64](*(*float64)(unsafe.Add(unsafe.Pointer(returnArea), 40)))
+		default:
+			panic("unreachable")
+		}
+		var option1 witTypes.Option[float64]
+		switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 48))) {
+		case 0:
+
+			option1 = witTypes.None[float64]()
+		case 1:
+
+			option1 = witTypes.Some[float64](*(*float64)(unsafe.Add(unsafe.Pointer(returnArea), 56)))
+		default:
+			panic("unreachable")
+		}
+		var option2 witTypes.Option[float64]
+		switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 64))) {
+		case 0:
+
+			option2 = witTypes.None[float64]()
+		case 1:
+
+			option2 = witTypes.Some[float64](*(*float64)(unsafe.Add(unsafe.Pointer(returnArea), 72)))
+		default:
+			panic("unreachable")
+		}
+		var option3 witTypes.Option[float64]
+		switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 104))) {
+		case 0:
+
+			option3 = witTypes.None[float64]()
+		case 1:
+
+			option3 = witTypes.Some[float64](*(*float64)(unsafe.Add(unsafe.Pointer(returnArea), 112)))
+		default:
+			panic("unreachable")
+		}
+		var option4 witTypes.Option[float64]
+		switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 120))) {
+		case 0:
+
+			option4 = witTypes.None[float64]()
+		case 1:
+
+			option4 = witTypes.Some[float64](*(*float64)(unsafe.Add(unsafe.Pointer(returnArea), 128)))
+		default:
+			panic("unreachable")
+		}
+		var option5 witTypes.Option[float64]
+		switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 136))) {
+		case 0:
+
+			option5 = witTypes.None[float64]()
+		case 1:
+
+			option5 = witTypes.Some[float64](*(*float64)(unsafe.Add(unsafe.Pointer(returnArea), 144)))
+		default:
+			panic("unreachable")
+		}
+		result := make([]string, 0, *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (152 + 1*4))))
+		for index := 0; index < int(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (152 + 1*4)))); index++ {
+			base := unsafe.Add(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 152)))), index*(2*4))
+			value := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)))
+
+			result = append(result, value)
+		}
+
+		result11 = witTypes.Ok[LoadImpact, kperf_core_vocabulary.Failure](LoadImpact{Baseline: RequestStats{Scheduled: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(returnArea), 8))), Failed: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(returnArea), 16))), NeverSent: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(returnArea), 24))), P50Seconds: option, P99Seconds: option1, LongestGapSeconds: option2}, Measured: RequestStats{Scheduled: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(returnArea), 80))), Failed: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(returnArea), 88))), NeverSent: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(returnArea), 96))), P50Seconds: option3, P99Seconds: option4, LongestGapSeconds: option5}, Worsened: result, IsValid: (uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (152 + 2*4)))) != 0)})
+	case 1:
+		value6 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 8))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (8 + 1*4))))
+		value7 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (8 + 2*4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (8 + 3*4))))
+		result10 := make([]kperf_core_vocabulary.Label, 0, *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (8 + 5*4))))
+		for index := 0; index < int(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (8 + 5*4)))); index++ {
+			base := unsafe.Add(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (8 + 4*4))))), index*(4*4))
+			value8 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)))
+			value9 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (2 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), (3 * 4))))
+
+			result10 = append(result10, kperf_core_vocabulary.Label{Key: value8, Value: value9})
+		}
+
+		result11 = witTypes.Err[LoadImpact, kperf_core_vocabulary.Failure](kperf_core_vocabulary.Failure{Code: value6, Message: value7, Hints: result10})
+	default:
+		panic("unreachable")
+	}
+	result12 := result11
+	return result12
+
+}
+
+//go:wasmimport kperf:benchmark/run@0.1.4 diagnose
+func wasm_import_diagnose(arg0 uintptr, arg1 uint32, arg2 int32, arg3 uintptr, arg4 uint32, arg5 uintptr)
+
+func Diagnose(part string, baseline witTypes.Option[string]) witTypes.Result[Diagnosis, kperf_core_vocabulary.Failure] {
+	pinner := &runtime.Pinner{}
+	defer pinner.Unpin()
+
+	returnArea := uintptr(witRuntime.Allocate(pinner, (24 + 14*4), 8))
+	utf8 := unsafe.Pointer(unsafe.StringData(part))
+	pinner.Pin(utf8)
+	var option int32
+	var option1 uintptr
+	var option2 uint32
+	switch baseline.Tag() {
+	case witTypes.OptionNone:
+
+		option = int32(0)
+		option1 = 0
+		option2 = 0
+	case witTypes.OptionSome:
+		payload := baseline.Some()
+		utf80 := unsafe.Pointer(unsafe.StringData(payload))
+		pinner.Pin(utf80)
+
+		option = int32(1)
+		option1 = uintptr(utf80)
+		option2 = uint32(len(payload))
+	default:
+		panic("unreachable")
+	}
+	wasm_import_diagnose(uintptr(utf8), uint32(len(part)), option, option1, option2, returnArea)
+	var result19 witTypes.Result[Diagnosis, kperf_core_vocabulary.Failure]
+	switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 0))) {
+	case 0:
+		result := make([]ComponentTime, 0, *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (8 + 1*4))))
+		for index := 0; index < int(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (8 + 1*4)))); index++ {
+			base := unsafe.Add(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 8)))), index*(24+2*4))
+			value := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)))
+			var option3 witTypes.Option[float64]
+			switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (2 * 4)))) {
+			case 0:
+
+				option3 = witTypes.None[float64]()
+			case 1:
+
+				option3 = witTypes.Some[float64](*(*float64)(unsafe.Add(unsafe.Pointer(base), (8 + 2*4))))
+			default:
+				panic("unreachable")
+			}
+
+			result = append(result, ComponentTime{Component: value, BaselineSeconds: option3, AddedSeconds: *(*float64)(unsafe.Add(unsafe.Pointer(base), (16 + 2*4)))})
+		}
+
+		var option5 witTypes.Option[string]
+		switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (8 + 2*4)))) {
+		case 0:
+
+			option5 = witTypes.None[string]()
+		case 1:
+			value4 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (8 + 3*4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (8 + 4*4))))
+
+			option5 = witTypes.Some[string](value4)
+		default:
+			panic("unreachable")
+		}
+		value6 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (24 + 5*4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (24 + 6*4))))
+		value7 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (24 + 7*4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (24 + 8*4))))
+		var option9 witTypes.Option[string]
+		switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (24 + 9*4)))) {
+		case 0:
+
+			option9 = witTypes.None[string]()
+		case 1:
+			value8 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (24 + 10*4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (24 + 11*4))))
+
+			option9 = witTypes.Some[string](value8)
+		default:
+			panic("unreachable")
+		}
+		result13 := make([]DiagnosisFinding, 0, *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (24 + 13*4))))
+		for index := 0; index < int(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (24 + 13*4)))); index++ {
+			base := unsafe.Add(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (24 + 12*4))))), index*(6*4))
+			value10 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)))
+			value11 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (2 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), (3 * 4))))
+			value12 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (4 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), (5 * 4))))
+
+			result13 = append(result13, DiagnosisFinding{Severity: value10, Code: value11, Message: value12})
+		}
+
+		result19 = witTypes.Ok[Diagnosis, kperf_core_vocabulary.Failure](Diagnosis{Components: result, Cause: option5, CauseShare: *(*float64)(unsafe.Add(unsafe.Pointer(returnArea), (16 + 4*4))), IsGeneratorLimited: (uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (24 + 4*4)))) != 0), Breakdown: value6, Explanation: value7, ServerPressure: option9, Findings: result13})
+	case 1:
+		value14 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 8))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (8 + 1*4))))
+		value15 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (8 + 2*4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (8 + 3*4))))
+		result18 := make([]kperf_core_vocabulary.Label, 0, *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (8 + 5*4))))
+		for index := 0; index < int(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (8 + 5*4)))); index++ {
+			base := unsafe.Add(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (8 + 4*4))))), index*(4*4))
+			value16 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)))
+			value17 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (2 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), (3 * 4))))
+
+			result18 = append(result18, kperf_core_vocabulary.Label{Key: value16, Value: value17})
+		}
+
+		result19 = witTypes.Err[Diagnosis, kperf_core_vocabulary.Failure](kperf_core_vocabulary.Failure{Code: value14, Message: value15, Hints: result18})
+	default:
+		panic("unreachable")
+	}
+	result20 := result19
+	return result20
+
+}
+
+//go:wasmimport kperf:benchmark/run@0.1.4 report-diagnosis
+func wasm_import_report_diagnosis(arg0 uintptr)
+
+func ReportDiagnosis(load string, diagnosis Diagnosis) {
+	pinner := &runtime.Pinner{}
+	defer pinner.Unpin()
+
+	returnArea := uintptr(witRuntime.Allocate(pinner, (16 + 16*4), 8))
+	utf8 := unsafe.Pointer(unsafe.StringData(load))
+	pinner.Pin(utf8)
+	*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 4)) = uint32(uint32(len(load)))
+	*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 0)) = uint32(uintptr(uintptr(utf8)))
+	slice := (diagnosis).Components
+	length := uint32(len(slice))
+	result := witRuntime.Allocate(pinner, uintptr(length*(24+2*4)), 8)
+	for index, element := range slice {
+		base := unsafe.Add(result, index*(24+2*4))
+		utf80 := unsafe.Pointer(unsafe.StringData((element).Component))
+		pinner.Pin(utf80)
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)) = uint32(uint32(len((element).Component)))
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0)) = uint32(uintptr(uintptr(utf80)))
+
+		switch (element).BaselineSeconds.Tag() {
+		case witTypes.OptionNone:
+			*(*int8)(unsafe.Add(unsafe.Pointer(base), (2 * 4))) = int8(int32(0))
+
+		case witTypes.OptionSome:
+			payload := (element).BaselineSeconds.Some()
+			*(*int8)(unsafe.Add(unsafe.Pointer(base), (2 * 4))) = int8(int32(1))
+			*(*float64)(unsafe.Add(unsafe.Pointer(base), (8 + 2*4))) = payload
+
+		default:
+			panic("unreachable")
+		}
+		*(*float64)(unsafe.Add(unsafe.Pointer(base), (16 + 2*4))) = (element).AddedSeconds
+
+	}
+
+	*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (3 * 4))) = uint32(length)
+	*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (2 * 4))) = uint32(uintptr(uintptr(result)))
+
+	switch (diagnosis).Cause.Tag() {
+	case witTypes.OptionNone:
+		*(*int8)(unsafe.Add(unsafe.Pointer(returnArea), (4 * 4))) = int8(int32(0))
+
+	case witTypes.OptionSome:
+		payload := (diagnosis).Cause.Some()
+		*(*int8)(unsafe.Add(unsafe.Pointer(returnArea), (4 * 4))) = int8(int32(1))
+		utf81 := unsafe.Pointer(unsafe.StringData(payload))
+		pinner.Pin(utf81)
+		*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (6 * 4))) = uint32(uint32(len(payload)))
+		*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (5 * 4))) = uint32(uintptr(uintptr(utf81)))
+
+	default:
+		panic("unreachable")
+	}
+	*(*float64)(unsafe.Add(unsafe.Pointer(returnArea), (8 + 6*4))) = (diagnosis).CauseShare
+	var result2 int32
+	if (diagnosis).IsGeneratorLimited {
+		result2 = 1
+	} else {
+		result2 = 0
+	}
+	*(*int8)(unsafe.Add(unsafe.Pointer(returnArea), (16 + 6*4))) = int8(result2)
+	utf83 := unsafe.Pointer(unsafe.StringData((diagnosis).Breakdown))
+	pinner.Pin(utf83)
+	*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (16 + 8*4))) = uint32(uint32(len((diagnosis).Breakdown)))
+	*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (16 + 7*4))) = uint32(uintptr(uintptr(utf83)))
+	utf84 := unsafe.Pointer(unsafe.StringData((diagnosis).Explanation))
+	pinner.Pin(utf84)
+	*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (16 + 10*4))) = uint32(uint32(len((diagnosis).Explanation)))
+	*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (16 + 9*4))) = uint32(uintptr(uintptr(utf84)))
+
+	switch (diagnosis).ServerPressure.Tag() {
+	case witTypes.OptionNone:
+		*(*int8)(unsafe.Add(unsafe.Pointer(returnArea), (16 + 11*4))) = int8(int32(0))
+
+	case witTypes.OptionSome:
+		payload := (diagnosis).ServerPressure.Some()
+		*(*int8)(unsafe.Add(unsafe.Pointer(returnArea), (16 + 11*4))) = int8(int32(1))
+		utf85 := unsafe.Pointer(unsafe.StringData(payload))
+		pinner.Pin(utf85)
+		*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (16 + 13*4))) = uint32(uint32(len(payload)))
+		*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (16 + 12*4))) = uint32(uintptr(uintptr(utf85)))
+
+	default:
+		panic("unreachable")
+	}
+	slice9 := (diagnosis).Findings
+	length11 := uint32(len(slice9))
+	result10 := witRuntime.Allocate(pinner, uintptr(length11*(6*4)), 4)
+	for index, element := range slice9 {
+		base := unsafe.Add(result10, index*(6*4))
+		utf86 := unsafe.Pointer(unsafe.StringData((element).Severity))
+		pinner.Pin(utf86)
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)) = uint32(uint32(len((element).Severity)))
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0)) = uint32(uintptr(uintptr(utf86)))
+		utf87 := unsafe.Pointer(unsafe.StringData((element).Code))
+		pinner.Pin(utf87)
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), (3 * 4))) = uint32(uint32(len((element).Code)))
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), (2 * 4))) = uint32(uintptr(uintptr(utf87)))
+		utf88 := unsafe.Pointer(unsafe.StringData((element).Message))
+		pinner.Pin(utf88)
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), (5 * 4))) = uint32(uint32(len((element).Message)))
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), (4 * 4))) = uint32(uintptr(uintptr(utf88)))
+
+	}
+
+	*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (16 + 15*4))) = uint32(length11)
+	*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (16 + 14*4))) = uint32(uintptr(uintptr(result10)))
+	wasm_import_report_diagnosis(returnArea)
+
+}
+
+//go:wasmimport kperf:benchmark/run@0.1.4 conclude-from
 func wasm_import_conclude_from(arg0 uintptr, arg1 uint32)
 
 func ConcludeFrom(part string) {
@@ -547,7 +953,7 @@ func ConcludeFrom(part string) {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.3 report-document
+//go:wasmimport kperf:benchmark/run@0.1.4 report-document
 func wasm_import_report_document(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32)
 
 func ReportDocument(name string, labels []kperf_core_vocabulary.Label, text string) {
@@ -578,7 +984,7 @@ func ReportDocument(name string, labels []kperf_core_vocabulary.Label, text stri
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.3 report-finding
+//go:wasmimport kperf:benchmark/run@0.1.4 report-finding
 func wasm_import_report_finding(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32)
 
 func ReportFinding(severity string, code string, message string) {

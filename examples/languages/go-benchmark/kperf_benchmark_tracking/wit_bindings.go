@@ -2,7 +2,7 @@
 //
 // This code was generated from the following packages:
 //     kperf:core@0.1.0
-//     kperf:benchmark@0.1.3
+//     kperf:benchmark@0.1.4
 //     kperf:workload@0.1.0
 //     kperf:report@0.1.0
 //     kperf:tool@0.1.0
@@ -117,7 +117,7 @@ type Tracked struct {
 	Captures []string
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.3 [resource-drop]tracker
+//go:wasmimport kperf:benchmark/tracking@0.1.4 [resource-drop]tracker
 func resourceDropTracker(handle int32)
 
 // A watch that recovers from expiry, broken connections and server restarts.
@@ -183,7 +183,7 @@ type Latency struct {
 	MeanNs float64
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.3 [static]tracker.start
+//go:wasmimport kperf:benchmark/tracking@0.1.4 [static]tracker.start
 func wasm_import_static_tracker_start(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32, arg6 uintptr, arg7 uint32, arg8 uintptr, arg9 uint32, arg10 uintptr, arg11 uint32, arg12 uintptr, arg13 uint32, arg14 uintptr, arg15 uint32, arg16 uintptr)
 
 func TrackerStart(options TrackerOptions) witTypes.Result[*Tracker, kperf_core_vocabulary.Failure] {
@@ -287,7 +287,7 @@ func TrackerStart(options TrackerOptions) witTypes.Result[*Tracker, kperf_core_v
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.3 [method]tracker.counts
+//go:wasmimport kperf:benchmark/tracking@0.1.4 [method]tracker.counts
 func wasm_import_method_tracker_counts(arg0 int32, arg1 uintptr)
 
 func (self *Tracker) Counts() TrackerCounts {
@@ -309,7 +309,7 @@ func (self *Tracker) Counts() TrackerCounts {
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.3 [method]tracker.wait
+//go:wasmimport kperf:benchmark/tracking@0.1.4 [method]tracker.wait
 func wasm_import_method_tracker_wait(arg0 int32, arg1 uintptr, arg2 uint32, arg3 int64, arg4 int64, arg5 uintptr)
 
 func (self *Tracker) Wait(milestone string, count uint64, timeoutMs uint64) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -346,7 +346,7 @@ func (self *Tracker) Wait(milestone string, count uint64, timeoutMs uint64) witT
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.3 [method]tracker.objects
+//go:wasmimport kperf:benchmark/tracking@0.1.4 [method]tracker.objects
 func wasm_import_method_tracker_objects(arg0 int32, arg1 int64, arg2 uintptr)
 
 func (self *Tracker) Objects(offset uint64) []Tracked {
@@ -384,7 +384,7 @@ func (self *Tracker) Objects(offset uint64) []Tracked {
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.3 [method]tracker.report-latency
+//go:wasmimport kperf:benchmark/tracking@0.1.4 [method]tracker.report-latency
 func wasm_import_method_tracker_report_latency(arg0 int32, arg1 uintptr, arg2 uint32, arg3 uintptr, arg4 uint32, arg5 uintptr, arg6 uint32, arg7 uintptr, arg8 uint32, arg9 uintptr, arg10 uint32, arg11 uintptr)
 
 func (self *Tracker) ReportLatency(name string, labels []kperf_core_vocabulary.Label, from string, to string, clock string) witTypes.Result[Latency, kperf_core_vocabulary.Failure] {
@@ -443,7 +443,7 @@ func (self *Tracker) ReportLatency(name string, labels []kperf_core_vocabulary.L
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.3 [method]tracker.report-objects
+//go:wasmimport kperf:benchmark/tracking@0.1.4 [method]tracker.report-objects
 func wasm_import_method_tracker_report_objects(arg0 int32)
 
 func (self *Tracker) ReportObjects() {
@@ -452,7 +452,7 @@ func (self *Tracker) ReportObjects() {
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.3 [method]tracker.stop
+//go:wasmimport kperf:benchmark/tracking@0.1.4 [method]tracker.stop
 func wasm_import_method_tracker_stop(arg0 int32)
 
 func (self *Tracker) Stop() {

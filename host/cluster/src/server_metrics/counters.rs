@@ -72,6 +72,8 @@ pub struct RequestStats {
     /// Seconds from the first byte received to the last byte written; for a watch, how long it was open. Keyed by
     /// scope: `resource`, `namespace` or `cluster`.
     pub latencies: BTreeMap<String, Buckets>,
+    /// The same latency without the time in APF queues and admission webhooks. Excludes dry runs.
+    pub sli_latency: Buckets,
 }
 
 impl RequestStats {
@@ -91,12 +93,14 @@ impl RequestStats {
     pub fn add(&mut self, other: &Self) {
         add_series(&mut self.by_code, &other.by_code, add_count);
         add_series(&mut self.latencies, &other.latencies, Buckets::add);
+        self.sli_latency.add(&other.sli_latency);
     }
 
     fn since(&self, earlier: &Self) -> Option<Self> {
         Some(Self {
             by_code: series_since(&self.by_code, &earlier.by_code, counter_increase)?,
             latencies: series_since(&self.latencies, &earlier.latencies, Buckets::since)?,
+            sli_latency: self.sli_latency.since(&earlier.sli_latency)?,
         })
     }
 }
@@ -157,6 +161,13 @@ pub struct Counters {
     pub waits: BTreeMap<WaitKey, Buckets>,
     /// Seat utilisation by priority level, with one observation per nanosecond.
     pub seats_used: BTreeMap<String, Buckets>,
+    /// Seconds that requests occupied seats, by priority level.
+    pub executions: BTreeMap<String, Buckets>,
+    /// Seconds that requests waited for admission webhooks, by operation: `CREATE`, `UPDATE`, `DELETE`. Unlike in
+    /// `webhooks`, parallel calls count once.
+    pub admission: BTreeMap<String, Buckets>,
+    /// Seconds that consistent reads waited for the watch cache to catch up with etcd, by resource.
+    pub cache_waits: BTreeMap<String, Buckets>,
     /// Webhook latency in seconds.
     pub webhooks: BTreeMap<WebhookKey, Buckets>,
     /// etcd request latency in seconds.
@@ -199,6 +210,9 @@ impl Counters {
             rejected: series_since(&self.rejected, &earlier.rejected, counter_increase)?,
             waits: series_since(&self.waits, &earlier.waits, Buckets::since)?,
             seats_used: series_since(&self.seats_used, &earlier.seats_used, Buckets::since)?,
+            executions: series_since(&self.executions, &earlier.executions, Buckets::since)?,
+            admission: series_since(&self.admission, &earlier.admission, Buckets::since)?,
+            cache_waits: series_since(&self.cache_waits, &earlier.cache_waits, Buckets::since)?,
             webhooks: series_since(&self.webhooks, &earlier.webhooks, Buckets::since)?,
             etcd: series_since(&self.etcd, &earlier.etcd, Buckets::since)?,
             cache_initializations: series_since(
@@ -233,6 +247,9 @@ impl Counters {
         add_series(&mut self.rejected, &other.rejected, add_count);
         add_series(&mut self.waits, &other.waits, Buckets::add);
         add_series(&mut self.seats_used, &other.seats_used, Buckets::add);
+        add_series(&mut self.executions, &other.executions, Buckets::add);
+        add_series(&mut self.admission, &other.admission, Buckets::add);
+        add_series(&mut self.cache_waits, &other.cache_waits, Buckets::add);
         add_series(&mut self.webhooks, &other.webhooks, Buckets::add);
         add_series(&mut self.etcd, &other.etcd, Buckets::add);
         let (totals, addend) = (
@@ -242,6 +259,12 @@ impl Counters {
         add_series(totals, addend, add_count);
         let (totals, addend) = (&mut self.terminated_watchers, &other.terminated_watchers);
         add_series(totals, addend, add_count);
+    }
+
+    /// Removes the request types and storage operations that did not occur, which are most of a delta's size.
+    pub fn remove_idle_series(&mut self) {
+        self.requests.retain(|_, requests| requests.count() > 0.0);
+        self.etcd.retain(|_, times| times.count() > 0.0);
     }
 
     /// Returns the number of completed resource requests. Excludes watches, which are only counted when they end.

@@ -12,7 +12,9 @@ use super::{
 
 /// The metric names that are collected, sorted. Servers since 1.29 expose all of them, except
 /// `apiserver_resource_objects`, which replaces `apiserver_storage_objects` in 1.34.
-const COLLECTED_METRICS: [&str; 28] = [
+const COLLECTED_METRICS: [&str; 36] = [
+    "apiserver_admission_controller_admission_duration_seconds_count",
+    "apiserver_admission_controller_admission_duration_seconds_sum",
     "apiserver_admission_webhook_admission_duration_seconds_bucket",
     "apiserver_admission_webhook_admission_duration_seconds_sum",
     "apiserver_crd_conversion_webhook_duration_seconds_bucket",
@@ -22,16 +24,22 @@ const COLLECTED_METRICS: [&str; 28] = [
     "apiserver_flowcontrol_priority_level_seat_utilization_bucket",
     "apiserver_flowcontrol_priority_level_seat_utilization_sum",
     "apiserver_flowcontrol_rejected_requests_total",
+    "apiserver_flowcontrol_request_execution_seconds_count",
+    "apiserver_flowcontrol_request_execution_seconds_sum",
     "apiserver_flowcontrol_request_wait_duration_seconds_bucket",
     "apiserver_flowcontrol_request_wait_duration_seconds_sum",
     "apiserver_request_duration_seconds_bucket",
     "apiserver_request_duration_seconds_sum",
+    "apiserver_request_sli_duration_seconds_count",
+    "apiserver_request_sli_duration_seconds_sum",
     "apiserver_request_total",
     "apiserver_resource_objects",
     "apiserver_storage_objects",
     "apiserver_storage_size_bytes",
     "apiserver_terminated_watchers_total",
     "apiserver_watch_cache_initializations_total",
+    "apiserver_watch_cache_read_wait_seconds_count",
+    "apiserver_watch_cache_read_wait_seconds_sum",
     "etcd_request_duration_seconds_bucket",
     "etcd_request_duration_seconds_sum",
     "go_gc_limiter_last_enabled_gc_cycle",
@@ -42,6 +50,9 @@ const COLLECTED_METRICS: [&str; 28] = [
     "process_resident_memory_bytes",
     "process_start_time_seconds",
 ];
+
+/// The admission controllers that call webhooks.
+const WEBHOOK_CONTROLLERS: [&str; 2] = ["MutatingAdmissionWebhook", "ValidatingAdmissionWebhook"];
 
 /// Maximum number of series per metric family. A real API server has fewer.
 const MAX_SERIES: usize = 20_000;
@@ -188,7 +199,7 @@ impl InstanceSample {
         }
     }
 
-    /// Records a histogram sample.
+    /// Records a histogram sample. Where only the mean is needed, the count is collected instead of the buckets.
     fn record_histogram(&mut self, sample: &prometheus_parser::Sample<'_>) {
         let (counters, truncated) = (&mut self.counters, &mut self.truncated);
         let label = |name: &str| sample.label(name).to_owned();
@@ -198,6 +209,21 @@ impl InstanceSample {
             "apiserver_request_duration_seconds" => {
                 let requests = series_entry(&mut counters.requests, request_key(sample), truncated);
                 requests.map(|requests| requests.latencies.entry(label("scope")).or_default())
+            }
+            "apiserver_request_sli_duration_seconds" => {
+                let requests = series_entry(&mut counters.requests, request_key(sample), truncated);
+                requests.map(|requests| &mut requests.sli_latency)
+            }
+            "apiserver_admission_controller_admission_duration_seconds"
+                if WEBHOOK_CONTROLLERS.contains(&sample.label("name")) =>
+            {
+                series_entry(&mut counters.admission, label("operation"), truncated)
+            }
+            "apiserver_flowcontrol_request_execution_seconds" => {
+                series_entry(&mut counters.executions, label("priority_level"), truncated)
+            }
+            "apiserver_watch_cache_read_wait_seconds" => {
+                series_entry(&mut counters.cache_waits, resource_label(sample), truncated)
             }
             "apiserver_flowcontrol_request_wait_duration_seconds" => {
                 let key = WaitKey {
@@ -234,6 +260,7 @@ impl InstanceSample {
         };
         match buckets {
             Some(histogram) if suffix == "sum" => histogram.add_sum(sample.value),
+            Some(histogram) if suffix == "count" => histogram.add_bucket("+Inf", sample.value),
             Some(histogram) => histogram.add_bucket(sample.label("le"), sample.value),
             None => {}
         }

@@ -13,7 +13,7 @@ use crate::{
     config::EngineConfig,
     histogram::SampleBuffer,
     net::in_flight_request::Completion,
-    phase_result::{FailedExchange, Samples, Series, count_error, counter},
+    phase_result::{FailedExchange, Samples, Series, count_error, counter, reaches_handler},
 };
 
 /// Maximum number of distinct failures per interval and shard; further failures are recorded as `other`.
@@ -64,6 +64,8 @@ pub(crate) struct SeriesRecord {
     pub(crate) stream_waits: u64,
     pub(crate) watch_events: u64,
     pub(crate) watches_ended: u64,
+    pub(crate) extra_pages: u64,
+    failed_service_us: u64,
     errors: BTreeMap<String, u64>,
 }
 
@@ -120,6 +122,8 @@ impl SeriesRecord {
             (counter::WATCH_EVENTS, self.watch_events),
             (counter::WATCHES_ENDED, self.watches_ended),
             (counter::UNCOMPRESSED_BYTES, self.uncompressed_bytes),
+            (counter::EXTRA_PAGES, self.extra_pages),
+            (counter::FAILED_SERVICE_US, self.failed_service_us),
         ] {
             if count > 0 {
                 *series.counters.entry(name).or_default() += count;
@@ -193,6 +197,8 @@ impl Recorder {
                     record.record_failure(failure);
                     if completion.is_timeout() {
                         record.record_latency(response_ns, service_ns);
+                    } else if reaches_handler(completion.status) {
+                        record.failed_service_us += service_ns.unwrap_or_default() / 1000;
                     }
                 }
             }

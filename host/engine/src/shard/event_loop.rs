@@ -240,6 +240,7 @@ async fn run_phase(mut assignment: Assignment, pool: &ConnectionPool) {
         sending_cpu: (sending.thread - thread_start).cpu,
         sending_cpu_wait: (sending.thread - thread_start).cpu_wait,
         max_client_wait: Duration::from_nanos(phase.totals.max_client_wait_ns),
+        longest_gap: Duration::from_nanos(phase.totals.longest_gap_ns(end.at_ns)),
         // Left empty: `Merger` sums it from the intervals.
         send_lag: TimeHistogram::default(),
         streams: phase.totals.streams.take_usage(),

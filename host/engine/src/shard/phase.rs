@@ -310,6 +310,7 @@ impl Phase {
             request.fetched.overrides.path = next;
             if let Some(series) = self.recorder.series.get_mut(request.series) {
                 series.record_bytes(&completion, true);
+                series.extra_pages += 1;
             }
             return self.send(client_id, now);
         }

@@ -35,6 +35,7 @@ fn aggregation(name: &str) -> Aggregation {
             Aggregation::Max
         }
         "stream_wait_p50" | "stream_wait_p99" | "stream_wait_max" => Aggregation::Max,
+        "send_lag_mean" | "stream_wait_mean" | "longest_gap" => Aggregation::Max,
         "achieved_rate" | "received_rate" | "cpu_per_request" | START_SKEW | LONGEST_RUNNER => {
             Aggregation::Derived
         }

@@ -10,7 +10,9 @@ use crate::{
 };
 
 host_functions! {
-    ServersHost for servers {}
+    ServersHost for servers {
+        checkpoint(timeout_ms: u64) -> Result<(), Failure>;
+    }
     also {
         read_servers() -> Result<Box<dyn ReadingHandle>, Failure>;
         probe(every_ms: u64) -> Result<Box<dyn ProbeHandle>, Failure>;

@@ -4,7 +4,7 @@ use wasmtime::component::Resource;
 use wasmtime_wasi::async_trait;
 
 use super::OpenReading;
-pub use crate::bindings_v0_1::kperf::benchmark::run::{Judged, ProgramEnd, Second};
+pub use crate::bindings_v0_1::kperf::benchmark::run::{ComponentTime, Diagnosis, DiagnosisFinding, Judged, LoadImpact, ProgramEnd, RequestStats, Second};
 use crate::{
     Label, bindings_v0_1::kperf::benchmark::run, host_call_failure::Failure, instance_state::Guest,
 };
@@ -20,6 +20,9 @@ host_functions! {
         report_metric(name: String, value: f64, unit: String, labels: Vec<Label>) -> ();
         report_distribution(name: String, labels: Vec<Label>, values_ns: Vec<u64>) -> ();
         seconds(part: String) -> Vec<Second>;
+        impact(part: String, baseline: String) -> Result<LoadImpact, Failure>;
+        diagnose(part: String, baseline: Option<String>) -> Result<Diagnosis, Failure>;
+        report_diagnosis(load: String, diagnosis: Diagnosis) -> ();
         conclude_from(part: String) -> ();
         report_document(name: String, labels: Vec<Label>, text: String) -> ();
         report_finding(severity: String, code: String, message: String) -> ();

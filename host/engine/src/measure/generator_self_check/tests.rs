@@ -35,6 +35,7 @@ fn result(counters: &[(&'static str, u64)], cpu: Duration, lag: Duration) -> Pha
             sending_cpu: cpu,
             sending_cpu_wait: Duration::ZERO,
             max_client_wait: Duration::ZERO,
+            longest_gap: Duration::ZERO,
             send_lag,
             streams: StreamUsage::default(),
         }],

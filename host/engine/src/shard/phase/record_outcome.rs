@@ -21,6 +21,8 @@ pub(in crate::shard) struct Totals {
     /// Maximum time that an arrival waited for an idle client.
     pub(in crate::shard) max_client_wait_ns: u64,
     pub(in crate::shard) streams: StreamRecorder,
+    last_success_ns: u64,
+    longest_gap_ns: u64,
     /// Half of the planned duration; `None` once that time has passed.
     halfway_ns: Option<u64>,
 }
@@ -36,6 +38,17 @@ impl Totals {
     pub(super) fn count_finished(&mut self, ended_ns: u64) {
         self.finished += 1;
         self.last_response_ns = self.last_response_ns.max(ended_ns);
+    }
+
+    fn count_success(&mut self, ended_ns: u64) {
+        self.longest_gap_ns = self.longest_gap_ns(ended_ns);
+        self.last_success_ns = self.last_success_ns.max(ended_ns);
+    }
+
+    /// Returns the longest time without a successful response until `now_ns`.
+    pub(in crate::shard) fn longest_gap_ns(&self, now_ns: u64) -> u64 {
+        let current_gap_ns = now_ns.saturating_sub(self.last_success_ns);
+        self.longest_gap_ns.max(current_gap_ns)
     }
 }
 
@@ -100,6 +113,9 @@ impl Phase {
         }
         recorder.counters.abandoned += u64::from(matches!(completion.end, ExchangeEnd::Abandoned));
         let failure = recorder.record(series, scheduled_ns, response_ns, service_ns, completion);
+        if failure.is_empty() {
+            self.totals.count_success(ended_ns);
+        }
         if !self.feed.wants_outcomes() {
             return;
         }
