@@ -8,10 +8,12 @@
 
 mod api_server_monitoring;
 mod background_load;
+mod checkpoints;
 mod cleanup;
 mod cluster_operations;
 mod dry_run_preview;
 mod host_state;
+mod impact_and_diagnosis;
 mod kperf_bench_output;
 mod object_tracking;
 mod plugin_execution;

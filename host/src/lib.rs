@@ -13,6 +13,7 @@
 //! | [`target`], `protected_contexts`, [`run_id`] | the cluster or simulator that a command contacts; run IDs and seeds |
 //! | [`output`] | exporters, their destinations, live progress |
 //! | [`server_metrics`] | metrics from API servers and Prometheus |
+//! | `diagnosis` | the impact on a load, and the breakdown of its latency |
 //! | [`input`] | file format detection; load profiles; durations |
 //! | [`plugins`] | loading plugins (built-in, from files, from registries); lock files; file access for plugins |
 //! | [`http_client`] | HTTP client for requests that are not measured |
@@ -26,6 +27,7 @@
 
 pub mod benchmark;
 pub mod cli;
+mod diagnosis;
 mod http_client;
 pub mod input;
 pub mod load_driver;

@@ -25,6 +25,9 @@ use std::time::Duration;
 use kperf_cluster::server_metrics::ScrapeDelta;
 use kperf_report::{self as report, Severity};
 
+use self::request_labels::SeriesClasses;
+use crate::diagnosis::{Breakdown, Diagnosis, Load, Window};
+
 pub use client_request_stats::ClientRequests;
 pub use scraper::{Observations, Observer, Point};
 
@@ -50,10 +53,35 @@ impl ServerMetrics {
 
 #[derive(Debug, Default)]
 pub struct ServerResults {
-    /// Metrics named `server_…`.
+    /// Metrics named `server_…`, and the latency breakdown.
     pub metrics: Vec<report::Metric>,
     /// Findings with codes `server/…`.
     pub findings: Vec<report::Finding>,
+}
+
+impl ServerResults {
+    /// Adds the breakdown of the whole latency of a load that has no baseline.
+    pub fn add_latency_breakdown<'a>(
+        &mut self,
+        observations: Option<&Observations>,
+        phases: impl IntoIterator<Item = &'a report::Phase>,
+        classes: &SeriesClasses,
+    ) {
+        let load = Load::new(phases, |series| classes.key(series));
+        let window = Window {
+            servers: observations
+                .map(|observed| observed.changes.clone())
+                .unwrap_or_default(),
+            failures: observations
+                .map(|observed| observed.after.failures.clone())
+                .unwrap_or_default(),
+            sent: load.totals_by_type(),
+        };
+        let breakdown = Breakdown::new(&load, &window);
+        self.metrics.extend(breakdown.metrics("overall"));
+        self.findings
+            .extend(Diagnosis::new(&breakdown, None).instance_findings());
+    }
 }
 
 /// Converts the scrapes to report metrics, and compares them with the client's measurements where those are available.

@@ -91,6 +91,15 @@ impl MeasuredPhase {
         self.findings.retain(is_early_end);
     }
 
+    /// True if the load generator was saturated for a reason other than a slow or failing server.
+    pub fn is_generator_bottleneck(&self) -> bool {
+        let mut errors = self.findings.iter().filter(|finding| finding.is_error());
+        errors.any(|finding| {
+            let check = finding.code.strip_prefix("self-check/");
+            check.is_some_and(|check| !matches!(check, "dropped" | "no-success"))
+        })
+    }
+
     /// True for a load, false for a benchmark's bulk operation.
     pub fn is_load(&self) -> bool {
         !self.report.is_bulk()
@@ -474,7 +483,11 @@ fn phase_metrics(result: &PhaseResult) -> Vec<Metric> {
         let waits = result.streams().waits;
         let mean_wait_ns = waits.mean() * waits.len() as f64 / sent.max(1) as f64;
         metrics.extend(stream_wait_metrics(&waits, sent));
-        metrics.push(Metric::new("stream_wait_mean", mean_wait_ns / 1e9, "seconds"));
+        metrics.push(Metric::new(
+            "stream_wait_mean",
+            mean_wait_ns / 1e9,
+            "seconds",
+        ));
         metrics.push(Metric::new("send_lag_mean", lag.mean() / 1e9, "seconds"));
     }
     // A gap of the whole load is a gap of every shard.

@@ -2,7 +2,13 @@
 
 pub(super) mod readiness_polling;
 
-use std::sync::Arc;
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
+    time::Duration,
+};
 
 use kperf_cluster::server_metrics::{Scrape, ScrapeDelta, ScrapeError, Scraper};
 use kperf_engine::{StopSignal, config::Target};
@@ -12,16 +18,21 @@ use kperf_runtime::{
     benchmark::{Answered, Bucket, Judged, Measure, ProbeHandle, ReadingHandle, ServersHost},
     failure,
 };
-use tokio::sync::{OnceCell, OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{Mutex, OnceCell, OwnedSemaphorePermit, Semaphore};
 
 use super::{
+    checkpoints::{Checkpoints, Span},
     host_state::{Host, unless_stopped},
     result_recorder::Recorder,
 };
-use crate::server_metrics;
+use crate::{diagnosis::Window, server_metrics};
 
 /// Each open reading holds a copy of all server counters.
 const MAX_READINGS: usize = 16;
+/// Each checkpoint holds the counters that changed since the previous one.
+const MAX_CHECKPOINTS: usize = 1000;
+/// Servers count a request when its handler returns, which may be after the client has received the response.
+const SETTLE_DELAY: Duration = Duration::from_millis(20);
 
 #[async_trait]
 impl ServersHost for Host {
@@ -32,6 +43,32 @@ impl ServersHost for Host {
             before: self.servers.scrape().await?,
             _permit: permit,
         }))
+    }
+
+    async fn checkpoint(&self, timeout_ms: u64) -> Result<(), Failure> {
+        let servers = Arc::clone(&self.servers);
+        if servers.checkpoint_count.fetch_add(1, Ordering::Relaxed) >= MAX_CHECKPOINTS {
+            let message = format!("too many checkpoints: the limit is {MAX_CHECKPOINTS}");
+            return Err(failure("too-many", message));
+        }
+        self.loads.request_log.enable();
+        let scrape = tokio::spawn(async move {
+            // The lock keeps the checkpoints in order, and makes a diagnosis wait for this one.
+            let mut checkpoints = servers.checkpoints.lock().await;
+            tokio::time::sleep(SETTLE_DELAY).await;
+            let scraper = servers.scraper().await;
+            let scrape = match checkpoints.is_empty() {
+                true => scraper.scrape_all_instances().await,
+                false => scraper.scrape().await,
+            };
+            checkpoints.add(scrape);
+        });
+        let wait = tokio::time::timeout(Duration::from_millis(timeout_ms), scrape);
+        self.unless_stopped(async {
+            wait.await.ok();
+            Ok(())
+        })
+        .await
     }
 
     async fn probe(&self, every_ms: u64) -> Result<Box<dyn ProbeHandle>, Failure> {
@@ -56,9 +93,12 @@ pub(super) struct Servers {
     target: Target,
     stop: StopSignal,
     recorder: Arc<Recorder>,
-    /// Empty until the first reading.
+    /// Empty until the first scrape.
     scraper: OnceCell<Scraper>,
     readings: Arc<Semaphore>,
+    checkpoints: Mutex<Checkpoints>,
+    /// Includes the checkpoints whose scrape is still running.
+    checkpoint_count: AtomicUsize,
 }
 
 impl Servers {
@@ -69,14 +109,25 @@ impl Servers {
             recorder,
             scraper: OnceCell::new(),
             readings: Arc::new(Semaphore::new(MAX_READINGS)),
+            checkpoints: Mutex::default(),
+            checkpoint_count: AtomicUsize::new(0),
         }
     }
 
+    /// Returns the servers' metrics between the checkpoints around a part, and the times of those checkpoints.
+    pub(super) async fn window(&self, part: Span) -> Result<(Window, Span), Failure> {
+        let window = async { Ok(self.checkpoints.lock().await.window(part)) };
+        unless_stopped(&self.stop, window).await
+    }
+
+    async fn scraper(&self) -> &Scraper {
+        self.scraper
+            .get_or_init(|| Scraper::discover(&self.target))
+            .await
+    }
+
     async fn scrape(&self) -> Result<Scrape, Failure> {
-        let scrape = async {
-            let scraper = self.scraper.get_or_init(|| Scraper::discover(&self.target));
-            Ok(scraper.await.scrape().await)
-        };
+        let scrape = async { Ok(self.scraper().await.scrape().await) };
         let scrape = unless_stopped(&self.stop, scrape).await?;
         match scrape.failures.first() {
             Some(failed) if scrape.samples.is_empty() => {

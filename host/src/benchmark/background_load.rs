@@ -22,6 +22,7 @@ use kperf_engine::{
     histogram::TimeHistogram,
     phase_result::{Interval, counter},
 };
+use kperf_results::report_builder::MeasuredPhase;
 use kperf_runtime::{
     Failure, async_trait,
     benchmark::{LoadHandle, LoadHost, LoadOutcome, Second},
@@ -36,6 +37,7 @@ use self::{
     runner_groups::GroupCleanup,
 };
 use super::{
+    checkpoints::RequestLog,
     host_state::{Host, interrupted},
     result_recorder::{LoadInfo, Recorder},
 };
@@ -49,6 +51,7 @@ use crate::{
     plugins::Plugins,
     process::{blocking_runtime::BlockingRuntime, exit_code::Exit},
     run::Run,
+    server_metrics::request_labels::SeriesClasses,
 };
 
 /// Limited because the report stores every profile.
@@ -58,6 +61,8 @@ pub(super) struct BackgroundLoads {
     engine: EngineSettings,
     plugins: Arc<Mutex<Plugins>>,
     limits: LoadLimits,
+    pub(super) classes: Arc<SeriesClasses>,
+    pub(super) request_log: Arc<RequestLog>,
     /// The number of loads started so far.
     started: AtomicU32,
     threads: Mutex<Vec<(StopSignal, JoinHandle<()>)>>,
@@ -176,6 +181,8 @@ impl Host {
             stop: stop.clone(),
             session: Arc::clone(&self.session),
             recorder: Arc::clone(&self.recorder),
+            classes: Arc::clone(&loads.classes),
+            request_log: Arc::clone(&loads.request_log),
             epoch: self.epoch,
         };
         let thread = std::thread::Builder::new()
@@ -231,6 +238,8 @@ impl BackgroundLoads {
             },
             plugins: Arc::new(Mutex::new(plugins)),
             limits: LoadLimits::default(),
+            classes: Arc::default(),
+            request_log: Arc::default(),
             started: AtomicU32::new(0),
             threads: Mutex::default(),
             groups: Mutex::default(),
@@ -333,6 +342,8 @@ struct InProcessLoad {
     stop: StopSignal,
     session: Arc<Session>,
     recorder: Arc<Recorder>,
+    classes: Arc<SeriesClasses>,
+    request_log: Arc<RequestLog>,
     /// The start of the run.
     epoch: Instant,
 }
@@ -344,7 +355,9 @@ impl InProcessLoad {
             engine,
             stop,
             session,
-            recorder: reported,
+            recorder,
+            classes,
+            request_log,
             epoch,
         } = self;
         let connected = PhaseRunner::connect(
@@ -358,24 +371,22 @@ impl InProcessLoad {
             Arc::clone(session.gate()),
             &stop,
         );
-        let mut runner = connected.map_err(|failed| match failed.exit {
+        let runner = connected.map_err(|failed| match failed.exit {
             Exit::Interrupted => interrupted(),
             _ => failure("unreachable", failed.to_string()),
         })?;
-        runner.warm_up(&specs, &stop);
+        let mut runner = runner.with_classes(classes);
+        runner.warm_up(&specs, &stop, &mut |interval| request_log.add(interval));
         let mut listener = IntervalListener {
             feed: engine.feed,
             started_tx: Some(started_tx),
             phase: Arc::default(),
             epoch,
-            recorder: Arc::clone(&reported),
+            recorder,
+            request_log,
         };
         let phases = runner.run(&specs, &stop, &mut listener);
-        let outcome = load_outcome(&phases);
-        for phase in phases {
-            reported.add_phase(phase);
-        }
-        Ok(outcome)
+        Ok(load_outcome(&phases))
     }
 }
 
@@ -386,6 +397,7 @@ struct IntervalListener {
     /// The start of the run.
     epoch: Instant,
     recorder: Arc<Recorder>,
+    request_log: Arc<RequestLog>,
 }
 
 impl PhaseListener for IntervalListener {
@@ -398,11 +410,14 @@ impl PhaseListener for IntervalListener {
 
     fn on_interval(&mut self, _: &PhaseConfig, interval: Interval) {
         self.feed.send(&interval);
+        self.request_log.add(&interval);
         self.recorder
             .add_second(&self.phase, to_second(&interval, self.epoch));
     }
 
-    fn on_end(&mut self) {}
+    fn on_end(&mut self, phase: &MeasuredPhase) {
+        self.recorder.add_phase(phase.clone());
+    }
 }
 
 /// Converts an interval to the record that the plugin sees.

@@ -3,7 +3,7 @@
 
 mod thresholds;
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use kperf_engine::phase_result::EndReason;
 use kperf_report::{self as report, Severity};
@@ -315,6 +315,18 @@ impl Recorder {
         let state = self.0.lock();
         let matching = state.seconds.iter().filter(|(phase, _)| **phase == *part);
         matching.map(|(_, second)| *second).collect()
+    }
+
+    /// Returns the phases of bulks and runner groups.
+    pub(crate) fn phases_without_intervals(&self) -> Vec<report::Phase> {
+        let state = self.0.lock();
+        let with_intervals: BTreeSet<&str> =
+            state.seconds.iter().map(|(phase, _)| &**phase).collect();
+        let phases = state.phases.iter().map(|phase| &phase.report);
+        phases
+            .filter(|phase| !with_intervals.contains(&*phase.name))
+            .cloned()
+            .collect()
     }
 
     pub(crate) fn set_deciding_part(&self, part: String) {

@@ -7,7 +7,7 @@ use std::{sync::atomic::Ordering::Relaxed, time::Duration};
 use kperf_report::Severity;
 use kperf_runtime::{
     Failure, Label, async_trait,
-    benchmark::{Judged, ProgramHandle, RunHost, Second},
+    benchmark::{Diagnosis, Judged, LoadImpact, ProgramHandle, RunHost, Second},
 };
 
 use super::{dry_run_preview, host_state::Host};
@@ -74,6 +74,18 @@ impl RunHost for Host {
 
     async fn seconds(&self, part: String) -> Vec<Second> {
         self.recorder.seconds(&part)
+    }
+
+    async fn impact(&self, part: String, baseline: String) -> Result<LoadImpact, Failure> {
+        self.measure_impact(&part, &baseline)
+    }
+
+    async fn diagnose(&self, part: String, baseline: Option<String>) -> Result<Diagnosis, Failure> {
+        self.diagnose_part(&part, baseline.as_deref()).await
+    }
+
+    async fn report_diagnosis(&self, load: String, diagnosis: Diagnosis) {
+        self.record_diagnosis(&load, diagnosis);
     }
 
     async fn conclude_from(&self, part: String) {

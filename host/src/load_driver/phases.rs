@@ -44,18 +44,20 @@ pub struct PreparedPhase {
 pub trait PhaseListener {
     fn on_start(&mut self, phase: &PhaseConfig);
     fn on_interval(&mut self, phase: &PhaseConfig, interval: Interval);
-    fn on_end(&mut self);
+    fn on_end(&mut self, phase: &MeasuredPhase);
 }
 
-/// Ignores all events. Used for warm-ups.
-struct NoopListener;
+/// Passes on only the intervals.
+struct WarmUpListener<'a>(&'a mut dyn FnMut(&Interval));
 
-impl PhaseListener for NoopListener {
+impl PhaseListener for WarmUpListener<'_> {
     fn on_start(&mut self, _: &PhaseConfig) {}
 
-    fn on_interval(&mut self, _: &PhaseConfig, _: Interval) {}
+    fn on_interval(&mut self, _: &PhaseConfig, interval: Interval) {
+        (self.0)(&interval);
+    }
 
-    fn on_end(&mut self) {}
+    fn on_end(&mut self, _: &MeasuredPhase) {}
 }
 
 /// Runs phases on a set of open connections.
@@ -146,8 +148,13 @@ impl PhaseRunner {
         self
     }
 
-    /// If a warm-up is configured, sends the load of the first phase and discards the measurements.
-    pub fn warm_up(&mut self, phases: &[PreparedPhase], stop: &StopSignal) {
+    /// If a warm-up is configured, sends the load of the first phase without reporting its measurements.
+    pub fn warm_up(
+        &mut self,
+        phases: &[PreparedPhase],
+        stop: &StopSignal,
+        on_interval: &mut dyn FnMut(&Interval),
+    ) {
         if let Some(first) = phases.first()
             && first.warm_up.is_some()
         {
@@ -163,7 +170,7 @@ impl PhaseRunner {
                 config,
                 ..first.clone()
             };
-            self.run_phase(&warm_up, stop, &mut NoopListener);
+            self.run_phase(&warm_up, stop, &mut WarmUpListener(on_interval));
         }
     }
 
@@ -215,13 +222,11 @@ impl PhaseRunner {
                 .run_at(start_time, phase_config, &factory, stop, &mut |interval| {
                     listener.on_interval(phase_config, interval);
                 });
-        listener.on_end();
         let health = self_check(&result, phase_config, self.config.tick);
-        MeasuredPhase::new(
-            &result,
-            &self.settings(phase_config, result.is_replay),
-            &health,
-        )
+        let settings = self.settings(phase_config, result.is_replay);
+        let measured = MeasuredPhase::new(&result, &settings, &health);
+        listener.on_end(&measured);
+        measured
     }
 
     fn settings(&self, phase: &PhaseConfig, is_replay: bool) -> Vec<(String, String)> {

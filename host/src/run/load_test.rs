@@ -92,7 +92,10 @@ pub fn run_load_with(
     drop(setup);
     if let Some(warm_up) = phases.first().and_then(|phase| phase.warm_up) {
         live.print_message(&format!("warming up for {} s", warm_up.as_secs_f64()));
-        runner.warm_up(phases, stop);
+        runner.warm_up(phases, stop, &mut |_| {});
+        if let Some(observer) = &observer {
+            observer.exclude_earlier_requests();
+        }
     }
     let connected = Instant::now();
     let common_start = ready.as_mut().map(|ready| ready()).transpose()?;
@@ -123,11 +126,19 @@ pub fn run_load_with(
     } else {
         stop
     };
-    let server = observer.map_or_else(Default::default, |observer| {
-        let mut sent = ClientRequests::default();
-        sent.add_phases(&measured_phases, &classes);
-        server_metrics::results(&observer.finish(stop), &sent)
-    });
+    let observations = observer.map(|observer| observer.finish(stop));
+    let mut server = observations
+        .as_ref()
+        .map_or_else(Default::default, |observations| {
+            let mut sent = ClientRequests::default();
+            sent.add_phases(&measured_phases, &classes);
+            server_metrics::results(observations, &sent)
+        });
+    // The launcher of a runner group breaks down the latency of all runners together.
+    if common_start.is_none() {
+        let phases = measured_phases.iter().map(|phase| &phase.report);
+        server.add_latency_breakdown(observations.as_ref(), phases, &classes);
+    }
 
     run.start = common_start.unwrap_or(run.start);
     let plugins = phases.iter().flat_map(|spec| &spec.generators);
@@ -266,7 +277,7 @@ impl PhaseListener for ProgressListener<'_> {
         self.intervals.send(&interval);
     }
 
-    fn on_end(&mut self) {
+    fn on_end(&mut self, _: &MeasuredPhase) {
         self.live.end_phase();
     }
 }

@@ -36,6 +36,15 @@ impl SeriesClasses {
     pub(crate) fn get(&self, series: &str) -> Option<SeriesClass> {
         self.0.lock().get(series).cloned()
     }
+
+    /// Returns the key of a series. A series of a runner or of a bulk is classified by its name.
+    pub(crate) fn key(&self, series: &str) -> Option<RequestKey> {
+        match self.get(series) {
+            Some(SeriesClass::Uniform(key)) => Some(key),
+            Some(SeriesClass::Mixed) => None,
+            None => classify_by_name(series),
+        }
+    }
 }
 
 /// Wraps a source factory so that its requests are classified. Only one request per series is inspected in each batch.

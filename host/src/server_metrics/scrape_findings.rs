@@ -51,7 +51,7 @@ pub(super) fn scrape_findings(observations: &Observations) -> Vec<report::Findin
         ));
     }
     if observations.includes_setup && !observations.before.samples.is_empty() {
-        let message = "the API server could not be scraped just before the load started, so its metrics also count the requests sent while the runners were starting";
+        let message = "the API server could not be scraped just before the load started, so its metrics also count the requests sent during the warm-up or while the runners were starting";
         findings.push(finding(
             Severity::Info,
             "window-begins-early",

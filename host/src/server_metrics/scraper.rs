@@ -18,6 +18,8 @@ use crate::process::{blocking_runtime::BlockingRuntime, shutdown};
 const SETTLE_DELAY: Duration = Duration::from_millis(100);
 /// Timeout of the last scrape after a signal.
 const SHUTDOWN_SCRAPE_TIMEOUT: Duration = Duration::from_secs(3);
+/// After a longer pause, the server would no longer be warm.
+const MAX_RESET_WAIT: Duration = Duration::from_secs(3);
 /// Beyond this number, adjacent intervals are merged in pairs.
 const MAX_POINTS: usize = 240;
 
@@ -115,7 +117,11 @@ pub struct Observer {
 #[derive(Debug)]
 enum ObserverCommand {
     /// Replace the first scrape, if the new one completes in time.
-    ResetBaseline { deadline: Instant },
+    ResetBaseline {
+        deadline: Instant,
+        /// Dropped when the scrape has ended.
+        done: Sender<()>,
+    },
     /// Take the last scrape, with an optional timeout.
     Finish(Option<Duration>),
 }
@@ -183,9 +189,21 @@ impl Observer {
     /// Replaces the first scrape once all runners are ready, so that their setup is not counted. If the new scrape
     /// misses the `deadline` or covers fewer instances, the first scrape remains and the report has a finding.
     pub fn reset_baseline(&self, deadline: Instant) {
+        self.send_reset(deadline);
+    }
+
+    /// Replaces the first scrape after a warm-up, and waits for the new scrape.
+    pub fn exclude_earlier_requests(&self) {
+        let deadline = Instant::now() + MAX_RESET_WAIT;
+        self.send_reset(deadline).recv_timeout(MAX_RESET_WAIT).ok();
+    }
+
+    fn send_reset(&self, deadline: Instant) -> Receiver<()> {
+        let (done, is_done) = channel();
         self.commands
-            .send(ObserverCommand::ResetBaseline { deadline })
+            .send(ObserverCommand::ResetBaseline { deadline, done })
             .ok();
+        is_done
     }
 
     /// Returns the intervals that have ended since the last call.
@@ -212,7 +230,11 @@ async fn scrape_loop(
     observations: &mut Observations,
 ) {
     let scraper = Scraper::discover(target).await;
-    observations.before = scraper.scrape().await;
+    // Looking for more instances behind a load balancer delays the start by several round trips.
+    observations.before = match observations.explicit && !observations.in_process {
+        true => scraper.scrape_all_instances().await,
+        false => scraper.scrape().await,
+    };
     ready_tx.send(()).ok();
     let mut started = Instant::now();
     let mut last = observations.before.clone();
@@ -233,7 +255,7 @@ async fn scrape_loop(
             biased;
             command = commands.recv() => match command {
                 Some(ObserverCommand::Finish(timeout)) => break timeout,
-                Some(ObserverCommand::ResetBaseline { deadline: by }) => {
+                Some(ObserverCommand::ResetBaseline { deadline: by, done: _done }) => {
                     let scrape = scraper.scrape().await;
                     if observations.replace_baseline(&scrape, by) {
                         started = Instant::now();

@@ -23,7 +23,9 @@ use crate::{
     },
     run::{conclude_and_export, signals},
     runner_group::{GroupResult, RunningGroup},
-    server_metrics::{self, ClientRequests, Observations, Observer, ServerResults},
+    server_metrics::{
+        self, ClientRequests, Observations, Observer, ServerResults, request_labels::SeriesClasses,
+    },
     terminal,
 };
 
@@ -211,9 +213,14 @@ fn combined_server_results(
         .iter()
         .filter_map(|outcome| outcome.as_ref().ok()?.report.as_ref());
     let mut sent = ClientRequests::default();
-    reports.for_each(|report| sent.add_report(&report.report));
+    reports
+        .clone()
+        .for_each(|report| sent.add_report(&report.report));
     let mut server = server_metrics::results(observed, &sent);
-    if outcomes.len() > 1 && !server.metrics.is_empty() {
+    let has_metrics = !server.metrics.is_empty();
+    let phases = reports.flat_map(|report| &report.report.phases);
+    server.add_latency_breakdown(Some(observed), phases, &SeriesClasses::default());
+    if outcomes.len() > 1 && has_metrics {
         server.findings.push(report::Finding::info(
             "server/of-all-groups",
             "server metrics cover all runner groups combined".to_owned(),

@@ -81,6 +81,7 @@ const FORWARDED: &[(&str, &str)] = &[
     ("host/src/benchmark/background_load/runner_groups.rs", "&finding.code"),
     ("host/src/benchmark/background_load/runner_groups.rs", "metric.name"),
     ("host/src/benchmark/cleanup.rs", "code"),
+    ("host/src/benchmark/impact_and_diagnosis.rs", "&finding.code"),
     ("host/src/benchmark/plugin_execution.rs", "code"),
     ("host/src/server_metrics/prometheus/evaluate.rs", "query.name.clone()"),
     ("plugins/benchmarks/clusterloader2/src/measurements/pod_startup.rs", "count.name"),

@@ -1,0 +1,28 @@
+//! Measures the impact on a load, and breaks its latency down into components. `docs/guides/diagnosis.md` has the method.
+//!
+//! ```text
+//! client_totals (what the run sent) ─┐
+//! server_time (per request type) ────┼→ breakdown (one period) → cause (two periods) → explanation (text)
+//! server_pressure (CPU, memory) ─────┘
+//! ```
+//!
+//! All times are means or sums, because percentiles do not add up. `events` reports what a breakdown cannot show, and
+//! `impact` decides whether a load was degraded at all.
+
+mod breakdown;
+mod cause;
+mod client_totals;
+mod component_times;
+mod events;
+mod explanation;
+mod impact;
+mod server_pressure;
+mod server_time;
+
+#[cfg(test)]
+mod tests;
+
+pub(crate) use breakdown::{Breakdown, Window};
+pub(crate) use cause::Diagnosis;
+pub(crate) use client_totals::{ClientTotals, Load};
+pub(crate) use impact::{Impact, Period, RequestStats};

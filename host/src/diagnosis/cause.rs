@@ -1,0 +1,150 @@
+//! Compares a breakdown with its baseline, and names the cause if one component explains the difference.
+
+use kperf_engine::phase_result::counter;
+use kperf_formats::latency_component::Component;
+
+use super::{breakdown::Breakdown, component_times::ComponentTimes};
+
+/// The share of the added latency that a cause must explain.
+const MIN_CAUSE_SHARE: f64 = 2.0 / 3.0;
+/// The load generator is the bottleneck if its own delays are at least this share of the added latency.
+pub(super) const MIN_GENERATOR_SHARE: f64 = 0.5;
+/// The mean latency has grown if it rose by this fraction, and by at least `MIN_ADDED_SECONDS`.
+const MIN_GROWTH: f64 = 0.2;
+const MIN_ADDED_SECONDS: f64 = 0.001;
+/// If more requests failed, the mean latency must double and rise by this much. A smaller rise does not explain errors.
+const MIN_ADDED_SECONDS_WITH_ERRORS: f64 = 0.05;
+/// The growth of the service time, beyond the shortfall in throughput, from which it explains why all clients were busy.
+const MIN_SERVICE_GROWTH: f64 = 1.25;
+
+/// The main reason for the `client` component.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ClientWait {
+    /// The load generator was short of CPU.
+    SendLag,
+    /// All clients or streams were waiting for responses that had become slower.
+    SlowResponses,
+    /// Requests waited for a `Retry-After` delay or a new connection.
+    Failures,
+    Streams,
+    Clients,
+}
+
+#[derive(Debug)]
+pub(crate) struct Diagnosis<'a> {
+    pub(super) measured: &'a Breakdown<'a>,
+    pub(super) baseline: Option<&'a Breakdown<'a>>,
+    /// Mean seconds per request, minus the baseline's.
+    pub(crate) added: ComponentTimes,
+    pub(super) client_wait: ClientWait,
+}
+
+impl<'a> Diagnosis<'a> {
+    pub(crate) fn new(measured: &'a Breakdown<'a>, baseline: Option<&'a Breakdown<'a>>) -> Self {
+        let mut added = measured.times.clone();
+        if let Some(baseline) = baseline.filter(|_| measured.client.requests > 0.0) {
+            added.add_scaled(&baseline.times, -1.0);
+        }
+        let mut diagnosis = Self {
+            measured,
+            baseline,
+            added,
+            client_wait: ClientWait::Clients,
+        };
+        diagnosis.client_wait = diagnosis.classify_client_wait();
+        diagnosis
+    }
+
+    /// Returns the cause and its share of the added latency.
+    pub(crate) fn cause(&self) -> Option<(Component, f64)> {
+        let candidates = self.candidates();
+        let (component, seconds) = candidates.ranked().first().copied()?;
+        let share = seconds / candidates.positive_total();
+        let is_nameable = match component {
+            Component::Unattributed => false,
+            Component::Client => self.client_wait != ClientWait::Failures,
+            _ => true,
+        };
+        // A restart resets the server's metrics, and is an explanation of its own.
+        (self.has_grown() && is_nameable && share >= MIN_CAUSE_SHARE && !self.has_restarted())
+            .then_some((component, share))
+    }
+
+    pub(crate) fn is_generator_limited(&self) -> bool {
+        let client = self.added.get(Component::Client);
+        matches!(self.client_wait, ClientWait::SendLag | ClientWait::Streams)
+            && client > 0.0
+            && client >= self.added.positive_total() * MIN_GENERATOR_SHARE
+    }
+
+    pub(super) fn has_grown(&self) -> bool {
+        let baseline = self.baseline.map_or(0.0, |baseline| baseline.times.total());
+        let min_added = match self.has_more_errors(|_| true) {
+            true => baseline.max(MIN_ADDED_SECONDS_WITH_ERRORS),
+            false => (baseline * MIN_GROWTH).max(MIN_ADDED_SECONDS),
+        };
+        self.added.total() >= min_added
+    }
+
+    /// Returns true if the ratio of the errors with a matching key has more than doubled.
+    pub(super) fn has_more_errors(&self, is_match: impl Fn(&str) -> bool) -> bool {
+        let ratio = |breakdown: &Breakdown<'_>| {
+            let load = breakdown.load;
+            load.errors(&is_match) as f64 / load.counter(counter::SENT).max(1.0)
+        };
+        ratio(self.measured) > self.baseline.map_or(0.0, ratio) * 2.0
+    }
+
+    pub(super) fn has_restarted(&self) -> bool {
+        let mut instances = self.measured.window.servers.instances.iter();
+        instances.any(|instance| instance.restarted)
+    }
+
+    /// Returns the added latency without the wait that is only a consequence of slow responses.
+    pub(super) fn candidates(&self) -> ComponentTimes {
+        let mut candidates = self.added.clone();
+        if self.client_wait == ClientWait::SlowResponses {
+            let consequence = self.added.get(Component::Client) - self.added_mean("send_lag_mean");
+            candidates.take(Component::Client, consequence);
+        }
+        candidates
+    }
+
+    /// Returns the growth of a phase metric that is a mean per request.
+    fn added_mean(&self, name: &str) -> f64 {
+        let mean = |breakdown: &Breakdown<'_>| breakdown.load.max_metric(name).unwrap_or(0.0);
+        (mean(self.measured) - self.baseline.map_or(0.0, mean)).max(0.0)
+    }
+
+    fn classify_client_wait(&self) -> ClientWait {
+        let load = self.measured.load;
+        let half = self.added.get(Component::Client) / 2.0;
+        if self.added_mean("send_lag_mean") >= half {
+            ClientWait::SendLag
+        } else if self.are_responses_slow() {
+            ClientWait::SlowResponses
+        } else if self.added_mean("stream_wait_mean") >= half {
+            ClientWait::Streams
+        } else if self.measured.is_generator_busy()
+            || load.phases.iter().all(|phase| phase.is_bulk())
+        {
+            ClientWait::SendLag
+        } else if load.counter(counter::RETRIES) + load.counter(counter::REDIALS) > 0.0 {
+            ClientWait::Failures
+        } else {
+            ClientWait::Clients
+        }
+    }
+
+    /// Returns true if the same concurrency would have carried the whole load at the baseline's service time (Little's
+    /// law).
+    fn are_responses_slow(&self) -> bool {
+        let load = self.measured.load;
+        let sent = load.counter(counter::SENT).max(1.0);
+        let shortfall = 1.0 + load.counter(counter::DROPPED) / sent;
+        self.baseline.is_some_and(|baseline| {
+            let needed = baseline.mean_service_time() * shortfall * MIN_SERVICE_GROWTH;
+            self.measured.mean_service_time() >= needed
+        })
+    }
+}

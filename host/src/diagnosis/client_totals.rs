@@ -1,0 +1,107 @@
+//! The client's side of a breakdown: the requests that were sent, and their times.
+
+use std::collections::BTreeMap;
+
+use kperf_cluster::server_metrics::RequestKey;
+use kperf_engine::phase_result::{counter, reaches_handler};
+use kperf_report::{Histogram, Phase, Series};
+use kperf_results::series_aggregation::sum_by_name;
+
+/// Sums over the requests whose duration both the client and the server measure. Counts are fractional, because an
+/// interval may lie partly outside a window.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub(crate) struct ClientTotals {
+    pub(super) requests: f64,
+    /// Each page of a list is a request to the server.
+    pub(super) extra_pages: f64,
+    pub(super) timeouts: f64,
+    pub(super) service_seconds: f64,
+    /// Response time minus service time.
+    pub(super) waiting_seconds: f64,
+}
+
+impl ClientTotals {
+    pub(crate) fn from_series(series: &Series) -> Self {
+        let count = |name| series.counters.get(name).copied().unwrap_or(0) as f64;
+        let seconds = |times: &Histogram| times.mean_ns * times.count as f64 / 1e9;
+        let failed_seconds = count(counter::FAILED_SERVICE_US) / 1e6;
+        let failures = series.errors.iter().filter(|(key, _)| {
+            let status = key.strip_prefix("http/").and_then(|code| code.parse().ok());
+            // Bulks do not measure the time of failed requests.
+            failed_seconds > 0.0 && status.is_some_and(reaches_handler)
+        });
+        let failures: u64 = failures.map(|(_, count)| count).sum();
+        let (response, service) = (&series.response_time, &series.service_time);
+        Self {
+            requests: response.count.saturating_add(failures) as f64,
+            extra_pages: count(counter::EXTRA_PAGES),
+            timeouts: response.count.saturating_sub(series.succeeded) as f64,
+            service_seconds: seconds(service) + failed_seconds,
+            waiting_seconds: (seconds(response) - seconds(service)).max(0.0),
+        }
+    }
+
+    pub(crate) fn add_scaled(&mut self, other: &Self, factor: f64) {
+        self.requests += other.requests * factor;
+        self.extra_pages += other.extra_pages * factor;
+        self.timeouts += other.timeouts * factor;
+        self.service_seconds += other.service_seconds * factor;
+        self.waiting_seconds += other.waiting_seconds * factor;
+    }
+}
+
+/// The finished phases to diagnose.
+#[derive(Debug, Default)]
+pub(crate) struct Load<'a> {
+    pub(super) phases: Vec<&'a Phase>,
+    /// Each series with the labels under which the server counts it, if it has such labels.
+    pub(super) series: Vec<(Option<RequestKey>, Series)>,
+}
+
+impl<'a> Load<'a> {
+    pub(crate) fn new(
+        phases: impl IntoIterator<Item = &'a Phase>,
+        classify: impl Fn(&str) -> Option<RequestKey>,
+    ) -> Self {
+        let phases: Vec<_> = phases.into_iter().collect();
+        let series = sum_by_name(phases.iter().flat_map(|phase| &phase.series)).into_iter();
+        let series = series.map(|series| (classify(&series.name), series));
+        Self {
+            phases,
+            series: series.collect(),
+        }
+    }
+
+    pub(crate) fn totals_by_type(&self) -> BTreeMap<RequestKey, ClientTotals> {
+        let mut totals = BTreeMap::<_, ClientTotals>::new();
+        for (key, series) in &self.series {
+            if let Some(key) = key {
+                let sum = totals.entry(key.clone()).or_default();
+                sum.add_scaled(&ClientTotals::from_series(series), 1.0);
+            }
+        }
+        totals
+    }
+
+    pub(super) fn keys(&self) -> impl Iterator<Item = &RequestKey> {
+        self.series.iter().filter_map(|(key, _)| key.as_ref())
+    }
+
+    pub(super) fn counter(&self, name: &str) -> f64 {
+        let counts = self.phases.iter().map(|phase| phase.counter(name) as f64);
+        counts.sum()
+    }
+
+    pub(super) fn errors(&self, is_match: impl Fn(&str) -> bool) -> u64 {
+        let errors = self.series.iter().flat_map(|(_, series)| &series.errors);
+        let matching = errors.filter(|(key, _)| is_match(key));
+        matching.map(|(_, count)| count).sum()
+    }
+
+    /// Returns the highest value of a phase metric, over all phases and labels.
+    pub(super) fn max_metric(&self, name: &str) -> Option<f64> {
+        let metrics = self.phases.iter().flat_map(|phase| &phase.metrics);
+        let matching = metrics.filter(|metric| metric.name == name);
+        matching.map(|metric| metric.value).reduce(f64::max)
+    }
+}

@@ -1,0 +1,265 @@
+//! Describes a diagnosis in sentences.
+
+use std::collections::BTreeMap;
+
+use kperf_cluster::server_metrics::{Buckets, WebhookKey};
+use kperf_formats::latency_component::Component;
+use kperf_text::{line, seconds};
+
+use super::{
+    breakdown::{Ambiguity, Breakdown},
+    cause::{ClientWait, Diagnosis},
+    server_time::{is_timed, stored_resource},
+};
+
+/// Components with a smaller share of the added latency are not mentioned.
+const MIN_LISTED_SHARE: f64 = 0.05;
+/// Without a single cause, the components with at least this share are the contributors.
+const MIN_CONTRIBUTOR_SHARE: f64 = 0.15;
+
+impl Diagnosis<'_> {
+    /// Returns, for example, "+3.1s per request: APF queue 2.9s (94%), API server 200ms (6%)".
+    pub(crate) fn describe_breakdown(&self) -> String {
+        let total = self.added.total();
+        let headline = match self.baseline {
+            _ if self.measured.client.requests == 0.0 => {
+                return "no request has a latency".to_owned();
+            }
+            None => format!("{} per request", seconds(total)),
+            Some(_) if total < 0.0 => return "no added latency".to_owned(),
+            Some(_) => format!("+{} per request", seconds(total)),
+        };
+        let parts = self
+            .added
+            .ranked()
+            .into_iter()
+            .filter_map(|(component, time)| {
+                let share = time / self.added.positive_total();
+                let (title, time) = (component.title(), seconds(time));
+                (share >= MIN_LISTED_SHARE)
+                    .then(|| format!("{title} {time} ({:.0}%)", share * 100.0))
+            });
+        format!("{headline}: {}", parts.collect::<Vec<_>>().join(", "))
+    }
+
+    /// Returns the text after "Cause: ".
+    pub(crate) fn explain(&self) -> String {
+        if self.has_restarted() {
+            return "the API server restarted".to_owned();
+        }
+        let mut text = match self.cause() {
+            Some((cause, _)) => self.describe_component(cause),
+            None => self.describe_contributors(),
+        };
+        let affected: Vec<_> = self
+            .affected_instances()
+            .into_iter()
+            .map(|(name, _)| name)
+            .collect();
+        if !affected.is_empty() {
+            text = format!(
+                "{text}. Affected API server: {}",
+                line(&affected.join(", "))
+            );
+        }
+        let client_share = self.added.get(Component::Client) / self.added.positive_total();
+        if self.client_wait == ClientWait::SlowResponses && client_share >= MIN_CONTRIBUTOR_SHARE {
+            text.push_str(
+                ". The client time is a consequence: all clients were waiting for these responses",
+            );
+        }
+        text
+    }
+
+    pub(crate) fn describe_pressure(&self) -> Option<String> {
+        let pressure = self.measured.pressure?.describe();
+        Some(match self.measured.window.servers.instances.len() {
+            1 => format!("the API server {pressure}"),
+            _ => format!("an API server {pressure}"),
+        })
+    }
+
+    fn describe_contributors(&self) -> String {
+        let candidates = self.candidates();
+        let contributors = candidates.ranked().into_iter().filter(|(_, time)| {
+            self.has_grown() && *time >= candidates.positive_total() * MIN_CONTRIBUTOR_SHARE
+        });
+        let contributors: Vec<_> = contributors.map(|(component, _)| component).collect();
+        match contributors.as_slice() {
+            [] if self.has_more_rejections() => "requests were rejected with HTTP 429".to_owned(),
+            [] if self.has_more_errors(|_| true) => {
+                "unknown: requests failed without becoming much slower; see the errors".to_owned()
+            }
+            [] => "unknown, because the mean latency did not grow significantly".to_owned(),
+            [Component::Unattributed] => format!("unknown, because {}", self.describe_ambiguity()),
+            _ => {
+                let parts = contributors
+                    .iter()
+                    .map(|component| self.describe_component(*component));
+                let parts: Vec<_> = parts.collect();
+                format!("no single cause. Contributors: {}", parts.join("; "))
+            }
+        }
+    }
+
+    fn describe_component(&self, component: Component) -> String {
+        match component {
+            Component::Client => self.describe_client_wait().to_owned(),
+            Component::Network => "the network, or a proxy or load balancer".to_owned(),
+            Component::ApfQueue => self.describe_queue(),
+            Component::Webhook => {
+                let load = self.measured.load;
+                self.describe_webhooks(|webhook| match &*webhook.kind {
+                    "conversion" => load
+                        .keys()
+                        .any(|key| stored_resource(key) == webhook.webhook),
+                    _ => load.keys().any(|key| !matches!(&*key.verb, "GET" | "LIST")),
+                })
+            }
+            Component::Etcd => match &self.measured.counters.etcd_cpu_times {
+                Some(etcd) if etcd.waiting > etcd.running && self.measured.pressure.is_some() => {
+                    "etcd, which spent more time waiting for a CPU than running".to_owned()
+                }
+                _ => "etcd".to_owned(),
+            },
+            Component::ApiServer => match self.measured.pressure {
+                Some(pressure) => format!("the API server, which {}", pressure.describe()),
+                None => "the API server".to_owned(),
+            },
+            Component::Unattributed => {
+                format!("unattributed time, because {}", self.describe_ambiguity())
+            }
+        }
+    }
+
+    fn describe_client_wait(&self) -> &'static str {
+        match self.client_wait {
+            ClientWait::SendLag | ClientWait::SlowResponses => {
+                match self.measured.counters.cpu_times {
+                    Some(_) => {
+                        "the load generator is saturated and shares its CPU cores with the server: run kperf-host on another machine"
+                    }
+                    None => {
+                        "the load generator is saturated: give kperf-host idle CPU cores, or distribute the load"
+                    }
+                }
+            }
+            ClientWait::Failures => "requests waited for a retry or for a new connection",
+            ClientWait::Streams => "requests waited for an HTTP/2 stream: raise --conns",
+            ClientWait::Clients => {
+                "the number of clients (all were waiting for responses): raise --client"
+            }
+        }
+    }
+
+    fn describe_queue(&self) -> String {
+        let measured = self.measured;
+        let requests = measured.client.requests;
+        let own_seconds = self.added.get(Component::ApfQueue) * requests;
+        let mut levels = BTreeMap::<&str, Buckets>::new();
+        for (key, waits) in &measured.counters.waits {
+            levels.entry(&key.priority_level).or_default().add(waits);
+        }
+        levels
+            .retain(|_, waits| waits.sum() >= own_seconds / 2.0 && waits.count() >= requests / 2.0);
+        let (Some((level, _)), None) = (levels.pop_first(), levels.pop_first()) else {
+            return "the APF queue".to_owned();
+        };
+        let holders = self.describe_seat_holders(level);
+        let holders = holders.map(|holders| format!(". Its seats were held by {holders}"));
+        let level = line(level);
+        format!(
+            "the APF queue of priority level `{level}`{}",
+            holders.unwrap_or_default()
+        )
+    }
+
+    /// Names what took more than half of the execution time of a priority level. Other metrics have no priority level, so
+    /// the execution time of all other levels is subtracted from them first.
+    fn describe_seat_holders(&self, level: &str) -> Option<String> {
+        let counters = &self.measured.counters;
+        let in_level = counters.executions.get(level)?.sum();
+        let elsewhere = counters.executions.values().map(Buckets::sum).sum::<f64>() - in_level;
+        let dominates = |seconds: f64| seconds - elsewhere > in_level / 2.0;
+        let conversions = counters
+            .webhooks
+            .iter()
+            .filter(|(key, _)| key.kind == "conversion");
+        let webhooks = conversions
+            .map(|(_, calls)| calls)
+            .chain(counters.admission.values());
+        if dominates(webhooks.map(Buckets::sum).sum()) {
+            return Some(format!(
+                "requests waiting in {}",
+                self.describe_webhooks(|_| true)
+            ));
+        }
+        if let Some(pressure) = self
+            .measured
+            .pressure
+            .filter(|pressure| pressure.is_saturation())
+        {
+            return Some(format!("requests to a server that {}", pressure.describe()));
+        }
+        if dominates(counters.etcd.values().map(Buckets::sum).sum()) {
+            return Some("requests waiting for etcd".to_owned());
+        }
+        let mut types = counters.requests.iter().filter(|(key, _)| is_timed(key));
+        let (key, _) = types.find(|(_, stats)| dominates(stats.sli_latency.sum()))?;
+        let request_type = format!("{} {}", key.verb, key.qualified_resource());
+        Some(format!("`{}` requests", line(&request_type)))
+    }
+
+    /// Names the webhooks that added the most time.
+    fn describe_webhooks(&self, is_candidate: impl Fn(&WebhookKey) -> bool) -> String {
+        let baseline_mean = |key| {
+            let baseline: &Breakdown<'_> = self.baseline?;
+            baseline.counters.webhooks.get(key)?.mean()
+        };
+        let webhooks = self.measured.counters.webhooks.iter();
+        let growths: Vec<_> = webhooks
+            .filter(|(key, _)| is_candidate(key))
+            .map(|(key, calls)| {
+                let expected = baseline_mean(key).unwrap_or(0.0) * calls.count();
+                (key, calls.sum() - expected)
+            })
+            .collect();
+        // In a search, a webhook may be called more often without becoming slower.
+        let largest = growths
+            .iter()
+            .map(|(_, growth)| *growth)
+            .fold(f64::MIN, f64::max);
+        let slowest = growths
+            .iter()
+            .filter(|(_, growth)| *growth >= largest.min(largest / 2.0));
+        let names = slowest.take(3).map(|(key, _)| match &*key.kind {
+            "conversion" => format!("the conversion webhook of `{}`", line(&key.webhook)),
+            _ => format!("the admission webhook `{}`", line(&key.webhook)),
+        });
+        let names = names.reduce(|names, name| format!("{names} and {name}"));
+        names.unwrap_or_else(|| "a webhook".to_owned())
+    }
+
+    pub(super) fn describe_ambiguity(&self) -> String {
+        let failure = self.measured.window.failures.first();
+        let failure =
+            failure.map(|failure| line(&format!("{}: {}", failure.instance, failure.error)));
+        match (self.measured.ambiguities.first(), failure) {
+            (Some(Ambiguity::NoMetrics), Some(failure)) => format!("server metrics are unavailable: {failure}"),
+            (Some(Ambiguity::NoMetrics) | None, _) => "no API server was scraped at both the start and the end of the period".to_owned(),
+            (Some(Ambiguity::UntimedRequests), _) => {
+                "the server has no latency metric for watches, proxied requests, or series that mix request types".to_owned()
+            }
+            (Some(Ambiguity::UncountedRequests), Some(failure)) => format!("the metrics of an API server are missing: {failure}"),
+            (Some(Ambiguity::UncountedRequests), None) => {
+                "`apiserver_request_duration_seconds` counted fewer requests than were sent; an API server may not have been scraped".to_owned()
+            }
+            (Some(Ambiguity::ForeignRequests), _) => {
+                "other clients sent many requests of the same type, which the server's metrics do not separate".to_owned()
+            }
+            (Some(Ambiguity::IntermittentDelay), _) => {
+                "requests were held up intermittently outside the server's own timer, by a paused server or by interrupted connections".to_owned()
+            }
+        }
+    }
+}

@@ -1,0 +1,154 @@
+//! Decides whether a load was degraded, from all requests of a period and of its baseline.
+
+use kperf_engine::{histogram::TimeHistogram, phase_result::counter};
+use kperf_results::histogram::decode;
+
+use super::{cause::MIN_GENERATOR_SHARE, client_totals::Load};
+
+/// The p50 has worsened if it rose by this factor and by `MIN_P50_RISE` seconds, and the rise is significant.
+const MIN_P50_FACTOR: f64 = 1.2;
+const MIN_P50_RISE: f64 = 0.002;
+/// The Mann-Whitney z-score above which a rise of the per-second medians is significant. Seconds are compared instead of
+/// requests, because consecutive requests are not independent.
+const MIN_Z_SCORE: f64 = 2.5;
+/// A percentile is in the tail if it is this multiple of the baseline's p99, and `MIN_TAIL_RISE` seconds above it.
+const MIN_TAIL_FACTOR: f64 = 2.0;
+const MIN_TAIL_RISE: f64 = 0.05;
+/// The tail has worsened if it starts below this quantile. Every machine pauses briefly, which delays a few requests.
+const TAIL_QUANTILE: f64 = 0.95;
+/// A rise of the p99 or of the longest gap by this many seconds is more than a brief pause.
+const MIN_PAUSE: f64 = 1.0;
+/// The error ratio has worsened if it exceeds this ratio and twice the baseline's.
+const MIN_ERROR_RATIO: f64 = 0.001;
+/// The end of a period may overtake this fraction of its requests, or `MIN_NEVER_SENT` requests, on a busy machine.
+const MIN_NEVER_SENT_RATIO: f64 = 0.02;
+const MIN_NEVER_SENT: f64 = 2.0;
+
+#[derive(Debug)]
+pub(crate) struct Period<'a> {
+    pub(crate) load: Load<'a>,
+    /// The median response time of each second that has responses.
+    pub(crate) medians: Vec<f64>,
+    /// The result of the load generator's self-check, apart from the effects of a slow server.
+    pub(crate) is_generator_saturated: bool,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct RequestStats {
+    pub(crate) scheduled: u64,
+    pub(crate) failed: u64,
+    pub(crate) never_sent: u64,
+    pub(crate) longest_gap: Option<f64>,
+    response_times: TimeHistogram,
+}
+
+impl RequestStats {
+    fn from_load(load: &Load<'_>) -> Self {
+        let never_sent = load.counter(counter::DROPPED) as u64;
+        let mut stats = Self {
+            scheduled: never_sent,
+            never_sent,
+            longest_gap: load.max_metric("longest_gap"),
+            ..Self::default()
+        };
+        for (_, series) in &load.series {
+            stats.scheduled += series.sent;
+            stats.failed += series.failed;
+            stats
+                .response_times
+                .add(&decode(&series.response_time).unwrap_or_default());
+        }
+        // A request that was never sent would have waited behind all others.
+        let slowest = stats.response_times.counts().last();
+        let never_sent = slowest.map(|(bucket, _)| (bucket, never_sent));
+        stats
+            .response_times
+            .add(&TimeHistogram::from_counts(never_sent));
+        stats
+    }
+
+    /// Returns a quantile of the response time in seconds.
+    pub(crate) fn quantile(&self, q: f64) -> Option<f64> {
+        Some(self.response_times.quantile(q)? as f64 / 1e9)
+    }
+
+    fn error_ratio(&self) -> f64 {
+        let scheduled = (self.scheduled as f64).max(1.0);
+        let tolerated = (scheduled * MIN_NEVER_SENT_RATIO).max(MIN_NEVER_SENT);
+        let never_sent = Some(self.never_sent as f64).filter(|count| *count > tolerated);
+        (self.failed as f64 + never_sent.unwrap_or(0.0)) / scheduled
+    }
+}
+
+#[derive(Debug)]
+pub(crate) struct Impact {
+    pub(crate) baseline: RequestStats,
+    pub(crate) measured: RequestStats,
+    /// The statistics that worsened, as the plugin interface names them.
+    pub(crate) worsened: Vec<&'static str>,
+    pub(crate) is_valid: bool,
+}
+
+impl Impact {
+    pub(crate) fn new(period: &Period<'_>, baseline_period: &Period<'_>) -> Self {
+        let measured = RequestStats::from_load(&period.load);
+        let baseline = RequestStats::from_load(&baseline_period.load);
+        // A comparison with a missing value is false.
+        let now = |q| measured.quantile(q).unwrap_or(f64::NAN);
+        let before = |q| baseline.quantile(q).unwrap_or(f64::NAN);
+        let is_in_tail =
+            |q| now(q) >= (before(0.99) * MIN_TAIL_FACTOR).max(before(0.99) + MIN_TAIL_RISE);
+        let is_p50_higher =
+            now(0.5) > (before(0.5) * MIN_P50_FACTOR).max(before(0.5) + MIN_P50_RISE);
+        let is_significant =
+            mann_whitney_z(&baseline_period.medians, &period.medians) > MIN_Z_SCORE;
+        let is_pause = |now: f64, before: f64| now >= (before * 2.0).max(before + MIN_PAUSE);
+        let gaps = measured.longest_gap.zip(baseline.longest_gap);
+        let checks = [
+            ("p50", is_p50_higher && (is_significant || is_in_tail(0.5))),
+            (
+                "p99",
+                is_in_tail(TAIL_QUANTILE) || is_pause(now(0.99), before(0.99)),
+            ),
+            (
+                "errors",
+                measured.error_ratio() > (baseline.error_ratio() * 2.0).max(MIN_ERROR_RATIO),
+            ),
+            (
+                "gap",
+                gaps.is_some_and(|(now, before)| is_pause(now, before)),
+            ),
+        ];
+        let worsened = checks.into_iter().filter(|(_, has_worsened)| *has_worsened);
+        let worsened: Vec<_> = worsened.map(|(name, _)| name).collect();
+
+        let lag = |period: &Period<'_>| period.load.max_metric("send_lag_mean").unwrap_or(0.0);
+        let added = (measured.response_times.mean() - baseline.response_times.mean()) / 1e9;
+        let is_valid = match worsened.as_slice() {
+            [] => !period.is_generator_saturated && !baseline_period.is_generator_saturated,
+            // Send lag does not make a request fail.
+            _ if worsened.contains(&"errors") && measured.failed > 0 => true,
+            _ => lag(period) - lag(baseline_period) < added.max(MIN_P50_RISE) * MIN_GENERATOR_SHARE,
+        };
+        Self {
+            baseline,
+            measured,
+            worsened,
+            is_valid,
+        }
+    }
+}
+
+/// Returns the z-score of the Mann-Whitney U test. It is positive if `after` tends to be larger than `before`.
+fn mann_whitney_z(before: &[f64], after: &[f64]) -> f64 {
+    let mut before = before.to_vec();
+    before.sort_by(f64::total_cmp);
+    let ranks = after.iter().map(|value| {
+        let below = before.partition_point(|other| other < value);
+        let up_to = before.partition_point(|other| other <= value);
+        (below + up_to) as f64 / 2.0
+    });
+    let (n, m) = (before.len() as f64, after.len() as f64);
+    let std_dev = (n * m * (n + m + 1.0) / 12.0).sqrt();
+    (ranks.sum::<f64>() - n * m / 2.0) / std_dev.max(f64::MIN_POSITIVE)
+}

@@ -1,0 +1,98 @@
+//! Signals that an API server is short of CPU or memory. They explain a component, but never name a cause.
+
+use kperf_cluster::server_metrics::InstanceDelta;
+use kperf_text::seconds;
+
+/// A CPU limit matters if the server is throttled in this fraction of the CFS periods.
+const MIN_THROTTLED_RATIO: f64 = 0.1;
+/// A server is saturated if it uses or waits for this fraction of its cores.
+const SATURATION_RATIO: f64 = 0.8;
+/// A server is also saturated if it waits for a core at least this much, in cores, and longer than it runs.
+const MIN_WAITING_CORES: f64 = 0.5;
+/// A p99 scheduling latency of at least this many seconds indicates too few cores. On an idle server it is a thousandth
+/// of this.
+const MIN_SCHEDULING_LATENCY: f64 = 0.01;
+/// The goroutines that handle a request outside the server's timer: the connection's reader, its serving loop, the
+/// handler and the writer.
+const GOROUTINES_PER_REQUEST: f64 = 4.0;
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) enum Pressure {
+    /// Go's garbage collector ran against the memory limit.
+    MemoryLimit,
+    /// The fraction of the CFS periods in which the server was throttled.
+    Throttled(f64),
+    CoresUsed {
+        used: f64,
+        cores: f64,
+    },
+    /// The server waited for cores that other processes occupied.
+    CoresShared {
+        used: f64,
+        cores: f64,
+    },
+    /// The p99 scheduling latency of goroutines, in seconds.
+    SchedulingLatency(f64),
+}
+
+impl Pressure {
+    pub(super) fn from_instance(instance: &InstanceDelta) -> Option<Self> {
+        let counters = &instance.counters;
+        let kernel = counters.cpu_times.as_ref();
+        if counters.limited_gc_cycle > 0.0 && !instance.restarted {
+            return Some(Self::MemoryLimit);
+        }
+        let throttled = kernel.and_then(|times| times.throttled_ratio());
+        if let Some(ratio) = throttled.filter(|ratio| *ratio >= MIN_THROTTLED_RATIO) {
+            return Some(Self::Throttled(ratio.min(1.0)));
+        }
+        if let Some((used, cores)) = instance.cores_used().zip(instance.cores.map(f64::from)) {
+            let waiting = kernel.map_or(0.0, |times| times.waiting);
+            let waiting = waiting / instance.elapsed.as_secs_f64();
+            if used >= cores * SATURATION_RATIO {
+                return Some(Self::CoresUsed { used, cores });
+            }
+            if used + waiting >= cores * SATURATION_RATIO || waiting >= used.max(MIN_WAITING_CORES)
+            {
+                return Some(Self::CoresShared { used, cores });
+            }
+        }
+        let latency = counters.scheduler_latency.quantile(0.99)?.value;
+        (latency >= MIN_SCHEDULING_LATENCY).then_some(Self::SchedulingLatency(latency))
+    }
+
+    /// Returns the highest mean time per request that the server may have waited for a CPU outside its own timer. The
+    /// wait in a saturated server has no limit.
+    pub(super) fn max_delay(self) -> f64 {
+        match self {
+            Self::SchedulingLatency(latency) => latency * GOROUTINES_PER_REQUEST,
+            _ => f64::INFINITY,
+        }
+    }
+
+    pub(super) fn is_saturation(self) -> bool {
+        self.max_delay().is_infinite()
+    }
+
+    /// Returns a phrase whose subject is the server.
+    pub(super) fn describe(self) -> String {
+        match self {
+            Self::MemoryLimit => {
+                "reached its memory limit (GOMEMLIMIT) and spent its time on garbage collection"
+                    .to_owned()
+            }
+            Self::Throttled(ratio) => format!(
+                "reached its CPU limit (throttled in {:.0}% of CFS periods)",
+                ratio * 100.0
+            ),
+            Self::CoresUsed { used, cores } => format!("used {used:.1} of {cores:.0} CPU cores"),
+            Self::CoresShared { used, cores } => format!(
+                "waited for CPU cores that other processes occupied ({used:.1} of {cores:.0} cores used)"
+            ),
+            Self::SchedulingLatency(latency) => format!(
+                "waited for a CPU (p99 goroutine scheduling latency {})",
+                seconds(latency)
+            ),
+        }
+    }
+}

@@ -1,0 +1,169 @@
+//! Splits the server's own duration of each request type into queue wait, webhooks, etcd and the remainder.
+//!
+//! Only the request duration and the SLI duration have the labels of a request type. Their difference is the time in APF
+//! queues and admission webhooks. Storage and conversion times have only a resource, so they are divided among the
+//! request types of that resource.
+
+use std::collections::BTreeMap;
+
+use kperf_cluster::server_metrics::{Buckets, Counters, RequestKey, RequestStats};
+use kperf_formats::latency_component::Component;
+
+use super::component_times::ComponentTimes;
+
+/// The etcd operations, each with the verbs that use it, starting with the verb that most certainly does. A consistent
+/// LIST gets the current revision, and a write gets the object after a conflict.
+const STORAGE_OPERATIONS: [(&str, &[&str]); 6] = [
+    ("create", &["POST", "APPLY", "PUT"]),
+    ("update", &["PUT", "PATCH", "APPLY", "POST", "DELETE"]),
+    ("delete", &["DELETE"]),
+    ("list", &["LIST", "DELETE"]),
+    ("getCurrentResourceVersion", &["LIST"]),
+    ("get", &["GET", "DELETE", "LIST", "PUT", "PATCH", "APPLY"]),
+];
+/// The admission operations, each with the verbs that cause it.
+const ADMISSION_OPERATIONS: [(&str, &[&str]); 3] = [
+    ("CREATE", &["POST", "APPLY"]),
+    ("UPDATE", &["PUT", "PATCH", "APPLY"]),
+    ("DELETE", &["DELETE"]),
+];
+/// The SLI duration is used if it covers at least this fraction of the requests. It excludes dry runs.
+const MIN_SLI_COVERAGE: f64 = 0.8;
+
+/// The requests of one type that the servers completed, for all clients.
+#[derive(Debug)]
+pub(super) struct ServerTime {
+    pub(super) requests: f64,
+    /// Sums over the requests.
+    pub(super) times: ComponentTimes,
+}
+
+pub(super) type ServerTimes = BTreeMap<RequestKey, ServerTime>;
+
+/// Returns true if the server's duration of the request type is comparable to its latency.
+pub(super) fn is_timed(key: &RequestKey) -> bool {
+    !matches!(&*key.verb, "WATCH" | "CONNECT") && !key.resource.is_empty()
+}
+
+pub(super) fn split(counters: &Counters) -> ServerTimes {
+    let waits = counters.waits.iter().filter(|(key, _)| key.executed);
+    let queue_seconds: f64 = waits.map(|(_, waits)| waits.sum()).sum();
+    let mut by_type = ServerTimes::new();
+    let mut delays = BTreeMap::new();
+    for (key, stats) in counters.requests.iter().filter(|(key, _)| is_timed(key)) {
+        let duration = stats.merged_latency();
+        let mut times = ComponentTimes::default();
+        times.add(Component::ApiServer, duration.sum());
+        // These metrics appear with their first use, so a server with storage metrics has measured all three.
+        if !counters.etcd.is_empty() {
+            for component in [Component::ApfQueue, Component::Webhook, Component::Etcd] {
+                times.add(component, 0.0);
+            }
+        }
+        let requests = duration.count();
+        by_type.insert(key.clone(), ServerTime { requests, times });
+        delays.insert(key, delay_seconds(stats, &duration));
+    }
+    let all_seconds: f64 = by_type.values().map(|time| time.times.total()).sum();
+    // Without the SLI duration, any request type may have waited, in proportion to its duration.
+    let weight = |key: &RequestKey, time: &ServerTime| {
+        let delay = delays.get(key).copied().flatten();
+        delay.unwrap_or_else(|| time.times.total())
+    };
+    let mut admissions = counters.webhooks.iter();
+    if admissions.any(|(key, calls)| key.kind != "conversion" && calls.count() > 0.0) {
+        for (operation, verbs) in ADMISSION_OPERATIONS {
+            let seconds = counters.admission.get(operation).map_or(0.0, Buckets::sum);
+            let is_user = |key: &RequestKey| verbs.contains(&&*key.verb);
+            share_by_weight(&mut by_type, seconds, is_user, weight);
+        }
+    }
+    for (key, time) in &mut by_type {
+        let seconds = match delays.get(key).copied().flatten() {
+            Some(delay) => (delay - time.times.get(Component::Webhook)).min(queue_seconds),
+            None => queue_seconds * time.times.total() / all_seconds,
+        };
+        time.attribute(Component::ApfQueue, seconds);
+    }
+    attribute_storage(&mut by_type, counters);
+    let webhooks = counters.webhooks.iter();
+    for (conversion, calls) in webhooks.filter(|(key, _)| key.kind == "conversion") {
+        let is_user = |key: &RequestKey| stored_resource(key) == conversion.webhook;
+        let remainder = |_: &RequestKey, time: &ServerTime| time.times.get(Component::ApiServer);
+        share_by_weight(&mut by_type, calls.sum(), is_user, remainder);
+    }
+    by_type
+}
+
+/// Returns the total time of a request type in APF queues and admission webhooks.
+fn delay_seconds(stats: &RequestStats, duration: &Buckets) -> Option<f64> {
+    let sli = &stats.sli_latency;
+    let delay = (duration.mean()? - sli.mean()?).max(0.0) * duration.count();
+    (sli.count() >= duration.count() * MIN_SLI_COVERAGE).then_some(delay)
+}
+
+/// Returns the resource as the storage metrics name it, such as `deployments.apps`.
+pub(super) fn stored_resource(key: &RequestKey) -> String {
+    match &*key.group {
+        "" => key.resource.clone(),
+        group => format!("{}.{group}", key.resource),
+    }
+}
+
+/// Divides webhook time among the request types that may have spent it.
+fn share_by_weight(
+    by_type: &mut ServerTimes,
+    seconds: f64,
+    is_user: impl Fn(&RequestKey) -> bool,
+    weight: impl Fn(&RequestKey, &ServerTime) -> f64,
+) {
+    let users = by_type.iter().filter(|(key, _)| is_user(key));
+    let total_weight: f64 = users.map(|(key, time)| weight(key, time)).sum();
+    for (key, time) in by_type.iter_mut().filter(|(key, _)| is_user(key)) {
+        let share = weight(key, time) / total_weight;
+        time.attribute(Component::Webhook, seconds * share);
+    }
+}
+
+fn attribute_storage(by_type: &mut ServerTimes, counters: &Counters) {
+    for (operation, verbs) in STORAGE_OPERATIONS {
+        let rows = counters.etcd.iter();
+        for (key, calls) in rows.filter(|(key, _)| key.operation == operation) {
+            share_calls(by_type, &key.kind, verbs, calls);
+        }
+    }
+    for (resource, waits) in &counters.cache_waits {
+        share_calls(by_type, resource, &["LIST", "GET"], waits);
+    }
+}
+
+/// Divides storage calls among the request types of a resource: first one call per request, then the retries. A request
+/// type that is served from the cache is too fast to absorb the calls of a slow etcd.
+fn share_calls(by_type: &mut ServerTimes, resource: &str, verbs: &[&str], calls: &Buckets) {
+    let Some(call_seconds) = calls.mean() else {
+        return;
+    };
+    let mut remaining = calls.sum();
+    for calls_per_request in [1.0, f64::MAX] {
+        for verb in verbs {
+            let of_verb = by_type.iter_mut().filter(|(key, _)| key.verb == *verb);
+            for (_, time) in of_verb.filter(|(key, _)| stored_resource(key) == resource) {
+                let seconds = time.requests * call_seconds * calls_per_request;
+                remaining -= time.attribute(Component::Etcd, seconds.min(remaining));
+            }
+        }
+    }
+}
+
+impl ServerTime {
+    /// Moves up to `seconds` from the remainder to a component, and returns the time moved.
+    fn attribute(&mut self, component: Component, seconds: f64) -> f64 {
+        // Also rejects the NaN of a share of nothing.
+        if seconds > 0.0 {
+            let moved = self.times.take(Component::ApiServer, seconds);
+            self.times.add(component, moved);
+            return moved;
+        }
+        0.0
+    }
+}
