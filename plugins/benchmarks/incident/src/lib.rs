@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! config (keys and variables) → preflight → provision_objects → timeline (quiet loads throughout, the incident in the middle)
-//! → impact (compares before, during and after) → run_result (with the cause)
+//! → load_result (impact, recovery and diagnosis of each load) → run_result (the conclusion)
 //! ```
 //!
 //! The input is a [`Config`]. The output is three phases for each quiet load, one phase for each load of the incident,
@@ -11,16 +11,20 @@
 //! | metric | unit | meaning |
 //! | --- | --- | --- |
 //! | `incident_begin`, `incident_end` | seconds | time since the start of the run |
+//! | `incident_degraded` | count | 1 if the load was degraded, otherwise 0 |
+//! | `impact_…` | | p50, p99, error ratio, requests never sent and longest gap of each period; label `phase` |
+//! | `added_latency`, `baseline_latency`, `latency_cause` | | the breakdown; see `run.report-diagnosis` |
 //! | `incident_slowdown` | times | median latency during the incident, as a multiple of the baseline |
 //! | `incident_recovery` | seconds | time from the end of the incident until the load returned to its baseline |
 //! | `latency_threshold` | seconds | the limit of a quiet load's latency threshold; labels `load` and `expression` |
 
 mod config;
 mod dry_run_preview;
-mod impact;
+mod load_result;
 mod objects_config;
 mod preflight;
 mod provision_objects;
+mod recovery;
 mod run_result;
 mod slow_webhooks;
 mod timeline;

@@ -53,20 +53,6 @@ fn deserialize_delay_ms<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u6
         .ok_or_else(|| D::Error::custom("`delay` must be a duration between 1ms and 25s"))
 }
 
-/// Returns the configured delay of the webhook that API servers report as `name`.
-pub(crate) fn delay_ms(disruptions: &[Disruption], name: &str) -> Option<u64> {
-    disruptions
-        .iter()
-        .find_map(|disruption| match &disruption.kind {
-            DisruptionKind::Webhook(config) => {
-                let is_same = config.converts.as_deref() == Some(name)
-                    || to_domain_name(&disruption.name) == name;
-                is_same.then_some(config.delay_ms)
-            }
-            _ => None,
-        })
-}
-
 /// Converts `name` to a domain name, as API servers require for webhooks.
 fn to_domain_name(name: &str) -> String {
     let letters = name.chars().map(|c| match c.is_ascii_alphanumeric() {

@@ -1,9 +1,5 @@
 //! Runs the timeline: the quiet loads run throughout, and the incident happens in the middle.
 
-use diagnosis::{
-    METRIC_EXPRESSIONS,
-    threshold_evaluation::{evaluate, server_measures},
-};
 use kperf_sdk::benchmark::prelude::*;
 use kperf_sdk::report::EndState;
 use serde_json::Map;
@@ -17,9 +13,20 @@ use crate::{
 const SECOND_NS: u64 = 1_000_000_000;
 
 /// The phase names of a quiet load, as they appear in the report.
-pub(crate) const PERIOD_NAMES: [&str; 3] = ["before", "during", "after"];
+const PERIOD_NAMES: [&str; 3] = ["before", "during", "after"];
+/// How long the first and the last scrape may take.
+const SCRAPE_TIMEOUT_MS: u64 = 15_000;
+/// The baseline's server metrics are scraped this many seconds before the incident, which may stall the server.
+const BASELINE_SCRAPE_LEAD: u64 = 2;
+/// How long the incident waits for the last responses of the baseline.
+const MAX_BASELINE_DRAIN_SECONDS: u64 = 2;
+const POLL_INTERVAL_MS: u64 = 10;
 
-/// The timestamps and server metrics of a finished run.
+pub(crate) fn phase_names(load: &QuietLoad) -> [String; 3] {
+    PERIOD_NAMES.map(|period| format!("{} {period}", load.name))
+}
+
+/// The timestamps of a finished run.
 pub(crate) struct Timeline {
     /// When the incident started. All timestamps are in nanoseconds since the start of the run.
     pub(crate) start_ns: u64,
@@ -27,31 +34,8 @@ pub(crate) struct Timeline {
     pub(crate) stop_ns: u64,
     /// When the incident was over, including the deletion of its objects.
     pub(crate) end_ns: u64,
-    pub(crate) before: ServerMetrics,
-    pub(crate) during: ServerMetrics,
     /// A message for each part of the incident that failed or had no effect.
     pub(crate) incomplete: Vec<String>,
-}
-
-/// The metrics of the API servers for one period.
-pub(crate) struct ServerMetrics {
-    pub(crate) values: Vec<Option<f64>>,
-    /// All server metrics, with labels such as the priority level or the webhook. `values` has only those in
-    /// [`METRIC_EXPRESSIONS`], in that order.
-    pub(crate) measures: Vec<servers::Measure>,
-    /// The reason why the metrics could not be scraped.
-    pub(crate) scrape_error: Option<String>,
-}
-
-impl ServerMetrics {
-    fn since(reading: &Result<servers::Reading, Failure>) -> Result<Self, Failure> {
-        let evaluation = evaluate("", &[], &METRIC_EXPRESSIONS, reading)?;
-        Ok(Self {
-            values: evaluation.values,
-            measures: server_measures(reading),
-            scrape_error: evaluation.scrape_error,
-        })
-    }
 }
 
 /// An active part of the incident, which must be stopped or deleted at the end.
@@ -70,15 +54,18 @@ pub(crate) fn run(
     let start = |load: &QuietLoad| {
         load::Phase::start(&load.name, &quiet_profile(load, periods).to_string(), 1)
     };
+    servers::checkpoint(SCRAPE_TIMEOUT_MS)?;
     let quiet: Vec<load::Phase> = incident.quiet.iter().map(start).collect::<Result<_, _>>()?;
     let run_start_ns = run::now_ns();
-    let reading = servers::Reading::start();
-    wait_until("before the incident", run_start_ns, periods.before - 1)?;
-    // Creating the objects of an incident may take as long as the incident itself, so scrape the baseline metrics
-    // first.
-    let before = ServerMetrics::since(&reading)?;
-    let reading = servers::Reading::start();
+    wait_until(
+        "before the incident",
+        run_start_ns,
+        periods.before.saturating_sub(BASELINE_SCRAPE_LEAD),
+    )?;
+    servers::checkpoint(0)?;
     wait_until("before the incident", run_start_ns, periods.before)?;
+    // Otherwise the incident could delay requests of the baseline.
+    wait_for_phases(incident, |[before, ..]| before, MAX_BASELINE_DRAIN_SECONDS)?;
     incident.quiet.iter().try_for_each(check_baseline)?;
 
     let incident_start_ns = run::now_ns();
@@ -92,9 +79,10 @@ pub(crate) fn run(
     incomplete
         .extend(call_counts.filter_map(|(webhook, calls)| webhook.disable_delay(calls).err()));
     stop_incident(running, &mut incomplete)?;
-    // A busy server may take seconds to serve its metrics, so scrape them only after the incident has ended.
     let end_ns = run::now_ns();
-    let during = ServerMetrics::since(&reading)?;
+    // The server counts a request when it ends, so scrape only after the last response of the period.
+    wait_for_phases(incident, |[_, during, _]| during, periods.after)?;
+    servers::checkpoint(0)?;
     let total_seconds = periods.before + periods.during + periods.after;
     if end_ns > run_start_ns + total_seconds * SECOND_NS {
         let message = "the incident outlasted the `quiet` loads, so the recovery time is unknown: lower the counts and rates of \
@@ -113,21 +101,36 @@ pub(crate) fn run(
             return Err(Failure::new("load", message));
         }
     }
+    servers::checkpoint(SCRAPE_TIMEOUT_MS)?;
     Ok(Timeline {
         start_ns: incident_start_ns,
         stop_ns,
         end_ns,
-        before,
-        during,
         incomplete,
     })
+}
+
+/// Waits up to `seconds` until one phase of each quiet load has ended.
+fn wait_for_phases(
+    incident: &Incident,
+    select: fn([String; 3]) -> String,
+    seconds: u64,
+) -> Result<(), Failure> {
+    let deadline_ns = run::now_ns() + seconds * SECOND_NS;
+    for phase in incident.quiet.iter().map(phase_names).map(select) {
+        // Only a finished phase has an impact.
+        while run::impact(&phase, &phase).is_err() && run::now_ns() < deadline_ns {
+            run::sleep(POLL_INTERVAL_MS)?;
+        }
+    }
+    Ok(())
 }
 
 /// Fails if a quiet load has no usable baseline, because the impact of the incident could not be measured.
 fn check_baseline(load: &QuietLoad) -> Result<(), Failure> {
     let name = &load.name;
-    let [before, ..] = PERIOD_NAMES;
-    let intervals = run::seconds(&format!("{name} {before}"));
+    let [before, ..] = phase_names(load);
+    let intervals = run::seconds(&before);
     if let [first, .., last] = &*intervals {
         let length_ns = (last.begin_ns - first.begin_ns) / (intervals.len() as u64 - 1);
         if length_ns.abs_diff(SECOND_NS) > SECOND_NS / 2 {

@@ -2,7 +2,7 @@
 //! pass.
 //!
 //! ```text
-//! rate_bisection (picks the next rate) → step (runs and evaluates a load at that rate) → causes (identifies the bottleneck)
+//! rate_bisection (picks the next rate) → step (runs and evaluates a load at that rate) → bottleneck (diagnoses the lowest failing step)
 //! ```
 //!
 //! Each step is an open-loop load over connections that were warmed up for a second. The rate doubles while all
@@ -18,8 +18,10 @@
 //! | `highest_count`, `lowest_count_missed` | count | the same bounds for `grow`, which increases a count instead of the rate |
 //! | `search_step` | as `highest_rate` or `highest_count` | the rate or count of each step; labels `step`, `result` (`pass` or `fail`) and `reason` |
 //! | `latency_threshold` | seconds | the limit of each latency threshold; label `expression` |
+//! | `added_latency`, `baseline_latency`, `latency_cause` | | the breakdown of the lowest failing step; see `run.report-diagnosis` |
 //! | `objects_without_times` | objects | new objects of a step whose latency to their condition is unknown; omitted if 0 |
 
+mod bottleneck;
 mod pod_rate_step;
 mod rate_bisection;
 mod request_rate_step;
@@ -94,8 +96,7 @@ pub(crate) struct StepResult {
     failures: Vec<String>,
     /// Whether a retry would give the same result.
     is_final: bool,
-    /// The metrics of the API servers and of the load generator.
-    metrics: diagnosis::Metrics,
+    evidence: bottleneck::Evidence,
 }
 
 /// The quantity that a search increases, with its names for messages and metrics.
@@ -110,7 +111,7 @@ struct Dimension {
     unit: &'static str,
     /// The explanation for a search that ends although all thresholds pass.
     upper_bound_hint: &'static str,
-    /// Replaces the diagnosis if the load generator is the bottleneck.
+    /// The advice if the load generator is the bottleneck.
     load_generator_hint: Option<&'static str>,
 }
 
@@ -256,7 +257,7 @@ fn search_growth(
 /// Validates the syntax of the thresholds before any load is sent, and records their limits.
 fn register_thresholds(thresholds: &[String]) -> Result<(), Failure> {
     run::judge("", thresholds, None)?;
-    diagnosis::threshold_evaluation::report_latency_thresholds(thresholds, None);
+    diagnosis::report_latency_thresholds(thresholds, None);
     Ok(())
 }
 
@@ -409,13 +410,19 @@ fn search(
         .next_back()
         .cloned();
     let failed_steps: Vec<_> = attempts(rate_search.lowest_failed(), false).collect();
-    let failed_metrics: Vec<_> = failed_steps.iter().map(|(_, step)| &step.metrics).collect();
-    let baseline = highest_passed
-        .as_ref()
-        .map(|(_, step)| step.metrics.clone());
-    let representative =
-        diagnosis::most_representative(&failed_metrics, &baseline.unwrap_or_default());
-    let lowest_failed = representative.and_then(|index| failed_steps.get(index).copied().cloned());
+    let evidence: Vec<_> = failed_steps
+        .iter()
+        .map(|(_, step)| &step.evidence)
+        .collect();
+    let baseline = highest_passed.as_ref().map(|(_, step)| &step.evidence);
+    let (index, diagnosis) = bottleneck::diagnose(&evidence, baseline)?.unzip();
+    let lowest_failed = index
+        .map_or(failed_steps.last(), |index| failed_steps.get(index))
+        .copied()
+        .cloned();
+    if let Some(((_, step), diagnosis)) = lowest_failed.as_ref().zip(diagnosis.as_ref()) {
+        run::report_diagnosis(&step.evidence.part, diagnosis);
+    }
     for (name, bound) in dimension
         .metric_names
         .into_iter()
@@ -434,6 +441,7 @@ fn search(
         dimension,
         highest_passed,
         lowest_failed,
+        diagnosis.as_ref(),
         early_stop,
         is_conclusive,
     );
@@ -453,6 +461,7 @@ fn conclude(
     }: Dimension,
     highest_passed: Option<(f64, StepResult)>,
     lowest_failed: Option<(f64, StepResult)>,
+    diagnosis: Option<&run::Diagnosis>,
     early_stop: Option<EarlyStop>,
     is_conclusive: bool,
 ) -> Verdict {
@@ -461,18 +470,18 @@ fn conclude(
         .as_ref()
         .map(|early_stop| format!(". The search stopped early: {}", early_stop.reason()))
         .unwrap_or_default();
-    let Some((passed_rate, baseline)) = highest_passed else {
+    let bottleneck = diagnosis.map_or_else(String::new, |diagnosis| {
+        format!(
+            ". Latency: {}. Bottleneck: {}",
+            diagnosis.breakdown, diagnosis.explanation
+        )
+    });
+    let Some((passed_rate, _)) = highest_passed else {
         return Verdict::failed(match lowest_failed {
-            Some((rate, step)) => {
-                let stream_hint = match step.metrics.cause(&diagnosis::Metrics::default()) {
-                    cause @ diagnosis::Cause::Streams(_) => format!("; {}", cause.describe()),
-                    _ => String::new(),
-                };
-                format!(
-                    "inconclusive: even the lowest step, {rate} {unit}, failed: {}{stream_hint}{stop_note}",
-                    describe_failures(&step)
-                )
-            }
+            Some((rate, step)) => format!(
+                "inconclusive: even the lowest step, {rate} {unit}, failed: {}{bottleneck}{stop_note}",
+                describe_failures(&step)
+            ),
             None => "inconclusive: the time limit was reached before the first step of the search finished".to_owned(),
         });
     };
@@ -488,23 +497,18 @@ fn conclude(
     };
     if !is_conclusive {
         return Verdict::failed(format!(
-            "inconclusive: all thresholds passed up to {passed_rate} {unit}; at {rate} {unit}, {}{stop_note}",
+            "inconclusive: all thresholds passed up to {passed_rate} {unit}; at {rate} {unit}, {}{bottleneck}{stop_note}",
             describe_failures(&step)
         ));
     }
-    let cause = step.metrics.cause(&baseline.metrics);
-    let bottleneck = cause.describe();
-    if matches!(
-        cause,
-        diagnosis::Cause::LoadGenerator(_) | diagnosis::Cause::Streams(_)
-    ) {
-        let bottleneck = load_generator_hint.unwrap_or(&bottleneck);
+    if diagnosis.is_some_and(|diagnosis| diagnosis.is_generator_limited) {
+        let reason = load_generator_hint.unwrap_or("the load generator was the bottleneck");
         return Verdict::failed(format!(
-            "inconclusive: the server sustains at least {passed_rate} {unit}, but {bottleneck}"
+            "inconclusive: the server sustains at least {passed_rate} {unit}, but {reason}{bottleneck}"
         ));
     }
     Verdict::passed(format!(
-        "capacity is between {passed_rate} and {rate} {unit}: at {rate} {unit}, {}. Bottleneck: {bottleneck}{stop_note}",
+        "capacity is between {passed_rate} and {rate} {unit}: at {rate} {unit}, {}{bottleneck}{stop_note}",
         describe_failures(&step)
     ))
 }

@@ -2,14 +2,15 @@
 
 use std::cell::Cell;
 
-use diagnosis::{
-    METRIC_EXPRESSIONS, Metrics,
-    threshold_evaluation::{evaluate, server_measures},
-};
+use diagnosis::{evaluate, start_reading};
 use kperf_formats::quantity;
 use kperf_sdk::benchmark::prelude::*;
 
-use crate::{Config, StepResult, request_rate_step::Backlog};
+use crate::{
+    Config, StepResult,
+    bottleneck::{Evidence, checkpoint},
+    request_rate_step::Backlog,
+};
 
 const STARTUP_METRIC: &str = "pod_startup";
 /// With fewer pods, percentiles are mostly noise.
@@ -26,9 +27,6 @@ const MAX_LATE_RATIO: f64 = 0.05;
 const MAX_OVERRUN_RATIO: f64 = 0.02;
 const LAST_POD_LATENCY_FACTOR: f64 = 1.5;
 const LAST_POD_MARGIN_SECONDS: f64 = 0.05;
-/// Metric expressions for the creates: the median latency, and the mean latencies from the scheduled and the actual
-/// send time.
-const CREATE_EXPRESSIONS: [&str; 3] = ["response p50", "response mean", "service mean"];
 /// The fraction of the cluster's free pod capacity that is used, because unschedulable pods would distort the result.
 const USABLE_CAPACITY_RATIO: f64 = 0.8;
 /// The timeout for pods to start, and for deleted pods to disappear.
@@ -119,7 +117,8 @@ impl PodWorkload {
     /// Creates pods at `rate`, evaluates their startup, and deletes them.
     pub(crate) fn run_step(&self, rate: f64, name: &str) -> Result<StepResult, Failure> {
         let pods = self.pod_count(rate);
-        let reading = servers::Reading::start();
+        checkpoint()?;
+        let reading = start_reading(&self.thresholds);
         let kind = Kind::new("v1", "Pod");
         let scope = Scope::namespace(&self.namespace);
         let tracker = Tracker::start(
@@ -139,8 +138,8 @@ impl PodWorkload {
         let labels = [Label::from(("part", name))];
         let startup =
             tracker.report_latency(STARTUP_METRIC, &labels, "sent", "ready", clock::RECEIVED)?;
-        let expressions = [&CREATE_EXPRESSIONS[..], &METRIC_EXPRESSIONS].concat();
-        let evaluation = evaluate(name, &self.thresholds, &expressions, &reading)?;
+        checkpoint()?;
+        let evaluation = evaluate(name, &self.thresholds, &["response p50"], reading.as_ref())?;
         evaluation.ensure_measured(startup.count > 0)?;
         let mut failures = Vec::new();
         if created.failed > 0 {
@@ -156,15 +155,7 @@ impl PodWorkload {
                 created.late
             ));
         }
-        let ([median, response_mean, service_mean], values) = match evaluation.values.as_slice() {
-            [median, response, service, others @ ..] => ([*median, *response, *service], others),
-            _ => ([None; 3], &[][..]),
-        };
-        // If creates were late because they waited for earlier creates, the load generator did not cause the lag.
-        let lag = response_mean
-            .zip(service_mean)
-            .filter(|_| created.late == 0)
-            .map(|(response_mean, service_mean)| response_mean - service_mean);
+        let median = evaluation.values.first().copied().flatten();
         let baseline = self
             .baseline_create_seconds
             .get()
@@ -194,7 +185,6 @@ impl PodWorkload {
                 .failed_thresholds
                 .iter()
                 .any(|threshold| threshold.contains(STARTUP_METRIC));
-        let startup_p99 = (!is_create_failure).then_some(startup.p99_ns as f64 / 1e9);
         let backlog = Backlog {
             pending: created.succeeded.saturating_sub(ready_after_creates) as f64,
             unsent: 0.0,
@@ -210,21 +200,16 @@ impl PodWorkload {
                 backlog.seconds()
             ));
         }
-        let measures = if failures.is_empty() {
-            Vec::new()
-        } else {
-            server_measures(&reading)
-        };
         tracker.stop();
         self.delete(&kind, &scope)?;
         Ok(StepResult {
             is_final: !all_started,
             failures,
-            metrics: Metrics::new(values, pods as f64)
-                .with_scrape_error(evaluation.scrape_error)
-                .with_send_lag(lag)
-                .with_latency(startup_p99)
-                .with_labels(&measures),
+            evidence: Evidence {
+                part: name.to_owned(),
+                is_request_failure: is_create_failure,
+                mean_time_to_ready: all_started.then_some(startup.mean_ns / 1e9),
+            },
         })
     }
 

@@ -1,16 +1,18 @@
 //! A search step that sends requests at a fixed rate.
 
-use diagnosis::{
-    METRIC_EXPRESSIONS, Metrics, STREAM_WAIT,
-    threshold_evaluation::{evaluate, server_measures},
-};
+use diagnosis::{evaluate, start_reading};
 use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
 
-use crate::{Config, StepResult};
+use crate::{
+    Config, StepResult,
+    bottleneck::{Evidence, checkpoint},
+};
 
 /// Warm-up before each step, for connections and caches.
 const WARM_UP_SECONDS: u64 = 1;
+/// Runners may be slow to start. The server is idle meanwhile, which would hide its CPU usage during the step.
+const MAX_START_NS: u64 = 4_000_000_000;
 /// The minimum number of samples above a percentile. With fewer, the percentile is mostly noise.
 const MIN_TAIL_SAMPLES: f64 = 10.0;
 /// The minimum number of errors that an error ratio threshold must allow, so that a single error never fails a step.
@@ -31,8 +33,13 @@ const MAX_CLIENTS: u64 = 5000;
 const CLIENTS_PER_CONNECTION: u64 = 100;
 const DEFAULT_THRESHOLDS: [&str; 2] = ["response p99 < 1s", "errors ratio < 0.1%"];
 
-/// The metric expressions that [`Backlog::new`] needs.
-const BACKLOG_EXPRESSIONS: [&str; 3] = ["unanswered", "dropped", "unanswered_halfway"];
+/// The metric expressions that [`Backlog::new`] needs, and a latency, which shows whether the step has samples.
+const STEP_EXPRESSIONS: [&str; 4] = [
+    "unanswered",
+    "dropped",
+    "unanswered_halfway",
+    "response p99",
+];
 /// A step fails if its backlog grows by more than this fraction of its requests, because a threshold would fail in a
 /// longer step.
 const MAX_BACKLOG_RATIO: f64 = 0.004;
@@ -138,9 +145,13 @@ impl RequestWorkload {
         let profile = self
             .step_profile(rate / f64::from(self.runners), seconds)
             .to_string();
+        checkpoint()?;
+        let start_ns = run::now_ns();
         let load = load::Phase::start(name, &profile, self.runners)?;
-        // Start reading the server metrics only now: runners may be slow to start, and the server is idle until then.
-        let reading = servers::Reading::start();
+        if run::now_ns() - start_ns > MAX_START_NS {
+            checkpoint()?;
+        }
+        let reading = start_reading(&self.thresholds);
         let outcome = load.wait()?;
         if !outcome.is_completed() {
             let message = format!(
@@ -149,22 +160,10 @@ impl RequestWorkload {
             );
             return Err(Failure::new("load", message));
         }
-        let expressions = [
-            &BACKLOG_EXPRESSIONS[..],
-            &METRIC_EXPRESSIONS,
-            &[STREAM_WAIT],
-        ]
-        .concat();
-        let evaluation = evaluate(name, &self.thresholds, &expressions, &reading)?;
-        let values = &evaluation.values;
-        let (backlog, values) = values.split_at(BACKLOG_EXPRESSIONS.len().min(values.len()));
-        let backlog = Backlog::new(backlog, rate, seconds as f64);
-        let busy_clients = self.fixed_clients.filter(|_| backlog.all_clients_busy());
-        let metrics = Metrics::new(values, rate * seconds as f64)
-            .with_busy_clients(busy_clients.map(|clients| clients * u64::from(self.runners)))
-            .with_stream_wait(values.last().copied().flatten())
-            .with_scrape_error(evaluation.scrape_error.clone());
-        evaluation.ensure_measured(metrics.has_latency())?;
+        checkpoint()?;
+        let evaluation = evaluate(name, &self.thresholds, &STEP_EXPRESSIONS, reading.as_ref())?;
+        evaluation.ensure_measured(matches!(evaluation.values.last(), Some(Some(_))))?;
+        let backlog = Backlog::new(&evaluation.values, rate, seconds as f64);
         let mut failures = evaluation.failures;
         if failures.is_empty() && backlog.is_growing() {
             failures.push(format!(
@@ -172,15 +171,14 @@ impl RequestWorkload {
                 backlog.seconds()
             ));
         }
-        let metrics = if failures.is_empty() {
-            metrics
-        } else {
-            metrics.with_labels(&server_measures(&reading))
-        };
         Ok(StepResult {
+            evidence: Evidence {
+                part: name.to_owned(),
+                is_request_failure: !failures.is_empty(),
+                mean_time_to_ready: None,
+            },
             failures,
             is_final: false,
-            metrics,
         })
     }
 
@@ -267,7 +265,7 @@ pub(crate) struct Backlog {
 }
 
 impl Backlog {
-    /// `values` holds the values of [`BACKLOG_EXPRESSIONS`].
+    /// `values` holds the values of [`STEP_EXPRESSIONS`].
     fn new(values: &[Option<f64>], rate: f64, step_seconds: f64) -> Self {
         let value = |index: usize| values.get(index).copied().flatten().unwrap_or(0.0);
         Self {

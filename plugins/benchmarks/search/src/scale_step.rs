@@ -2,14 +2,12 @@
 
 use std::cell::{Cell, RefCell};
 
-use diagnosis::{
-    METRIC_EXPRESSIONS, Metrics, STREAM_WAIT,
-    threshold_evaluation::{evaluate, server_measures},
-};
+use diagnosis::{evaluate, start_reading};
 use kperf_sdk::benchmark::prelude::*;
 
 use crate::{
     Config, StepResult,
+    bottleneck::{Evidence, checkpoint},
     request_rate_step::{RequestWorkload, max_latency_seconds},
 };
 
@@ -152,7 +150,12 @@ impl<'c> GrowthWorkload<'c> {
     /// Scales to `size`, and evaluates the thresholds at that size.
     pub(crate) fn run_step(&self, size: f64, name: &str) -> Result<StepResult, Failure> {
         let size = size as u64;
-        let reading = servers::Reading::start();
+        checkpoint()?;
+        let reading = self
+            .load
+            .is_none()
+            .then(|| start_reading(self.thresholds))
+            .flatten();
         let mut failures = match self.grow {
             Grow::Nodes {} => self.scale_nodes(size)?,
             Grow::Watchers(config) => match &self.load {
@@ -189,32 +192,27 @@ impl<'c> GrowthWorkload<'c> {
         } else {
             self.thresholds
         };
-        let expressions = [&METRIC_EXPRESSIONS[..], &[STREAM_WAIT]].concat();
-        let evaluation = evaluate(
-            &self.create_phase_name(name),
-            thresholds,
-            &expressions,
-            &reading,
-        )?;
+        checkpoint()?;
+        let part = self.create_phase_name(name);
+        let evaluation = evaluate(&part, thresholds, &["reached mean"], reading.as_ref())?;
         evaluation.ensure_measured(failures.is_empty())?;
         // If nodes or objects could not be created, an immediate retry would fail too.
         let is_final = !failures.is_empty() && !matches!(self.grow, Grow::Watchers(_));
+        let mut evidence = Evidence {
+            part,
+            is_request_failure: false,
+            mean_time_to_ready: None,
+        };
         if failures.is_empty() {
+            let is_on_readiness = |threshold: &String| threshold.contains("reached");
+            evidence.is_request_failure = !evaluation.failed_thresholds.iter().any(is_on_readiness);
+            evidence.mean_time_to_ready = evaluation.values.first().copied().flatten();
             failures = evaluation.failures;
         }
-        let measures = if failures.is_empty() {
-            Vec::new()
-        } else {
-            server_measures(&reading)
-        };
-        let metrics = Metrics::new(&evaluation.values, size as f64)
-            .with_stream_wait(evaluation.values.last().copied().flatten());
         Ok(StepResult {
             failures,
             is_final,
-            metrics: metrics
-                .with_scrape_error(evaluation.scrape_error)
-                .with_labels(&measures),
+            evidence,
         })
     }
 

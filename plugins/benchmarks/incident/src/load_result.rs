@@ -1,0 +1,181 @@
+//! Measures and reports the effect of the incident on one quiet load.
+
+use diagnosis::{evaluate, report_latency_thresholds};
+use kperf_sdk::benchmark::{
+    prelude::*,
+    run::{Diagnosis, LoadImpact, RequestStats},
+};
+use kperf_text::{line, seconds};
+
+use crate::{config::QuietLoad, recovery::recovery_seconds, timeline::phase_names};
+
+/// A load that takes longer to recover is degraded if the period after the incident is significantly worse.
+const MAX_RECOVERY_SECONDS: f64 = 3.0;
+/// Shorter recovery times are within the resolution of the measurement.
+const IMMEDIATE_RECOVERY_SECONDS: f64 = 1.5;
+
+pub(crate) struct LoadResult {
+    pub(crate) name: String,
+    /// The phase that `impact` and `diagnosis` describe.
+    pub(crate) phase: String,
+    /// True if that phase is the one after the incident, because the load degraded only then.
+    is_delayed: bool,
+    pub(crate) impact: LoadImpact,
+    pub(crate) diagnosis: Diagnosis,
+    recovery_seconds: Option<f64>,
+    /// A message for each threshold that failed during the incident.
+    pub(crate) failed_thresholds: Vec<String>,
+}
+
+impl LoadResult {
+    /// Evaluates a finished load, and adds its metrics to the report. The incident was over at `end_ns`.
+    pub(crate) fn evaluate(load: &QuietLoad, end_ns: u64) -> Result<Self, Failure> {
+        let name = &load.name;
+        let [before, during, after] = phase_names(load);
+        let (impact_during, impact_after) = (
+            run::impact(&during, &before)?,
+            run::impact(&after, &before)?,
+        );
+        report_stats(name, &before, &impact_during.baseline);
+        report_stats(name, &during, &impact_during.measured);
+        report_stats(name, &after, &impact_after.measured);
+        report_latency_thresholds(&load.thresholds, Some(name));
+        let labels = [Label::from(("load", name.as_str()))];
+        run::report_metric(
+            "incident_slowdown",
+            slowdown(&impact_during),
+            "times",
+            &labels,
+        );
+        let recovery_seconds =
+            recovery_seconds(&run::seconds(&before), &run::seconds(&after), end_ns);
+        if let Some(seconds) = recovery_seconds {
+            run::report_metric("incident_recovery", seconds, "seconds", &labels);
+        }
+        let failures = evaluate(&during, &load.thresholds, &[], None)?
+            .failures
+            .into_iter();
+        let failed_thresholds = failures
+            .map(|failure| format!("{}: {failure}", line(&during)))
+            .collect();
+
+        let is_delayed = impact_during.worsened.is_empty()
+            && !impact_after.worsened.is_empty()
+            && recovery_seconds.is_none_or(|seconds| seconds > MAX_RECOVERY_SECONDS);
+        let (phase, impact) = if is_delayed {
+            (after, impact_after)
+        } else {
+            (during, impact_during)
+        };
+        let is_degraded = !impact.worsened.is_empty();
+        run::report_metric(
+            "incident_degraded",
+            f64::from(u8::from(is_degraded)),
+            "count",
+            &labels,
+        );
+        let mut diagnosis = run::diagnose(&phase, Some(&before))?;
+        if !is_degraded || !impact.is_valid {
+            diagnosis.cause = None;
+        }
+        Ok(Self {
+            name: name.clone(),
+            phase,
+            is_delayed,
+            impact,
+            diagnosis,
+            recovery_seconds,
+            failed_thresholds,
+        })
+    }
+
+    pub(crate) fn is_degraded(&self) -> bool {
+        !self.impact.worsened.is_empty()
+    }
+
+    pub(crate) fn added_seconds(&self) -> f64 {
+        let components = self.diagnosis.components.iter();
+        components.map(|time| time.added_seconds).sum()
+    }
+
+    /// Describes the impact with the figures of the metrics.
+    pub(crate) fn describe(&self) -> String {
+        let LoadImpact {
+            baseline, measured, ..
+        } = &self.impact;
+        let has_worsened =
+            |name: &str| self.impact.worsened.iter().any(|worsened| worsened == name);
+        let mut figures = Vec::new();
+        match (
+            baseline.p50_seconds.zip(measured.p50_seconds),
+            baseline.p99_seconds.zip(measured.p99_seconds),
+        ) {
+            (Some(p50), Some(p99)) => {
+                let change = |(before, now)| format!("{} → {}", seconds(before), seconds(now));
+                let factor =
+                    has_worsened("p50").then(|| format!(" (× {:.1})", slowdown(&self.impact)));
+                figures.push(format!("p50 {}{}", change(p50), factor.unwrap_or_default()));
+                figures.push(format!("p99 {}", change(p99)));
+            }
+            _ => figures.push("no successful response".to_owned()),
+        }
+        for (count, outcome) in [
+            (measured.failed, "failed"),
+            (measured.never_sent, "were never sent"),
+        ] {
+            if count > 0 && has_worsened("errors") {
+                figures.push(format!(
+                    "{:.1}% of requests {outcome}",
+                    100.0 * count as f64 / measured.scheduled as f64
+                ));
+            }
+        }
+        let gap = measured
+            .longest_gap_seconds
+            .filter(|_| has_worsened("gap") && measured.p50_seconds.is_some());
+        figures.extend(gap.map(|gap| format!("no response for {}", seconds(gap))));
+        let (name, figures) = (line(&self.name), figures.join(", "));
+        if !self.is_degraded() {
+            return format!("{name}: no significant degradation ({figures})");
+        }
+        let recovery = match self.recovery_seconds {
+            Some(seconds) if seconds < IMMEDIATE_RECOVERY_SECONDS => {
+                "recovered immediately".to_owned()
+            }
+            Some(seconds) => format!("recovery time {seconds:.0} s"),
+            None => "not recovered by the end of the run".to_owned(),
+        };
+        let period = if self.is_delayed { "after" } else { "during" };
+        format!("{name}: degraded {period} the incident: {figures}; {recovery}")
+    }
+}
+
+/// Returns the p50 as a multiple of the baseline's; infinite if no request has a latency.
+fn slowdown(impact: &LoadImpact) -> f64 {
+    let p50 = |stats: &RequestStats| stats.p50_seconds.unwrap_or(f64::INFINITY);
+    p50(&impact.measured) / p50(&impact.baseline)
+}
+
+fn report_stats(load: &str, phase: &str, stats: &RequestStats) {
+    let labels = [("load", load), ("phase", phase)].map(Label::from);
+    for (quantile, latency) in [("0.5", stats.p50_seconds), ("0.99", stats.p99_seconds)] {
+        if let Some(latency) = latency {
+            let labels = [&labels[..], &[Label::from(("quantile", quantile))]].concat();
+            run::report_metric("impact_latency", latency, "seconds", &labels);
+        }
+    }
+    let error_ratio = (stats.failed + stats.never_sent) as f64 / stats.scheduled.max(1) as f64;
+    run::report_metric("impact_error_ratio", error_ratio, "ratio", &labels);
+    run::report_metric(
+        "impact_never_sent",
+        stats.never_sent as f64,
+        "requests",
+        &labels,
+    );
+    if let Some(gap) = stats.longest_gap_seconds {
+        run::report_metric("impact_longest_gap", gap, "seconds", &labels);
+    }
+}
+
+#[cfg(test)]
+mod tests;

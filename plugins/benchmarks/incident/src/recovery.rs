@@ -1,0 +1,67 @@
+//! Measures how long a load takes to return to its baseline after an incident.
+
+use kperf_sdk::benchmark::run::Second;
+
+/// A load has recovered when this many consecutive seconds are at the baseline.
+const WINDOW_SECONDS: usize = 3;
+/// A second is at the baseline if its p50 is at most this multiple of the highest p50 before the incident.
+const P50_TOLERANCE: f64 = 1.1;
+/// The same for the p99, with a margin for a brief pause.
+const P99_TOLERANCE: f64 = 2.0;
+const P99_MARGIN_NS: f64 = 100e6;
+
+/// Returns the seconds from `end_ns` until recovery, or `None` if the load had not recovered when it ended.
+pub(crate) fn recovery_seconds(before: &[Second], after: &[Second], end_ns: u64) -> Option<f64> {
+    let highest = |value: fn(&Second) -> u64| before.iter().map(value).max().unwrap_or(0);
+    let max_p50 = highest(|second| second.response_p50_ns) as f64 * P50_TOLERANCE;
+    let max_p99 = highest(|second| second.response_p99_ns) as f64 * P99_TOLERANCE + P99_MARGIN_NS;
+    let max_failed = highest(|second| second.failed);
+    let is_at_baseline = |second: &Second| {
+        second.failed <= max_failed
+            && second.response_p50_ns > 0
+            && second.response_p50_ns as f64 <= max_p50
+            && second.response_p99_ns as f64 <= max_p99
+    };
+    let mut windows = after.windows(WINDOW_SECONDS);
+    let first = windows
+        .find(|window| window.iter().all(is_at_baseline))?
+        .first()?;
+    Some(first.begin_ns.saturating_sub(end_ns) as f64 / 1e9)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Each second has a p50 and a p99 in milliseconds.
+    fn seconds(start_second: u64, latencies: &[(u64, u64)]) -> Vec<Second> {
+        let seconds = (start_second..)
+            .zip(latencies)
+            .map(|(second, (p50, p99))| Second {
+                begin_ns: second * 1_000_000_000,
+                sent: 20,
+                succeeded: 20,
+                failed: 0,
+                response_p50_ns: p50 * 1_000_000,
+                response_p99_ns: p99 * 1_000_000,
+            });
+        seconds.collect()
+    }
+
+    #[test]
+    fn recovery_needs_three_seconds_with_baseline_p50_and_p99() {
+        const OK: (u64, u64) = (9, 20);
+        let before = seconds(0, &[OK, (10, 30), OK]);
+        for (after, expected) in [
+            (&[OK, OK, OK][..], Some(0.0)),
+            (&[(400, 500), OK, (200, 300), OK, OK, OK], Some(3.0)),
+            (&[(9, 4000), (9, 2000), OK, OK, OK], Some(2.0)),
+            (&[(0, 0), (0, 0), (0, 0), OK, OK], None),
+        ] {
+            assert_eq!(
+                recovery_seconds(&before, &seconds(16, after), 16_000_000_000),
+                expected
+            );
+        }
+    }
+}

@@ -1,0 +1,82 @@
+//! Identifies the bottleneck from the latency that the lowest failing step added to the highest passing step.
+
+use kperf_sdk::benchmark::{prelude::*, run::Diagnosis};
+use kperf_text::seconds;
+
+/// How long a step waits for a scrape of the server metrics.
+const SCRAPE_TIMEOUT_MS: u64 = 15_000;
+/// Requests explain a failure if they account for this fraction of the added time to readiness.
+const MIN_REQUEST_SHARE: f64 = 2.0 / 3.0;
+
+/// Marks the start or the end of a step.
+pub(crate) fn checkpoint() -> Result<(), Failure> {
+    servers::checkpoint(SCRAPE_TIMEOUT_MS)
+}
+
+/// The data of a step that a diagnosis needs.
+#[derive(Clone, Debug)]
+pub(crate) struct Evidence {
+    /// The name of the load or bulk whose requests are diagnosed.
+    pub(crate) part: String,
+    /// True if the requests themselves were too slow or failed.
+    pub(crate) is_request_failure: bool,
+    /// The mean time from the creation of an object to its readiness, in seconds.
+    pub(crate) mean_time_to_ready: Option<f64>,
+}
+
+/// Diagnoses the failed attempts at one rate, and returns the index and the diagnosis of the last attempt with the most
+/// frequent cause. Any single attempt may be an outlier. Returns `None` if the attempts sent no requests.
+pub(crate) fn diagnose(
+    attempts: &[&Evidence],
+    baseline: Option<&Evidence>,
+) -> Result<Option<(usize, Diagnosis)>, Failure> {
+    let mut diagnoses = Vec::new();
+    for (index, attempt) in attempts.iter().enumerate() {
+        match diagnose_attempt(attempt, baseline) {
+            Ok(diagnosis) => diagnoses.push((index, diagnosis)),
+            Err(failure) if failure.code == "not-found" => {}
+            Err(failure) => return Err(failure),
+        }
+    }
+    let frequency = |diagnosis: &Diagnosis| {
+        let others = diagnoses.iter();
+        others
+            .filter(|(_, other)| other.cause == diagnosis.cause)
+            .count()
+    };
+    let most_frequent = diagnoses
+        .iter()
+        .max_by_key(|(_, diagnosis)| frequency(diagnosis));
+    Ok(most_frequent.cloned())
+}
+
+fn diagnose_attempt(attempt: &Evidence, baseline: Option<&Evidence>) -> Result<Diagnosis, Failure> {
+    let mut diagnosis = run::diagnose(&attempt.part, baseline.map(|baseline| &*baseline.part))?;
+    if attempt.is_request_failure {
+        return Ok(diagnosis);
+    }
+    let in_requests: f64 = diagnosis
+        .components
+        .iter()
+        .map(|time| time.added_seconds)
+        .sum();
+    let baseline_time = baseline.and_then(|baseline| baseline.mean_time_to_ready);
+    let added = attempt
+        .mean_time_to_ready
+        .map(|mean| mean - baseline_time.unwrap_or(0.0));
+    let reason = match added.filter(|added| *added > 0.0) {
+        Some(added) if in_requests >= added * MIN_REQUEST_SHARE => return Ok(diagnosis),
+        Some(added) => format!(
+            "not the create requests, which do not explain the {} more per object until readiness: check the scheduler, the controllers and the nodes",
+            seconds(added)
+        ),
+        None => "unknown, because the step did not fail on the latency of its requests".to_owned(),
+    };
+    diagnosis.explanation = match &diagnosis.server_pressure {
+        Some(pressure) => format!("{reason}. Meanwhile, {pressure}"),
+        None => reason,
+    };
+    (diagnosis.cause, diagnosis.cause_share) = (None, 0.0);
+    diagnosis.is_generator_limited = false;
+    Ok(diagnosis)
+}
