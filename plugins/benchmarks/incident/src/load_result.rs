@@ -1,11 +1,11 @@
 //! Measures and reports the effect of the incident on one quiet load.
 
-use diagnosis::{evaluate, report_latency_thresholds};
 use kperf_sdk::benchmark::{
     prelude::*,
     run::{Diagnosis, LoadImpact, RequestStats},
 };
 use kperf_text::{line, seconds};
+use thresholds::{evaluate, report_latency_thresholds};
 
 use crate::{config::QuietLoad, recovery::recovery_seconds, timeline::phase_names};
 

@@ -257,7 +257,7 @@ fn search_growth(
 /// Validates the syntax of the thresholds before any load is sent, and records their limits.
 fn register_thresholds(thresholds: &[String]) -> Result<(), Failure> {
     run::judge("", thresholds, None)?;
-    diagnosis::report_latency_thresholds(thresholds, None);
+    thresholds::report_latency_thresholds(thresholds, None);
     Ok(())
 }
 

@@ -2,9 +2,9 @@
 
 use std::cell::Cell;
 
-use diagnosis::{evaluate, start_reading};
 use kperf_formats::quantity;
 use kperf_sdk::benchmark::prelude::*;
+use thresholds::{evaluate, start_reading};
 
 use crate::{
     Config, StepResult,

@@ -1,8 +1,8 @@
 //! A search step that sends requests at a fixed rate.
 
-use diagnosis::{evaluate, start_reading};
 use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
+use thresholds::{evaluate, start_reading};
 
 use crate::{
     Config, StepResult,

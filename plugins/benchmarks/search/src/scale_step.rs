@@ -2,8 +2,8 @@
 
 use std::cell::{Cell, RefCell};
 
-use diagnosis::{evaluate, start_reading};
 use kperf_sdk::benchmark::prelude::*;
+use thresholds::{evaluate, start_reading};
 
 use crate::{
     Config, StepResult,
