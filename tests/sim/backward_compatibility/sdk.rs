@@ -21,3 +21,6 @@ mod tool_of_2026_12_24;
 #[rustfmt::skip]
 #[path = "../../data/released/2026-12-26/sdk/benchmark.rs"]
 mod benchmark_of_2026_12_26;
+#[rustfmt::skip]
+#[path = "../../data/released/2026-12-26-27f6c9b/sdk/benchmark.rs"]
+mod benchmark_of_2026_12_26_27f6c9b;
