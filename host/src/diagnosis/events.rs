@@ -7,11 +7,7 @@ use kperf_formats::latency_component::Component;
 use kperf_report::Finding;
 use kperf_text::{count, line, seconds};
 
-use super::{
-    breakdown::{Ambiguity, Breakdown},
-    cause::Diagnosis,
-    server_pressure::Pressure,
-};
+use super::{breakdown::Ambiguity, cause::Diagnosis, server_pressure::Pressure};
 
 /// An instance is affected if its mean request duration is this multiple of the fastest instance's, and the difference
 /// is at least `MIN_INSTANCE_SHARE` of the added latency.
