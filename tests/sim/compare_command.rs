@@ -35,7 +35,8 @@ fn detects_latency_regression_and_improvement() {
     let compared = kperf.run(&args).assert_exit_code(3);
     for line in [
         "**regression: all times together +",
-        "(3 runs before, 3 after)**",
+        "(3 runs before, 3 after); mean latency (overall) +",
+        "| API server",
         "| metric | before | after | change | confidence interval (corrected) | result |",
         "| load p50 | ",
     ] {
@@ -215,7 +216,7 @@ fn example_ci_gate_fails_on_regression() {
     let profile = "version: 1\nspec: {total: 20, requests: [{shares: 1, staleGet: {version: v1, resource: nodes, name: node-1}}]}\n";
     let (code, stdout) = gate.run(profile, ["0ms", "100ms"]);
     assert_eq!(code, Some(3), "{stdout}");
-    assert!(stdout.contains("(5 runs before, 5 after)**"), "{stdout}");
+    assert!(stdout.contains("(5 runs before, 5 after)"), "{stdout}");
 }
 
 /// Simulates a busy machine: the load generator runs for only a third of the time.

@@ -132,7 +132,7 @@ fn regression_shows_its_breakdown_and_cause() {
     for expected in [
         "etcd 5.00 ms +18.0 ms 90%",
         "API server 15.0 ms +2.00 ms 10%",
-        "mean latency (overall) +20ms, caused by etcd (90%)",
+        "mean latency (overall) +20.0ms, caused by etcd (90%)",
     ] {
         let text = output.text();
         assert!(text.contains(expected), "{expected}: {}", output.stdout);
@@ -179,7 +179,7 @@ fn no_cause_is_named_without_clear_evidence() {
     for breakdown in [two_causes, stall_in_one_run, no_server_metrics_before] {
         let kperf = write_regression(breakdown);
         let output = compare(&kperf, &[]).assert_exit_code(3);
-        let expected = "+20ms, with no single cause identified";
+        let expected = "+20.0ms, with no single cause identified";
         assert!(output.text().contains(expected), "{}", output.stdout);
         assert_eq!(metric(&kperf.json("out.json"), "latency_cause", &[]), None);
     }
