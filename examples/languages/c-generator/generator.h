@@ -125,7 +125,8 @@ typedef struct kperf_workload_requests_template_t {
   // such as `/metadata/continue`, and headers, such as `header:retry-after`. At most 16 entries. Only the first MiB of a body
   // is searched, and at most 64 KiB of values are captured per response.
   generator_list_string_t   capture;
-  // Additional settings. The host ignores unknown keys. Known key: `hold-ms`, required for templates of kind `watch`.
+  // Additional settings. The host ignores unknown keys. Known keys: `hold-ms`, required for templates of kind `watch`; and
+  // `user`, the name under which the report's results by user count the template's requests.
   kperf_workload_requests_list_label_t   hints;
 } kperf_workload_requests_template_t;
 

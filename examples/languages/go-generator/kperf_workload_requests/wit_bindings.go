@@ -43,7 +43,8 @@ type Template struct {
 	// such as `/metadata/continue`, and headers, such as `header:retry-after`. At most 16 entries. Only the first MiB of a body
 	// is searched, and at most 64 KiB of values are captured per response.
 	Capture []string
-	// Additional settings. The host ignores unknown keys. Known key: `hold-ms`, required for templates of kind `watch`.
+	// Additional settings. The host ignores unknown keys. Known keys: `hold-ms`, required for templates of kind `watch`; and
+	// `user`, the name under which the report's results by user count the template's requests.
 	Hints []kperf_core_vocabulary.Label
 }
 
