@@ -133,7 +133,7 @@
       fix: "Use `rg run --wait` or `--local`."
     - code: server/window-begins-early
       severity: [info]
-      meaning: "The metrics include the requests sent while the runners were starting."
+      meaning: "The metrics include the requests sent during the warm-up, or while the runners were starting."
     - code: server/of-all-groups
       severity: [info]
       meaning: "The metrics cover all runner groups together."
@@ -142,6 +142,27 @@
       severity: [warning]
       meaning: "A benchmark's server-side counts are incomplete, because instances changed or were unreachable."
       fix: "Repeat the run where every instance is reachable."
+
+- title: Diagnosis
+  by: [host]
+  notes: "Events and gaps that a [latency breakdown](../guides/diagnosis.md) does not show."
+  findings:
+    - code: diagnosis/restart
+      severity: [warning]
+      meaning: "An API server restarted during the period, so no cause is derived from its metrics."
+      fix: "Check its log, and its host's kernel log for an out-of-memory kill."
+    - code: diagnosis/rejections
+      severity: [warning]
+      meaning: "More of the load's requests were rejected with HTTP 429 than in the baseline."
+      fix: "Give the priority level in the message more seats, or lower its load."
+    - code: diagnosis/instance
+      severity: [warning]
+      meaning: "Only some of the API servers were slow, starved of CPU or unresponsive."
+      fix: "Check the server that the message names."
+    - code: diagnosis/incomplete
+      severity: [info]
+      meaning: "Part of the latency is unattributed, because server metrics are missing or ambiguous."
+      fix: "See [unattributed time](../guides/diagnosis.md#unattributed-time)."
 
 - title: Prometheus queries
   by: [host]

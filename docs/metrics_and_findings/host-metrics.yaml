@@ -44,9 +44,12 @@
     - {name: send_lag_p50, unit: seconds, meaning: "Median delay of sends that the load generator itself caused."}
     - {name: send_lag_p99, unit: seconds, meaning: "p99 of the send lag."}
     - {name: send_lag_max, unit: seconds, meaning: "Maximum send lag."}
+    - {name: send_lag_mean, unit: seconds, meaning: "Mean send lag."}
     - {name: stream_wait_p50, unit: seconds, meaning: "Median wait for an HTTP/2 stream, over all requests, including those that did not wait."}
     - {name: stream_wait_p99, unit: seconds, meaning: "p99 of the stream wait."}
     - {name: stream_wait_max, unit: seconds, meaning: "Maximum stream wait."}
+    - {name: stream_wait_mean, unit: seconds, meaning: "Mean stream wait."}
+    - {name: longest_gap, unit: seconds, meaning: "Longest time without a successful response. With several threads, the lowest of their values."}
 
 - title: Counters
   reported_in: load tests
@@ -73,7 +76,22 @@
     - {name: watch_events, in: [series-counters], meaning: "Watch events received."}
     - {name: watches_ended, in: [series-counters], meaning: "Held watches that the server closed."}
     - {name: uncompressed_bytes, in: [series-counters], meaning: "Size of the response bodies after decompression."}
+    - {name: extra_pages, in: [series-counters], meaning: "Pages of paginated lists after the first page."}
+    - {name: failed_service_us, in: [series-counters], meaning: "Total service time, in microseconds, of requests that failed with an HTTP status other than 401, 403 and 429."}
     - {name: in_flight, in: [intervals], meaning: "Requests in flight at the end of an interval. Only in `intervals`, so thresholds cannot use it."}
+
+- title: Latency breakdown
+  reported_in: all runs
+  example: added_latency{component="etcd"} < 20ms
+  by: [host]
+  labels: [load, component]
+  notes: >-
+    [Diagnosis](../guides/diagnosis.md) explains the components. `load` is the name of a `quiet` load in an incident, the
+    lowest failing step in a search, and `overall` in a load test.
+  metrics:
+    - {name: added_latency, unit: seconds, meaning: "Mean time per request in a component, minus the baseline's. Without a baseline, the whole mean time."}
+    - {name: baseline_latency, unit: seconds, meaning: "Mean time per request in a component during the baseline. Absent if there is no baseline."}
+    - {name: latency_cause, unit: ratio, meaning: "Share of the added latency that the cause explains. Absent if no cause is named."}
 
 - title: Server-side metrics
   reported_in: every run that can scrape `/metrics`

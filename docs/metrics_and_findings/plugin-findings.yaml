@@ -41,6 +41,10 @@
 - title: Incidents
   by: [incident]
   findings:
+    - code: database-full
+      severity: [warning]
+      meaning: "etcd rejected objects of the incident because it reached its quota."
+      fix: "Compact and defragment etcd, then run `etcdctl alarm disarm`."
     - code: late-end
       severity: [warning]
       meaning: "The incident outlasted the `quiet` loads, so the recovery time is unknown."

@@ -51,12 +51,18 @@ fn detects_cpu_contention_as_bottleneck() {
         is_finished.store(true, Ordering::Relaxed);
         output
     });
-    // Either the server or the load generator is starved of CPU.
-    let is_detected = ["API server CPU", "shares its CPU cores with the server"]
+    // The server, etcd or the load generator is starved of CPU.
+    let report = kperf.json("r.json");
+    let conclusion = report["answer"]["message"].as_str().unwrap();
+    for innocent in ["network", "webhook"] {
+        let share = metric(&report, "latency_cause", &[("component", innocent)]);
+        assert_eq!(share, None, "{conclusion}");
+    }
+    let is_detected = ["CPU cores", "waited for a CPU", "waiting for a CPU"]
         .iter()
-        .any(|fragment| output.text().contains(fragment));
+        .any(|fragment| conclusion.contains(fragment));
     assert!(is_detected, "{}{}", output.stdout, output.stderr);
-    let waiting_threads = metric(&kperf.json("r.json"), "server_without_core", &[]);
+    let waiting_threads = metric(&report, "server_without_core", &[]);
     assert!(
         waiting_threads.is_some_and(|threads| threads > 0.1),
         "{waiting_threads:?}"

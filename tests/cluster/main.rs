@@ -24,6 +24,7 @@ mod kperf_scenarios;
 mod kubectl;
 mod kubelet_load;
 mod kwok_cluster;
+mod latency_breakdown;
 mod live_view;
 mod local_pod_cluster;
 mod malicious_plugins;

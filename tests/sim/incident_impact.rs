@@ -42,7 +42,8 @@ fn incident_report_names_degraded_load_and_slowdown_factor() {
     assert_stdout_contains(
         &output,
         &[
-            "reads: median latency degraded",
+            "reads: degraded during the incident: p50 ",
+            "Cause: the API server",
             "(× ",
             "threshold `response p50 < 5ms` failed",
         ],

@@ -23,6 +23,7 @@ mod conformance;
 mod content_types;
 mod data_command;
 mod dependency_rules;
+mod diagnosis;
 mod documentation;
 mod exporters;
 mod external_tool_compatibility;

@@ -1,1 +1,517 @@
+//! Each test plants times in the client's and the server's metrics, and checks that the diagnosis recovers them.
 
+use std::time::{Duration, Instant};
+
+use kperf_cluster::server_metrics::{
+    Buckets, Counters, EtcdKey, Gauges, InstanceSample, RequestKey, Scrape, ScrapeDelta, WaitKey,
+    WebhookKey,
+};
+use kperf_formats::latency_component::Component::{
+    self, ApfQueue, ApiServer, Client, Etcd, Network, Unattributed, Webhook,
+};
+use kperf_report::{Metric, Phase, Series};
+use kperf_results::histogram::histogram;
+
+use super::{Breakdown, Diagnosis, Impact, Load, Period, Window};
+
+const REQUESTS: u32 = 200;
+
+fn key(verb: &str) -> RequestKey {
+    RequestKey {
+        verb: verb.to_owned(),
+        resource: "configmaps".to_owned(),
+        ..RequestKey::default()
+    }
+}
+
+/// A histogram of `count` values with this mean.
+fn times(count: u32, mean_ms: f64) -> Buckets {
+    let mut buckets = Buckets::from_counts([("+Inf", f64::from(count))]);
+    buckets.add_sum(f64::from(count) * mean_ms / 1e3);
+    buckets
+}
+
+/// A phase whose only series is named after its verb. Each request has a service time and a wait in the client.
+fn phase(verb: &str, service_ms: impl Fn(u32) -> f64, wait_ms: f64) -> Phase {
+    let latencies = |extra_ms: f64| {
+        histogram(
+            &(0..REQUESTS)
+                .map(|index| ((service_ms(index) + extra_ms) * 1e6) as u64)
+                .collect(),
+        )
+    };
+    let series = Series {
+        name: verb.to_owned(),
+        response_time: latencies(wait_ms),
+        service_time: latencies(0.0),
+        sent: REQUESTS.into(),
+        succeeded: REQUESTS.into(),
+        ..Series::default()
+    };
+    Phase {
+        series: vec![series],
+        counters: [("sent".to_owned(), REQUESTS.into())].into(),
+        ..Phase::default()
+    }
+}
+
+fn with_metric(mut phase: Phase, name: &str, seconds: f64) -> Phase {
+    phase.metrics.push(Metric::new(name, seconds, "seconds"));
+    phase
+}
+
+fn load(phase: &Phase) -> Load<'_> {
+    Load::new([phase], |verb| Some(key(verb)))
+}
+
+/// The mean milliseconds of requests inside the server.
+#[derive(Clone, Copy, Default)]
+struct Planted {
+    queue: f64,
+    webhook: f64,
+    etcd: f64,
+    own: f64,
+}
+
+const HEALTHY: Planted = Planted {
+    queue: 0.0,
+    webhook: 0.0,
+    etcd: 2.0,
+    own: 2.0,
+};
+
+#[derive(Clone, Default)]
+struct Server(Counters);
+
+impl Server {
+    fn serves(mut self, verb: &str, count: u32, planted: Planted) -> Self {
+        let Planted {
+            queue,
+            webhook,
+            etcd,
+            own,
+        } = planted;
+        let counters = &mut self.0;
+        let add = |sum: &mut Buckets, mean_ms: f64| sum.add(&times(count, mean_ms));
+        let stats = counters.requests.entry(key(verb)).or_default();
+        add(
+            stats.latencies.entry("resource".into()).or_default(),
+            queue + webhook + etcd + own,
+        );
+        add(&mut stats.sli_latency, etcd + own);
+        let level = WaitKey {
+            priority_level: "shared".into(),
+            executed: true,
+        };
+        add(counters.waits.entry(level).or_default(), queue);
+        add(
+            counters.executions.entry("shared".into()).or_default(),
+            webhook + etcd + own,
+        );
+        if etcd > 0.0 {
+            let operation = if verb == "PUT" { "update" } else { "get" };
+            let row = EtcdKey {
+                operation: operation.into(),
+                kind: "configmaps".into(),
+            };
+            add(counters.etcd.entry(row).or_default(), etcd);
+        }
+        if webhook > 0.0 {
+            let row = WebhookKey {
+                webhook: "policy.example.com".into(),
+                kind: "validating".into(),
+            };
+            add(counters.webhooks.entry(row).or_default(), webhook);
+            add(
+                counters.admission.entry("UPDATE".into()).or_default(),
+                webhook,
+            );
+        }
+        self
+    }
+
+    fn cpu_saturated(mut self) -> Self {
+        self.0.cpu_seconds = Some(19.0);
+        self
+    }
+}
+
+fn gets(planted: Planted) -> Server {
+    Server::default().serves("GET", REQUESTS, planted)
+}
+
+/// A window of ten seconds in which the run sent `phases` to servers with two cores.
+fn window(servers: &[Server], phases: &[&Phase]) -> Window {
+    let start = Instant::now();
+    let scrape = |seconds: u64| Scrape {
+        samples: (0..)
+            .zip(servers)
+            .map(|(index, server): (u32, _)| InstanceSample {
+                instance: format!("server-{index}"),
+                scraped_at: start + Duration::from_secs(seconds),
+                scrape_duration: Duration::ZERO,
+                server_time: None,
+                start_time: Some(index.into()),
+                gomaxprocs: Some(2.0),
+                resident_bytes: None,
+                inflight: [].into(),
+                gauges: Gauges::default(),
+                counters: if seconds == 0 {
+                    Counters::default()
+                } else {
+                    server.0.clone()
+                },
+                truncated: false,
+            })
+            .collect(),
+        failures: Vec::new(),
+    };
+    Window {
+        servers: ScrapeDelta::between(&scrape(0), &scrape(10)),
+        failures: Vec::new(),
+        sent: Load::new(phases.iter().copied(), |verb| Some(key(verb))).totals_by_type(),
+    }
+}
+
+#[derive(Debug)]
+struct Outcome {
+    added_ms: Vec<(Component, f64)>,
+    cause: Option<Component>,
+    explanation: String,
+    codes: Vec<String>,
+    is_generator_limited: bool,
+}
+
+impl Outcome {
+    /// Components that are not listed must be close to zero.
+    #[track_caller]
+    fn assert(&self, cause: Option<Component>, expected_ms: &[(Component, f64)]) {
+        assert_eq!(self.cause, cause, "{self:?}");
+        for component in Component::ALL {
+            let find = |times: &[(Component, f64)]| {
+                times
+                    .iter()
+                    .find(|time| time.0 == component)
+                    .map_or(0.0, |time| time.1)
+            };
+            let (actual, expected) = (find(&self.added_ms), find(expected_ms));
+            assert!(
+                (actual - expected).abs() <= 6.0 + expected * 0.02,
+                "{component:?}: {self:?}"
+            );
+        }
+    }
+}
+
+/// Diagnoses the first phase against a healthy baseline with a service time of 5 ms.
+fn diagnose(servers: &[Server], phases: &[&Phase]) -> Outcome {
+    let verb = &phases[0].series[0].name;
+    let before = phase(verb, |_| 5.0, 0.0);
+    let healthy = [Server::default().serves(verb, REQUESTS, HEALTHY)];
+    let (before_load, before_window) = (
+        load(&before),
+        window(&healthy[..servers.len().min(1)], &[&before]),
+    );
+    let (load, window) = (load(phases[0]), window(servers, phases));
+    let (baseline, measured) = (
+        Breakdown::new(&before_load, &before_window),
+        Breakdown::new(&load, &window),
+    );
+    let diagnosis = Diagnosis::new(&measured, Some(&baseline));
+    Outcome {
+        added_ms: diagnosis
+            .added
+            .iter()
+            .map(|(component, seconds)| (component, seconds * 1e3))
+            .collect(),
+        cause: diagnosis.cause().map(|(component, _)| component),
+        explanation: diagnosis.explain(),
+        codes: diagnosis
+            .findings()
+            .into_iter()
+            .map(|finding| finding.code)
+            .collect(),
+        is_generator_limited: diagnosis.is_generator_limited(),
+    }
+}
+
+#[test]
+fn recovers_a_delay_in_each_component() {
+    for (component, planted) in [
+        (Network, HEALTHY),
+        (
+            ApfQueue,
+            Planted {
+                queue: 300.0,
+                ..HEALTHY
+            },
+        ),
+        (
+            Webhook,
+            Planted {
+                webhook: 300.0,
+                ..HEALTHY
+            },
+        ),
+        (
+            Etcd,
+            Planted {
+                etcd: 302.0,
+                ..HEALTHY
+            },
+        ),
+        (
+            ApiServer,
+            Planted {
+                own: 302.0,
+                ..HEALTHY
+            },
+        ),
+    ] {
+        let server = Server::default().serves("PUT", REQUESTS, planted);
+        diagnose(&[server], &[&phase("PUT", |_| 305.0, 0.0)])
+            .assert(Some(component), &[(component, 300.0)]);
+    }
+}
+
+#[test]
+fn names_no_cause_without_growth_or_with_two_contributors() {
+    diagnose(
+        &[gets(HEALTHY).cpu_saturated()],
+        &[&phase("GET", |_| 5.5, 0.0)],
+    )
+    .assert(None, &[]);
+    let both = diagnose(
+        &[gets(Planted {
+            etcd: 152.0,
+            ..HEALTHY
+        })],
+        &[&phase("GET", |_| 355.0, 0.0)],
+    );
+    both.assert(None, &[(Etcd, 150.0), (Network, 200.0)]);
+    assert_eq!(
+        both.explanation,
+        "no single cause. Contributors: the network, or a proxy or load balancer; etcd"
+    );
+}
+
+#[test]
+fn separates_priority_levels_and_names_the_holder_of_the_seats() {
+    // Both loads have the same verb and resource, and the noisy tenant's writes queue much longer than they do.
+    let server = gets(Planted {
+        queue: 2000.0,
+        ..HEALTHY
+    })
+    .serves("GET", REQUESTS, HEALTHY)
+    .serves(
+        "PUT",
+        20,
+        Planted {
+            queue: 15_000.0,
+            webhook: 5000.0,
+            ..HEALTHY
+        },
+    );
+    let (shared, protected) = (phase("GET", |_| 2005.0, 1500.0), phase("GET", |_| 5.0, 0.0));
+    let outcome = diagnose(std::slice::from_ref(&server), &[&shared, &protected]);
+    outcome.assert(Some(ApfQueue), &[(ApfQueue, 2000.0), (Client, 1500.0)]);
+    let expected = "the APF queue of priority level `shared`. Its seats were held by requests waiting in the admission webhook \
+                    `policy.example.com`. The client time is a consequence: all clients were waiting for these responses";
+    assert_eq!(outcome.explanation, expected);
+    diagnose(&[server], &[&protected, &shared]).assert(None, &[]);
+}
+
+#[test]
+fn cached_reads_take_no_share_of_a_slow_etcd() {
+    let cached = Planted {
+        own: 0.1,
+        ..Planted::default()
+    };
+    let server = Server::default()
+        .serves(
+            "LIST",
+            REQUESTS,
+            Planted {
+                etcd: 102.0,
+                ..HEALTHY
+            },
+        )
+        .serves("GET", 4000, cached);
+    diagnose(&[server], &[&phase("LIST", |_| 105.0, 0.0)]).assert(Some(Etcd), &[(Etcd, 100.0)]);
+}
+
+#[test]
+fn pages_of_a_list_are_one_request() {
+    let mut lists = phase("LIST", |_| 305.0, 0.0);
+    lists.series[0]
+        .counters
+        .insert("extra_pages".into(), (2 * REQUESTS).into());
+    let server = Server::default().serves(
+        "LIST",
+        3 * REQUESTS,
+        Planted {
+            etcd: 100.5,
+            own: 1.0,
+            ..HEALTHY
+        },
+    );
+    diagnose(&[server], &[&lists]).assert(Some(Etcd), &[(Etcd, 300.0)]);
+}
+
+#[test]
+fn wait_outside_the_servers_timer_is_not_network() {
+    // The server is frozen for most of each second, and requests wait in its socket.
+    let bursts = phase(
+        "GET",
+        |index| 5.0 + f64::from((index % 20).saturating_sub(3)) * 50.0,
+        0.0,
+    );
+    let starved = diagnose(&[gets(HEALTHY).cpu_saturated()], &[&bursts]);
+    starved.assert(Some(ApiServer), &[(ApiServer, 340.0)]);
+    assert_eq!(
+        starved.explanation,
+        "the API server, which used 1.9 of 2 CPU cores"
+    );
+    let paused = diagnose(&[gets(HEALTHY)], &[&bursts]);
+    paused.assert(None, &[(Unattributed, 340.0)]);
+    assert_eq!(paused.codes, ["diagnosis/incomplete"]);
+    // A network delay slows every request, also on a busy server.
+    diagnose(
+        &[gets(HEALTHY).cpu_saturated()],
+        &[&phase("GET", |_| 155.0, 0.0)],
+    )
+    .assert(Some(Network), &[(Network, 150.0)]);
+}
+
+#[test]
+fn names_the_affected_instance() {
+    let half = |planted| Server::default().serves("GET", REQUESTS / 2, planted);
+    let mixed = phase("GET", |index| if index % 2 == 0 { 5.0 } else { 805.0 }, 0.0);
+    let outcome = diagnose(
+        &[
+            half(HEALTHY),
+            half(Planted {
+                own: 802.0,
+                ..HEALTHY
+            }),
+        ],
+        &[&mixed],
+    );
+    outcome.assert(Some(ApiServer), &[(ApiServer, 400.0)]);
+    assert_eq!(
+        outcome.explanation,
+        "the API server. Affected API server: server-1"
+    );
+    assert_eq!(outcome.codes, ["diagnosis/instance"]);
+    // Without the metrics of the slow instance, its time must not count as network.
+    diagnose(&[half(HEALTHY)], &[&mixed]).assert(None, &[(Unattributed, 403.0)]);
+}
+
+#[test]
+fn fast_requests_of_other_clients_do_not_turn_into_network() {
+    let server = gets(Planted {
+        own: 402.0,
+        ..HEALTHY
+    })
+    .serves("GET", 3 * REQUESTS, HEALTHY);
+    diagnose(&[server], &[&phase("GET", |_| 405.0, 0.0)])
+        .assert(None, &[(ApiServer, 100.0), (Unattributed, 301.0)]);
+}
+
+#[test]
+fn separates_the_client_without_server_metrics() {
+    let outcome = diagnose(&[], &[&phase("GET", |_| 305.0, 20.0)]);
+    outcome.assert(None, &[(Client, 20.0), (Unattributed, 300.0)]);
+    assert_eq!(outcome.codes, ["diagnosis/incomplete"]);
+}
+
+#[test]
+fn distinguishes_the_reasons_for_client_time() {
+    for (metric, advice, is_generator_limited) in [
+        ("send_lag_mean", "load generator is saturated", true),
+        ("stream_wait_mean", "raise --conns", true),
+        ("cpu", "raise --client", false),
+    ] {
+        let waiting = with_metric(phase("GET", |_| 5.0, 200.0), metric, 0.2);
+        let outcome = diagnose(&[gets(HEALTHY)], &[&waiting]);
+        outcome.assert(Some(Client), &[(Client, 200.0)]);
+        assert!(outcome.explanation.contains(advice), "{outcome:?}");
+        assert_eq!(outcome.is_generator_limited, is_generator_limited);
+    }
+}
+
+#[test]
+fn rejections_are_an_event_and_not_a_latency() {
+    let mut rejected = phase("GET", |_| 8.0, 0.0);
+    rejected.series[0].errors.insert("http/429".into(), 50);
+    let outcome = diagnose(
+        &[gets(Planted {
+            own: 5.0,
+            ..HEALTHY
+        })],
+        &[&rejected],
+    );
+    assert_eq!(
+        (outcome.cause, &*outcome.explanation),
+        (None, "requests were rejected with HTTP 429")
+    );
+    assert_eq!(outcome.codes, ["diagnosis/rejections"]);
+}
+
+/// Compares a phase with a baseline of 5 ms. The medians are those of ten seconds.
+fn impact(during: &Phase, median_ms: f64, is_generator_saturated: bool) -> Impact {
+    let before = with_metric(phase("GET", |_| 5.0, 0.0), "longest_gap", 0.06);
+    let period = |phase, median_ms: f64| Period {
+        load: load(phase),
+        medians: (0..10)
+            .map(|second| (median_ms + f64::from(second % 3) * 0.1) / 1e3)
+            .collect(),
+        is_generator_saturated,
+    };
+    Impact::new(&period(during, median_ms), &period(&before, 5.0))
+}
+
+#[test]
+fn impact_covers_the_median_the_tail_gaps_and_unsent_requests() {
+    let slow_first = |count: u32, ms: f64| {
+        phase(
+            "GET",
+            move |index| if index < count { ms } else { 5.0 },
+            0.0,
+        )
+    };
+    let mut unsent = slow_first(2, 900.0);
+    unsent.counters.insert("dropped".into(), 300);
+    for (during, median_ms, expected) in [
+        (phase("GET", |_| 6.5, 0.0), 6.5, &[][..]),
+        (slow_first(6, 300.0), 5.0, &[]),
+        (phase("GET", |_| 20.0, 0.0), 20.0, &["p50"]),
+        (slow_first(60, 400.0), 5.0, &["p99"]),
+        (slow_first(4, 7000.0), 5.0, &["p99"]),
+        // Seconds without responses have no median.
+        (
+            with_metric(slow_first(120, 3000.0), "longest_gap", 6.0),
+            5.0,
+            &["p50", "p99", "gap"],
+        ),
+        (unsent, 5.0, &["p50", "p99", "errors"]),
+    ] {
+        assert_eq!(impact(&during, median_ms, false).worsened, expected);
+    }
+}
+
+#[test]
+fn send_lag_invalidates_an_impact_only_if_it_is_large_next_to_the_effect() {
+    let lagging = |service_ms: f64| {
+        with_metric(
+            phase("GET", move |_| service_ms, 40.0),
+            "send_lag_mean",
+            0.04,
+        )
+    };
+    assert!(impact(&lagging(1000.0), 1040.0, true).is_valid);
+    assert!(!impact(&lagging(5.0), 45.0, true).is_valid);
+    let unchanged = phase("GET", |_| 5.0, 0.0);
+    assert!(impact(&unchanged, 5.0, false).is_valid);
+    assert!(!impact(&unchanged, 5.0, true).is_valid);
+}

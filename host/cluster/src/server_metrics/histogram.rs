@@ -70,7 +70,8 @@ impl Buckets {
         }
     }
 
-    pub(crate) fn add_sum(&mut self, sum: f64) {
+    /// Adds to the sum of the values.
+    pub fn add_sum(&mut self, sum: f64) {
         self.sum += sum;
     }
 
