@@ -213,6 +213,9 @@ fn fail_on_inconclusive_requires_ruling_out_a_regression() {
         ] {
             assert!(output.text().contains(expected), "{}", output.stdout);
         }
+        // The metrics that are not in doubt keep their result.
+        let rendered = kperf!().run(&["report", slower.path("out.json").to_str().unwrap()]);
+        assert!(rendered.text().contains("PASS load failed"), "{rendered:?}");
         let tolerant = [&strict[..], &["--tolerance", "200%"]].concat();
         let _ = compare(&slower, &tolerant).assert_exit_code(0);
         // It is unclear whether these runs are faster, but they are not slower.

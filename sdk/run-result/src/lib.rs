@@ -12,6 +12,8 @@ pub use self::{
 
 /// Code of the finding by which a benchmark that did not pass declares its result inconclusive.
 pub const INCONCLUSIVE: &str = "inconclusive";
+/// Code of the finding by which a comparison with enough runs declares that some metrics may hide a regression.
+pub const UNRESOLVED_METRICS: &str = "compare/inconclusive";
 
 /// The `reason` of a threshold whose value describes the load generator rather than the server. Reports have no other
 /// marker for such a threshold, so this is a stored value that must not change.
@@ -116,8 +118,11 @@ pub fn is_comparison(report: &Report) -> bool {
     metrics.any(|metric| metric.name == "before" && metric.label("verdict").is_some())
 }
 
-/// Returns true if a comparison had too few valid runs. Its report marks the metrics without a regression as `passed`,
-/// although the runs cannot rule out a regression.
+/// Returns true if a comparison had too few valid runs. Earlier releases mark its metrics without a regression as
+/// `passed`, although the runs cannot rule out a regression.
 pub fn is_inconclusive_comparison(report: &Report) -> bool {
-    report.answer.outcome() == Some(Outcome::Inconclusive) && is_comparison(report)
+    let mut findings = report.findings.iter();
+    report.answer.outcome() == Some(Outcome::Inconclusive)
+        && is_comparison(report)
+        && !findings.any(|finding| finding.code == UNRESOLVED_METRICS)
 }

@@ -1,11 +1,9 @@
 //! Handles comparisons whose runs cannot rule out a regression.
 
 use kperf_report::Finding;
+use run_result::UNRESOLVED_METRICS;
 
 use super::{Row, Verdict, abbreviate_list};
-
-/// Finding code for primary metrics that may hide a regression. It makes the result inconclusive.
-const UNRESOLVED_METRICS: &str = "compare/inconclusive";
 
 /// Marks equivalent and improved metrics as inconclusive, for a comparison with too few valid runs.
 pub(super) fn withhold_passes<'a>(rows: impl Iterator<Item = &'a mut Row>) {
