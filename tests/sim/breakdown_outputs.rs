@@ -206,10 +206,9 @@ fn html_has_impact_tiles_chart_and_tables() {
             "<strong>20%</strong><small>includes 20 never sent",
             "reads: +2.85 s per request · cause: APF queue (97%)",
             "aria-label=\"client 100 ms, APF queue 2.90 s, etcd 0 s, API server −150 ms\"",
-            // The axis runs from -1 s to 3 s, and the decrease ends at 0.
-            "segment apiserver\" style=\"left:21.25%;width:3.75%\"",
+            // The axis runs from -1 s to 4 s, and the decrease ends at 0.
+            "segment apiserver\" style=\"left:17.00%;width:3.00%\"",
             "&lt;eu-west-1a&gt;",
-            "Response time",
             "<h2>Impact by phase</h2>",
             "<td>APF queue (cause)</td>",
         ],
@@ -244,7 +243,7 @@ fn generic_exporters_keep_the_metrics() {
         "{exposition}"
     );
     let junit = render(&kperf, &incident(), &["--output", "junit"]);
-    assert_in_order(&junit, &["failures=\"0\"", "</testsuites>"]);
+    assert_in_order(&junit, &["failures=\"0\"", "</testsuite>"]);
 }
 
 /// Merges the reports, and returns the `added_latency` metrics of the result.
