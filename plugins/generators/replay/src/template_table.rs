@@ -112,7 +112,7 @@ fn reported_users(log: &Log) -> Vec<(&str, BTreeSet<&RequestShape>)> {
     }
     let mut users: Vec<_> = users.into_iter().collect();
     users.sort_by_cached_key(|(user, (count, _))| {
-        let factor = selection.scale(user).map_or(1.0, |(_, factor)| factor);
+        let factor = selection.scale(user).unwrap_or(1.0);
         Reverse((named.contains(user), (*count as f64 * factor) as u64))
     });
     let users = users.into_iter().take(MAX_REPORTED_USERS);

@@ -350,3 +350,22 @@ fn selected_watch_keeps_its_duration_within_the_log() {
     let sent = replay_all(&open(&log.concat(), json!({"only_users": ["a"]})).unwrap());
     assert_eq!(sent, [(100, "GET /api/v1/pods?watch=true 5s".to_owned())]);
 }
+
+#[test]
+fn thinning_applies_to_each_user_of_a_pattern() {
+    let pair = |n: u64| {
+        as_user("busy", &event(2 * n, 1, "get", "/api/v1/nodes/busy"))
+            + &as_user(
+                &format!("node-{n}"),
+                &event(2 * n + 1, 1, "get", "/api/v1/nodes/other"),
+            )
+    };
+    let log: String = (0..200).map(pair).collect();
+    let sent = replay_all(&open(&log, json!({"scale_users": {"*": 0.25}})).unwrap());
+    let busy = sent
+        .iter()
+        .filter(|(_, request)| request.ends_with("busy"))
+        .count();
+    assert_eq!(busy, 50);
+    assert!((98..=102).contains(&sent.len()), "{}", sent.len());
+}

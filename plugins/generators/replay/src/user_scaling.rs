@@ -5,13 +5,17 @@ use std::collections::BTreeMap;
 use kperf_sdk::Failure;
 
 use crate::{
-    ordered_requests::{Log, MAX_SHAPES, TimedRequest},
-    request_rewrite::RequestShape,
+    ordered_requests::{Log, TimedRequest},
+    request_rewrite::{Request, RequestShape},
 };
 
 /// The copies of a request are spread over this much log time. Simultaneous copies would add bursts that the log does
 /// not have.
 const SPREAD_NS: u64 = 1_000_000_000;
+/// Maximum number of remainders in memory.
+const MAX_REMAINDERS: usize = 50_000;
+/// The golden ratio minus 1. The fractional parts of its multiples are evenly distributed.
+const REMAINDER_STEP: f64 = 0.618_033_988_75;
 
 #[derive(Default)]
 pub(crate) struct Scaler {
@@ -20,9 +24,12 @@ pub(crate) struct Scaler {
     /// Keyed by the start time of the next copy and a sequence number.
     copies: BTreeMap<(u64, u64), Copies>,
     sequence: u64,
-    /// The fraction of a request that is carried over to the next request. It is tracked per pattern and shape, so that
-    /// a factor of 0.5 halves both kinds of requests of a client that alternates between two kinds.
+    /// The fraction of a request that is carried over to the next request. It is tracked per user and shape, so that a
+    /// factor of 0.5 halves each of two users, or two kinds of requests, that alternate.
     remainders: BTreeMap<(String, RequestShape), f64>,
+    /// The value with which the latest remainder started. Evenly distributed values make the total right for many users
+    /// with few requests each.
+    initial_remainder: f64,
 }
 
 struct Copies {
@@ -48,10 +55,10 @@ impl Scaler {
             let Some(timed) = self.peeked.take() else {
                 return Ok(None);
             };
-            let Some((pattern, factor)) = log.rules.users.scale(&timed.request.user) else {
+            let Some(factor) = log.rules.users.scale(&timed.request.user) else {
                 return Ok(Some(timed));
             };
-            if let count @ 1.. = self.count(pattern, &timed.request.shape, factor) {
+            if let count @ 1.. = self.count(&timed.request, factor) {
                 self.push(Copies {
                     next: timed,
                     remaining: count,
@@ -62,20 +69,15 @@ impl Scaler {
     }
 
     /// Returns how often to send a request.
-    fn count(&mut self, pattern: &str, shape: &RequestShape, factor: f64) -> u64 {
-        if self.remainders.len() > MAX_SHAPES {
+    fn count(&mut self, request: &Request, factor: f64) -> u64 {
+        if self.remainders.len() >= MAX_REMAINDERS {
             self.remainders.clear();
         }
-        // All users of a pattern share the remainder, even if they are impersonated.
-        let shape = RequestShape {
-            user: None,
-            ..shape.clone()
-        };
-        // Starting at one half rounds the total to the nearest integer.
-        let remainder = self
-            .remainders
-            .entry((pattern.to_owned(), shape))
-            .or_insert(0.5);
+        let key = (request.user.clone(), request.shape.clone());
+        let remainder = self.remainders.entry(key).or_insert_with(|| {
+            self.initial_remainder = (self.initial_remainder + REMAINDER_STEP).fract();
+            self.initial_remainder
+        });
         let total = *remainder + factor;
         *remainder = total.fract();
         total as u64

@@ -26,13 +26,13 @@ impl UserSelection {
         (self.only.is_empty() || has_match(&self.only)) && !has_match(&self.excluded)
     }
 
-    /// Returns the longest scale pattern that matches the user, and its factor.
-    pub(crate) fn scale(&self, user: &str) -> Option<(&str, f64)> {
+    /// Returns the factor of the longest scale pattern that matches the user.
+    pub(crate) fn scale(&self, user: &str) -> Option<f64> {
         self.factors
             .iter()
             .filter(|(pattern, _)| matches(pattern, user))
             .max_by_key(|(pattern, _)| pattern.bytes().filter(|byte| *byte != b'*').count())
-            .map(|(pattern, factor)| (pattern.as_str(), *factor))
+            .map(|(_, factor)| *factor)
     }
 
     /// Returns a message if a scale factor is out of range.
