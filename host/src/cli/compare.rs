@@ -254,7 +254,7 @@ pub struct CompareArgs {
     /// requests. Repeatable.
     #[arg(long = "tolerance", value_name = "[MEASURE] PERCENT", value_parser = parse_tolerance)]
     pub tolerances: Vec<Tolerance>,
-    /// Exit with code 3 if the runs vary too much to rule out a regression.
+    /// Exit with code 3 if a regression cannot be ruled out.
     ///
     /// Applies if an overall metric of a load or a distribution is inconclusive, and its 95% confidence interval
     /// includes a regression beyond the tolerance, or beyond 5% if there is none. The metrics of single request types
