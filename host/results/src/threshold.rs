@@ -32,7 +32,7 @@ use self::{
 use crate::{
     histogram,
     report_builder::WATCH_DELIVERY,
-    user_results::{USER_METRICS, USER_RESPONSE},
+    user_results::{USER_FAILED, USER_REJECTED, USER_RESPONSE, USER_SENT},
 };
 
 mod errors_under_saturation;
@@ -46,7 +46,7 @@ pub use parse::ParseError;
 pub use server_metric_names::{SERVER_LABELS, SERVER_METRICS};
 
 /// Names of all metrics and counters of a load, except for the server's own metrics.
-pub const LOAD_METRICS: [&str; 35] = [
+pub const LOAD_METRICS: [&str; 38] = [
     "achieved_rate",
     "received_rate",
     "cpu",
@@ -62,6 +62,9 @@ pub const LOAD_METRICS: [&str; 35] = [
     "stream_wait_max",
     "stream_wait_mean",
     "longest_gap",
+    USER_SENT,
+    USER_FAILED,
+    USER_REJECTED,
     "succeeded",
     "failed",
     counter::SCHEDULED,
@@ -204,10 +207,7 @@ impl ThresholdSpec {
         let is_known = match self.statistic {
             Statistic::Value => {
                 self.is_server_threshold()
-                    || LOAD_METRICS
-                        .iter()
-                        .chain(&USER_METRICS)
-                        .any(|known| names_match(known, name))
+                    || LOAD_METRICS.iter().any(|known| names_match(known, name))
             }
             _ => names_match(WATCH_DELIVERY, name) || names_match(USER_RESPONSE, name),
         };

@@ -42,9 +42,9 @@ pub struct TopArgs {
     /// Several files, such as rotated logs or the logs of several API servers, are counted together.
     #[arg(value_name = "FILE", required = true)]
     pub logs: Vec<PathBuf>,
-    /// Rankings to list.
+    /// Sort keys.
     ///
-    /// Separate several keys with commas.
+    /// Each key has its own tables. Separate several keys with commas.
     #[arg(
         long,
         value_name = "KEY",
