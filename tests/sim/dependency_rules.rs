@@ -200,6 +200,7 @@ const LAYERS: [(&str, &[&str]); 2] = [
             "run_id",
             "output",
             "server_metrics",
+            "diagnosis",
             "input",
             "plugins",
             "http_client",

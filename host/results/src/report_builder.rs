@@ -91,6 +91,16 @@ impl MeasuredPhase {
         self.findings.retain(is_early_end);
     }
 
+    /// Turns the errors of the self-check into warnings, for a phase whose effect is much larger than their influence.
+    pub fn downgrade_self_check(&mut self) {
+        self.generator_status = self.generator_status.min(LoadGeneratorStatus::Degraded);
+        for finding in &mut self.findings {
+            if finding.is_error() && !is_early_end(finding) {
+                finding.severity = Severity::Warning.to_string();
+            }
+        }
+    }
+
     /// True if the load generator was saturated for a reason other than a slow or failing server.
     pub fn is_generator_bottleneck(&self) -> bool {
         let mut errors = self.findings.iter().filter(|finding| finding.is_error());

@@ -28,6 +28,9 @@ impl Host {
             &self.period(part, &phases),
             &self.period(baseline, &baseline_phases),
         );
+        if impact.is_valid && !impact.worsened.is_empty() {
+            self.recorder.accept_measurements(part);
+        }
         let stats = |stats: &RequestStats| wit::RequestStats {
             scheduled: stats.scheduled,
             failed: stats.failed,

@@ -329,6 +329,16 @@ impl Recorder {
             .collect()
     }
 
+    /// Marks the measurements of a part as usable, whatever the load generator's self-check found.
+    pub(crate) fn accept_measurements(&self, part: &str) {
+        let mut state = self.0.lock();
+        let phases = state
+            .phases
+            .iter_mut()
+            .filter(|phase| phase.report.name == part);
+        phases.for_each(MeasuredPhase::downgrade_self_check);
+    }
+
     pub(crate) fn set_deciding_part(&self, part: String) {
         self.0.lock().deciding_part = Some(part);
     }

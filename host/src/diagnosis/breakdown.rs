@@ -25,6 +25,9 @@ const FLOOR_QUANTILE: f64 = 0.02;
 const MIN_UNIFORM_RATIO: f64 = 1.0 / 3.0;
 /// Responses arrived steadily if the longest gap between them is at most this fraction of the mean delay.
 const MAX_STEADY_GAP_RATIO: f64 = 0.5;
+/// A call to a webhook or to etcd waits for a saturated server's CPU up to this many times as long as a request waits outside
+/// the server's timer, because the call passes through more goroutines.
+const CALL_WAIT_FACTOR: f64 = 2.0;
 /// A load generator thread is saturated if it uses or waits for this fraction of a core.
 const THREAD_SATURATION_RATIO: f64 = 0.9;
 
@@ -186,13 +189,18 @@ impl<'a> Breakdown<'a> {
             floor -= times.get(Component::Webhook) + times.get(Component::Etcd);
         }
         let variable = (outside - floor.max(0.0)).max(0.0);
-        let max_cpu_wait = self.pressure.map_or(0.0, Pressure::max_delay);
+        // Nothing lies between the client and a server on the same machine.
+        let kernel = self.counters.cpu_times.as_ref();
+        let is_direct = kernel.is_some_and(|kernel| kernel.is_direct);
+        let max_cpu_wait = match self.pressure {
+            Some(_) if is_direct => f64::INFINITY,
+            pressure => pressure.map_or(0.0, Pressure::max_delay),
+        };
         let cpu_wait = times.take(Component::Network, variable.min(max_cpu_wait));
         times.add(Component::ApiServer, cpu_wait);
         if is_saturated {
-            // The responses of webhooks and etcd wait for the server's CPU as long as requests do.
             for component in [Component::Webhook, Component::Etcd] {
-                let inflation = times.take(component, cpu_wait);
+                let inflation = times.take(component, cpu_wait * CALL_WAIT_FACTOR);
                 times.add(Component::ApiServer, inflation);
             }
         }
@@ -203,9 +211,7 @@ impl<'a> Breakdown<'a> {
             return;
         }
         let intermittent = times.take(Component::Network, variable - cpu_wait);
-        let kernel = self.counters.cpu_times.as_ref();
-        if kernel.is_some_and(|kernel| kernel.is_direct) && !self.is_generator_busy() {
-            // Nothing lies between the client and a server on the same machine.
+        if is_direct && !self.is_generator_busy() {
             times.add(Component::ApiServer, intermittent);
         } else {
             self.leave_unattributed(times, intermittent, Ambiguity::IntermittentDelay);

@@ -7,6 +7,8 @@ use super::{breakdown::Breakdown, component_times::ComponentTimes};
 
 /// The share of the added latency that a cause must explain.
 const MIN_CAUSE_SHARE: f64 = 2.0 / 3.0;
+/// Without a single cause, the components with at least this share are the contributors.
+pub(super) const MIN_CONTRIBUTOR_SHARE: f64 = 0.15;
 /// The load generator is the bottleneck if its own delays are at least this share of the added latency.
 pub(super) const MIN_GENERATOR_SHARE: f64 = 0.5;
 /// The mean latency has grown if it rose by this fraction, and by at least `MIN_ADDED_SECONDS`.
@@ -14,6 +16,8 @@ const MIN_GROWTH: f64 = 0.2;
 const MIN_ADDED_SECONDS: f64 = 0.001;
 /// If more requests failed, the mean latency must double and rise by this much. A smaller rise does not explain errors.
 const MIN_ADDED_SECONDS_WITH_ERRORS: f64 = 0.05;
+/// The scheduling delays of both machines end up in `network`, so a smaller addition does not point to the network.
+const MIN_NETWORK_SECONDS: f64 = 0.005;
 /// The growth of the service time, beyond the shortfall in throughput, from which it explains why all clients were busy.
 const MIN_SERVICE_GROWTH: f64 = 1.25;
 
@@ -100,9 +104,13 @@ impl<'a> Diagnosis<'a> {
         instances.any(|instance| instance.restarted)
     }
 
-    /// Returns the added latency without the wait that is only a consequence of slow responses.
+    /// Returns the added latency that may be named, without the wait that is only a consequence of slow responses.
     pub(super) fn candidates(&self) -> ComponentTimes {
         let mut candidates = self.added.clone();
+        if candidates.get(Component::Network) < MIN_NETWORK_SECONDS {
+            let noise = candidates.take(Component::Network, MIN_NETWORK_SECONDS);
+            candidates.add(Component::Unattributed, noise);
+        }
         if self.client_wait == ClientWait::SlowResponses {
             let consequence = self.added.get(Component::Client) - self.added_mean("send_lag_mean");
             candidates.take(Component::Client, consequence);

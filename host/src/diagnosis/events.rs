@@ -7,14 +7,16 @@ use kperf_formats::latency_component::Component;
 use kperf_report::Finding;
 use kperf_text::{count, line, seconds};
 
-use super::{breakdown::Ambiguity, cause::Diagnosis, server_pressure::Pressure};
+use super::{
+    breakdown::Ambiguity,
+    cause::{Diagnosis, MIN_CONTRIBUTOR_SHARE},
+    server_pressure::Pressure,
+};
 
 /// An instance is affected if its mean request duration is this multiple of the fastest instance's, and the difference
 /// is at least `MIN_INSTANCE_SHARE` of the added latency.
 const MIN_INSTANCE_RATIO: f64 = 3.0;
 const MIN_INSTANCE_SHARE: f64 = 0.05;
-/// Unattributed time is reported from this share of the added latency.
-const MIN_UNATTRIBUTED_SHARE: f64 = 0.15;
 const REJECTED: &str = "http/429";
 
 impl Diagnosis<'_> {
@@ -108,6 +110,12 @@ impl Diagnosis<'_> {
             .fold(f64::INFINITY, f64::min);
         let min_slow =
             (fastest * MIN_INSTANCE_RATIO).max(fastest + self.added.total() * MIN_INSTANCE_SHARE);
+        let is_saturated = |instance| {
+            Pressure::from_instance(instance).filter(|pressure| pressure.is_saturation())
+        };
+        let is_saturation_shared = serving
+            .iter()
+            .all(|(instance, _)| is_saturated(instance).is_some());
         let mut affected = Vec::new();
         for (instance, mean) in &serving {
             let duration = format!(
@@ -115,16 +123,29 @@ impl Diagnosis<'_> {
                 seconds(*mean),
                 seconds(fastest)
             );
-            match Pressure::from_instance(instance).filter(|pressure| pressure.is_saturation()) {
-                Some(pressure) => affected.push((
-                    &*instance.instance,
-                    format!("{}, and {duration}", pressure.describe()),
-                )),
-                None if *mean >= min_slow => affected.push((&*instance.instance, duration)),
-                None => {}
-            }
+            let symptom = match is_saturated(instance) {
+                Some(pressure) if *mean >= min_slow || !is_saturation_shared => {
+                    format!("{}, and {duration}", pressure.describe())
+                }
+                None if *mean >= min_slow => duration,
+                _ => continue,
+            };
+            affected.push((&*instance.instance, symptom));
         }
-        if affected.len() == serving.len() || !self.has_grown() {
+        // Saturation does not matter if the time went to the network, a webhook or etcd.
+        let own_components = [
+            Component::ApiServer,
+            Component::ApfQueue,
+            Component::Unattributed,
+        ];
+        let own_seconds: f64 = own_components
+            .map(|component| self.added.get(component))
+            .iter()
+            .sum();
+        let is_any_slow = serving.iter().any(|(_, mean)| *mean >= min_slow);
+        let is_relevant =
+            is_any_slow || own_seconds >= self.added.positive_total() * MIN_CONTRIBUTOR_SHARE;
+        if affected.len() == serving.len() || !self.has_grown() || !is_relevant {
             return Vec::new();
         }
         let failures = self.measured.window.failures.iter();
@@ -145,7 +166,7 @@ impl Diagnosis<'_> {
 
     fn unattributed_time(&self) -> Option<Finding> {
         let share = self.added.get(Component::Unattributed) / self.added.positive_total();
-        let is_relevant = self.has_grown() && share >= MIN_UNATTRIBUTED_SHARE;
+        let is_relevant = self.has_grown() && share >= MIN_CONTRIBUTOR_SHARE;
         (is_relevant || self.measured.window.servers.instances.is_empty()).then(|| {
             let message = format!(
                 "the latency breakdown is incomplete, because {}",

@@ -8,14 +8,12 @@ use kperf_text::{line, seconds};
 
 use super::{
     breakdown::{Ambiguity, Breakdown},
-    cause::{ClientWait, Diagnosis},
+    cause::{ClientWait, Diagnosis, MIN_CONTRIBUTOR_SHARE},
     server_time::{is_timed, stored_resource},
 };
 
 /// Components with a smaller share of the added latency are not mentioned.
 const MIN_LISTED_SHARE: f64 = 0.05;
-/// Without a single cause, the components with at least this share are the contributors.
-const MIN_CONTRIBUTOR_SHARE: f64 = 0.15;
 
 impl Diagnosis<'_> {
     /// Returns, for example, "+3.1s per request: APF queue 2.9s (94%), API server 200ms (6%)".
@@ -246,7 +244,8 @@ impl Diagnosis<'_> {
             failure.map(|failure| line(&format!("{}: {}", failure.instance, failure.error)));
         match (self.measured.ambiguities.first(), failure) {
             (Some(Ambiguity::NoMetrics), Some(failure)) => format!("server metrics are unavailable: {failure}"),
-            (Some(Ambiguity::NoMetrics) | None, _) => "no API server was scraped at both the start and the end of the period".to_owned(),
+            (None, _) => "a few milliseconds outside the server's own timer may be scheduling noise".to_owned(),
+            (Some(Ambiguity::NoMetrics), None) => "no API server was scraped at both the start and the end of the period".to_owned(),
             (Some(Ambiguity::UntimedRequests), _) => {
                 "the server has no latency metric for watches, proxied requests, or series that mix request types".to_owned()
             }

@@ -5,16 +5,18 @@ use kperf_text::seconds;
 
 /// A CPU limit matters if the server is throttled in this fraction of the CFS periods.
 const MIN_THROTTLED_RATIO: f64 = 0.1;
-/// A server is saturated if it uses or waits for this fraction of its cores.
+/// A server is saturated if it uses this fraction of its cores.
 const SATURATION_RATIO: f64 = 0.8;
-/// A server is also saturated if it waits for a core at least this much, in cores, and longer than it runs.
-const MIN_WAITING_CORES: f64 = 0.5;
-/// A p99 scheduling latency of at least this many seconds indicates too few cores. On an idle server it is a thousandth
-/// of this.
+/// A server competes for cores if it waits for one at least this much, in cores, and longer than it runs. The Go runtime's
+/// idle threads wait too, so this alone does not show that requests were delayed much.
+const MIN_WAITING_CORES: f64 = 0.3;
+/// A p99 scheduling latency of at least this many seconds indicates too few cores. On an idle server it is a tenth of
+/// this.
 const MIN_SCHEDULING_LATENCY: f64 = 0.01;
-/// The goroutines that handle a request outside the server's timer: the connection's reader, its serving loop, the
-/// handler and the writer.
-const GOROUTINES_PER_REQUEST: f64 = 4.0;
+/// From this p99 scheduling latency, in seconds, goroutines queue up for a CPU.
+const SATURATED_SCHEDULING_LATENCY: f64 = 0.03;
+/// Outside the server's timer, a request waits for a CPU once on its way in and once on its way out.
+const WAITS_PER_REQUEST: f64 = 2.0;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Pressure {
@@ -30,6 +32,7 @@ pub(super) enum Pressure {
     CoresShared {
         used: f64,
         cores: f64,
+        scheduling_latency: f64,
     },
     /// The p99 scheduling latency of goroutines, in seconds.
     SchedulingLatency(f64),
@@ -46,26 +49,38 @@ impl Pressure {
         if let Some(ratio) = throttled.filter(|ratio| *ratio >= MIN_THROTTLED_RATIO) {
             return Some(Self::Throttled(ratio.min(1.0)));
         }
+        let scheduling_latency = counters.scheduler_latency.quantile(0.99);
+        let scheduling_latency = scheduling_latency.map_or(0.0, |estimate| estimate.value);
         if let Some((used, cores)) = instance.cores_used().zip(instance.cores.map(f64::from)) {
             let waiting = kernel.map_or(0.0, |times| times.waiting);
             let waiting = waiting / instance.elapsed.as_secs_f64();
             if used >= cores * SATURATION_RATIO {
                 return Some(Self::CoresUsed { used, cores });
             }
-            if used + waiting >= cores * SATURATION_RATIO || waiting >= used.max(MIN_WAITING_CORES)
+            if waiting >= used.max(MIN_WAITING_CORES) || used + waiting >= cores * SATURATION_RATIO
             {
-                return Some(Self::CoresShared { used, cores });
+                return Some(Self::CoresShared {
+                    used,
+                    cores,
+                    scheduling_latency,
+                });
             }
         }
-        let latency = counters.scheduler_latency.quantile(0.99)?.value;
-        (latency >= MIN_SCHEDULING_LATENCY).then_some(Self::SchedulingLatency(latency))
+        (scheduling_latency >= MIN_SCHEDULING_LATENCY)
+            .then_some(Self::SchedulingLatency(scheduling_latency))
     }
 
     /// Returns the highest mean time per request that the server may have waited for a CPU outside its own timer. The
     /// wait in a saturated server has no limit.
     pub(super) fn max_delay(self) -> f64 {
         match self {
-            Self::SchedulingLatency(latency) => latency * GOROUTINES_PER_REQUEST,
+            Self::SchedulingLatency(latency)
+            | Self::CoresShared {
+                scheduling_latency: latency,
+                ..
+            } if latency < SATURATED_SCHEDULING_LATENCY => {
+                latency.max(MIN_SCHEDULING_LATENCY) * WAITS_PER_REQUEST
+            }
             _ => f64::INFINITY,
         }
     }
@@ -86,7 +101,7 @@ impl Pressure {
                 ratio * 100.0
             ),
             Self::CoresUsed { used, cores } => format!("used {used:.1} of {cores:.0} CPU cores"),
-            Self::CoresShared { used, cores } => format!(
+            Self::CoresShared { used, cores, .. } => format!(
                 "waited for CPU cores that other processes occupied ({used:.1} of {cores:.0} cores used)"
             ),
             Self::SchedulingLatency(latency) => format!(

@@ -5976,7 +5976,9 @@ pub mod kperf {
         }
       }
       #[allow(unused_unsafe, clippy::all)]
-      /// Compares the finished loads named `part` with those named `baseline`. Failure code: `not-found`. Since 0.1.4.
+      /// Compares the finished loads named `part` with those named `baseline`. If the loads were degraded and the impact is valid,
+      /// the errors of the load generator's self-check for `part` become warnings, because the impact accounts for them. Failure code:
+      /// `not-found`. Since 0.1.4.
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;

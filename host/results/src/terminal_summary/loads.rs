@@ -257,6 +257,10 @@ pub(super) fn generator_fields(report: &Report, verbose: bool) -> Vec<Field> {
             format!("degraded{lag}: metrics may be affected"),
             Tone::Caution,
         ),
+        Some(LoadGeneratorStatus::Saturated) if report.is_server_behind() => (
+            "not the bottleneck; latency is underestimated, because requests failed or were never sent".to_owned(),
+            Tone::Caution,
+        ),
         Some(LoadGeneratorStatus::Saturated) => (
             format!("saturated{lag}: metrics are not reliable"),
             Tone::Bad,

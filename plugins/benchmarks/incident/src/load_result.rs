@@ -11,6 +11,8 @@ use crate::{config::QuietLoad, recovery::recovery_seconds, timeline::phase_names
 
 /// A load that takes longer to recover is degraded if the period after the incident is significantly worse.
 const MAX_RECOVERY_SECONDS: f64 = 3.0;
+/// A gap without responses that is this much longer than usual is a stall.
+const MIN_STALL_SECONDS: f64 = 2.0;
 /// Shorter recovery times are within the resolution of the measurement.
 const IMMEDIATE_RECOVERY_SECONDS: f64 = 1.5;
 
@@ -21,6 +23,8 @@ pub(crate) struct LoadResult {
     /// True if that phase is the one after the incident, because the load degraded only then.
     is_delayed: bool,
     pub(crate) impact: LoadImpact,
+    /// True if the load stalled before the incident, which may hide an impact.
+    pub(crate) has_stalled_baseline: bool,
     pub(crate) diagnosis: Diagnosis,
     recovery_seconds: Option<f64>,
     /// A message for each threshold that failed during the incident.
@@ -52,12 +56,7 @@ impl LoadResult {
         if let Some(seconds) = recovery_seconds {
             run::report_metric("incident_recovery", seconds, "seconds", &labels);
         }
-        let failures = evaluate(&during, &load.thresholds, &[], None)?
-            .failures
-            .into_iter();
-        let failed_thresholds = failures
-            .map(|failure| format!("{}: {failure}", line(&during)))
-            .collect();
+        let failed_thresholds = failed_thresholds(load, &during, &impact_during.measured)?;
 
         let is_delayed = impact_during.worsened.is_empty()
             && !impact_after.worsened.is_empty()
@@ -82,6 +81,7 @@ impl LoadResult {
             name: name.clone(),
             phase,
             is_delayed,
+            has_stalled_baseline: has_stalled(&impact.baseline, &impact.measured),
             impact,
             diagnosis,
             recovery_seconds,
@@ -150,10 +150,62 @@ impl LoadResult {
     }
 }
 
+/// Returns a message for each threshold that failed during the incident.
+fn failed_thresholds(
+    load: &QuietLoad,
+    phase: &str,
+    stats: &RequestStats,
+) -> Result<Vec<String>, Failure> {
+    let mut messages = Vec::new();
+    for threshold in &load.thresholds {
+        let adjusted = count_never_sent(threshold, stats);
+        for failure in evaluate(phase, std::slice::from_ref(&adjusted), &[], None)?.failures {
+            messages.push(format!(
+                "{}: {}",
+                line(phase),
+                failure.replace(&adjusted, threshold)
+            ));
+        }
+    }
+    Ok(messages)
+}
+
+/// Rewrites a percentile of the response time so that, as in the impact, requests that were never sent rank above all
+/// others. The phase's own histogram lacks these requests.
+fn count_never_sent(threshold: &str, stats: &RequestStats) -> String {
+    let rewrite = || {
+        let rest = threshold
+            .trim_start()
+            .strip_prefix("response")?
+            .trim_start()
+            .strip_prefix('p')?;
+        let (percentile, comparison) =
+            rest.split_at(rest.find(|c: char| !c.is_ascii_digit() && c != '.')?);
+        let timed = stats
+            .scheduled
+            .checked_sub(stats.failed + stats.never_sent)? as f64;
+        let percentile = percentile.parse::<f64>().ok()? * (1.0 + stats.never_sent as f64 / timed);
+        Some(match percentile {
+            ..99.99 => format!("response p{percentile:.2}{comparison}"),
+            _ => format!("response max{comparison}"),
+        })
+    };
+    let rewritten = (stats.never_sent > 0).then(rewrite).flatten();
+    rewritten.unwrap_or_else(|| threshold.to_owned())
+}
+
 /// Returns the p50 as a multiple of the baseline's; infinite if no request has a latency.
 fn slowdown(impact: &LoadImpact) -> f64 {
     let p50 = |stats: &RequestStats| stats.p50_seconds.unwrap_or(f64::INFINITY);
     p50(&impact.measured) / p50(&impact.baseline)
+}
+
+/// Returns true if the baseline has a long gap that the measured period does not have.
+fn has_stalled(baseline: &RequestStats, measured: &RequestStats) -> bool {
+    let gaps = baseline
+        .longest_gap_seconds
+        .zip(measured.longest_gap_seconds);
+    gaps.is_some_and(|(before, now)| before >= (now * 2.0).max(now + MIN_STALL_SECONDS))
 }
 
 fn report_stats(load: &str, phase: &str, stats: &RequestStats) {

@@ -84,6 +84,11 @@ pub(crate) fn conclude(incident: &Incident, timeline: &Timeline) -> Result<Verdi
             "the load generator was saturated; run kperf-host on a machine with idle CPU cores. {sentences}"
         )));
     }
+    if !worst.is_degraded() && results.iter().any(|result| result.has_stalled_baseline) {
+        return Ok(inconclusive(&format!(
+            "the server stalled before the incident, so there is no usable baseline; repeat the run. {sentences}"
+        )));
+    }
     let passed = results
         .iter()
         .all(|result| result.failed_thresholds.is_empty());

@@ -16,6 +16,7 @@ fn describe(measured: RequestStats, worsened: &[&str], recovery_seconds: Option<
         name: "reads".to_owned(),
         phase: "reads during".to_owned(),
         is_delayed: false,
+        has_stalled_baseline: false,
         impact: LoadImpact {
             baseline: stats(0.009, 0.085),
             measured,
@@ -59,4 +60,32 @@ fn describes_impact_and_recovery_time() {
         describe(stats(0.01, 0.09), &[], Some(0.0)),
         "reads: no significant degradation (p50 9.00ms → 10.0ms, p99 85.0ms → 90.0ms)"
     );
+}
+
+#[test]
+fn percentile_thresholds_count_requests_that_were_never_sent() {
+    let unsent = RequestStats {
+        never_sent: 40,
+        ..stats(0.01, 5.0)
+    };
+    for (threshold, expected) in [
+        ("response p50 < 1s", "response p62.50 < 1s"),
+        ("response p99<1s", "response max<1s"),
+        ("service p99 < 1s", "service p99 < 1s"),
+        ("errors ratio < 1%", "errors ratio < 1%"),
+    ] {
+        assert_eq!(count_never_sent(threshold, &unsent), expected);
+        assert_eq!(count_never_sent(threshold, &stats(0.01, 5.0)), threshold);
+    }
+}
+
+#[test]
+fn detects_a_stall_in_the_baseline() {
+    let healthy = stats(0.01, 0.02);
+    let stalled = RequestStats {
+        longest_gap_seconds: Some(5.0),
+        ..healthy
+    };
+    assert!(has_stalled(&stalled, &healthy));
+    assert!(!has_stalled(&healthy, &stalled) && !has_stalled(&healthy, &healthy));
 }
