@@ -195,6 +195,11 @@ fn rejects_invalid_selections_and_inputs() {
     let kperf = kperf!();
     kperf.write("audit.log", &to_log(planted_events()));
     kperf.write("notes.txt", "not an event\n");
+    let events = [
+        event("reader", "get", NODE, 0, 1),
+        event("writer", "delete", NODE, 1, 1),
+    ];
+    kperf.write("writes.log", &to_log(events));
     let top_users = "poller (10), watcher (4), lister (2)";
     for (command, expected) in [
         (
@@ -205,7 +210,18 @@ fn rejects_invalid_selections_and_inputs() {
             "run audit.log --sim --only-user poller --only-user bob",
             &["`bob` matches no user", top_users],
         ),
-        ("run audit.log --sim --exclude-user bob", &[top_users]),
+        (
+            "run writes.log --sim --scale-user writer=5",
+            &["`writer` matches no replayable request", "writes=true"],
+        ),
+        (
+            "run writes.log --sim --only-user reader --only-user writer",
+            &["`writer` matches no replayable request", "writes=true"],
+        ),
+        (
+            "run audit.log --sim --only-user poller --scale-user poller=0.01",
+            &["scaling leaves no requests"],
+        ),
         (
             "run audit.log --sim --only-user poller --scale-user lister=2",
             &["`lister` matches no selected user"],
@@ -237,6 +253,18 @@ fn rejects_invalid_selections_and_inputs() {
             .run(&args)
             .assert_exit_code(2)
             .assert_stderr_contains(expected);
+    }
+}
+
+#[test]
+fn unmatched_exclusion_is_a_warning() {
+    let kperf = kperf!();
+    kperf.write("audit.log", &to_log([event("alice", "get", NODE, 0, 1)]));
+    for command in [&["top", "audit.log"][..], &["run", "audit.log", "--sim"]] {
+        kperf
+            .run(&[command, &["--exclude-user=bob"]].concat())
+            .assert_exit_code(0)
+            .assert_stderr_contains(&["`bob` matches no user"]);
     }
 }
 

@@ -167,7 +167,7 @@ impl Generator for Replay {
         }
         // Without a run ID, the host is opening the plugin for validation before the run: summarise the log.
         let log = if context.label("run-id").is_none() {
-            traffic_analysis::check_selection(&rules.log, &rules.users)?;
+            traffic_analysis::check_selection(&rules)?;
             let log = Log::open_for_summary(rules)?;
             kperf_sdk::warn!("{}", log.summary());
             log
@@ -206,6 +206,14 @@ impl Generator for Replay {
         };
         if needs_resource_version {
             replay.schedule_version_fetch(0);
+        }
+        // A shard may have no request, but the count covers all shards.
+        if !config.scale_users.is_empty() && !replay.queue_next()? && replay.request_count == 0 {
+            let message = format!(
+                "scaling leaves no requests of {} to replay; use a larger factor",
+                config.log
+            );
+            return Err(Failure::invalid_config("scale_users", message));
         }
         Ok(replay)
     }
@@ -298,7 +306,7 @@ impl Replay {
         templates: &mut Templates,
     ) -> Result<Self, Failure> {
         let limit = limit.parse().unwrap_or(usize::MAX);
-        let summary = traffic_analysis::summarise(&rules.log, &rules.users, limit)?;
+        let summary = traffic_analysis::summarise(rules, limit)?;
         templates.add(Template::get(TRAFFIC_SUMMARY, "/").body(summary.to_string()));
         Ok(Self::default())
     }

@@ -14,8 +14,9 @@ use crate::{
     cost_table::{Cost, CostTable},
     line_parser::Record,
     line_reader::LineReader,
-    request_rewrite::{PathInfo, SkipReason},
-    user_selection::{UnmatchedPatterns, UserSelection},
+    replay_rules::ReplayRules,
+    request_rewrite::{PathInfo, Request, SkipReason},
+    user_selection::UnmatchedPatterns,
 };
 
 /// The name for requests without a recorded user or user agent.
@@ -25,18 +26,16 @@ const LISTED_USERS: usize = 5;
 /// The other event of a long-running request is recognised until at least this many further requests are unpaired.
 const MAX_UNPAIRED_EVENTS: usize = 500_000;
 
-/// Fails if a pattern of the selection matches no user. Stops reading as soon as all patterns have matched.
-pub(crate) fn check_selection(log: &str, selection: &UserSelection) -> Result<(), Failure> {
-    Analysis::read(log, selection, Extent::UntilMatched).map(drop)
+/// Fails if a pattern that selects or scales users matches no replayable request, and warns if an exclusion matches no
+/// user. Stops reading as soon as all patterns have matched.
+pub(crate) fn check_selection(rules: &ReplayRules) -> Result<(), Failure> {
+    Analysis::read(rules, Purpose::ReplayCheck).map(drop)
 }
 
 /// Returns the totals of the selected users, and the first `limit` rows of each ranking.
-pub(crate) fn summarise(
-    log: &str,
-    selection: &UserSelection,
-    limit: usize,
-) -> Result<Value, Failure> {
-    let analysis = Analysis::read(log, selection, Extent::WholeLog)?;
+pub(crate) fn summarise(rules: &ReplayRules, limit: usize) -> Result<Value, Failure> {
+    let (log, selection) = (&rules.log, &rules.users);
+    let analysis = Analysis::read(rules, Purpose::Summary)?;
     if analysis.total.requests == 0 {
         let message = if selection.is_filtering() {
             format!("all users of {log} are excluded")
@@ -72,9 +71,11 @@ pub(crate) fn summarise(
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Extent {
-    WholeLog,
-    UntilMatched,
+enum Purpose {
+    /// Reads the whole log. Every request can match a pattern.
+    Summary,
+    /// Reads until all patterns have matched, and takes into account which requests a replay skips.
+    ReplayCheck,
 }
 
 #[derive(Default)]
@@ -91,13 +92,14 @@ struct Analysis {
 }
 
 impl Analysis {
-    fn read(log: &str, selection: &UserSelection, extent: Extent) -> Result<Self, Failure> {
+    fn read(rules: &ReplayRules, purpose: Purpose) -> Result<Self, Failure> {
+        let (log, selection) = (rules.log.as_str(), &rules.users);
         let mut analysis = Self::default();
         let mut all_users = CostTable::default();
         let mut unmatched = UnmatchedPatterns::new(selection);
         let mut stages = StagePairs::default();
         let mut lines = LineReader::open(log)?;
-        while (extent == Extent::WholeLog || !unmatched.is_empty())
+        while (purpose == Purpose::Summary || !unmatched.is_empty())
             && let Some(line) = lines.next()?
         {
             let record = match Record::from_line(line) {
@@ -123,7 +125,13 @@ impl Analysis {
             }
             let (user, cost) = (record.user_name(), cost(&record, is_long_running));
             if !unmatched.is_empty() {
-                unmatched.observe(&user);
+                let skip_reason = match purpose {
+                    Purpose::Summary => None,
+                    Purpose::ReplayCheck => {
+                        Request::from_record(&record, &rules.rename, rules.writes).err()
+                    }
+                };
+                unmatched.observe(&user, skip_reason);
                 all_users.add(or_unknown(&user), &cost);
             }
             if selection.contains(&user) {
@@ -131,13 +139,14 @@ impl Analysis {
             }
         }
         analysis.skipped.extend(lines.skipped());
-        match unmatched.first() {
-            None => Ok(analysis),
-            Some((key, problem)) => Err(Failure::invalid_config(
-                key,
-                format!("{problem} in {log}; {}", describe_users(&all_users)),
-            )),
+        if let Some((key, problem)) = unmatched.first_error(log) {
+            let message = format!("{problem}; {}", describe_users(&all_users));
+            return Err(Failure::invalid_config(key, message));
         }
+        for pattern in unmatched.exclusions() {
+            kperf_sdk::warn!("the exclusion `{pattern}` matches no user in {log}");
+        }
+        Ok(analysis)
     }
 
     fn add(&mut self, record: &Record<'_>, user: &str, info: &PathInfo<'_>, cost: &Cost) {

@@ -1,6 +1,8 @@
 //! Selects users by name, with patterns in which `*` matches any text.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+
+use crate::request_rewrite::{SkipReason, WRITES};
 
 /// The range of a user's scale factor. One plugin call reads all requests that are dropped between two sent requests,
 /// and its time limit sets the minimum.
@@ -55,48 +57,71 @@ impl UserSelection {
     }
 }
 
-/// The patterns of a selection that no user has matched yet, each with its configuration key.
+/// The patterns of a selection that no request has matched yet.
 pub(crate) struct UnmatchedPatterns<'a> {
     selection: &'a UserSelection,
-    patterns: BTreeSet<(&'static str, &'a str)>,
+    /// Keyed by configuration key and pattern. The value is the reason why a replay skips the pattern's requests.
+    patterns: BTreeMap<(&'static str, &'a str), Option<SkipReason>>,
 }
 
+const EXCLUDE_KEY: &str = "exclude_users";
 const SCALE_KEY: &str = "scale_users";
 
 impl<'a> UnmatchedPatterns<'a> {
     pub(crate) fn new(selection: &'a UserSelection) -> Self {
-        let only = selection
-            .only
-            .iter()
-            .map(|pattern| ("only_users", &**pattern));
+        let only = selection.only.iter().map(|pattern| ("only_users", pattern));
         let excluded = selection
             .excluded
             .iter()
-            .map(|pattern| ("exclude_users", &**pattern));
-        let scaled = selection
-            .factors
-            .keys()
-            .map(|pattern| (SCALE_KEY, &**pattern));
+            .map(|pattern| (EXCLUDE_KEY, pattern));
+        let scaled = selection.factors.keys().map(|pattern| (SCALE_KEY, pattern));
+        let patterns = only.chain(excluded).chain(scaled);
         Self {
             selection,
-            patterns: only.chain(excluded).chain(scaled).collect(),
+            patterns: patterns
+                .map(|(key, pattern)| ((key, pattern.as_str()), None))
+                .collect(),
         }
     }
 
-    /// Removes the patterns that match a user. Scaling a user who is not selected has no effect, so it is no match.
-    pub(crate) fn observe(&mut self, user: &str) {
+    /// Removes the patterns that match a request of `user`. Selecting or scaling a skipped request has no effect, so
+    /// it is no match. The same applies to scaling a user who is not selected.
+    pub(crate) fn observe(&mut self, user: &str, skip_reason: Option<SkipReason>) {
         let selection = self.selection;
-        self.patterns.retain(|(key, pattern)| {
-            !matches(pattern, user) || *key == SCALE_KEY && !selection.contains(user)
+        self.patterns.retain(|&(key, pattern), reason| {
+            if !matches(pattern, user) || key == SCALE_KEY && !selection.contains(user) {
+                return true;
+            }
+            // Prefer the reason that a setting can remove.
+            if *reason != Some(WRITES) {
+                *reason = skip_reason;
+            }
+            key != EXCLUDE_KEY && skip_reason.is_some()
         });
     }
 
-    /// Returns the configuration key of an unmatched pattern, and a description of the problem.
-    pub(crate) fn first(&self) -> Option<(&'static str, String)> {
-        let (key, pattern) = *self.patterns.first()?;
-        let is_limited = key == SCALE_KEY && self.selection.is_filtering();
-        let user = if is_limited { "selected user" } else { "user" };
-        Some((key, format!("`{pattern}` matches no {user}")))
+    /// Returns the configuration key of an unmatched pattern that selects or scales users, and a description of the
+    /// problem.
+    pub(crate) fn first_error(&self, log: &str) -> Option<(&'static str, String)> {
+        let mut patterns = self.patterns.iter();
+        let (&(key, pattern), reason) = patterns.find(|((key, _), _)| *key != EXCLUDE_KEY)?;
+        let problem = match *reason {
+            Some(WRITES) => format!(
+                "no replayable request in {log}: writes are skipped unless you pass `--set writes=true`"
+            ),
+            Some(reason) => format!("no replayable request in {log} (skipped: {reason})"),
+            None if key == SCALE_KEY && self.selection.is_filtering() => {
+                format!("no selected user in {log}")
+            }
+            None => format!("no user in {log}"),
+        };
+        Some((key, format!("`{pattern}` matches {problem}")))
+    }
+
+    /// Returns the unmatched patterns that exclude users.
+    pub(crate) fn exclusions(&self) -> impl Iterator<Item = &str> {
+        let patterns = self.patterns.keys();
+        patterns.filter_map(|&(key, pattern)| (key == EXCLUDE_KEY).then_some(pattern))
     }
 
     pub(crate) fn is_empty(&self) -> bool {
