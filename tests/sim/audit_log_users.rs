@@ -330,6 +330,14 @@ fn replay_reports_selects_and_scales_users() {
         (&["--only-user=a*"][..], &[("alice", 8.0)][..]),
         (&["--exclude-user=bob"], &[("alice", 8.0)]),
         (
+            &[r#"--set=exclude_users=["bob"]"#, "--exclude-user=carol"],
+            &[("alice", 8.0)],
+        ),
+        (
+            &[r#"--set=scale_users={"bob":2}"#, "--scale-user=alice=0.5"],
+            &[("alice", 4.0), ("bob", 8.0)],
+        ),
+        (
             &["--scale-user=bob=2.5", "--shards=2"],
             &[("alice", 8.0), ("bob", 10.0)],
         ),

@@ -17,7 +17,7 @@ use crate::{
         plugin_config::{apply_sets, generator_defaults, read_config},
         prometheus_flags::PrometheusArgs,
         server_metrics_flags::ServerArgs,
-        user_selection_flags::{UserSelectionArgs, parse_user_factor},
+        user_selection_flags::{UserSelectionArgs, merge_config, parse_user_factor},
     },
     input::{profile::Profile, units::parse_factor},
     output::live_progress::LiveView,
@@ -52,7 +52,7 @@ pub fn run(mut args: RunArgs, live: LiveView) -> Result<Exit, ExitError> {
     if let Some(file) = args.inputs.pop() {
         args.apply_file(file, &mut plugins).or_exit(Exit::Usage)?;
     }
-    args.apply_user_flags(&mut plugins)?;
+    args.check_user_flags(&mut plugins)?;
     let Some(name) = &args.plugin else {
         let profile = args.read_profile(&live)?;
         return load_test::run(args, profile, false, plugins, live);
@@ -239,8 +239,8 @@ pub struct RunArgs {
 }
 
 impl RunArgs {
-    /// Translates the flags that select and scale users into `--set`.
-    fn apply_user_flags(&mut self, plugins: &mut Plugins) -> Result<(), ExitError> {
+    /// Returns the configuration keys for the flags that select and scale users.
+    fn user_config(&self) -> Map<String, Value> {
         let mut config = self.users.to_config();
         if !self.scale_users.is_empty() {
             let factors = self.scale_users.iter();
@@ -249,20 +249,25 @@ impl RunArgs {
                 .collect();
             config.insert("scale_users".to_owned(), factors.into());
         }
-        for (key, value) in config {
+        config
+    }
+
+    /// Fails if the flags that select and scale users do not apply to the plugin.
+    fn check_user_flags(&self, plugins: &mut Plugins) -> Result<(), ExitError> {
+        for key in self.user_config().keys() {
             let plugin = self
                 .plugin
                 .as_deref()
                 .map(|name| plugins.load_argument(name));
             let plugin = plugin.transpose().or_exit(Exit::Plugin)?;
-            if !plugin
-                .is_some_and(|plugin| plugin.info().config_schema["properties"][&key].is_object())
-            {
+            if !plugin.is_some_and(|plugin| {
+                plugin.world().is_generator()
+                    && plugin.info().config_schema["properties"][key].is_object()
+            }) {
                 return Err(Exit::Usage.with_error(anyhow!(
                     "--only-user, --exclude-user and --scale-user apply only to the replay of an audit log"
                 )));
             }
-            self.sets.push(format!("{key}={value}"));
         }
         Ok(())
     }
@@ -280,9 +285,10 @@ impl RunArgs {
     /// Builds a profile that runs a single generator.
     fn generator_profile(&self, name: &str, generator: &Plugin) -> Result<Profile, ExitError> {
         let mut config = self.config.as_deref().map(read_config).transpose()?;
-        if !self.sets.is_empty() {
+        let user_config = self.user_config();
+        if !self.sets.is_empty() || !user_config.is_empty() {
             let base = config.unwrap_or_else(|| generator_defaults(generator, &self.sets));
-            config = Some(apply_sets(base, &self.sets)?);
+            config = Some(merge_config(apply_sets(base, &self.sets)?, user_config));
         }
         Ok(Profile::for_plugin(name, config))
     }

@@ -1,4 +1,4 @@
-//! The flags that select the users of an audit log. They are short for keys of the plugin's configuration.
+//! The flags that select the users of an audit log. They add to keys of the plugin's configuration.
 
 use clap::Args;
 use serde_json::{Map, Value};
@@ -32,6 +32,22 @@ impl UserSelectionArgs {
         .map(|(key, users)| (key.to_owned(), users.clone().into()))
         .collect()
     }
+}
+
+/// Adds the lists and maps of the flags to those of a configuration.
+pub(super) fn merge_config(mut config: Value, flags: Map<String, Value>) -> Value {
+    if let Some(fields) = config.as_object_mut() {
+        for (key, value) in flags {
+            match (fields.entry(key).or_insert(Value::Null), value) {
+                (Value::Array(configured), Value::Array(users)) => configured.extend(users),
+                (Value::Object(configured), Value::Object(factors)) => configured.extend(factors),
+                (configured, value) if configured.is_null() => *configured = value,
+                // Validation reports the configured value, which has the wrong type.
+                _ => {}
+            }
+        }
+    }
+    config
 }
 
 /// Parses `USER=FACTOR`. The name of a user may contain `=`.
