@@ -364,6 +364,26 @@ fn replay_reports_selects_and_scales_users() {
 }
 
 #[test]
+fn markdown_and_html_have_one_table_of_users() {
+    let kperf = kperf!();
+    let events = [
+        event("alice", "get", MISSING_NODE, 0, 1),
+        event("<b>|", "get", NODE, 1, 1),
+    ];
+    kperf.write("audit.log", &to_log(events));
+    replay(&kperf, &["--output=markdown=r.md", "--output=html=r.html"]);
+    let [markdown, html] =
+        ["r.md", "r.html"].map(|name| fs::read_to_string(kperf.path(name)).unwrap());
+    let (before, table) = markdown.split_once("### By user").unwrap();
+    assert!(before.contains("### Latency\n"), "{markdown}");
+    assert!(table.contains("| `alice` | 1 | 1 | 0 |"), "{markdown}");
+    assert!(html.contains("<h2>By user</h2>") && html.contains("<td>&lt;b&gt;|</td>"));
+    for raw in ["user_response", "user_sent", "user sent", "<b>|"] {
+        assert!(!markdown.contains(raw) && !html.contains(raw), "{raw}");
+    }
+}
+
+#[test]
 fn replay_reports_users_beyond_the_limit_together() {
     let kperf = kperf!();
     let events =

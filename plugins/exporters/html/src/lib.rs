@@ -5,7 +5,7 @@
 //!        → intervals_by_load → time_charts ─┬→ chart (SVG) ─────────┤
 //!        → percentile_charts, breakdown ────┘                       │
 //!        → search, incident, comparison, history, network ──────────┼→ page (HTML, inline CSS and script)
-//!        → report_tables ───────────────────────────────────────────┘
+//!        → report_tables, user_table ───────────────────────────────┘
 //! ```
 //!
 //! Input: a report, or a comparison and its runs, which are overlaid in the charts. Output: one file, named
@@ -31,6 +31,7 @@ mod threshold_lines;
 mod tiles;
 mod time_charts;
 mod units;
+mod user_table;
 mod warnings;
 
 use kperf_sdk::exporter::prelude::*;

@@ -10,6 +10,7 @@ use crate::{
     report_tables::distribution_name,
     threshold_lines,
     units::{format_value, quantile_seconds},
+    user_table,
 };
 
 pub(crate) const PERCENTILES: [(&str, f64); 7] = [
@@ -30,6 +31,7 @@ pub(crate) fn main_distributions(report: &Report) -> Vec<&Distribution> {
         .distributions
         .iter()
         .filter(|distribution| distribution.times.count > 0)
+        .filter(|distribution| !user_table::covers(&distribution.name))
         .filter(|distribution| distribution.label("set").is_none_or(str::is_empty))
         .collect();
     distributions

@@ -10,6 +10,7 @@ use crate::{
     table::{Cell, table},
     threshold_lines::LATENCY_THRESHOLD_METRIC,
     units::format_nanos,
+    user_table,
 };
 
 /// Percentile columns of every latency table.
@@ -121,6 +122,7 @@ pub(crate) fn distribution_table(report: &Report) -> Markup {
     let rows: Vec<_> = report
         .distributions
         .iter()
+        .filter(|distribution| !user_table::covers(&distribution.name))
         .filter(|distribution| {
             distribution.times.count + distribution.missing > 0 && !is_subset(&distribution.labels)
         })
@@ -149,6 +151,7 @@ pub(crate) fn metric_table(report: &Report) -> Markup {
         .filter(|metric| !metric.name.starts_with("server_") && !metric.name.starts_with("runner_"))
         .filter(|metric| !SHOWN_ELSEWHERE.contains(&&*metric.name) && !is_subset(&metric.labels))
         .filter(|metric| !Breakdown::covers(metric) && !Impact::covers(metric))
+        .filter(|metric| !user_table::covers(&metric.name))
         .take(MAX_METRICS)
         .map(|metric| {
             let cell = Cell::value(Some(metric.value), &metric.unit);

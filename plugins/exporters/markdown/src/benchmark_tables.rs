@@ -11,6 +11,7 @@ use crate::{
         Document, Row,
     },
     inline::{self, NO_VALUE},
+    user_table,
 };
 
 pub(crate) const SEARCH_STEP: &str = "search_step";
@@ -152,6 +153,7 @@ pub(crate) fn write_other_metrics(report: &Report, document: &mut Document) {
             || metric.label(COMPARED_METRIC).is_some()
             || Breakdown::covers(metric)
             || Impact::covers(metric)
+            || user_table::covers(&metric.name)
     };
     let rows: Vec<Row> = report
         .metrics

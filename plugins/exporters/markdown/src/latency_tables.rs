@@ -9,7 +9,7 @@ use crate::{
         Column::{self, Number, Text},
         Document, Row,
     },
-    inline,
+    inline, user_table,
 };
 
 pub(crate) fn write(report: &Report, document: &mut Document) {
@@ -62,6 +62,7 @@ fn write_distributions(report: &Report, document: &mut Document) {
     let distributions: Vec<&Distribution> = report
         .distributions
         .iter()
+        .filter(|distribution| !user_table::covers(&distribution.name))
         .filter(|distribution| distribution.times.count > 0 || distribution.missing > 0)
         .collect();
     let is_distinctive = |key: &str, value: &str| {
@@ -97,11 +98,11 @@ fn series_row(name: &str, series: &Series) -> Row {
     with_percentiles(cells, &series.response_time)
 }
 
-fn with_percentile_columns(columns: &[Column]) -> Vec<Column> {
+pub(crate) fn with_percentile_columns(columns: &[Column]) -> Vec<Column> {
     [columns, &["p50", "p90", "p99", "max"].map(Number)].concat()
 }
 
-fn with_percentiles(mut cells: Row, histogram: &Histogram) -> Row {
+pub(crate) fn with_percentiles(mut cells: Row, histogram: &Histogram) -> Row {
     cells.extend([0.5, 0.9, 0.99, 1.0].map(|q| inline::quantile(histogram, q)));
     cells
 }
