@@ -17,6 +17,9 @@ use crate::{
 
 /// Maximum number of users that are reported individually. A cluster has one user per node.
 const MAX_REPORTED_USERS: usize = 50;
+/// The number of templates that the users of a long log get in total, unless the configuration names them. Each of
+/// these users needs a template for every request type, and each template costs the host several KiB.
+const MAX_USER_TEMPLATES: usize = 2_000;
 /// The name under which all further users are reported.
 const OTHER_USERS: &str = "(other)";
 
@@ -68,6 +71,10 @@ impl TemplateTable {
         let mut capacity = MAX_SHAPES.saturating_sub(shapes.len());
         for (user, mut own_shapes) in users {
             if !log.is_fully_read() {
+                let is_named = rules.users.named_users().any(|named| named == user);
+                if !is_named && (table.by_user.len() + 1) * shapes.len() > MAX_USER_TEMPLATES {
+                    continue;
+                }
                 // Any user may send any kind of request later.
                 own_shapes = shapes.iter().collect();
             }
