@@ -33,6 +33,9 @@ struct State {
     rotation: Vec<Backend>,
     denies_probes: bool,
     paths: Vec<String>,
+    scrape_delay: Duration,
+    pending_scrapes: usize,
+    max_pending_scrapes: usize,
 }
 
 struct Balancer {
@@ -89,6 +92,9 @@ async fn serve(mut tcp: TcpStream, backend: Backend, state: Arc<Mutex<State>>) -
         let head = String::from_utf8(head).unwrap();
         let path = head.split(' ').nth(1).unwrap();
         state.lock().unwrap().paths.push(path.to_owned());
+        if path == "/metrics" {
+            delay_scrape(&state).await;
+        }
         let (status, body) = if path == "/metrics/slis" && state.lock().unwrap().denies_probes {
             ("403 Forbidden", String::new())
         } else {
@@ -99,6 +105,17 @@ async fn serve(mut tcp: TcpStream, backend: Backend, state: Arc<Mutex<State>>) -
             format!("HTTP/1.1 {status}\r\nDate: {DATE}\r\nContent-Length: {length}\r\n\r\n{body}");
         tcp.write_all(response.as_bytes()).await.ok()?;
     }
+}
+
+async fn delay_scrape(state: &Mutex<State>) {
+    let delay = {
+        let mut state = state.lock().unwrap();
+        state.pending_scrapes += 1;
+        state.max_pending_scrapes = state.max_pending_scrapes.max(state.pending_scrapes);
+        state.scrape_delay
+    };
+    tokio::time::sleep(delay).await;
+    state.lock().unwrap().pending_scrapes -= 1;
 }
 
 async fn scraper_for(balancers: &[&Balancer]) -> Scraper {
@@ -147,6 +164,22 @@ async fn single_server_keeps_its_address_and_receives_one_request() {
     assert_eq!(balancer.take_requests(), (1, 0));
     assert!(ScrapeDelta::between(&before, &after).instances[0].restarted);
     assert_eq!(names(&scraper.scrape_all_instances().await), [address]);
+}
+
+#[tokio::test]
+async fn slow_single_server_receives_one_scrape_at_a_time() {
+    for (denies_probes, expected_scrapes) in [(false, 1), (true, 5)] {
+        let balancer = Balancer::start(&[Up(10.5)]).await;
+        balancer.state.lock().unwrap().denies_probes = denies_probes;
+        // Longer than the delay after which the scraper hedges.
+        balancer.state.lock().unwrap().scrape_delay = Duration::from_millis(700);
+        let scraper = scraper_for(&[&balancer]).await;
+        let scraper = scraper.with_timeout(Duration::from_secs(90));
+        let scrape = scraper.scrape_all_instances().await;
+        assert_eq!(names(&scrape), [balancer.address.to_string()]);
+        assert_eq!(balancer.take_requests().0, expected_scrapes);
+        assert_eq!(balancer.state.lock().unwrap().max_pending_scrapes, 1);
+    }
 }
 
 #[tokio::test]

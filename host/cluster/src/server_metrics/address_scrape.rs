@@ -32,6 +32,8 @@ pub(super) struct AddressScrape {
     pub(super) error: Option<ScrapeError>,
     /// Whether the search for unknown instances is in progress.
     is_searching: bool,
+    /// Whether a probe has identified a process, so that further attempts are cheap.
+    has_probed: bool,
     attempts: usize,
     /// Consecutive attempts that yielded no new sample.
     fruitless_attempts: usize,
@@ -45,6 +47,7 @@ impl AddressScrape {
             samples: Vec::new(),
             error: None,
             is_searching: find_unknown,
+            has_probed: false,
             attempts: 0,
             fruitless_attempts: 0,
         }
@@ -83,9 +86,7 @@ impl AddressScrape {
             if self.is_futile() || (missing == 0 && !find_unknown && !self.samples.is_empty()) {
                 return;
             }
-            // The last missing instance needs no hedging, because no other instance can be waiting behind it.
-            let should_hedge =
-                self.samples.len() == sample_count && (missing > 1 || self.is_searching);
+            let should_hedge = self.samples.len() == sample_count && self.may_hedge();
             concurrency = if should_hedge {
                 missing.max(pending.len() + 1)
             } else if find_unknown || self.is_load_balanced() {
@@ -108,7 +109,8 @@ impl AddressScrape {
                 self.samples.push(sample);
                 self.fruitless_attempts = 0;
             }
-            Ok(_) => {}
+            Ok(Some(_)) => {}
+            Ok(None) => self.has_probed = true,
             Err(error) => self.error = Some(error),
         }
         let limit = if can_probe && !self.samples.is_empty() {
@@ -117,6 +119,16 @@ impl AddressScrape {
             SEARCH_SCRAPES
         };
         self.is_searching &= self.fruitless_attempts < limit;
+        self.has_probed &= can_probe;
+    }
+
+    /// Returns whether another attempt may start while one is pending. Concurrent requests for `/metrics` would add
+    /// load to a single slow server, so a search hedges only with probes, or once several processes are known.
+    fn may_hedge(&self) -> bool {
+        let has_several_processes = self.samples.len() > 1 || self.is_load_balanced();
+        // The last missing instance needs no hedging, because no other instance can be waiting behind it.
+        self.missing_count() > 1
+            || (self.is_searching && (self.has_probed || has_several_processes))
     }
 
     fn missing_count(&self) -> usize {
