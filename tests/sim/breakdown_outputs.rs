@@ -160,6 +160,29 @@ fn plain_load_lists_its_largest_components() {
     );
 }
 
+/// A plain load with 76 successes, 4 rejections, and 24 failures that the breakdown includes.
+fn load_with_failures(components: &[(&str, f64)]) -> Value {
+    let mut report = plain_load(components);
+    let overall = &mut report["overall"];
+    overall["sent"] = json!(104);
+    overall["failed"] = json!(28);
+    overall["errors"]["http/404"] = json!(24);
+    overall["counters"]["failed_service_us"] = json!(24_000);
+    report
+}
+
+#[test]
+fn mean_latency_states_that_it_includes_failures() {
+    let kperf = kperf!();
+    let mut report = load_with_failures(&[("etcd", 0.009)]);
+    let line = "Mean latency  9.00 ms including failed requests: etcd 9.00 ms\n";
+    assert_in_order(&render(&kperf, &report, &[]), &[line]);
+    report["overall"]["succeeded"] = json!(0);
+    let summary = render(&kperf, &report, &[]);
+    assert!(summary.contains("RESULT"), "{summary}");
+    assert!(!summary.contains("Mean latency"), "{summary}");
+}
+
 #[test]
 fn search_without_baseline_breaks_down_the_whole_latency() {
     let mut report = stored_report("search");
@@ -298,6 +321,17 @@ fn merge_weights_the_breakdown_by_responses() {
     }
     let incomplete = merged_breakdown(&kperf!(), [load, stored_report("load")]);
     assert!(incomplete.is_empty(), "{incomplete:?}");
+}
+
+#[test]
+fn merge_weights_include_timed_failures() {
+    let reports = [
+        load_with_failures(&[("etcd", 1.0)]),
+        plain_load(&[("etcd", 2.0)]),
+    ];
+    let merged = merged_breakdown(&kperf!(), reports);
+    let mean = merged[0]["value"].as_f64().unwrap();
+    assert!((mean - (100.0 + 152.0) / 176.0).abs() < 1e-9, "{mean}");
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! Renders the latency breakdown: a table for diagnosed loads, and one field for a plain load.
 
+use kperf_engine::phase_result::counter;
 use kperf_report::Report;
 use run_result::{Breakdown, Part};
 
@@ -17,9 +18,11 @@ pub fn write_breakdown(report: &Report, out: &mut Layout) {
     let (plain, diagnosed): (Vec<_>, Vec<_>) = Breakdown::from_report(report)
         .into_iter()
         .partition(Breakdown::is_plain);
+    let includes_failures = report.overall.counter(counter::FAILED_SERVICE_US) > 0;
     let fields: Vec<Field> = plain
         .iter()
-        .map(|breakdown| plain_field(breakdown, out.is_verbose()))
+        .filter(|_| report.overall.succeeded > 0)
+        .map(|breakdown| plain_field(breakdown, includes_failures, out.is_verbose()))
         .collect();
     out.fields(&fields);
 
@@ -40,7 +43,7 @@ pub fn write_breakdown(report: &Report, out: &mut Layout) {
 }
 
 /// Lists the components, the largest first: `12.0 ms: etcd 9.00 ms, client 3.00 ms`.
-fn plain_field(breakdown: &Breakdown<'_>, verbose: bool) -> Field {
+fn plain_field(breakdown: &Breakdown<'_>, includes_failures: bool, verbose: bool) -> Field {
     let mut parts: Vec<&Part> = breakdown
         .parts
         .iter()
@@ -54,7 +57,10 @@ fn plain_field(breakdown: &Breakdown<'_>, verbose: bool) -> Field {
             format!("{} {time}", part.component.title())
         })
         .collect();
-    let total = number_format::seconds(breakdown.added());
+    let mut total = number_format::seconds(breakdown.added());
+    if includes_failures {
+        total.push_str(" including failed requests");
+    }
     let text = if parts.is_empty() {
         total
     } else {

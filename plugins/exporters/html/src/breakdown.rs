@@ -25,7 +25,7 @@ pub(crate) fn chart(breakdowns: &[Breakdown<'_>]) -> Markup {
         .map(|load| load.baseline().unwrap_or(0.0) + load.added().max(0.0))
         .fold(0.0, f64::max);
     let groups = shown().map(|load| bar_group(load, longest * MIN_NEGATIVE));
-    let mut note = "Time per request. The components add up to the mean response time.".to_owned();
+    let mut note = "Mean time per request, including requests that failed with an HTTP status other than 401, 403 and 429.".to_owned();
     if let omitted @ 1.. = breakdowns.len().saturating_sub(MAX_LOADS) {
         let loads = kperf_text::count(omitted, "more load");
         note.push_str(&format!(" The JSON report has {loads}."));
