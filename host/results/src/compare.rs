@@ -89,6 +89,7 @@ pub struct Row {
     pub critical_value: f64,
     pub verdict: Verdict,
     /// True for an inconclusive primary metric whose 95 % interval extends beyond the tolerance, on the worse side.
+    /// An error ratio must also have risen materially.
     pub may_hide_regression: bool,
 }
 

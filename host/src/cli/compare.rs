@@ -249,16 +249,17 @@ pub struct CompareArgs {
     pub after: Vec<PathBuf>,
     /// Tolerated regression, such as 5% or 'p99 10%'.
     ///
-    /// Without a measure, the tolerance applies to all measures. The measures are together (overall latency), p50, p99,
-    /// mean, failed, rate, cpu and memory. For `failed` the tolerance is absolute: 1% allows one more failure per 100
-    /// requests. Repeatable.
+    /// Without a measure, the tolerance applies to every measure except `failed`. The measures are together (overall
+    /// latency), p50, p99, mean, failed, rate, cpu and memory. For `failed` the tolerance is absolute: 'failed 1%'
+    /// allows one more failure per 100 requests. Repeatable.
     #[arg(long = "tolerance", value_name = "[MEASURE] PERCENT", value_parser = parse_tolerance)]
     pub tolerances: Vec<Tolerance>,
     /// Exit with code 3 if a regression cannot be ruled out.
     ///
     /// Applies if an overall metric of a load or a distribution is inconclusive, and its 95% confidence interval
-    /// includes a regression beyond the tolerance, or beyond 5% if there is none. The metrics of single request types
-    /// and of the server do not count.
+    /// includes a regression beyond the tolerance, or beyond 5% if there is none. The error ratio counts only if it
+    /// rose by more than 1 percentage point, or by more than a smaller tolerance for `failed`. The metrics of single
+    /// request types and of the server do not count.
     #[arg(long)]
     pub fail_on_inconclusive: bool,
     /// Print the table as Markdown, for example for a pull request.

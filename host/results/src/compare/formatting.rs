@@ -7,7 +7,8 @@ use kperf_text::Amount;
 use run_result::Breakdown;
 
 use super::{
-    Comparison, Row, Verdict, breakdown, inconclusive::unresolved_message,
+    Comparison, Row, Verdict, breakdown,
+    inconclusive::{UNRESOLVED_SUMMARY, has_unresolved_metrics},
     run_selection::EXCLUDED_RUNS,
 };
 use crate::report_builder::{self, ExtraResults, RunMetadata};
@@ -19,7 +20,7 @@ const MAX_REASONS_LEN: usize = 500;
 
 impl Comparison {
     pub fn outcome(&self) -> Outcome {
-        if !self.has_enough_runs() || unresolved_message(&self.findings).is_some() {
+        if !self.has_enough_runs() || has_unresolved_metrics(&self.findings) {
             Outcome::Inconclusive
         } else if self.has_regression() {
             Outcome::Failed
@@ -55,8 +56,8 @@ impl Comparison {
     }
 
     fn describe_changes(&self) -> String {
-        if let Some(message) = unresolved_message(&self.findings) {
-            return format!("inconclusive: {message}");
+        if has_unresolved_metrics(&self.findings) {
+            return UNRESOLVED_SUMMARY.to_owned();
         }
         let regressions: Vec<&Row> = self.rows.iter().filter(|row| row.is_regression()).collect();
         let inconclusive = self.rows.iter().filter(|row| row.is_inconclusive()).count();

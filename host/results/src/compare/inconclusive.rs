@@ -3,7 +3,11 @@
 use kperf_report::Finding;
 use run_result::UNRESOLVED_METRICS;
 
-use super::{Row, Verdict, abbreviate_list};
+use super::{Measure, Row, Verdict, abbreviate_list};
+
+/// The conclusion if there is an [`unresolved_finding`]. The finding names the metrics and the next step.
+pub(super) const UNRESOLVED_SUMMARY: &str =
+    "inconclusive: the runs vary too much to rule out a regression";
 
 /// Marks equivalent and improved metrics as inconclusive, for a comparison with too few valid runs.
 pub(super) fn withhold_passes<'a>(rows: impl Iterator<Item = &'a mut Row>) {
@@ -16,22 +20,32 @@ pub(super) fn withhold_passes<'a>(rows: impl Iterator<Item = &'a mut Row>) {
 
 /// Returns a finding that names the rows that may hide a regression, if there are any.
 pub(super) fn unresolved_finding<'a>(rows: impl Iterator<Item = &'a Row>) -> Option<Finding> {
+    let rows: Vec<&Row> = rows.filter(|row| row.may_hide_regression).collect();
+    let is_error_ratio = |row: &&Row| row.measure == Measure::ErrorRatio;
+    // The general tolerance does not apply to the error ratio.
+    let flags = if rows.iter().all(is_error_ratio) {
+        "`--tolerance 'failed N%'`"
+    } else if rows.iter().any(is_error_ratio) {
+        "`--tolerance N%` and `--tolerance 'failed N%'`"
+    } else {
+        "`--tolerance N%`"
+    };
     let names: Vec<String> = rows
-        .filter(|row| row.may_hide_regression)
-        .map(|row| format!("{} {}", row.name, row.measure))
+        .iter()
+        .map(|row| format!("`{} {}`", row.name, row.measure))
         .collect();
     (!names.is_empty()).then(|| {
         let message = format!(
-            "a regression cannot be ruled out in {}; add runs, make them longer, or raise the tolerance",
+            "a regression cannot be ruled out in {}; add runs, make them longer, or raise the tolerance with {flags}",
             abbreviate_list(names)
         );
         Finding::warning(UNRESOLVED_METRICS, message)
     })
 }
 
-/// Returns the message of the finding from [`unresolved_finding`], if it is among `findings`.
-pub(super) fn unresolved_message(findings: &[Finding]) -> Option<&str> {
-    let mut findings = findings.iter();
-    let finding = findings.find(|finding| finding.code == UNRESOLVED_METRICS)?;
-    Some(&finding.message)
+/// Returns true if the finding from [`unresolved_finding`] is among `findings`.
+pub(super) fn has_unresolved_metrics(findings: &[Finding]) -> bool {
+    findings
+        .iter()
+        .any(|finding| finding.code == UNRESOLVED_METRICS)
 }

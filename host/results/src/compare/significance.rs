@@ -7,6 +7,9 @@ use crate::statistics::{t_critical, t_survival, welch_satterthwaite};
 const EQUIVALENCE_MARGIN: f64 = 0.05;
 /// Smaller relative changes are ignored, even if they are significant.
 const MIN_EFFECT: f64 = 0.01;
+/// An inconclusive error ratio may hide a regression only if its mean rose by more than this absolute difference, or
+/// by more than a smaller tolerance. In short runs, a single failure widens the interval beyond the equivalence margin.
+const MATERIAL_ERROR_INCREASE: f64 = 0.01;
 /// Probability in each tail outside the 95 % confidence interval.
 pub(super) const ALPHA_PER_TAIL: f64 = 0.025;
 /// Number of runs per side to recommend if there is only one.
@@ -74,6 +77,7 @@ pub(super) struct TestResult {
     pub(super) interval: Option<(f64, f64)>,
     pub(super) critical_value: f64,
     /// True if the test is inconclusive, and the 95 % interval includes a regression beyond the equivalence margin.
+    /// The error ratio must also have risen; see [`MATERIAL_ERROR_INCREASE`].
     pub(super) may_hide_regression: bool,
 }
 
@@ -127,7 +131,10 @@ pub(super) fn t_test(
     } = effect;
     let verdict = rule.verdict(regression_bounds, std_error, df);
     let worst_case = regression_bounds.1 + t_critical(df, ALPHA_PER_TAIL) * std_error;
-    let may_hide_regression = verdict.is_none() && worst_case > rule.equivalence_margin;
+    let is_material = measure != Measure::ErrorRatio
+        || regression_bounds.1 > MATERIAL_ERROR_INCREASE.min(tolerance.unwrap_or(f64::INFINITY));
+    let may_hide_regression =
+        verdict.is_none() && is_material && worst_case > rule.equivalence_margin;
     let verdict = verdict.unwrap_or_else(|| {
         let may_be_regression =
             rule.is_significant(regression_bounds.1 - rule.tolerance, std_error, df);

@@ -8,7 +8,7 @@ use super::{History, MIN_SEGMENT_LEN, RECENT_RUNS, Run, Trend};
 use crate::compare::{
     Measure, Row,
     formatting::{and_more, no_regression_message, report_from_rows, result_message},
-    inconclusive::{unresolved_finding, unresolved_message},
+    inconclusive::{UNRESOLVED_SUMMARY, has_unresolved_metrics, unresolved_finding},
 };
 
 impl History {
@@ -28,7 +28,7 @@ impl History {
     }
 
     pub fn outcome(&self) -> Outcome {
-        if !self.has_enough_runs() || unresolved_message(&self.findings).is_some() {
+        if !self.has_enough_runs() || has_unresolved_metrics(&self.findings) {
             Outcome::Inconclusive
         } else if self.trends.iter().any(Trend::is_regression) {
             Outcome::Failed
@@ -45,8 +45,8 @@ impl History {
         } else {
             format!("{valid} of {}", kperf_text::count(total, "run"))
         };
-        if let Some(message) = unresolved_message(&self.findings) {
-            return format!("inconclusive: {message} ({runs})");
+        if has_unresolved_metrics(&self.findings) {
+            return format!("{UNRESOLVED_SUMMARY} ({runs})");
         }
         match self.outcome() {
             Outcome::Inconclusive if valid < 2 * MIN_SEGMENT_LEN => format!(
