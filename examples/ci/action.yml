@@ -6,7 +6,7 @@
 #
 # The comparison table goes to the job summary, and compare.xml to the working directory.
 name: kperf-host gate
-description: Fails if the second API server is slower than the first, or if the runs cannot rule that out.
+description: Fails if the second API server is significantly slower, or if a large regression cannot be ruled out.
 inputs:
   profile:
     description: The load profile to pass to kperf-host run.

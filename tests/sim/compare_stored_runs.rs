@@ -1,6 +1,8 @@
 //! `compare` with modified copies of a stored report: background traffic, the latency breakdown, and inconclusive
 //! results.
 
+use std::{fs::Permissions, os::unix::fs::PermissionsExt as _, process::Command};
+
 use kperf_tests::{Kperf, ProcessOutput, kperf, repo_root, report_assertions::metric};
 use serde_json::{Value, json};
 
@@ -208,10 +210,16 @@ fn fail_on_inconclusive_requires_ruling_out_a_regression() {
         let strict = [mode, &["--fail-on-inconclusive"]].concat();
         let output = compare(&slower, &strict).assert_exit_code(3);
         for expected in [
-            "inconclusive: a regression cannot be ruled out in all times together, load p50, load p99;",
+            "a regression cannot be ruled out in `all times together`, `load p50`, `load p99`;",
+            "inconclusive: the runs vary too much to rule out a regression",
             "RESULT: INCONCLUSIVE (a regression cannot be ruled out, exit code 3)",
         ] {
-            assert!(output.text().contains(expected), "{}", output.stdout);
+            assert_eq!(
+                output.text().matches(expected).count(),
+                1,
+                "{}",
+                output.stdout
+            );
         }
         // The metrics that are not in doubt keep their result.
         let rendered = kperf!().run(&["report", slower.path("out.json").to_str().unwrap()]);
@@ -221,5 +229,65 @@ fn fail_on_inconclusive_requires_ruling_out_a_regression() {
         // It is unclear whether these runs are faster, but they are not slower.
         let output = compare(&faster, &strict).assert_exit_code(0);
         assert!(output.stdout.contains("inconclusive"), "{}", output.stdout);
+    }
+}
+
+#[test]
+fn error_ratio_is_inconclusive_only_after_a_material_increase() {
+    // Each side has 400 requests. All failures are in one run.
+    let write_failures = |before: u64, after: u64| {
+        write_runs(|report, is_after, deviation| {
+            let failures = if is_after { after } else { before };
+            let failed = if deviation > 1.5 { failures } else { 0 };
+            let overall = &mut report["phases"][0]["overall"];
+            overall["succeeded"] = json!(80 - failed);
+            overall["failed"] = json!(failed);
+            overall["errors"] = json!({"http/429": failed});
+        })
+    };
+    let strict = ["--fail-on-inconclusive", "--tolerance", "20%"];
+    for (before, after) in [(0, 1), (1, 0), (16, 0)] {
+        let _ = compare(&write_failures(before, after), &strict).assert_exit_code(0);
+    }
+    let kperf = write_failures(0, 16);
+    let output = compare(&kperf, &strict).assert_exit_code(3);
+    let expected = "in `load failed`; add runs, make them longer, or raise the tolerance with `--tolerance 'failed N%'`";
+    assert!(output.text().contains(expected), "{}", output.stdout);
+    let tolerant = ["--fail-on-inconclusive", "--tolerance", "failed 20%"];
+    let _ = compare(&kperf, &tolerant).assert_exit_code(0);
+}
+
+/// Replaces `kperf-host run PROFILE --kubeconfig DIRECTORY --output json=FILE` with a copy of a run from `DIRECTORY`.
+const COPY_STORED_RUN: &str = r#"[ "$1" = run ] || exec "$BINARY" "$@"
+file=${6#json=}
+mkdir -p "$(dirname "$file")"
+cp "$4/$(($(basename "$file" .json) - 1)).json" "$file"
+"#;
+
+#[test]
+fn ci_gate_fails_on_a_significant_or_possibly_large_regression() {
+    for (p99_change, noise, code, conclusion) in [
+        (1.0, 0.005, 0, "**no regression"),
+        (1.4, 0.005, 3, "**regression: "),
+        (1.4, 0.3, 3, "**inconclusive: the runs vary too much"),
+    ] {
+        let kperf = write_runs(|report, is_after, deviation| {
+            let change = if is_after { p99_change } else { 1.0 };
+            set_latency(report, 1.0, change * f64::exp(noise * deviation));
+        });
+        let script = kperf.write("kperf-host", &format!("#!/bin/sh\n{COPY_STORED_RUN}"));
+        std::fs::set_permissions(script, Permissions::from_mode(0o755)).unwrap();
+        let path = std::env::var("PATH").unwrap();
+        let output = Command::new(repo_root().join("examples/ci/gate"))
+            .args(["profile.yaml", "before", "after"])
+            .current_dir(kperf.dir())
+            .env("PATH", format!("{}:{path}", kperf.dir().display()))
+            .env("BINARY", kperf.command(&[]).get_program())
+            .output()
+            .unwrap();
+        assert_eq!(output.status.code(), Some(code), "{output:?}");
+        let stdout = String::from_utf8_lossy(&output.stdout);
+        assert_eq!(stdout.matches(conclusion).count(), 1, "{stdout}");
+        assert_eq!(stdout.matches("(5 runs before").count(), 1, "{stdout}");
     }
 }
