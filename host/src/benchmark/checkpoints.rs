@@ -3,7 +3,6 @@
 
 use std::{
     collections::BTreeMap,
-    sync::Arc,
     time::{Duration, SystemTime},
 };
 
@@ -67,15 +66,17 @@ impl Checkpoints {
         let split = self
             .checkpoints
             .partition_point(|checkpoint| checkpoint.at < middle);
-        // A checkpoint that reached more instances is better than a nearer one.
+        // Of the two nearest checkpoints, the one that reached more instances is better.
         let best = |indices: std::ops::Range<usize>, target: SystemTime| {
             let candidates =
                 indices.filter_map(|index| Some((index, self.checkpoints.get(index)?)));
-            candidates.min_by_key(|(_, checkpoint)| {
+            let mut candidates: Vec<_> = candidates.collect();
+            candidates.sort_by_key(|(_, checkpoint)| {
                 let distance = checkpoint.at.duration_since(target);
-                let distance = distance.unwrap_or_else(|earlier| earlier.duration());
-                (std::cmp::Reverse(checkpoint.instances), distance)
-            })
+                distance.unwrap_or_else(|earlier| earlier.duration())
+            });
+            let nearest = candidates.into_iter().take(2);
+            nearest.min_by_key(|(_, checkpoint)| std::cmp::Reverse(checkpoint.instances))
         };
         let mut window = Window::default();
         let bounds = best(0..split, start).zip(best(split..self.checkpoints.len(), end));
@@ -99,13 +100,12 @@ impl Checkpoints {
 
 /// The requests of in-process loads by interval and series, including warm-ups. Empty until the first checkpoint.
 #[derive(Debug, Default)]
-pub(super) struct RequestLog(Mutex<Option<Vec<LogEntry>>>);
+pub(super) struct RequestLog(Mutex<Option<LogEntries>>);
 
-#[derive(Debug)]
-struct LogEntry {
-    span: Span,
-    series: Arc<str>,
-    totals: ClientTotals,
+#[derive(Debug, Default)]
+struct LogEntries {
+    by_series: BTreeMap<String, Vec<(Span, ClientTotals)>>,
+    count: usize,
 }
 
 impl RequestLog {
@@ -117,27 +117,34 @@ impl RequestLog {
         let mut entries = self.0.lock();
         let Some(entries) = entries
             .as_mut()
-            .filter(|entries| entries.len() < MAX_TOTALS)
+            .filter(|entries| entries.count < MAX_TOTALS)
         else {
             return;
         };
+        let span = (interval.start, interval.start + interval.length);
         for series in report_builder::interval(interval).series {
-            entries.push(LogEntry {
-                span: (interval.start, interval.start + interval.length),
-                totals: ClientTotals::from_series(&series),
-                series: series.name.into(),
-            });
+            let totals = ClientTotals::from_series(&series);
+            entries
+                .by_series
+                .entry(series.name)
+                .or_default()
+                .push((span, totals));
+            entries.count += 1;
         }
     }
 
     /// Returns the totals of each series within a window.
-    pub(super) fn totals(&self, window: Span) -> BTreeMap<Arc<str>, ClientTotals> {
-        let mut totals = BTreeMap::<_, ClientTotals>::new();
-        for entry in self.0.lock().iter().flatten() {
-            let sum = totals.entry(Arc::clone(&entry.series)).or_default();
-            sum.add_scaled(&entry.totals, overlap(entry.span, window));
-        }
-        totals
+    pub(super) fn totals(&self, window: Span) -> Vec<(String, ClientTotals)> {
+        let entries = self.0.lock();
+        let by_series = entries.iter().flat_map(|entries| &entries.by_series);
+        let totals = by_series.map(|(series, intervals)| {
+            let mut sum = ClientTotals::default();
+            for (span, totals) in intervals {
+                sum.add_scaled(totals, overlap(*span, window));
+            }
+            (series.clone(), sum)
+        });
+        totals.collect()
     }
 }
 

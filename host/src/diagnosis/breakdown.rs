@@ -91,7 +91,15 @@ impl<'a> Breakdown<'a> {
             }
             let service = client.service_seconds / client.requests;
             let sent = key.as_ref().and_then(|key| window.sent.get(key));
-            let server = key.as_ref().and_then(|key| by_type.get(key));
+            // The name of a series does not show whether a PATCH is an apply.
+            let as_apply = |key: &RequestKey| RequestKey {
+                verb: "APPLY".to_owned(),
+                ..key.clone()
+            };
+            let server = key.as_ref().and_then(|key| {
+                let counted = by_type.get(key).filter(|server| server.requests > 0.0);
+                counted.or_else(|| by_type.get(&as_apply(key)).filter(|_| key.verb == "PATCH"))
+            });
             let mut times = ComponentTimes::default();
             match sent.zip(server) {
                 Some((sent, server)) if sent.service_seconds > 0.0 && server.requests > 0.0 => {

@@ -4,6 +4,9 @@ use std::collections::BTreeMap;
 
 use kperf_formats::latency_component::Component;
 
+/// A component matches a difference if it is within this fraction of it.
+const MATCH_TOLERANCE: f64 = 0.25;
+
 /// A component without an entry was not measured.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct ComponentTimes(BTreeMap<Component, f64>);
@@ -59,7 +62,8 @@ impl ComponentTimes {
     }
 
     /// Adjusts the mean times of a group of requests to those of a subgroup whose total is `seconds`. A slower subgroup
-    /// spent more time in the same components. A faster subgroup avoided the largest component, such as a queue.
+    /// spent more time in the same components. A faster subgroup avoided one component, such as a queue: the component that
+    /// matches the difference, or else the largest.
     pub(super) fn fit(&mut self, seconds: f64) {
         let total = self.total();
         if total > 0.0 && seconds >= total {
@@ -67,7 +71,9 @@ impl ComponentTimes {
             return;
         }
         let mut surplus = total - seconds;
-        for (component, _) in self.ranked() {
+        let mut ranked = self.ranked();
+        ranked.sort_by_key(|(_, time)| (time - surplus).abs() > surplus * MATCH_TOLERANCE);
+        for (component, _) in ranked {
             surplus -= self.take(component, surplus);
         }
     }

@@ -33,9 +33,11 @@ impl Diagnosis<'_> {
             .into_iter()
             .filter_map(|(component, time)| {
                 let share = time / self.added.positive_total();
-                let (title, time) = (component.title(), seconds(time));
-                (share >= MIN_LISTED_SHARE)
-                    .then(|| format!("{title} {time} ({:.0}%)", share * 100.0))
+                let (title, time) = (component.title(), seconds(time.abs()));
+                (share.abs() >= MIN_LISTED_SHARE).then(|| match share > 0.0 {
+                    true => format!("{title} {time} ({:.0}%)", share * 100.0),
+                    false => format!("{title} -{time}"),
+                })
             });
         format!("{headline}: {}", parts.collect::<Vec<_>>().join(", "))
     }
@@ -107,7 +109,7 @@ impl Diagnosis<'_> {
             Component::ApfQueue => self.describe_queue(),
             Component::Webhook => {
                 let load = self.measured.load;
-                self.describe_webhooks(|webhook| match &*webhook.kind {
+                self.describe_webhooks(self.baseline, |webhook| match &*webhook.kind {
                     "conversion" => load
                         .keys()
                         .any(|key| stored_resource(key) == webhook.webhook),
@@ -189,7 +191,7 @@ impl Diagnosis<'_> {
         if dominates(webhooks.map(Buckets::sum).sum()) {
             return Some(format!(
                 "requests waiting in {}",
-                self.describe_webhooks(|_| true)
+                self.describe_webhooks(None, |_| true)
             ));
         }
         if let Some(pressure) = self
@@ -208,12 +210,13 @@ impl Diagnosis<'_> {
         Some(format!("`{}` requests", line(&request_type)))
     }
 
-    /// Names the webhooks that added the most time.
-    fn describe_webhooks(&self, is_candidate: impl Fn(&WebhookKey) -> bool) -> String {
-        let baseline_mean = |key| {
-            let baseline: &Breakdown<'_> = self.baseline?;
-            baseline.counters.webhooks.get(key)?.mean()
-        };
+    /// Names the webhooks that added the most time to `baseline`.
+    fn describe_webhooks(
+        &self,
+        baseline: Option<&Breakdown<'_>>,
+        is_candidate: impl Fn(&WebhookKey) -> bool,
+    ) -> String {
+        let baseline_mean = |key: &WebhookKey| baseline?.counters.webhooks.get(key)?.mean();
         let webhooks = self.measured.counters.webhooks.iter();
         let growths: Vec<_> = webhooks
             .filter(|(key, _)| is_candidate(key))
@@ -222,7 +225,6 @@ impl Diagnosis<'_> {
                 (key, calls.sum() - expected)
             })
             .collect();
-        // In a search, a webhook may be called more often without becoming slower.
         let largest = growths
             .iter()
             .map(|(_, growth)| *growth)

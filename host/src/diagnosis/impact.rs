@@ -16,6 +16,9 @@ const MIN_TAIL_FACTOR: f64 = 2.0;
 const MIN_TAIL_RISE: f64 = 0.05;
 /// The tail has worsened if it starts below this quantile. Every machine pauses briefly, which delays a few requests.
 const TAIL_QUANTILE: f64 = 0.95;
+/// A shorter tail counts if the p99 rose by this factor and by `MIN_P99_RISE` seconds.
+const MIN_P99_FACTOR: f64 = 10.0;
+const MIN_P99_RISE: f64 = 0.25;
 /// A rise of the p99 or of the longest gap by this many seconds is more than a brief pause.
 const MIN_PAUSE: f64 = 1.0;
 /// The error ratio has worsened if it exceeds this ratio and twice the baseline's.
@@ -100,6 +103,8 @@ impl Impact {
             |q| now(q) >= (before(0.99) * MIN_TAIL_FACTOR).max(before(0.99) + MIN_TAIL_RISE);
         let is_p50_higher =
             now(0.5) > (before(0.5) * MIN_P50_FACTOR).max(before(0.5) + MIN_P50_RISE);
+        let is_p99_far_higher =
+            now(0.99) >= (before(0.99) * MIN_P99_FACTOR).max(before(0.99) + MIN_P99_RISE);
         let is_significant =
             mann_whitney_z(&baseline_period.medians, &period.medians) > MIN_Z_SCORE;
         let is_pause = |now: f64, before: f64| now >= (before * 2.0).max(before + MIN_PAUSE);
@@ -108,7 +113,7 @@ impl Impact {
             ("p50", is_p50_higher && (is_significant || is_in_tail(0.5))),
             (
                 "p99",
-                is_in_tail(TAIL_QUANTILE) || is_pause(now(0.99), before(0.99)),
+                is_in_tail(TAIL_QUANTILE) || is_p99_far_higher || is_pause(now(0.99), before(0.99)),
             ),
             (
                 "errors",

@@ -12,14 +12,17 @@ use kperf_formats::latency_component::Component;
 use super::component_times::ComponentTimes;
 
 /// The etcd operations, each with the verbs that use it, starting with the verb that most certainly does. A consistent
-/// LIST gets the current revision, and a write gets the object after a conflict.
+/// LIST gets the current revision, a write gets the object after a conflict, and an eviction deletes a pod.
 const STORAGE_OPERATIONS: [(&str, &[&str]); 6] = [
     ("create", &["POST", "APPLY", "PUT"]),
     ("update", &["PUT", "PATCH", "APPLY", "POST", "DELETE"]),
-    ("delete", &["DELETE"]),
+    ("delete", &["DELETE", "POST"]),
     ("list", &["LIST", "DELETE"]),
     ("getCurrentResourceVersion", &["LIST"]),
-    ("get", &["GET", "DELETE", "LIST", "PUT", "PATCH", "APPLY"]),
+    (
+        "get",
+        &["GET", "DELETE", "LIST", "PUT", "PATCH", "APPLY", "POST"],
+    ),
 ];
 /// The admission operations, each with the verbs that cause it.
 const ADMISSION_OPERATIONS: [(&str, &[&str]); 3] = [
@@ -70,12 +73,33 @@ pub(super) fn split(counters: &Counters) -> ServerTimes {
         let delay = delays.get(key).copied().flatten();
         delay.unwrap_or_else(|| time.times.total())
     };
-    let mut admissions = counters.webhooks.iter();
-    if admissions.any(|(key, calls)| key.kind != "conversion" && calls.count() > 0.0) {
+    let admissions = counters
+        .webhooks
+        .iter()
+        .filter(|(key, _)| key.kind != "conversion");
+    let slowest = admissions
+        .map(|(_, calls)| calls)
+        .max_by(|a, b| a.sum().total_cmp(&b.sum()));
+    if let Some(call_seconds) = slowest.and_then(Buckets::mean) {
+        // A request type whose whole delay is much shorter than one call did not call the webhook.
+        let may_have_called = |key: &RequestKey, time: &ServerTime| {
+            weight(key, time) >= time.requests * call_seconds / 2.0
+        };
         for (operation, verbs) in ADMISSION_OPERATIONS {
             let seconds = counters.admission.get(operation).map_or(0.0, Buckets::sum);
-            let is_user = |key: &RequestKey| verbs.contains(&&*key.verb);
-            share_by_weight(&mut by_type, seconds, is_user, weight);
+            let users = by_type
+                .iter()
+                .filter(|(key, time)| verbs.contains(&&*key.verb) && time.requests > 0.0);
+            let (callers, others): (Vec<_>, Vec<_>) =
+                users.partition(|(key, time)| may_have_called(key, time));
+            let explained: f64 = callers.iter().map(|(key, time)| weight(key, time)).sum();
+            let others = others.into_iter().filter(|_| explained < seconds / 2.0);
+            let users: Vec<_> = callers
+                .into_iter()
+                .chain(others)
+                .map(|(key, _)| key.clone())
+                .collect();
+            share_by_weight(&mut by_type, seconds, |key| users.contains(key), weight);
         }
     }
     for (key, time) in &mut by_type {
@@ -92,6 +116,10 @@ pub(super) fn split(counters: &Counters) -> ServerTimes {
         let remainder = |_: &RequestKey, time: &ServerTime| time.times.get(Component::ApiServer);
         share_by_weight(&mut by_type, calls.sum(), is_user, remainder);
     }
+    // This comes last, because a watch cache may also be waiting for a conversion.
+    for (resource, waits) in &counters.cache_waits {
+        share_calls(&mut by_type, resource, &["LIST", "GET"], waits);
+    }
     by_type
 }
 
@@ -105,7 +133,8 @@ fn delay_seconds(stats: &RequestStats, duration: &Buckets) -> Option<f64> {
 /// Returns the resource as the storage metrics name it, such as `deployments.apps`.
 pub(super) fn stored_resource(key: &RequestKey) -> String {
     match &*key.group {
-        "" => key.resource.clone(),
+        // Both groups of events share their storage.
+        "" | "events.k8s.io" => key.resource.clone(),
         group => format!("{}.{group}", key.resource),
     }
 }
@@ -131,9 +160,6 @@ fn attribute_storage(by_type: &mut ServerTimes, counters: &Counters) {
         for (key, calls) in rows.filter(|(key, _)| key.operation == operation) {
             share_calls(by_type, &key.kind, verbs, calls);
         }
-    }
-    for (resource, waits) in &counters.cache_waits {
-        share_calls(by_type, resource, &["LIST", "GET"], waits);
     }
 }
 

@@ -322,6 +322,56 @@ fn separates_priority_levels_and_names_the_holder_of_the_seats() {
 }
 
 #[test]
+fn write_that_only_queues_takes_no_share_of_another_resources_webhook() {
+    let mut server = Server::default().serves(
+        "PUT",
+        REQUESTS,
+        Planted {
+            queue: 300.0,
+            webhook: 1000.0,
+            ..HEALTHY
+        },
+    );
+    let secrets = server.0.requests.remove(&key("PUT")).unwrap();
+    server.0.requests.insert(
+        RequestKey {
+            resource: "secrets".into(),
+            ..key("PUT")
+        },
+        secrets,
+    );
+    server.0.etcd.clear();
+    let server = server.serves(
+        "PUT",
+        REQUESTS,
+        Planted {
+            queue: 300.0,
+            ..HEALTHY
+        },
+    );
+    diagnose(&[server], &[&phase("PUT", |_| 305.0, 0.0)])
+        .assert(Some(ApfQueue), &[(ApfQueue, 300.0)]);
+}
+
+#[test]
+fn cheap_request_keeps_its_queue_wait_next_to_expensive_requests_of_its_type() {
+    let queued = Planted {
+        queue: 3000.0,
+        ..HEALTHY
+    };
+    let server = gets(queued).serves(
+        "GET",
+        REQUESTS,
+        Planted {
+            own: 4002.0,
+            ..queued
+        },
+    );
+    let (cheap, expensive) = (phase("GET", |_| 3005.0, 0.0), phase("GET", |_| 7005.0, 0.0));
+    diagnose(&[server], &[&cheap, &expensive]).assert(Some(ApfQueue), &[(ApfQueue, 3000.0)]);
+}
+
+#[test]
 fn cached_reads_take_no_share_of_a_slow_etcd() {
     let cached = Planted {
         own: 0.1,
@@ -484,7 +534,8 @@ fn impact_covers_the_median_the_tail_gaps_and_unsent_requests() {
     unsent.counters.insert("dropped".into(), 300);
     for (during, median_ms, expected) in [
         (phase("GET", |_| 6.5, 0.0), 6.5, &[][..]),
-        (slow_first(6, 300.0), 5.0, &[]),
+        (slow_first(6, 200.0), 5.0, &[]),
+        (slow_first(6, 700.0), 5.0, &["p99"]),
         (phase("GET", |_| 20.0, 0.0), 20.0, &["p50"]),
         (slow_first(60, 400.0), 5.0, &["p99"]),
         (slow_first(4, 7000.0), 5.0, &["p99"]),

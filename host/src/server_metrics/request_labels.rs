@@ -42,7 +42,10 @@ impl SeriesClasses {
         match self.get(series) {
             Some(SeriesClass::Uniform(key)) => Some(key),
             Some(SeriesClass::Mixed) => None,
-            None => classify_by_name(series),
+            None => match series.strip_prefix("PATCH ") {
+                Some(path) => request_key(&Method::PATCH, false, path),
+                None => classify_by_name(series),
+            },
         }
     }
 }

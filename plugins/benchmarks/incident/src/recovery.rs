@@ -22,9 +22,16 @@ pub(crate) fn recovery_seconds(before: &[Second], after: &[Second], end_ns: u64)
             && second.response_p50_ns as f64 <= max_p50
             && second.response_p99_ns as f64 <= max_p99
     };
+    // A load with a low rate has seconds without responses even when it is healthy.
+    let is_silent = |second: &Second| second.response_p50_ns == 0 && second.failed == 0;
+    let is_sparse = before.iter().filter(|second| is_silent(second)).count() > 1;
+    let after: Vec<_> = after
+        .iter()
+        .filter(|second| !(is_sparse && is_silent(second)))
+        .collect();
     let mut windows = after.windows(WINDOW_SECONDS);
     let first = windows
-        .find(|window| window.iter().all(is_at_baseline))?
+        .find(|window| window.iter().copied().all(is_at_baseline))?
         .first()?;
     Some(first.begin_ns.saturating_sub(end_ns) as f64 / 1e9)
 }
@@ -46,6 +53,15 @@ mod tests {
                 response_p99_ns: p99 * 1_000_000,
             });
         seconds.collect()
+    }
+
+    #[test]
+    fn load_below_one_request_per_second_recovers() {
+        let sparse = [(9, 9), (0, 0)].repeat(4);
+        assert_eq!(
+            recovery_seconds(&seconds(0, &sparse), &seconds(16, &sparse), 16_000_000_000),
+            Some(0.0)
+        );
     }
 
     #[test]

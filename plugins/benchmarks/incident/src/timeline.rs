@@ -78,8 +78,12 @@ pub(crate) fn run(
     let call_counts = webhooks.iter().zip(calls);
     incomplete
         .extend(call_counts.filter_map(|(webhook, calls)| webhook.disable_delay(calls).err()));
+    let has_objects = running
+        .iter()
+        .any(|active| matches!(active, ActiveDisruption::Objects(..)));
     stop_incident(running, &mut incomplete)?;
-    let end_ns = run::now_ns();
+    // Waiting for the last responses of a disruptive load is already part of the recovery.
+    let end_ns = if has_objects { run::now_ns() } else { stop_ns };
     // The server counts a request when it ends, so scrape only after the last response of the period.
     wait_for_phases(incident, |[_, during, _]| during, periods.after)?;
     servers::checkpoint(0)?;

@@ -5,6 +5,8 @@ use kperf_text::seconds;
 
 /// How long a step waits for a scrape of the server metrics.
 const SCRAPE_TIMEOUT_MS: u64 = 15_000;
+/// Requests with a lower mean latency did not fail because something timed out, so their latency is not the cause.
+const MIN_TIMEOUT_SECONDS: f64 = 1.0;
 /// Requests explain a failure if they account for this fraction of the added time to readiness.
 const MIN_REQUEST_SHARE: f64 = 2.0 / 3.0;
 
@@ -18,10 +20,18 @@ pub(crate) fn checkpoint() -> Result<(), Failure> {
 pub(crate) struct Evidence {
     /// The name of the load or bulk whose requests are diagnosed.
     pub(crate) part: String,
-    /// True if the requests themselves were too slow or failed.
-    pub(crate) is_request_failure: bool,
+    pub(crate) symptom: Symptom,
     /// The mean time from the creation of an object to its readiness, in seconds.
     pub(crate) mean_time_to_ready: Option<f64>,
+}
+
+/// How a step failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Symptom {
+    SlowRequests,
+    FailedRequests,
+    /// The step passed, or it failed for a reason other than its requests.
+    Other,
 }
 
 /// Diagnoses the failed attempts at one rate, and returns the index and the diagnosis of the last attempt with the most
@@ -52,9 +62,6 @@ pub(crate) fn diagnose(
 
 fn diagnose_attempt(attempt: &Evidence, baseline: Option<&Evidence>) -> Result<Diagnosis, Failure> {
     let mut diagnosis = run::diagnose(&attempt.part, baseline.map(|baseline| &*baseline.part))?;
-    if attempt.is_request_failure {
-        return Ok(diagnosis);
-    }
     let in_requests: f64 = diagnosis
         .components
         .iter()
@@ -64,13 +71,21 @@ fn diagnose_attempt(attempt: &Evidence, baseline: Option<&Evidence>) -> Result<D
     let added = attempt
         .mean_time_to_ready
         .map(|mean| mean - baseline_time.unwrap_or(0.0));
-    let reason = match added.filter(|added| *added > 0.0) {
-        Some(added) if in_requests >= added * MIN_REQUEST_SHARE => return Ok(diagnosis),
-        Some(added) => format!(
+    let reason = match (attempt.symptom, added.filter(|added| *added > 0.0)) {
+        (Symptom::FailedRequests, _) if baseline.is_none() && in_requests < MIN_TIMEOUT_SECONDS => {
+            "unknown: requests failed, but not because of their latency; see the errors".to_owned()
+        }
+        (Symptom::SlowRequests | Symptom::FailedRequests, _) => return Ok(diagnosis),
+        (Symptom::Other, Some(added)) if in_requests >= added * MIN_REQUEST_SHARE => {
+            return Ok(diagnosis);
+        }
+        (Symptom::Other, Some(added)) => format!(
             "not the create requests, which do not explain the {} more per object until readiness: check the scheduler, the controllers and the nodes",
             seconds(added)
         ),
-        None => "unknown, because the step did not fail on the latency of its requests".to_owned(),
+        (Symptom::Other, None) => {
+            "unknown, because the step did not fail on the latency of its requests".to_owned()
+        }
     };
     diagnosis.explanation = match &diagnosis.server_pressure {
         Some(pressure) => format!("{reason}. Meanwhile, {pressure}"),

@@ -8,7 +8,7 @@ use thresholds::{evaluate, start_reading};
 
 use crate::{
     Config, StepResult,
-    bottleneck::{Evidence, checkpoint},
+    bottleneck::{Evidence, Symptom, checkpoint},
     request_rate_step::Backlog,
 };
 
@@ -207,7 +207,11 @@ impl PodWorkload {
             failures,
             evidence: Evidence {
                 part: name.to_owned(),
-                is_request_failure: is_create_failure,
+                symptom: match (is_create_failure, created.failed) {
+                    (false, _) => Symptom::Other,
+                    (true, 0) => Symptom::SlowRequests,
+                    (true, _) => Symptom::FailedRequests,
+                },
                 mean_time_to_ready: all_started.then_some(startup.mean_ns / 1e9),
             },
         })

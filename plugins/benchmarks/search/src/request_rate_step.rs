@@ -6,7 +6,7 @@ use thresholds::{evaluate, start_reading};
 
 use crate::{
     Config, StepResult,
-    bottleneck::{Evidence, checkpoint},
+    bottleneck::{Evidence, Symptom, checkpoint},
 };
 
 /// Warm-up before each step, for connections and caches.
@@ -174,7 +174,11 @@ impl RequestWorkload {
         Ok(StepResult {
             evidence: Evidence {
                 part: name.to_owned(),
-                is_request_failure: !failures.is_empty(),
+                symptom: match (failures.is_empty(), evaluation.is_error_failure) {
+                    (true, _) => Symptom::Other,
+                    (false, true) => Symptom::FailedRequests,
+                    (false, false) => Symptom::SlowRequests,
+                },
                 mean_time_to_ready: None,
             },
             failures,

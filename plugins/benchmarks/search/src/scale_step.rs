@@ -7,7 +7,7 @@ use thresholds::{evaluate, start_reading};
 
 use crate::{
     Config, StepResult,
-    bottleneck::{Evidence, checkpoint},
+    bottleneck::{Evidence, Symptom, checkpoint},
     request_rate_step::{RequestWorkload, max_latency_seconds},
 };
 
@@ -200,12 +200,14 @@ impl<'c> GrowthWorkload<'c> {
         let is_final = !failures.is_empty() && !matches!(self.grow, Grow::Watchers(_));
         let mut evidence = Evidence {
             part,
-            is_request_failure: false,
+            symptom: Symptom::Other,
             mean_time_to_ready: None,
         };
         if failures.is_empty() {
             let is_on_readiness = |threshold: &String| threshold.contains("reached");
-            evidence.is_request_failure = !evaluation.failed_thresholds.iter().any(is_on_readiness);
+            if !evaluation.failed_thresholds.iter().any(is_on_readiness) {
+                evidence.symptom = Symptom::SlowRequests;
+            }
             evidence.mean_time_to_ready = evaluation.values.first().copied().flatten();
             failures = evaluation.failures;
         }

@@ -9,6 +9,8 @@ pub struct Evaluation {
     pub failures: Vec<String>,
     /// The expression of each threshold that failed.
     pub failed_thresholds: Vec<String>,
+    /// True if thresholds failed only because requests failed.
+    pub is_error_failure: bool,
     /// The values of the additional expressions.
     pub values: Vec<Option<f64>>,
     /// The first threshold whose metric has no samples.
@@ -72,7 +74,11 @@ pub fn evaluate(
     let mut unmeasured = failures
         .clone()
         .filter(|(_, result)| result.measured.is_none());
+    let is_on_latency = |(_, result): (_, &run::Judged)| result.unit == "seconds";
+    let has_latency_failure =
+        error_ratio <= MAX_ERROR_RATIO_FOR_LATENCY && failures.clone().any(is_on_latency);
     Ok(Evaluation {
+        is_error_failure: error_ratio > 0.0 && failures.clone().count() > 0 && !has_latency_failure,
         not_measured: unmeasured.next().map(|(threshold, _)| threshold.clone()),
         failed_thresholds: failures
             .clone()
@@ -88,6 +94,8 @@ pub fn evaluate(
     })
 }
 
+/// With a higher error ratio, a latency threshold fails whatever the latency.
+const MAX_ERROR_RATIO_FOR_LATENCY: f64 = 0.5;
 /// The expression for the ratio of failed requests.
 const ERROR_RATIO_EXPRESSION: &str = "errors ratio";
 
@@ -95,7 +103,7 @@ const ERROR_RATIO_EXPRESSION: &str = "errors ratio";
 fn describe_failure(threshold: &str, result: &run::Judged, error_ratio: f64) -> String {
     match (result.measured, &*result.unit) {
         // Only successful requests have a latency, and few succeeded.
-        (Some(_), "seconds") if error_ratio > 0.5 => format!(
+        (Some(_), "seconds") if error_ratio > MAX_ERROR_RATIO_FOR_LATENCY => format!(
             "threshold `{threshold}` failed ({:.0}% of requests returned errors)",
             error_ratio * 100.0
         ),
