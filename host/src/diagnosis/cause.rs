@@ -71,7 +71,7 @@ impl<'a> Diagnosis<'a> {
         };
         // A restart resets the server's metrics, and is an explanation of its own.
         (self.has_grown() && is_nameable && share >= MIN_CAUSE_SHARE && !self.has_restarted())
-            .then_some((component, share))
+            .then_some((component, seconds / self.added.positive_total()))
     }
 
     pub(crate) fn is_generator_limited(&self) -> bool {

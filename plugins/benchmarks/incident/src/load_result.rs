@@ -56,7 +56,12 @@ impl LoadResult {
         if let Some(seconds) = recovery_seconds {
             run::report_metric("incident_recovery", seconds, "seconds", &labels);
         }
-        let failed_thresholds = failed_thresholds(load, &during, &impact_during.measured)?;
+        let failures = evaluate(&during, &load.thresholds, &[], None)?
+            .failures
+            .into_iter();
+        let failed_thresholds = failures
+            .map(|failure| format!("{}: {failure}", line(&during)))
+            .collect();
 
         let is_delayed = impact_during.worsened.is_empty()
             && !impact_after.worsened.is_empty()
@@ -148,50 +153,6 @@ impl LoadResult {
         let period = if self.is_delayed { "after" } else { "during" };
         format!("{name}: degraded {period} the incident: {figures}; {recovery}")
     }
-}
-
-/// Returns a message for each threshold that failed during the incident.
-fn failed_thresholds(
-    load: &QuietLoad,
-    phase: &str,
-    stats: &RequestStats,
-) -> Result<Vec<String>, Failure> {
-    let mut messages = Vec::new();
-    for threshold in &load.thresholds {
-        let adjusted = count_never_sent(threshold, stats);
-        for failure in evaluate(phase, std::slice::from_ref(&adjusted), &[], None)?.failures {
-            messages.push(format!(
-                "{}: {}",
-                line(phase),
-                failure.replace(&adjusted, threshold)
-            ));
-        }
-    }
-    Ok(messages)
-}
-
-/// Rewrites a percentile of the response time so that, as in the impact, requests that were never sent rank above all
-/// others. The phase's own histogram lacks these requests.
-fn count_never_sent(threshold: &str, stats: &RequestStats) -> String {
-    let rewrite = || {
-        let rest = threshold
-            .trim_start()
-            .strip_prefix("response")?
-            .trim_start()
-            .strip_prefix('p')?;
-        let (percentile, comparison) =
-            rest.split_at(rest.find(|c: char| !c.is_ascii_digit() && c != '.')?);
-        let timed = stats
-            .scheduled
-            .checked_sub(stats.failed + stats.never_sent)? as f64;
-        let percentile = percentile.parse::<f64>().ok()? * (1.0 + stats.never_sent as f64 / timed);
-        Some(match percentile {
-            ..99.99 => format!("response p{percentile:.2}{comparison}"),
-            _ => format!("response max{comparison}"),
-        })
-    };
-    let rewritten = (stats.never_sent > 0).then(rewrite).flatten();
-    rewritten.unwrap_or_else(|| threshold.to_owned())
 }
 
 /// Returns the p50 as a multiple of the baseline's; infinite if no request has a latency.

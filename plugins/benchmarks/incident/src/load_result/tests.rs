@@ -63,23 +63,6 @@ fn describes_impact_and_recovery_time() {
 }
 
 #[test]
-fn percentile_thresholds_count_requests_that_were_never_sent() {
-    let unsent = RequestStats {
-        never_sent: 40,
-        ..stats(0.01, 5.0)
-    };
-    for (threshold, expected) in [
-        ("response p50 < 1s", "response p62.50 < 1s"),
-        ("response p99<1s", "response max<1s"),
-        ("service p99 < 1s", "service p99 < 1s"),
-        ("errors ratio < 1%", "errors ratio < 1%"),
-    ] {
-        assert_eq!(count_never_sent(threshold, &unsent), expected);
-        assert_eq!(count_never_sent(threshold, &stats(0.01, 5.0)), threshold);
-    }
-}
-
-#[test]
 fn detects_a_stall_in_the_baseline() {
     let healthy = stats(0.01, 0.02);
     let stalled = RequestStats {
