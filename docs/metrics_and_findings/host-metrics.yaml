@@ -81,7 +81,7 @@
     - {name: in_flight, in: [intervals], meaning: "Requests in flight at the end of an interval. Only in `intervals`, so thresholds cannot use it."}
 
 - title: Latency breakdown
-  reported_in: all runs
+  reported_in: load tests
   example: added_latency{component="etcd"} < 20ms
   by: [host]
   labels: [load, component]
@@ -90,6 +90,14 @@
     lowest failing step in a search, and `overall` in a load test.
   metrics:
     - {name: added_latency, unit: seconds, meaning: "Mean time per request in a component, minus the baseline's. Without a baseline, the whole mean time."}
+
+- title: Baseline and cause of added latency
+  reported_in: incidents, `search` and `compare`
+  example: baseline_latency{component="etcd"} < 20ms
+  by: [host]
+  labels: [load, component]
+  notes: These runs report `added_latency` too.
+  metrics:
     - {name: baseline_latency, unit: seconds, meaning: "Mean time per request in a component during the baseline. Absent if there is no baseline."}
     - {name: latency_cause, unit: ratio, meaning: "Share of the added latency that the cause explains. Absent if no cause is named."}
 

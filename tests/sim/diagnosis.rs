@@ -25,7 +25,7 @@ fn assert_adds_up_to_mean_response_time(report: &Value) {
 #[test]
 fn load_test_attributes_server_time_of_paginated_lists() {
     let kperf = kperf!();
-    let run = "run --plugin=quorum_list --set=resource=configmaps --set=limit=10 --sim=configmaps=30 --sim-faults=latency=200ms \
+    let run = "run --plugin=quorum_list --set=resource=configmaps --set=limit=10 --set=allPages=true --sim=configmaps=30 --sim-faults=latency=200ms \
                --client=10 --total=10 --output=json=r.json";
     let output = kperf
         .run(&run.split_whitespace().collect::<Vec<_>>())

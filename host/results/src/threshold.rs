@@ -23,6 +23,7 @@
 //! If several distributions, series or metrics match, the worst value is used.
 
 use kperf_engine::phase_result::counter;
+use kperf_formats::latency_component::ADDED_LATENCY;
 use kperf_report::{Distribution, Histogram, Phase, Report, Series, Threshold};
 
 use self::{
@@ -46,7 +47,7 @@ pub use parse::ParseError;
 pub use server_metric_names::{SERVER_LABELS, SERVER_METRICS};
 
 /// Names of all metrics and counters of a load, except for the server's own metrics.
-pub const LOAD_METRICS: [&str; 38] = [
+pub const LOAD_METRICS: [&str; 39] = [
     "achieved_rate",
     "received_rate",
     "cpu",
@@ -62,6 +63,7 @@ pub const LOAD_METRICS: [&str; 38] = [
     "stream_wait_max",
     "stream_wait_mean",
     "longest_gap",
+    ADDED_LATENCY,
     USER_SENT,
     USER_FAILED,
     USER_REJECTED,

@@ -152,10 +152,19 @@ impl Host {
 
     fn period<'a>(&self, part: &str, phases: &'a [MeasuredPhase]) -> Period<'a> {
         let seconds = self.recorder.seconds(part).into_iter();
-        let medians = seconds.map(|second| second.response_p50_ns as f64 / 1e9);
+        let with_responses = seconds.filter(|second| second.response_p50_ns > 0);
+        let (medians, p99s) = with_responses
+            .map(|second| {
+                (
+                    second.response_p50_ns as f64 / 1e9,
+                    second.response_p99_ns as f64 / 1e9,
+                )
+            })
+            .unzip();
         Period {
             load: self.load_of(phases),
-            medians: medians.filter(|median| *median > 0.0).collect(),
+            medians,
+            p99s,
             is_generator_saturated: phases.iter().any(MeasuredPhase::is_generator_bottleneck),
         }
     }

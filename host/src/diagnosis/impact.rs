@@ -11,16 +11,15 @@ const MIN_P50_RISE: f64 = 0.002;
 /// The Mann-Whitney z-score above which a rise of the per-second medians is significant. Seconds are compared instead of
 /// requests, because consecutive requests are not independent.
 const MIN_Z_SCORE: f64 = 2.5;
-/// A percentile is in the tail if it is this multiple of the baseline's p99, and `MIN_TAIL_RISE` seconds above it.
+/// A latency is in the tail if it is this multiple of the baseline's p99, and `MIN_TAIL_RISE` seconds above it.
 const MIN_TAIL_FACTOR: f64 = 2.0;
 const MIN_TAIL_RISE: f64 = 0.05;
-/// The tail has worsened if it starts below this quantile. Every machine pauses briefly, which delays a few requests.
-const TAIL_QUANTILE: f64 = 0.95;
-/// A shorter tail counts if the p99 rose by this factor and by `MIN_P99_RISE` seconds.
-const MIN_P99_FACTOR: f64 = 10.0;
-const MIN_P99_RISE: f64 = 0.25;
+/// The tail has worsened if it has this fraction of the requests, or if it appears in this fraction of the seconds. Every
+/// machine pauses briefly, which delays some consecutive requests.
+const MIN_TAIL_RATIO: f64 = 0.25;
+const MIN_TAIL_SECONDS: f64 = 3.0;
 /// A rise of the p99 or of the longest gap by this many seconds is more than a brief pause.
-const MIN_PAUSE: f64 = 1.0;
+const MIN_PAUSE: f64 = 0.75;
 /// The error ratio has worsened if it exceeds this ratio and twice the baseline's.
 const MIN_ERROR_RATIO: f64 = 0.001;
 /// The end of a period may overtake this fraction of its requests, or `MIN_NEVER_SENT` requests, on a busy machine.
@@ -32,6 +31,8 @@ pub(crate) struct Period<'a> {
     pub(crate) load: Load<'a>,
     /// The median response time of each second that has responses.
     pub(crate) medians: Vec<f64>,
+    /// The p99 of the same seconds.
+    pub(crate) p99s: Vec<f64>,
     /// The result of the load generator's self-check, apart from the effects of a slow server.
     pub(crate) is_generator_saturated: bool,
 }
@@ -99,12 +100,13 @@ impl Impact {
         // A comparison with a missing value is false.
         let now = |q| measured.quantile(q).unwrap_or(f64::NAN);
         let before = |q| baseline.quantile(q).unwrap_or(f64::NAN);
-        let is_in_tail =
-            |q| now(q) >= (before(0.99) * MIN_TAIL_FACTOR).max(before(0.99) + MIN_TAIL_RISE);
+        let tail = (before(0.99) * MIN_TAIL_FACTOR).max(before(0.99) + MIN_TAIL_RISE);
+        let is_in_tail = |q| now(q) >= tail;
+        let tail_seconds = period.p99s.iter().filter(|p99| **p99 >= tail).count() as f64;
+        let is_tail_recurring = is_in_tail(0.99)
+            && tail_seconds >= (period.p99s.len() as f64 * MIN_TAIL_RATIO).max(MIN_TAIL_SECONDS);
         let is_p50_higher =
             now(0.5) > (before(0.5) * MIN_P50_FACTOR).max(before(0.5) + MIN_P50_RISE);
-        let is_p99_far_higher =
-            now(0.99) >= (before(0.99) * MIN_P99_FACTOR).max(before(0.99) + MIN_P99_RISE);
         let is_significant =
             mann_whitney_z(&baseline_period.medians, &period.medians) > MIN_Z_SCORE;
         let is_pause = |now: f64, before: f64| now >= (before * 2.0).max(before + MIN_PAUSE);
@@ -113,7 +115,9 @@ impl Impact {
             ("p50", is_p50_higher && (is_significant || is_in_tail(0.5))),
             (
                 "p99",
-                is_in_tail(TAIL_QUANTILE) || is_p99_far_higher || is_pause(now(0.99), before(0.99)),
+                is_in_tail(1.0 - MIN_TAIL_RATIO)
+                    || is_tail_recurring
+                    || is_pause(now(0.99), before(0.99)),
             ),
             (
                 "errors",

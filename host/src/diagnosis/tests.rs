@@ -508,13 +508,27 @@ fn rejections_are_an_event_and_not_a_latency() {
     assert_eq!(outcome.codes, ["diagnosis/rejections"]);
 }
 
-/// Compares a phase with a baseline of 5 ms. The medians are those of ten seconds.
-fn impact(during: &Phase, median_ms: f64, is_generator_saturated: bool) -> Impact {
+/// Compares a phase with a baseline of 5 ms. Of its ten seconds, `slow_seconds` contain its slowest requests.
+fn impact(
+    during: &Phase,
+    (median_ms, slow_seconds): (f64, u32),
+    is_generator_saturated: bool,
+) -> Impact {
     let before = with_metric(phase("GET", |_| 5.0, 0.0), "longest_gap", 0.06);
+    let slowest = during.series[0].response_time.max_ns as f64 / 1e9;
     let period = |phase, median_ms: f64| Period {
         load: load(phase),
         medians: (0..10)
             .map(|second| (median_ms + f64::from(second % 3) * 0.1) / 1e3)
+            .collect(),
+        p99s: (0..10)
+            .map(|second| {
+                if second < slow_seconds {
+                    slowest
+                } else {
+                    0.005
+                }
+            })
             .collect(),
         is_generator_saturated,
     };
@@ -532,22 +546,23 @@ fn impact_covers_the_median_the_tail_gaps_and_unsent_requests() {
     };
     let mut unsent = slow_first(2, 900.0);
     unsent.counters.insert("dropped".into(), 300);
-    for (during, median_ms, expected) in [
-        (phase("GET", |_| 6.5, 0.0), 6.5, &[][..]),
-        (slow_first(6, 200.0), 5.0, &[]),
-        (slow_first(6, 700.0), 5.0, &["p99"]),
-        (phase("GET", |_| 20.0, 0.0), 20.0, &["p50"]),
-        (slow_first(60, 400.0), 5.0, &["p99"]),
-        (slow_first(4, 7000.0), 5.0, &["p99"]),
+    for (during, seconds, expected) in [
+        (phase("GET", |_| 6.5, 0.0), (6.5, 0), &[][..]),
+        (phase("GET", |_| 20.0, 0.0), (20.0, 0), &["p50"]),
+        // The same slow requests are one brief pause, or a recurring delay.
+        (slow_first(10, 500.0), (5.0, 1), &[]),
+        (slow_first(10, 500.0), (5.0, 6), &["p99"]),
+        (slow_first(60, 400.0), (5.0, 2), &["p99"]),
+        (slow_first(4, 900.0), (5.0, 1), &["p99"]),
         // Seconds without responses have no median.
         (
             with_metric(slow_first(120, 3000.0), "longest_gap", 6.0),
-            5.0,
+            (5.0, 1),
             &["p50", "p99", "gap"],
         ),
-        (unsent, 5.0, &["p50", "p99", "errors"]),
+        (unsent, (5.0, 1), &["p50", "p99", "errors"]),
     ] {
-        assert_eq!(impact(&during, median_ms, false).worsened, expected);
+        assert_eq!(impact(&during, seconds, false).worsened, expected);
     }
 }
 
@@ -560,9 +575,9 @@ fn send_lag_invalidates_an_impact_only_if_it_is_large_next_to_the_effect() {
             0.04,
         )
     };
-    assert!(impact(&lagging(1000.0), 1040.0, true).is_valid);
-    assert!(!impact(&lagging(5.0), 45.0, true).is_valid);
+    assert!(impact(&lagging(1000.0), (1040.0, 10), true).is_valid);
+    assert!(!impact(&lagging(5.0), (45.0, 10), true).is_valid);
     let unchanged = phase("GET", |_| 5.0, 0.0);
-    assert!(impact(&unchanged, 5.0, false).is_valid);
-    assert!(!impact(&unchanged, 5.0, true).is_valid);
+    assert!(impact(&unchanged, (5.0, 0), false).is_valid);
+    assert!(!impact(&unchanged, (5.0, 0), true).is_valid);
 }

@@ -4,8 +4,9 @@ use kperf_sdk::benchmark::run::Second;
 
 /// A load has recovered when this many consecutive seconds are at the baseline.
 const WINDOW_SECONDS: usize = 3;
-/// A second is at the baseline if its p50 is at most this multiple of the highest p50 before the incident.
+/// A second is at the baseline if its p50 is at most this multiple of the highest p50 before the incident, plus a margin.
 const P50_TOLERANCE: f64 = 1.1;
+const P50_MARGIN_NS: f64 = 2e6;
 /// The same for the p99, with a margin for a brief pause.
 const P99_TOLERANCE: f64 = 2.0;
 const P99_MARGIN_NS: f64 = 100e6;
@@ -13,7 +14,7 @@ const P99_MARGIN_NS: f64 = 100e6;
 /// Returns the seconds from `end_ns` until recovery, or `None` if the load had not recovered when it ended.
 pub(crate) fn recovery_seconds(before: &[Second], after: &[Second], end_ns: u64) -> Option<f64> {
     let highest = |value: fn(&Second) -> u64| before.iter().map(value).max().unwrap_or(0);
-    let max_p50 = highest(|second| second.response_p50_ns) as f64 * P50_TOLERANCE;
+    let max_p50 = highest(|second| second.response_p50_ns) as f64 * P50_TOLERANCE + P50_MARGIN_NS;
     let max_p99 = highest(|second| second.response_p99_ns) as f64 * P99_TOLERANCE + P99_MARGIN_NS;
     let max_failed = highest(|second| second.failed);
     let is_at_baseline = |second: &Second| {
