@@ -163,11 +163,19 @@ fn plain_load_lists_its_largest_components() {
 /// A plain load with 76 successes, 4 rejections, and 24 failures that the breakdown includes.
 fn load_with_failures(components: &[(&str, f64)]) -> Value {
     let mut report = plain_load(components);
-    let overall = &mut report["overall"];
-    overall["sent"] = json!(104);
-    overall["failed"] = json!(28);
-    overall["errors"]["http/404"] = json!(24);
-    overall["counters"]["failed_service_us"] = json!(24_000);
+    for pointer in [
+        "/overall",
+        "/series/0",
+        "/phases/0/overall",
+        "/phases/0/series/0",
+    ] {
+        let series = report.pointer_mut(pointer).unwrap();
+        for count in ["sent", "failed"] {
+            series[count] = json!(series[count].as_u64().unwrap() + 24);
+        }
+        series["errors"]["http/404"] = json!(24);
+        series["counters"]["failed_service_us"] = json!(24_000);
+    }
     report
 }
 

@@ -148,7 +148,7 @@ fn incident_counts_a_stall_and_does_not_blame_the_network() {
 #[test]
 fn search_that_fails_on_errors_does_not_blame_the_latency() {
     let kperf = kperf!();
-    let search = "search --plugin=stale_get --set=name=node-1 --sim --sim-faults=latency=60ms,5xx=1 --from=1 --step=2s --timeout=16s \
+    let search = "search --plugin=stale_get --set=name=missing --sim --sim-faults=latency=60ms --from=1 --step=2s --timeout=16s \
                   --output=json=r.json";
     let search = search
         .split_whitespace()

@@ -35,7 +35,13 @@ fn fake_instance(start: u32, failing: u64) -> (SocketAddr, Arc<AtomicU64>) {
                 stream.read_exact(&mut byte).unwrap();
                 head.push(byte[0]);
             }
-            let number = counted.fetch_add(1, Ordering::SeqCst) + 1;
+            // The probes that look for other instances are not scrapes.
+            let is_scrape = head.starts_with(b"GET /metrics ");
+            let number = if is_scrape {
+                counted.fetch_add(1, Ordering::SeqCst) + 1
+            } else {
+                u64::MAX
+            };
             let status = if number == failing {
                 "500 Internal Server Error"
             } else {
