@@ -132,7 +132,9 @@ fn describe_webhook_cost(incident: &Incident, result: &LoadResult) -> Option<Str
     ) else {
         return None;
     };
-    let cost_ms = result.added_seconds() * 1000.0 / webhook.delay_ms as f64;
+    let mut components = result.diagnosis.components.iter();
+    let in_webhooks = components.find(|time| time.component == "webhook")?;
+    let cost_ms = in_webhooks.added_seconds * 1000.0 / webhook.delay_ms as f64;
     let text = format!(
         "Each additional millisecond of webhook delay adds {cost_ms:.2} ms to each request"
     );
