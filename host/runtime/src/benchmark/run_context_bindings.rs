@@ -4,7 +4,10 @@ use wasmtime::component::Resource;
 use wasmtime_wasi::async_trait;
 
 use super::OpenReading;
-pub use crate::bindings_v0_1::kperf::benchmark::run::{ComponentTime, Diagnosis, DiagnosisFinding, Judged, LoadImpact, ProgramEnd, RequestStats, Second};
+pub use crate::bindings_v0_1::kperf::benchmark::run::{
+    ComponentTime, Diagnosis, DiagnosisFinding, Judged, LoadImpact, ProgramEnd, RequestStats,
+    Second,
+};
 use crate::{
     Label, bindings_v0_1::kperf::benchmark::run, host_call_failure::Failure, instance_state::Guest,
 };
