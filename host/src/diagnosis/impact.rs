@@ -5,18 +5,20 @@ use kperf_results::histogram::decode;
 
 use super::{cause::MIN_GENERATOR_SHARE, client_totals::Load};
 
-/// The p50 has worsened if it rose by this factor and by `MIN_P50_RISE` seconds, and the rise is significant.
-const MIN_P50_FACTOR: f64 = 1.2;
-const MIN_P50_RISE: f64 = 0.002;
+/// The p50 has worsened if it rose significantly, by one of these factors together with its number of seconds. A few
+/// milliseconds need a larger factor, because they vary with the other work on a machine.
+const P50_RISES: [(f64, f64); 2] = [(1.2, 0.005), (2.0, MIN_RISE)];
+const MIN_RISE: f64 = 0.002;
 /// The Mann-Whitney z-score above which a rise of the per-second medians is significant. Seconds are compared instead of
 /// requests, because consecutive requests are not independent.
 const MIN_Z_SCORE: f64 = 2.5;
 /// A latency is in the tail if it is this multiple of the baseline's p99, and `MIN_TAIL_RISE` seconds above it.
 const MIN_TAIL_FACTOR: f64 = 2.0;
 const MIN_TAIL_RISE: f64 = 0.05;
-/// The tail has worsened if it has this fraction of the requests, or if it appears in this fraction of the seconds. Every
-/// machine pauses briefly, which delays some consecutive requests.
+/// The tail has worsened if it has this fraction of the requests, or if it appears in `MIN_TAIL_SECONDS_RATIO` of the
+/// seconds. Every machine pauses briefly, which delays some consecutive requests.
 const MIN_TAIL_RATIO: f64 = 0.25;
+const MIN_TAIL_SECONDS_RATIO: f64 = 0.5;
 const MIN_TAIL_SECONDS: f64 = 3.0;
 /// A rise of the p99 or of the longest gap by this many seconds is more than a brief pause.
 const MIN_PAUSE: f64 = 0.75;
@@ -104,9 +106,11 @@ impl Impact {
         let is_in_tail = |q| now(q) >= tail;
         let tail_seconds = period.p99s.iter().filter(|p99| **p99 >= tail).count() as f64;
         let is_tail_recurring = is_in_tail(0.99)
-            && tail_seconds >= (period.p99s.len() as f64 * MIN_TAIL_RATIO).max(MIN_TAIL_SECONDS);
-        let is_p50_higher =
-            now(0.5) > (before(0.5) * MIN_P50_FACTOR).max(before(0.5) + MIN_P50_RISE);
+            && tail_seconds
+                >= (period.p99s.len() as f64 * MIN_TAIL_SECONDS_RATIO).max(MIN_TAIL_SECONDS);
+        let is_p50_higher = P50_RISES
+            .iter()
+            .any(|(factor, rise)| now(0.5) > (before(0.5) * factor).max(before(0.5) + rise));
         let is_significant =
             mann_whitney_z(&baseline_period.medians, &period.medians) > MIN_Z_SCORE;
         let is_pause = |now: f64, before: f64| now >= (before * 2.0).max(before + MIN_PAUSE);
@@ -137,7 +141,7 @@ impl Impact {
             [] => !period.is_generator_saturated && !baseline_period.is_generator_saturated,
             // Send lag does not make a request fail.
             _ if worsened.contains(&"errors") && measured.failed > 0 => true,
-            _ => lag(period) - lag(baseline_period) < added.max(MIN_P50_RISE) * MIN_GENERATOR_SHARE,
+            _ => lag(period) - lag(baseline_period) < added.max(MIN_RISE) * MIN_GENERATOR_SHARE,
         };
         Self {
             baseline,

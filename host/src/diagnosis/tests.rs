@@ -547,10 +547,10 @@ fn impact_covers_the_median_the_tail_gaps_and_unsent_requests() {
     let mut unsent = slow_first(2, 900.0);
     unsent.counters.insert("dropped".into(), 300);
     for (during, seconds, expected) in [
-        (phase("GET", |_| 6.5, 0.0), (6.5, 0), &[][..]),
+        (phase("GET", |_| 8.0, 0.0), (8.0, 0), &[][..]),
         (phase("GET", |_| 20.0, 0.0), (20.0, 0), &["p50"]),
-        // The same slow requests are one brief pause, or a recurring delay.
-        (slow_first(10, 500.0), (5.0, 1), &[]),
+        // The same slow requests are a few brief pauses, or a recurring delay.
+        (slow_first(10, 500.0), (5.0, 3), &[]),
         (slow_first(10, 500.0), (5.0, 6), &["p99"]),
         (slow_first(60, 400.0), (5.0, 2), &["p99"]),
         (slow_first(4, 900.0), (5.0, 1), &["p99"]),
