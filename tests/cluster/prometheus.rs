@@ -215,6 +215,18 @@ fn assert_query_thresholds(
             queries,
         ])
     };
+    // On a busy machine, Prometheus' scrapes may time out for a whole run. Such a run is repeated.
+    let run_until_scraped = |queries: &str, names: &[&str]| -> ProcessOutput {
+        for _ in 0..5 {
+            let output = run(queries);
+            let report = kperf.json("r.json");
+            let is_scraped = |name: &&str| metric(&report, name, &[]).is_some();
+            if names.iter().all(is_scraped) {
+                return output;
+            }
+        }
+        run(queries)
+    };
     let count_query = format!(
         "increase(apiserver_request_total{{verb=\"LIST\",resource=\"{resource}\"}}[$window])"
     );
@@ -229,7 +241,7 @@ fn assert_query_thresholds(
              - {{name: absent_metric, expr: 'no_such_metric', empty: pass, thresholds: ['<= 1']}}\n"
         ),
     );
-    let output = run(&passing).assert_exit_code(0);
+    let output = run_until_scraped(&passing, &["lists", "p99", "memory"]).assert_exit_code(0);
     assert!(output.stdout.contains("\n  PASS  "), "{}", output.stdout);
     let report = kperf.json("r.json");
     assert_matches_schema(&report);
@@ -254,7 +266,7 @@ fn assert_query_thresholds(
         kperf,
         &format!("  - {{name: lists, expr: 'sum({count_query})', thresholds: ['<= 10']}}\n"),
     );
-    let output = run(&failing).assert_exit_code(3);
+    let output = run_until_scraped(&failing, &["lists"]).assert_exit_code(3);
     assert!(output.stdout.contains("\n  FAIL  "), "{}", output.stdout);
     assert_eq!(kperf.json("r.json")["thresholds"][0]["passed"], false);
 
