@@ -2,12 +2,12 @@
 
 use kperf_formats::go_duration::parse;
 use kperf_sdk::{benchmark::prelude::*, config::schema};
+use kperf_variables::Variables;
 use serde_json::Map;
 
 use crate::{
     objects_config::{ObjectFields, Objects},
     slow_webhooks::WebhookConfig,
-    variable_substitution::{self, Variables},
 };
 
 /// Shorter periods have too few samples to distinguish a change from noise.
@@ -90,7 +90,7 @@ impl Config {
             self.disposable
         ]);
         let contents = contents.to_string();
-        let used = variable_substitution::used_in(&contents);
+        let used = kperf_variables::used_in(&contents, &self.variables);
         let Some(name) = self
             .variables
             .keys()
@@ -182,7 +182,7 @@ impl Incident {
         let quiet = substitute_all("quiet", &config.quiet)?;
         let disruptions = substitute_all("happens", &config.happens)?;
         let incident = Self {
-            title: variable_substitution::to_text(substitute(
+            title: kperf_variables::to_text(substitute(
                 "incident",
                 &config.incident.clone().into(),
             )?),

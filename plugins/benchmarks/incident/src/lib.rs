@@ -28,7 +28,6 @@ mod recovery;
 mod run_result;
 mod slow_webhooks;
 mod timeline;
-mod variable_substitution;
 
 use kperf_sdk::benchmark::prelude::*;
 

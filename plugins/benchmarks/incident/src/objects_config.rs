@@ -1,8 +1,7 @@
 //! An entry of the incident file that creates objects.
 
 use kperf_sdk::benchmark::prelude::*;
-
-use crate::variable_substitution::{ObjectValues, Variables};
+use kperf_variables::{ObjectValues, Variables, derive_seed};
 
 /// The request size limit of API servers.
 const MAX_PAYLOAD_BYTES: usize = 3 << 20;
@@ -16,6 +15,8 @@ pub(crate) struct Objects {
     /// Objects per second. `None` means as fast as the server accepts them.
     pub(crate) rate: Option<f64>,
     payload_bytes: usize,
+    /// Makes `$random` and `$unique` differ between entries.
+    seed: u64,
     /// The entry as written. Each object is rendered from it.
     template: Value,
     variables: Variables,
@@ -70,6 +71,7 @@ impl Objects {
             count: fields.count,
             rate: fields.rate,
             payload_bytes,
+            seed: derive_seed(0, key),
             template: template.clone(),
             variables: variables.clone(),
         };
@@ -93,6 +95,7 @@ impl Objects {
         let object = ObjectValues {
             index,
             payload_bytes: self.payload_bytes,
+            seed: self.seed,
         };
         // The variables of the entry were checked when the file was read.
         let entry = self.variables.substitute(&self.template, Some(object));

@@ -1,0 +1,141 @@
+use serde_json::json;
+
+use super::*;
+
+const OBJECT: Option<ObjectValues> = Some(ObjectValues {
+    index: 7,
+    payload_bytes: 3,
+    seed: 1,
+});
+
+fn variables() -> Variables {
+    let values = json!({"n": 5, "kind": "pods", "name": "c-$index", "indexed": "yes", "list": [1]});
+    Variables::new(serde_json::from_value(values).unwrap(), "ns-1", "r1")
+}
+
+#[test]
+fn substitutes_each_documented_variable_syntax() {
+    for (text, expected) in [
+        ("$n", json!(5)),
+        ("$list", json!([1])),
+        ("$n $kind", json!("5 pods")),
+        ("$namespace/$run", json!("ns-1/r1")),
+        ("$index", json!("7")),
+        ("c-$index-$index", json!("c-7-7")),
+        ("<$payload>", json!("<xxx>")),
+        ("$indexed", json!("yes")),
+        ("$name", json!("c-7")),
+        ("${n}th", json!("5th")),
+        ("${n}", json!(5)),
+        ("${{index}}", json!(7)),
+        ("$padding(2)-$padding($n)", json!("xx-xxxxx")),
+        ("$random(4, 4)", json!("4")),
+        ("${{random(1)}}", json!(0)),
+        ("", json!("")),
+    ] {
+        let substituted = variables().substitute(&text.into(), OBJECT);
+        assert_eq!(substituted, Ok(expected), "{text}");
+    }
+}
+
+#[test]
+fn double_dollar_is_a_literal_dollar_before_any_name() {
+    for (text, expected) in [
+        ("$$", "$"),
+        ("$$$$", "$$"),
+        ("$$n", "$n"),
+        ("$$$n", "$5"),
+        ("$$index", "$index"),
+        ("$$payload", "$payload"),
+        ("$$namespace", "$namespace"),
+        ("$${HOME}", "${HOME}"),
+    ] {
+        for object in [None, OBJECT] {
+            let substituted = variables().substitute(&text.into(), object);
+            assert_eq!(substituted, Ok(expected.into()), "{text}");
+        }
+    }
+}
+
+#[test]
+fn substitutes_variables_in_keys_but_keeps_patch_directives() {
+    let value = json!({"key-$index": 1, "$kind": 2, "$patch": "delete"});
+    assert_eq!(
+        variables().substitute(&value, OBJECT),
+        Ok(json!({"key-7": 1, "pods": 2, "$patch": "delete"}))
+    );
+}
+
+#[test]
+fn rejects_undefined_variables_and_lone_dollars() {
+    for text in ["$missing", "5$", "${n", "${}"] {
+        let error = variables().substitute(&text.into(), OBJECT).unwrap_err();
+        assert!(error.contains("`$$`"), "{text}: {error}");
+    }
+}
+
+#[test]
+fn escaped_variable_names_do_not_count_as_used() {
+    let text = "$a $$b $$$c $index $ $unique ${random($d)}";
+    assert_eq!(used_in(text, &Map::new()), ["a", "c", "d"].into());
+}
+
+fn render(values: Value, value: Value, index: u64) -> Value {
+    let variables = Variables::new(serde_json::from_value(values).unwrap(), "ns-1", "r1");
+    let object = OBJECT.map(|object| ObjectValues { index, ..object });
+    variables.substitute(&value, object).unwrap()
+}
+
+#[test]
+fn user_variables_override_random_padding_and_unique() {
+    let values = json!({"random": "r", "padding": "p", "unique": "u"});
+    let text = json!("$random(5) $padding(x) $unique");
+    assert_eq!(render(values, text, 0), "r(5) p(x) u");
+}
+
+#[test]
+fn other_dollars_in_the_value_of_a_variable_are_literal() {
+    let values = json!({"script": "$HOME $$ $indexth $random(0) é$"});
+    assert_eq!(
+        render(values, json!("$script"), 7),
+        "$HOME $$ 7th $random(0) é$"
+    );
+}
+
+#[test]
+fn each_random_is_independent_unless_it_is_a_variable() {
+    let value = json!(["$random(1000000)", "$random(1000000)", "$id", "$id"]);
+    let object = |index| render(json!({"id": "$random(1000000)"}), value.clone(), index);
+    assert_ne!(object(0)[0], object(0)[1]);
+    assert_eq!(object(0)[2], object(0)[3]);
+    assert_ne!(object(0)[2], object(1)[2]);
+}
+
+#[test]
+fn random_covers_its_range_and_unique_never_repeats() {
+    let values = |text: &str| -> BTreeSet<String> {
+        let objects = (0..200).map(|index| render(json!({}), text.into(), index));
+        objects.map(to_text).collect()
+    };
+    assert_eq!(Vec::from_iter(values("$random(3)")), ["0", "1", "2"]);
+    assert_eq!(Vec::from_iter(values("$random(7,9)")), ["7", "8", "9"]);
+    let ids = values("$unique");
+    assert_eq!(ids.len(), 200);
+    assert!(ids.iter().all(|id| id.starts_with(char::is_lowercase)));
+}
+
+#[test]
+fn rejects_invalid_arguments_before_objects_are_rendered() {
+    for text in [
+        "$random",
+        "$random(0)",
+        "$random(2,1)",
+        "$random(1",
+        "$padding(9999999)",
+    ] {
+        assert!(
+            variables().substitute(&text.into(), None).is_err(),
+            "{text}"
+        );
+    }
+}
