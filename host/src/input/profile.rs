@@ -10,6 +10,7 @@
 mod diagnostic;
 mod flags_and_defaults;
 mod parse;
+mod request_entry;
 mod request_kind;
 mod runner_group_spec;
 mod serialize;
@@ -28,7 +29,8 @@ use http::HeaderValue;
 use jiff::SignedDuration;
 use kperf_cluster::access::grant::Grant;
 use kperf_text::file::{self, Kind};
-pub use parse::{PROFILE_KEYS, SPEC_KEYS, request_keys};
+pub use parse::{PROFILE_KEYS, SPEC_KEYS};
+pub use request_entry::{REQUEST_PLUGIN, request_keys};
 pub use request_kind::{REQUEST_KINDS, RequestKind};
 pub use runner_group_spec::{
     GROUP_KEYS, GroupFile, MAX_REPORT_PARTS, MAX_RUNNERS, parse_group, read_group,
@@ -37,6 +39,7 @@ use serde_json::Value;
 use yaml_document::Document;
 pub use yaml_document::{from_yaml, yaml_to_json};
 
+use super::status_pattern::StatusPattern;
 use crate::plugins::{file_access::FileAccess, lockfile::Lock};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -131,6 +134,38 @@ pub struct LoadSpec {
     pub path: String,
 }
 
+impl LoadSpec {
+    /// Returns whether an entry has `request` or `steps`. kperf cannot read such a spec.
+    pub fn uses_iteration_keys(&self) -> bool {
+        self.entries.iter().any(|entry| entry.form.is_iteration())
+    }
+}
+
+/// The key with which an entry of `requests` selects its generator.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum EntryForm {
+    Request,
+    Steps,
+    /// One of kperf's request kinds.
+    Kind(&'static RequestKind),
+    Plugin,
+}
+
+impl EntryForm {
+    fn key(self) -> &'static str {
+        match self {
+            Self::Request => "request",
+            Self::Steps => "steps",
+            Self::Kind(kind) => kind.key,
+            Self::Plugin => "plugin",
+        }
+    }
+
+    fn is_iteration(self) -> bool {
+        matches!(self, Self::Request | Self::Steps)
+    }
+}
+
 #[derive(Clone, Debug, PartialEq)]
 pub struct RequestSpec {
     /// Weight relative to the other entries of the spec. An entry with 0 shares is never sent.
@@ -139,19 +174,38 @@ pub struct RequestSpec {
     pub plugin: PluginRef,
     /// The plugin's configuration, if any.
     pub config: Option<Value>,
+    /// Replaces the name that the generator gives its series.
+    pub name: Option<String>,
+    /// The statuses that count as successes. If empty, the generator decides.
+    pub expect: Vec<StatusPattern>,
     /// The key path in the profile, such as `specs[0].requests[2]`.
     pub path: String,
     /// The key path of the configuration, such as `specs[0].requests[2].staleList`.
     config_path: String,
     /// Configuration keys that were written with a legacy name, as pairs of current name and legacy name.
     legacy_keys: Vec<(&'static str, &'static str)>,
-    /// kperf's name for the request kind. `None` for a `plugin:` entry.
-    kind: Option<&'static str>,
+    form: EntryForm,
     /// The plugin name as written.
     written_name: String,
 }
 
 impl RequestSpec {
+    /// An entry with one share, and without a configuration or a location.
+    fn new(form: EntryForm, plugin: &str) -> Self {
+        Self {
+            shares: 1,
+            plugin: PluginRef::Builtin(plugin.to_owned()),
+            config: None,
+            name: None,
+            expect: Vec::new(),
+            path: String::new(),
+            config_path: String::new(),
+            legacy_keys: Vec::new(),
+            form,
+            written_name: plugin.to_owned(),
+        }
+    }
+
     /// The plugin name as written in the profile.
     pub fn written_name(&self) -> &str {
         &self.written_name
@@ -206,14 +260,8 @@ impl Profile {
     /// The profile for `--plugin NAME`: one spec with one entry. All other settings come from flags.
     pub fn for_plugin(name: &str, config: Option<Value>) -> Self {
         let entry = RequestSpec {
-            shares: 1,
-            plugin: PluginRef::Builtin(name.to_owned()),
             config,
-            path: String::new(),
-            config_path: String::new(),
-            legacy_keys: Vec::new(),
-            kind: None,
-            written_name: name.to_owned(),
+            ..RequestSpec::new(EntryForm::Plugin, name)
         };
         Self {
             description: String::new(),
@@ -236,7 +284,7 @@ impl Profile {
             if let Some(name) = new_name(entry) {
                 entry.written_name = name;
                 // If a file replaces one of kperf's request kinds, the entry must name that file.
-                entry.kind = None;
+                entry.form = EntryForm::Plugin;
             }
         }
     }

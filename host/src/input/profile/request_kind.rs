@@ -2,7 +2,7 @@
 //!
 //! Only key names are listed here, for line numbers and suggestions. The plugin validates the values.
 
-#[derive(Debug)]
+#[derive(Debug, PartialEq, Eq)]
 pub struct RequestKind {
     /// kperf's name for the kind.
     pub key: &'static str,

@@ -5,7 +5,8 @@ use std::time::Duration;
 use kperf_engine::config::PhaseConfig;
 use serde_yaml::{Mapping, Value as Yaml};
 
-use super::{LoadSpec, Profile, RequestSpec, ResolvedProfile};
+use super::{EntryForm, LoadSpec, Profile, RequestSpec, ResolvedProfile};
+use crate::input::status_pattern::StatusPattern;
 
 impl Profile {
     /// Writes YAML that resolves to `resolved`. kperf can read the result too, unless it has `plugin` entries. Plugin
@@ -81,20 +82,32 @@ fn write_duration(duration: Duration) -> Yaml {
 fn write_entry(entry: &RequestSpec) -> Result<Yaml, serde_yaml::Error> {
     let mut map = Mapping::new();
     map.insert("shares".into(), entry.shares.into());
+    if let Some(name) = &entry.name {
+        map.insert("name".into(), name.clone().into());
+    }
+    if !entry.expect.is_empty() {
+        let statuses = entry.expect.iter().map(|pattern| match *pattern {
+            StatusPattern::Status(status) => Yaml::from(status),
+            StatusPattern::Class(digit) => format!("{digit}xx").into(),
+        });
+        map.insert("expect".into(), Yaml::Sequence(statuses.collect()));
+    }
     let config = entry
         .config
         .as_ref()
         .map(serde_yaml::to_value)
         .transpose()?;
-    match entry.kind {
-        Some(kind) => {
-            map.insert(kind.into(), config.unwrap_or(Yaml::Mapping(Mapping::new())));
-        }
-        None => {
+    match (entry.form, config) {
+        (EntryForm::Plugin, config) => {
             map.insert("plugin".into(), entry.written_name.clone().into());
-            if let Some(config) = config {
-                map.insert("config".into(), config);
-            }
+            map.extend(config.map(|config| (Yaml::from("config"), config)));
+        }
+        (EntryForm::Steps, Some(Yaml::Mapping(workflow))) => map.extend(workflow),
+        (form, config) => {
+            map.insert(
+                form.key().into(),
+                config.unwrap_or(Yaml::Mapping(Mapping::new())),
+            );
         }
     }
     Ok(Yaml::Mapping(map))

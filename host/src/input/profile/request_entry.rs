@@ -1,0 +1,343 @@
+//! Parses the entries of a spec's `requests`.
+
+use std::path::Path;
+
+use serde_json::{Map, Value};
+use serde_yaml::{Mapping, Value as Yaml};
+
+use super::{
+    EntryForm, PluginRef, RequestSpec,
+    request_kind::{REQUEST_KINDS, RequestKind},
+    source_map,
+    yaml_fields::{FieldReader, get_non_null},
+};
+use crate::{input::status_pattern::StatusPattern, plugins};
+
+/// The built-in plugin behind the keys `request` and `steps`.
+pub const REQUEST_PLUGIN: &str = "request";
+/// Maximum length of an entry's `name`, which labels its metrics.
+const MAX_NAME_BYTES: usize = 200;
+
+/// Returns the keys of an entry of `requests`.
+pub fn request_keys() -> Vec<&'static str> {
+    let mut keys = vec!["shares", "name", "expect"];
+    keys.extend(entry_forms().map(EntryForm::key));
+    keys.extend(["sha256", "config"]);
+    keys
+}
+
+fn entry_forms() -> impl Iterator<Item = EntryForm> {
+    [EntryForm::Request, EntryForm::Steps]
+        .into_iter()
+        .chain(REQUEST_KINDS.iter().map(EntryForm::Kind))
+        .chain([EntryForm::Plugin])
+}
+
+impl FieldReader<'_> {
+    pub(super) fn entries(&mut self, path: &str, map: &Mapping) -> Vec<RequestSpec> {
+        let path = source_map::key_path(path, "requests");
+        let items = match get_non_null(map, "requests") {
+            Some(Yaml::Sequence(items)) if !items.is_empty() => items,
+            None | Some(Yaml::Sequence(_)) => {
+                self.add_problem(&path, "at least one request is required");
+                return Vec::new();
+            }
+            Some(Yaml::Number(_)) => {
+                self.add_problem(
+                    &path,
+                    "must be a list of requests; to set the number of requests, use `total`",
+                );
+                return Vec::new();
+            }
+            Some(_) => {
+                self.add_problem(&path, "must be a list of requests");
+                return Vec::new();
+            }
+        };
+        let problems_before = self.problems.len();
+        let entries: Vec<_> = items
+            .iter()
+            .enumerate()
+            .filter_map(|(index, value)| self.entry(&source_map::item_path(&path, index), value))
+            .collect();
+        if self.problems.len() == problems_before && entries.iter().all(|entry| entry.shares == 0) {
+            self.add_problem(
+                &path,
+                "all shares are 0, so nothing would be sent; set `shares` above 0 for at least one request",
+            );
+        }
+        entries
+    }
+
+    fn entry(&mut self, path: &str, value: &Yaml) -> Option<RequestSpec> {
+        let Yaml::Mapping(map) = value else {
+            self.add_problem(
+                path,
+                "empty request value; expected a mapping with `request`, `steps`, a request type (such as `staleList`) or `plugin`",
+            );
+            return None;
+        };
+        let all_known = self.check_keys(path, map, &request_keys());
+        let forms: Vec<_> = entry_forms()
+            .filter(|form| get_non_null(map, form.key()).is_some())
+            .collect();
+        let shares = self.shares(path, map, forms.iter().any(|form| form.is_iteration()));
+        let name = self.entry_name(path, map);
+        let expect = self.expected_statuses(path, map);
+        let entry = match forms.as_slice() {
+            [EntryForm::Request] => self.request_entry(path, map)?,
+            [EntryForm::Steps] => self.steps_entry(path, map, name.as_deref())?,
+            [EntryForm::Kind(kind)] => self.kind_entry(path, map, kind)?,
+            [EntryForm::Plugin] => self.plugin_entry(path, map)?,
+            [] => {
+                // A misspelt kind was already reported as an unknown key.
+                if all_known || self.lenient {
+                    self.add_problem(
+                        path,
+                        "empty request value; expected `request`, `steps`, one of kperf's request types, such as `staleList`, or `plugin`",
+                    );
+                }
+                return None;
+            }
+            _ => {
+                let keys: Vec<_> = forms.iter().map(|form| form.key()).collect();
+                self.add_problem(
+                    path,
+                    format!(
+                        "{} are in the same item of `requests`; use a separate list item for each",
+                        keys.join(" and ")
+                    ),
+                );
+                return None;
+            }
+        };
+        for key in ["config", "sha256"] {
+            if entry.form != EntryForm::Plugin && get_non_null(map, key).is_some() {
+                self.add_problem(
+                    &source_map::key_path(path, key),
+                    "is only valid with `plugin`; nest the keys of a kperf request under its request type, such as `staleList`",
+                );
+            }
+        }
+        Some(RequestSpec {
+            shares,
+            // The name of a workflow is part of its configuration.
+            name: name.filter(|_| entry.form != EntryForm::Steps),
+            expect,
+            ..entry
+        })
+    }
+
+    fn entry_name(&mut self, path: &str, map: &Mapping) -> Option<String> {
+        let name = self.string(path, map, "name")?;
+        if name.trim().is_empty() || name.len() > MAX_NAME_BYTES || name.contains(char::is_control)
+        {
+            self.add_problem(
+                &source_map::key_path(path, "name"),
+                format!("must be one line of 1 to {MAX_NAME_BYTES} bytes"),
+            );
+        }
+        Some(name)
+    }
+
+    /// Reads `expect`: a status, a class of statuses, or a list of them.
+    fn expected_statuses(&mut self, path: &str, map: &Mapping) -> Vec<StatusPattern> {
+        let path = source_map::key_path(path, "expect");
+        match get_non_null(map, "expect") {
+            None => Vec::new(),
+            Some(Yaml::Sequence(items)) => {
+                if items.is_empty() {
+                    self.add_problem(&path, "must list at least one status, such as 404 or 2xx");
+                }
+                let items = items.iter().enumerate();
+                items
+                    .filter_map(|(index, item)| {
+                        self.status(&source_map::item_path(&path, index), item)
+                    })
+                    .collect()
+            }
+            Some(value) => self.status(&path, value).into_iter().collect(),
+        }
+    }
+
+    fn status(&mut self, path: &str, value: &Yaml) -> Option<StatusPattern> {
+        let text = match value {
+            Yaml::Number(number) => number.to_string(),
+            other => other.as_str().unwrap_or_default().to_owned(),
+        };
+        text.parse()
+            .map_err(|message: String| self.add_problem(path, message))
+            .ok()
+    }
+
+    /// As in kperf, an entry without `shares` is never sent, unless it has a key that kperf does not know.
+    fn shares(&mut self, path: &str, map: &Mapping, defaults_to_one: bool) -> u32 {
+        let shares = self
+            .integer(path, map, "shares")
+            .unwrap_or(defaults_to_one.into());
+        u32::try_from(shares).unwrap_or_else(|_| {
+            let message = if shares < 0 {
+                format!("shares({shares}) requires >= 0")
+            } else {
+                format!("shares({shares}) must be at most {}", u32::MAX)
+            };
+            self.add_problem(&source_map::key_path(path, "shares"), message);
+            0
+        })
+    }
+
+    fn request_entry(&mut self, path: &str, map: &Mapping) -> Option<RequestSpec> {
+        let config_path = source_map::key_path(path, "request");
+        let Some(value @ Yaml::Mapping(fields)) = get_non_null(map, "request") else {
+            self.add_problem(
+                &config_path,
+                "must be a mapping, such as `{method: GET, path: /version}`",
+            );
+            return None;
+        };
+        for key in ["name", "expect"] {
+            if get_non_null(map, key).is_some() && get_non_null(fields, key).is_some() {
+                self.add_problem(
+                    &source_map::key_path(path, key),
+                    "is also set below `request`; remove one of them",
+                );
+            }
+        }
+        Some(RequestSpec {
+            config: Some(self.json(&config_path, value)?),
+            path: path.to_owned(),
+            config_path,
+            ..RequestSpec::new(EntryForm::Request, REQUEST_PLUGIN)
+        })
+    }
+
+    fn steps_entry(
+        &mut self,
+        path: &str,
+        map: &Mapping,
+        name: Option<&str>,
+    ) -> Option<RequestSpec> {
+        let steps_path = source_map::key_path(path, "steps");
+        let Some(steps @ Yaml::Sequence(_)) = get_non_null(map, "steps") else {
+            self.add_problem(&steps_path, "must be a list of steps");
+            return None;
+        };
+        let mut config = Map::new();
+        config.extend(name.map(|name| ("name".to_owned(), name.into())));
+        config.insert("steps".to_owned(), self.json(&steps_path, steps)?);
+        Some(RequestSpec {
+            config: Some(Value::Object(config)),
+            path: path.to_owned(),
+            config_path: path.to_owned(),
+            ..RequestSpec::new(EntryForm::Steps, REQUEST_PLUGIN)
+        })
+    }
+
+    fn plugin_entry(&mut self, path: &str, map: &Mapping) -> Option<RequestSpec> {
+        let mut name = match get_non_null(map, "plugin")? {
+            Yaml::String(name) if !name.trim().is_empty() => name.clone(),
+            _ => {
+                self.add_problem(
+                    &source_map::key_path(path, "plugin"),
+                    "must be the name of a built-in plugin, the path of a .wasm file, or a registry reference",
+                );
+                return None;
+            }
+        };
+        if let Some(digest) = self.string(path, map, "sha256") {
+            if plugins::is_reference(&name) {
+                self.add_problem(
+                    &source_map::key_path(path, "sha256"),
+                    "is only valid for plugin files; put the digest in the reference, as printed by `kperf-host plugin pull`: oci://HOST/NAME@sha256:DIGEST",
+                );
+                return None;
+            }
+            name = plugins::with_digest(&name, &digest);
+        }
+        let config_path = source_map::key_path(path, "config");
+        let config = match get_non_null(map, "config") {
+            None => None,
+            Some(value @ Yaml::Mapping(_)) => self.json(&config_path, value),
+            Some(_) => {
+                self.add_problem(&config_path, "must be a mapping");
+                None
+            }
+        };
+        Some(RequestSpec {
+            plugin: self.plugin_ref(&name),
+            config,
+            path: path.to_owned(),
+            config_path,
+            ..RequestSpec::new(EntryForm::Plugin, &name)
+        })
+    }
+
+    /// A name that contains `/` is a path. A name that ends in `.wasm` is a path too, unless the file does not exist
+    /// and a built-in plugin has that name. Any other name refers to a built-in plugin.
+    fn plugin_ref(&self, name: &str) -> PluginRef {
+        if plugins::is_reference(name) {
+            return PluginRef::Reference(name.to_owned());
+        }
+        let directory = self.document.file.parent().unwrap_or(Path::new(""));
+        let unpinned = plugins::strip_digest(name);
+        let is_file = |file_name: &str| {
+            directory.join(file_name).is_file() || kperf_plugins::find(file_name).is_none()
+        };
+        match unpinned.strip_suffix(".wasm") {
+            _ if unpinned.contains('/') => PluginRef::Path(directory.join(name)),
+            Some(_) if is_file(unpinned) => PluginRef::Path(directory.join(name)),
+            Some(stem) => PluginRef::Builtin(name.replacen(unpinned, stem, 1)),
+            None => PluginRef::Builtin(name.to_owned()),
+        }
+    }
+
+    fn kind_entry(
+        &mut self,
+        path: &str,
+        map: &Mapping,
+        kind: &'static RequestKind,
+    ) -> Option<RequestSpec> {
+        let config_path = source_map::key_path(path, kind.key);
+        let Some(Yaml::Mapping(fields)) = get_non_null(map, kind.key) else {
+            self.add_problem(&config_path, "must be a mapping");
+            return None;
+        };
+        let known = kind.keys();
+        self.check_keys(&config_path, fields, &known);
+        let mut config = Map::new();
+        let mut legacy_keys = Vec::new();
+        for &key in &known {
+            // Null means unset, as in kperf.
+            let Some(value) = get_non_null(fields, key) else {
+                continue;
+            };
+            let field_path = source_map::key_path(&config_path, key);
+            let legacy_pair = kind.legacy_keys.iter().find(|(legacy, _)| *legacy == key);
+            let name = legacy_pair.map_or(key, |(_, current)| current);
+            let value = if kind.string_keys.contains(&name) {
+                self.string(&config_path, fields, key).map(Value::String)
+            } else {
+                self.json(&field_path, value)
+            };
+            if legacy_pair.is_some() && config.contains_key(name) {
+                self.add_problem(
+                    &field_path,
+                    format!("is a legacy name for `{name}`; remove one of them"),
+                );
+            }
+            if let Some(&(legacy, current)) = legacy_pair {
+                legacy_keys.push((current, legacy));
+            }
+            if let Some(value) = value {
+                config.insert(name.to_owned(), value);
+            }
+        }
+        Some(RequestSpec {
+            config: Some(Value::Object(config)),
+            path: path.to_owned(),
+            config_path,
+            legacy_keys,
+            ..RequestSpec::new(EntryForm::Kind(kind), kind.plugin)
+        })
+    }
+}
