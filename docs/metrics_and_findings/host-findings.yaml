@@ -62,11 +62,15 @@
     - code: target/forbidden
       severity: [warning]
       meaning: "Every request failed with 403."
-      fix: "`--dry-run` lists the missing RBAC permissions."
+      fix: "`--dry-run` lists the missing RBAC permissions. If admission is meant to deny the requests, list 403 under `expect`."
     - code: target/failures
       severity: [warning]
       meaning: "At least 1% of the requests failed. Percentiles exclude failures other than timeouts."
-      fix: "Check the [error classes](../guides/troubleshooting.md#error-classes), and set a threshold on `errors ratio`."
+      fix: "Check the [error classes](../guides/troubleshooting.md#error-classes), and set a threshold on `errors ratio`. List an intended status under `expect`."
+    - code: workflow/failures
+      severity: [warning]
+      meaning: "Iterations of a workflow failed. The message has the most frequent reason."
+      fix: "Check the reasons in the table of workflows, and set a threshold on `workflow_error_ratio`."
     - code: target/content-type
       severity: [warning]
       meaning: "A 2xx response was not an API response."

@@ -28,6 +28,23 @@
     - {name: user_failed, unit: count, labels: [user], meaning: "Requests that failed."}
     - {name: user_rejected, unit: count, labels: [user], meaning: "Requests that failed with HTTP 429."}
 
+- title: Workflows and generator counters
+  reported_in: load tests
+  example: workflow{name="read-modify-write"} p99 <= 1s
+  by: [host]
+  in: [run, phase]
+  notes: >-
+    An iteration of a [workflow](../guides/workflows.md) that the end of the load cuts short is started, but has neither
+    succeeded nor failed. `merge` adds up the counts, and recomputes the ratio and the rate.
+  metrics:
+    - {name: workflow, in: [distributions], labels: [name], meaning: "Time from the scheduled start of an iteration to its last response, including think time and retries. Covers successes and timeouts; other failed iterations are `missing`."}
+    - {name: workflow_started, unit: count, labels: [name], meaning: "Iterations started."}
+    - {name: workflow_succeeded, unit: count, labels: [name], meaning: "Iterations that succeeded."}
+    - {name: workflow_failed, unit: count, labels: [name, reason], meaning: "Iterations that failed, by reason."}
+    - {name: workflow_error_ratio, unit: ratio, labels: [name], meaning: "Failed iterations divided by those that succeeded or failed."}
+    - {name: iteration_rate, unit: iterations-per-second, meaning: "Workflows and plain requests started per second, which is what `rate` sets. Only for loads with workflows."}
+    - {name: generator_counter, unit: count, labels: [name], meaning: "A counter that a generator plugin reports."}
+
 - title: Throughput and load generator
   reported_in: load tests
   example: achieved_rate >= 950
@@ -35,7 +52,7 @@
   in: [phase]
   notes: "`merge` adds up `cpu`, recomputes the rates and `cpu_per_request`, and keeps the worst runner's value of the others."
   metrics:
-    - {name: achieved_rate, in: [run, phase], unit: requests-per-second, meaning: "Requests sent per second, including those that failed."}
+    - {name: achieved_rate, in: [run, phase], unit: requests-per-second, meaning: "Requests sent per second, including those that failed and every step of a workflow."}
     - {name: received_rate, in: [run], unit: bytes-per-second, meaning: "Response bodies, as received on the wire."}
     - {name: cpu, unit: seconds, meaning: "CPU time of the load generator's threads."}
     - {name: cpu_per_request, unit: seconds, meaning: "`cpu` divided by the requests sent."}
@@ -58,12 +75,14 @@
   in: [phase-counters]
   notes: Counters have no labels. A threshold applies to the sum over all phases and runners.
   metrics:
-    - {name: intended, meaning: "Scheduled requests."}
+    - {name: intended, meaning: "Scheduled iterations: plain requests and whole workflows."}
     - {name: sent, meaning: "Requests sent. A retried request counts once."}
     - {name: succeeded, in: [series], prometheus: 'kperf_requests_total{result="success"}', meaning: "Requests that succeeded."}
     - {name: failed, in: [series], prometheus: 'kperf_requests_total{result="failure"}', meaning: "Requests that failed."}
+    - {name: follow_up_steps, in: [phase-counters, series-counters], meaning: "Requests of workflows after the first step, including repeated steps. They are part of `sent`."}
+    - {name: status_NNN, in: [series-counters], meaning: "Successes with the HTTP status NNN, such as `status_403`. Only for requests with `expect`."}
     - {name: late, in: [phase-counters, series-counters], meaning: "Requests sent more than 1 ms (or one `--tick`, if longer) after their scheduled time."}
-    - {name: dropped, meaning: "Scheduled requests that were never sent, because the backlog was full or the phase was over."}
+    - {name: dropped, meaning: "Scheduled iterations that were never started, because the backlog was full or the phase was over."}
     - {name: retries, in: [phase-counters, series-counters], meaning: "Retries after a 429 or 5xx response."}
     - {name: resent, meaning: "Requests sent again because the server had not processed them."}
     - {name: stream_waits, in: [phase-counters, series-counters], meaning: "Requests that waited for an HTTP/2 stream."}

@@ -7,6 +7,8 @@
 //! | [`interval_buffer`] | stores the intervals of a run of any length |
 //! | [`series_aggregation`] | aggregates series |
 //! | [`user_results`] | reports the results of a load by user |
+//! | [`workflow_results`] | reports the results of workflows and the counters of generators |
+//! | [`response_counts`] | counts the responses whose duration the client and the server measure |
 //! | [`traffic_summary`] | ranks the users, user agents and request types of recorded traffic |
 //! | [`merge`] | merges the reports of many runners |
 //! | [`threshold`] | parses thresholds and evaluates them on a report |
@@ -24,9 +26,11 @@ pub mod merge;
 mod ordered_map;
 pub mod overall_result;
 pub mod report_builder;
+pub mod response_counts;
 pub mod series_aggregation;
 pub mod statistics;
 pub mod terminal_summary;
 pub mod threshold;
 pub mod traffic_summary;
 pub mod user_results;
+pub mod workflow_results;

@@ -9,6 +9,7 @@ use run_result::{GENERATOR_SATURATED, ThresholdStatus, is_comparison};
 use crate::{
     report_builder::{HIGH_ERROR_RATIO, PLUGIN_FAILURE_PREFIX, TARGET_UNREACHABLE},
     threshold::ThresholdSpec,
+    workflow_results::WORKFLOW_FAILURES,
 };
 
 /// Facts that affect the result but are not in the report.
@@ -275,6 +276,8 @@ fn caveat(report: &Report) -> String {
         )
     } else if error_ratio >= HIGH_ERROR_RATIO {
         format!("{:.1} % of the requests failed", error_ratio * 100.0)
+    } else if let Some(message) = finding_message(report, WORKFLOW_FAILURES) {
+        message
     } else {
         String::new()
     }

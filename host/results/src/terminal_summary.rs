@@ -18,6 +18,7 @@ mod server_metrics;
 mod thresholds;
 mod traffic;
 mod users;
+mod workflows;
 
 use kperf_report::Report;
 
@@ -43,6 +44,7 @@ pub fn render_report(report: &Report, style: Style) -> String {
     out.fields(&setup);
     phase_tables::write_loads(report, &mut out);
     loads::write_totals(report, &mut out);
+    workflows::write(report, &mut out);
     users::write(report, &mut out);
     write_breakdown(report, &mut out);
     phase_tables::write_bulks(report, &mut out);

@@ -34,6 +34,7 @@ use crate::{
     histogram,
     report_builder::WATCH_DELIVERY,
     user_results::{USER_FAILED, USER_REJECTED, USER_RESPONSE, USER_SENT},
+    workflow_results,
 };
 
 mod errors_under_saturation;
@@ -42,6 +43,7 @@ mod selector;
 mod selector_inspection;
 mod server_metric_names;
 mod unit;
+mod workflows;
 
 pub use parse::ParseError;
 pub use server_metric_names::{SERVER_LABELS, SERVER_METRICS};
@@ -289,7 +291,8 @@ impl ThresholdSpec {
         let selector = match &self.subject {
             Subject::Latency(selector, _) => selector,
             Subject::Named(selector) => {
-                return missing_objects_reason(selector.distributions(report));
+                return workflows::missing_iterations_reason(selector, report, allowed_missing)
+                    .or_else(|| missing_objects_reason(selector.distributions(report)));
             }
             Subject::Errors(_) => return None,
         };
@@ -394,7 +397,7 @@ fn missing_objects_reason<'a>(
     ))
 }
 
-/// Fraction of the scheduled requests that were never sent because the server was too slow or unreachable, in the
+/// Fraction of the scheduled iterations that were never started because the server was too slow or unreachable, in the
 /// phases with any of these series. Always below 1; a very small fraction counts as 0.
 fn never_sent_ratio(report: &Report, series: &[&Series]) -> f64 {
     /// Up to this fraction may be dropped at the end of a phase if the load generator's machine is busy, so it is not
@@ -412,7 +415,10 @@ fn never_sent_ratio(report: &Report, series: &[&Series]) -> f64 {
         .filter(|phase| series.iter().any(|wanted| phase_has_series(phase, wanted)))
         .fold((0, 0), |(dropped, sent), phase| {
             let never_sent = phase.counter(counter::DROPPED);
-            (dropped + never_sent, sent + phase.overall.sent)
+            (
+                dropped + never_sent,
+                sent + workflow_results::iterations(phase),
+            )
         });
     let ratio = dropped as f64 / (dropped + sent).max(1) as f64;
     if ratio > NEGLIGIBLE && sent > 0 {

@@ -121,7 +121,8 @@ pub struct SearchArgs {
     pub file: Option<PathBuf>,
     /// Threshold that each step must pass, as for `run`.
     ///
-    /// Applies in addition to the profile's thresholds [default: `response p99 < 1s` and `errors ratio < 0.1%`; for
+    /// Applies in addition to the profile's thresholds [default: `response p99 < 1s` and `errors ratio < 0.1%`; with
+    /// `steps`, also `workflow_error_ratio < 0.1%`; for
     /// pods, `pod_startup p99 < 5s`]. Repeatable.
     #[arg(long = "threshold", value_name = "EXPRESSION", help_heading = "Search")]
     pub thresholds: Vec<String>,

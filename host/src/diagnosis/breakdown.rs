@@ -47,6 +47,8 @@ pub(super) enum Ambiguity {
     NoMetrics,
     /// Watches, proxied requests, and series that mix request types.
     UntimedRequests,
+    /// Expected statuses that the server sends before its timer starts.
+    RejectedRequests,
     /// The scraped servers counted fewer requests than the run sent.
     UncountedRequests,
     /// Other clients sent many requests of the same type.
@@ -110,6 +112,9 @@ impl<'a> Breakdown<'a> {
                 _ => {
                     let ambiguity = match key {
                         _ if window.servers.instances.is_empty() => Ambiguity::NoMetrics,
+                        _ if client.unhandled(0.0) > client.requests / 2.0 && key.is_some() => {
+                            Ambiguity::RejectedRequests
+                        }
                         Some(key) if server_time::is_timed(key) => Ambiguity::UncountedRequests,
                         _ => Ambiguity::UntimedRequests,
                     };
@@ -152,7 +157,8 @@ impl<'a> Breakdown<'a> {
     /// Splits the mean service time of the run's requests of one type. All time outside the server's timer is provisionally
     /// `network`.
     fn split_service_time(&mut self, sent: &ClientTotals, server: &ServerTime) -> ComponentTimes {
-        let expected = sent.requests + sent.extra_pages;
+        let unhandled = sent.unhandled(server.requests);
+        let expected = sent.requests + sent.extra_pages - unhandled;
         let tolerance = expected * COUNT_TOLERANCE + COUNT_SLACK;
         let missing = expected - server.requests;
         let service = sent.service_seconds / sent.requests;
@@ -171,6 +177,10 @@ impl<'a> Breakdown<'a> {
             outside -= doubtful;
         } else if missing > tolerance + sent.timeouts {
             self.leave_unattributed(&mut times, outside, Ambiguity::UncountedRequests);
+            return times;
+        }
+        if unhandled > tolerance {
+            self.leave_unattributed(&mut times, outside, Ambiguity::RejectedRequests);
             return times;
         }
         if missing > 0.0 && sent.timeouts > 0.0 {

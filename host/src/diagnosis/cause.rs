@@ -149,7 +149,7 @@ impl<'a> Diagnosis<'a> {
     fn are_responses_slow(&self) -> bool {
         let load = self.measured.load;
         let sent = load.counter(counter::SENT).max(1.0);
-        let shortfall = 1.0 + load.counter(counter::DROPPED) / sent;
+        let shortfall = 1.0 + load.never_sent() / sent;
         self.baseline.is_some_and(|baseline| {
             let needed = baseline.mean_service_time() * shortfall * MIN_SERVICE_GROWTH;
             self.measured.mean_service_time() >= needed

@@ -3,15 +3,22 @@
 use std::collections::BTreeMap;
 
 use kperf_cluster::server_metrics::RequestKey;
-use kperf_engine::phase_result::{counter, reaches_handler};
+use kperf_engine::phase_result::counter;
 use kperf_report::{Histogram, Phase, Series};
-use kperf_results::series_aggregation::sum_by_name;
+use kperf_results::{
+    response_counts::ResponseCounts, series_aggregation::sum_by_name, workflow_results,
+};
+use run_result::workflow::Workflow;
 
-/// Sums over the requests whose duration both the client and the server measure. Counts are fractional, because an
+/// Sums over the requests whose duration the client measures. Counts are fractional, because an
 /// interval may lie partly outside a window.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) struct ClientTotals {
     pub(super) requests: f64,
+    /// See [`ResponseCounts::rejected`].
+    pub(super) rejected: f64,
+    /// See [`ResponseCounts::forbidden`].
+    pub(super) forbidden: f64,
     /// Each page of a list is a request to the server.
     pub(super) extra_pages: f64,
     pub(super) timeouts: f64,
@@ -25,15 +32,12 @@ impl ClientTotals {
         let count = |name| series.counters.get(name).copied().unwrap_or(0) as f64;
         let seconds = |times: &Histogram| times.mean_ns * times.count as f64 / 1e9;
         let failed_seconds = count(counter::FAILED_SERVICE_US) / 1e6;
-        let failures = series.errors.iter().filter(|(key, _)| {
-            let status = key.strip_prefix("http/").and_then(|code| code.parse().ok());
-            // Bulks do not measure the time of failed requests.
-            failed_seconds > 0.0 && status.is_some_and(reaches_handler)
-        });
-        let failures: u64 = failures.map(|(_, count)| count).sum();
+        let counts = ResponseCounts::from_series(series);
         let (response, service) = (&series.response_time, &series.service_time);
         Self {
-            requests: response.count.saturating_add(failures) as f64,
+            requests: counts.timed as f64,
+            rejected: counts.rejected as f64,
+            forbidden: counts.forbidden as f64,
             extra_pages: count(counter::EXTRA_PAGES),
             timeouts: response.count.saturating_sub(series.succeeded) as f64,
             service_seconds: seconds(service) + failed_seconds,
@@ -41,8 +45,17 @@ impl ClientTotals {
         }
     }
 
+    /// Returns the number of requests that did not reach a handler, given that the server timed `served` requests. A 403
+    /// is attributed to the authoriser only as far as the server's count lacks it.
+    pub(super) fn unhandled(&self, served: f64) -> f64 {
+        let uncounted = self.requests + self.extra_pages - self.rejected - served;
+        self.rejected + uncounted.min(self.forbidden).max(0.0)
+    }
+
     pub(crate) fn add_scaled(&mut self, other: &Self, factor: f64) {
         self.requests += other.requests * factor;
+        self.rejected += other.rejected * factor;
+        self.forbidden += other.forbidden * factor;
         self.extra_pages += other.extra_pages * factor;
         self.timeouts += other.timeouts * factor;
         self.service_seconds += other.service_seconds * factor;
@@ -90,6 +103,25 @@ impl<'a> Load<'a> {
     pub(super) fn counter(&self, name: &str) -> f64 {
         let counts = self.phases.iter().map(|phase| phase.counter(name) as f64);
         counts.sum()
+    }
+
+    /// Estimates the requests that were never sent. A dropped iteration stands for the mean number of requests in an
+    /// iteration.
+    pub(super) fn never_sent(&self) -> f64 {
+        let requests = self.phases.iter().map(|phase| {
+            let steps =
+                phase.overall.sent as f64 / workflow_results::iterations(phase).max(1) as f64;
+            phase.counter(counter::DROPPED) as f64 * steps.max(1.0)
+        });
+        requests.sum()
+    }
+
+    pub(super) fn failed_workflows(&self) -> u64 {
+        let metrics = self.phases.iter().flat_map(|phase| &phase.metrics);
+        Workflow::from_metrics(metrics)
+            .iter()
+            .map(Workflow::failed)
+            .sum()
     }
 
     pub(super) fn errors(&self, is_match: impl Fn(&str) -> bool) -> u64 {

@@ -251,6 +251,9 @@ impl Diagnosis<'_> {
             (Some(Ambiguity::UntimedRequests), _) => {
                 "the server has no latency metric for watches, proxied requests, or series that mix request types".to_owned()
             }
+            (Some(Ambiguity::RejectedRequests), _) => {
+                "the server does not time requests that authentication, authorisation or API Priority and Fairness rejects".to_owned()
+            }
             (Some(Ambiguity::UncountedRequests), Some(failure)) => format!("the metrics of an API server are missing: {failure}"),
             (Some(Ambiguity::UncountedRequests), None) => {
                 "`apiserver_request_duration_seconds` counted fewer requests than were sent; an API server may not have been scraped".to_owned()

@@ -1,6 +1,6 @@
 //! Decides whether a load was degraded, from all requests of a period and of its baseline.
 
-use kperf_engine::{histogram::TimeHistogram, phase_result::counter};
+use kperf_engine::histogram::TimeHistogram;
 use kperf_results::histogram::decode;
 
 use super::{cause::MIN_GENERATOR_SHARE, client_totals::Load};
@@ -50,7 +50,7 @@ pub(crate) struct RequestStats {
 
 impl RequestStats {
     fn from_load(load: &Load<'_>) -> Self {
-        let never_sent = load.counter(counter::DROPPED) as u64;
+        let never_sent = load.never_sent().round() as u64;
         let mut stats = Self {
             scheduled: never_sent,
             never_sent,
@@ -64,6 +64,8 @@ impl RequestStats {
                 .response_times
                 .add(&decode(&series.response_time).unwrap_or_default());
         }
+        // A workflow can fail although all its requests have an expected status.
+        stats.failed = stats.failed.max(load.failed_workflows());
         // A request that was never sent would have waited behind all others.
         let slowest = stats.response_times.counts().last();
         let never_sent = slowest.map(|(bucket, _)| (bucket, never_sent));

@@ -7,7 +7,7 @@ use kperf_cluster::server_metrics::BoundSide;
 use kperf_engine::{
     config::PhaseConfig,
     histogram::TimeHistogram,
-    phase_result::{Interval, counter},
+    phase_result::{Interval, Series, counter},
 };
 use kperf_text::{seconds, time};
 
@@ -45,7 +45,8 @@ pub struct LiveView {
     wants_dashboard: bool,
     dashboard: Option<Dashboard>,
     bar: Option<Bar>,
-    sent: u64,
+    /// Iterations, which `total` counts.
+    started: u64,
     failed: u64,
     elapsed: Duration,
 }
@@ -58,7 +59,7 @@ impl LiveView {
             wants_dashboard: false,
             dashboard: None,
             bar: None,
-            sent: 0,
+            started: 0,
             failed: 0,
             elapsed: Duration::ZERO,
         }
@@ -94,7 +95,7 @@ impl LiveView {
     }
 
     pub fn start_phase(&mut self, phase: &PhaseConfig) {
-        self.sent = 0;
+        self.started = 0;
         self.failed = 0;
         self.elapsed = Duration::ZERO;
         if !self.on_terminal {
@@ -122,7 +123,9 @@ impl LiveView {
     pub fn show_interval(&mut self, phase: &PhaseConfig, interval: &Interval) {
         let sent = interval.counters.get(counter::SENT).copied().unwrap_or(0);
         let failed: u64 = interval.series.iter().map(|series| series.failed).sum();
-        self.sent += sent;
+        let follow_ups = interval.counters.get(counter::FOLLOW_UP_STEPS);
+        let started = sent.saturating_sub(follow_ups.copied().unwrap_or(0));
+        self.started += started;
         self.failed += failed;
         self.elapsed += interval.length;
         let mut response_time = TimeHistogram::default();
@@ -155,10 +158,20 @@ impl LiveView {
         if failed > 0 {
             text.push_str(&format!("  {failed} failed"));
         }
+        if !interval.workflows.is_empty() {
+            let sum = |count: fn(&Series) -> u64| interval.workflows.iter().map(count).sum::<u64>();
+            text.push_str(&format!(
+                "  workflows: {} ok",
+                sum(|workflow| workflow.succeeded)
+            ));
+            if let failed @ 1.. = sum(|workflow| workflow.failed) {
+                text.push_str(&format!(", {failed} failed"));
+            }
+        }
         match &self.bar {
             Some(bar) => {
                 let done = if phase.total.is_some() {
-                    self.sent
+                    self.started
                 } else {
                     u64::try_from(self.elapsed.as_millis()).unwrap_or(u64::MAX)
                 };

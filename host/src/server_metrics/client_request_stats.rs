@@ -7,7 +7,9 @@ use kperf_engine::histogram::TimeHistogram;
 use kperf_report as report;
 
 use super::request_labels::{SeriesClass, SeriesClasses, classify_by_name};
-use kperf_results::{histogram::decode, report_builder::MeasuredPhase};
+use kperf_results::{
+    histogram::decode, report_builder::MeasuredPhase, response_counts::ResponseCounts,
+};
 
 #[derive(Debug, Default)]
 pub struct ClientRequests(pub(super) BTreeMap<RequestKey, ClientStats>);
@@ -17,6 +19,8 @@ pub(super) struct ClientStats {
     /// The number of responses that the server must have counted.
     pub(super) responses: u64,
     pub(super) succeeded: u64,
+    /// True if the service times include expected rejections, which the server's latencies may lack.
+    pub(super) has_unserved_latencies: bool,
     pub(super) service_time: TimeHistogram,
 }
 
@@ -40,48 +44,18 @@ impl ClientRequests {
     }
 
     fn add(&mut self, key: RequestKey, series: &report::Series) {
-        let client_errors: u64 = series
-            .errors
-            .iter()
-            .filter(|(class, _)| is_counted_by_server(class))
-            .map(|(_, count)| count)
-            .sum();
+        let counts = ResponseCounts::from_series(series);
         let stats = self.0.entry(key).or_insert_with(|| ClientStats {
             responses: 0,
             succeeded: 0,
+            has_unserved_latencies: false,
             service_time: TimeHistogram::default(),
         });
-        stats.responses += series.succeeded + client_errors;
+        stats.responses += counts.served;
+        stats.has_unserved_latencies |= counts.rejected + counts.forbidden > 0;
         stats.succeeded += series.succeeded;
         if let Ok(service) = decode(&series.service_time) {
             stats.service_time.add(&service);
-        }
-    }
-}
-
-fn is_counted_by_server(class: &str) -> bool {
-    class
-        .strip_prefix("http/")
-        .and_then(|code| code.parse::<u16>().ok())
-        .is_some_and(|code| (400..500).contains(&code) && !matches!(code, 401 | 403 | 429))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn server_request_metrics_include_4xx_except_401_403_429() {
-        for (class, is_counted) in [
-            ("http/404", true),
-            ("http/409", true),
-            ("http/401", false),
-            ("http/403", false),
-            ("http/429", false),
-            ("http/502", false),
-            ("connection/dial timeout", false),
-        ] {
-            assert_eq!(is_counted_by_server(class), is_counted, "{class}");
         }
     }
 }

@@ -212,6 +212,7 @@ pub(super) fn compare_with_client(
         let is_mostly_own_load = client.responses as f64 >= MIN_OWN_RATIO * server_latency.count();
         if observations.in_process
             || client.succeeded < MIN_REQUESTS
+            || client.has_unserved_latencies
             || !is_mostly_own_load
             || server_latency.count() == 0.0
         {

@@ -1,13 +1,16 @@
-//! The result of a run and of each threshold, and its diagnosis, as the terminal summary and the exporters show them.
+//! The result of a run and of each threshold, its diagnosis and its workflows, as the terminal summary and the exporters show them.
 
 mod breakdown;
 mod impact;
+mod statuses;
+pub mod workflow;
 
 use kperf_report::{EndState, Outcome, Report, Threshold};
 
 pub use self::{
     breakdown::{Breakdown, Part},
     impact::Impact,
+    statuses::{describe_successes, expected_statuses},
 };
 
 /// Code of the finding by which a benchmark that did not pass declares its result inconclusive.

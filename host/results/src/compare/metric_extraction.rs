@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, fmt, str::FromStr};
 
 use kperf_report::{Finding, Histogram, Phase, Report, Series};
+use run_result::workflow::{self, Workflow};
 
 use super::own_traffic::OwnTraffic;
 use crate::{
@@ -186,13 +187,25 @@ pub(super) fn observations(report: &Report) -> Vec<Observation> {
             .retain(|observation| observation.measure == Measure::ErrorRatio);
     }
     // The results by user repeat the requests of the loads, and further metrics would widen all confidence intervals.
+    let workflows = Workflow::from_metrics(&report.metrics);
     let distributions = report.distributions.iter();
     for distribution in distributions.filter(|distribution| !is_user_result(&distribution.name)) {
         let labels = format_labels(&distribution.labels);
         let name = format!("{}{labels}", distribution.name);
         collector.add_quantiles(&name, &distribution.times, true);
-        let (measured, missing) = (distribution.times.count, distribution.missing);
-        collector.add_error_ratio(&name, missing, measured + missing, true);
+        let workflow = workflows.iter().find(|workflow| {
+            distribution.name == workflow::LATENCY
+                && distribution.label(workflow::NAME_LABEL) == Some(&workflow.name)
+        });
+        let (failed, total) = match workflow {
+            // An iteration that timed out has a latency, but it failed.
+            Some(workflow) => (workflow.failed(), workflow.finished()),
+            None => (
+                distribution.missing,
+                distribution.times.count + distribution.missing,
+            ),
+        };
+        collector.add_error_ratio(&name, failed, total, true);
     }
     // Sum bulk operations by name, because a benchmark may have hundreds.
     let mut bulks: BTreeMap<&str, (u64, u64)> = BTreeMap::new();
@@ -305,10 +318,15 @@ impl Collector {
         let Series { failed, sent, .. } = phase.overall;
         self.add_response_times(name, &phase.overall, lags, true);
         self.add_error_ratio(name, failed, sent, true);
+        // Retries within workflows raise the rate of requests, which is no improvement.
+        let (rate_name, rate) = match phase.metric(workflow::ITERATION_RATE) {
+            Some(rate) => (format!("{name}: iterations"), Some(rate)),
+            None => (name.to_owned(), phase.metric("achieved_rate")),
+        };
         if phase.setting("rate") == Some("0")
-            && let Some(rate) = phase.metric("achieved_rate")
+            && let Some(rate) = rate
         {
-            let observation = self.add(name, Measure::Rate, rate, true);
+            let observation = self.add(&rate_name, Measure::Rate, rate, true);
             let [lag, _] = lags;
             if let Some((observation, service)) =
                 observation.zip(quantile_seconds(&phase.overall.service_time, 0.5))

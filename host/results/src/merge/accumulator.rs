@@ -23,6 +23,7 @@ use crate::{
     ordered_map::OrderedMap,
     report_builder::{rates, rfc3339},
     series_aggregation::{HistogramSum, SeriesSum, sum_by_name},
+    workflow_results::{self, WORKFLOW_FAILURES},
 };
 
 /// Maximum number of distinct phases, and likewise of distributions, plugins and thresholds. Further entries are
@@ -83,6 +84,13 @@ impl Accumulator {
             .add(runner, report.load_generator_status());
         self.ended.add(runner, report.end_state());
         self.breakdown.take_from(&mut report);
+        // The results of workflows are recomputed from the merged phases.
+        report
+            .metrics
+            .retain(|metric| !workflow_results::is_derived_from_phases(&metric.name));
+        report
+            .findings
+            .retain(|finding| finding.code != WORKFLOW_FAILURES);
         self.metrics.add(runner, report.metrics);
         self.intervals
             .add(&report.intervals, self.runners.is_empty());
@@ -165,6 +173,8 @@ impl Accumulator {
         metrics.push(self.periods.longest_runner());
         metrics.extend(self.metrics.finish(reports));
         metrics.extend(self.breakdown.finish());
+        metrics.extend(workflow_results::run_metrics(&Vec::from_iter(&phases)));
+        findings.extend(workflow_results::failure_findings(&metrics));
 
         let distributions =
             self.distributions

@@ -5,10 +5,11 @@
 
 use std::collections::BTreeMap;
 
-use kperf_engine::phase_result::{counter, reaches_handler};
 use kperf_formats::latency_component::{ADDED_LATENCY, Component};
-use kperf_report::{Metric, Report, Series};
+use kperf_report::{Metric, Report};
 use run_result::Breakdown;
+
+use crate::response_counts::ResponseCounts;
 
 #[derive(Debug, Default)]
 pub(super) struct MeanBreakdown {
@@ -23,7 +24,7 @@ pub(super) struct MeanBreakdown {
 impl MeanBreakdown {
     /// Moves the breakdown of a plain load out of the report's metrics.
     pub(super) fn take_from(&mut self, report: &mut Report) {
-        let responses = timed_responses(&report.overall) as f64;
+        let responses = ResponseCounts::from_series(&report.overall).timed as f64;
         let plain = Breakdown::from_report(report)
             .into_iter()
             .find(Breakdown::is_plain);
@@ -59,16 +60,4 @@ impl MeanBreakdown {
         });
         means.collect()
     }
-}
-
-/// Counts the responses that a breakdown averages: those with a response time, and the failures that the server timed.
-fn timed_responses(series: &Series) -> u64 {
-    // Bulks and older releases do not measure the time of failed requests.
-    let has_failure_times = series.counter(counter::FAILED_SERVICE_US) > 0;
-    let failures = series.errors.iter().filter(|(key, _)| {
-        let status = key.strip_prefix("http/").and_then(|code| code.parse().ok());
-        has_failure_times && status.is_some_and(reaches_handler)
-    });
-    let counts = failures.map(|(_, count)| *count);
-    counts.fold(series.response_time.count, u64::saturating_add)
 }

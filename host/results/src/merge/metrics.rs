@@ -1,7 +1,7 @@
 //! Merges metrics, with an aggregation that depends on the metric.
 //!
 //! CPU time and counts are summed. Quantiles, such as those of the send lag, cannot be summed, so the maximum is reported with its
-//! runner. Rates are recomputed from the sums.
+//! runner. Rates and ratios are recomputed from the sums.
 //!
 //! Other metrics have unknown semantics and are not summed; for example, several runners may report the memory of the
 //! same API server. A value that all runners report is reported once. A few different values are all reported, each
@@ -9,6 +9,7 @@
 //! `of_runners`.
 
 use kperf_report::{Labels, Metric};
+use run_result::workflow;
 
 use super::active_periods::{LONGEST_RUNNER, START_SKEW};
 use crate::{ordered_map::OrderedMap, user_results::USER_METRICS};
@@ -39,6 +40,9 @@ fn aggregation(name: &str) -> Aggregation {
         "achieved_rate" | "received_rate" | "cpu_per_request" | START_SKEW | LONGEST_RUNNER => {
             Aggregation::Derived
         }
+        workflow::ERROR_RATIO | workflow::ITERATION_RATE => Aggregation::Derived,
+        workflow::GENERATOR_COUNTER => Aggregation::Sum,
+        _ if workflow::is_count(name) => Aggregation::Sum,
         _ if USER_METRICS.contains(&name) => Aggregation::Sum,
         _ if name.starts_with("runner_") => Aggregation::Derived,
         _ => Aggregation::PerRunner,

@@ -1,6 +1,7 @@
 //! Merges one phase of all runners.
 
 use kperf_report::{Counts, EndState, Exchanges, Phase};
+use run_result::workflow::Workflow;
 
 use super::{
     active_periods::ActivePeriods,
@@ -13,6 +14,7 @@ use crate::{
     histogram::DecodeCache,
     report_builder::{achieved_rate, cpu_per_request},
     series_aggregation::{SeriesSum, SumsByName, add_counts},
+    workflow_results,
 };
 
 #[derive(Debug, Default)]
@@ -64,8 +66,10 @@ impl PhaseAccumulator {
         metrics.extend(cpu.map(|cpu| cpu_per_request(cpu, sent)));
         metrics.extend([self.periods.start_skew(), self.periods.longest_runner()]);
         metrics.extend(self.metrics.finish(self.runners));
+        let workflows = Workflow::from_metrics(&metrics);
+        metrics.extend(workflows.iter().filter_map(workflow_results::error_ratio));
         self.raw.iter_mut().for_each(raw_samples::sort);
-        Phase {
+        let mut phase = Phase {
             name,
             start_unix_us: self.periods.start_unix_us(),
             length_ns,
@@ -76,6 +80,9 @@ impl PhaseAccumulator {
             series,
             counters: self.counters,
             raw: self.raw,
-        }
+        };
+        let iteration_rate = workflow_results::iteration_rate(&[&phase]);
+        phase.metrics.extend(iteration_rate);
+        phase
     }
 }

@@ -10,7 +10,7 @@ use crate::report_builder::per_second;
 pub mod runner_metric {
     /// Number of requests sent. The label `run` is the ID of the runner's run.
     pub const SENT: &str = "runner_sent";
-    pub const FAILED: &str = "runner_failed";
+    pub const FAILURES: &str = "runner_failed";
     /// Requests sent per second.
     pub const ACHIEVED_RATE: &str = "runner_achieved_rate";
     /// p99 of the response time; missing if no request succeeded.
@@ -62,7 +62,7 @@ impl RunnerSummary {
         let rate = per_second(self.sent, self.length_ns);
         let values = [
             (runner_metric::SENT, Some(self.sent as f64), "count"),
-            (runner_metric::FAILED, Some(self.failed as f64), "count"),
+            (runner_metric::FAILURES, Some(self.failed as f64), "count"),
             (
                 runner_metric::ACHIEVED_RATE,
                 Some(rate),

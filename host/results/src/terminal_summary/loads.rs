@@ -4,15 +4,17 @@ use std::cmp::Reverse;
 
 use kperf_engine::phase_result::counter;
 use kperf_report::{Counts, LoadGeneratorStatus, Phase, Report, Series};
+use run_result::{describe_successes, workflow};
 
 use super::{
     is_benchmark,
     layout::{Field, Layout, Row, Table, Tone},
     number_format, server_metrics,
 };
-use crate::report_builder::per_second;
+use crate::{report_builder::per_second, workflow_results::has_workflows};
 
 const MAX_ERROR_CLASSES: usize = 6;
+const MAX_GENERATOR_COUNTERS: usize = 8;
 const MAX_SERIES: usize = 5;
 
 /// The counters that are shown unless they are 0, with their descriptions.
@@ -50,11 +52,16 @@ pub(super) fn setup_fields(report: &Report, verbose: bool) -> Vec<Field> {
     let setting = |name: &str| load.setting(name).unwrap_or("?");
     let count = |name, noun| kperf_text::count(number_format::group_digits(setting(name)), noun);
     let duration = number_format::nanoseconds(load.length_ns);
+    let rate_unit = if has_workflows(load) {
+        "iterations/s"
+    } else {
+        "req/s"
+    };
     let pacing = match setting("rate") {
         "0" => format!("closed loop for {duration}"),
         "replay" => format!("arrival times from the generator plugin for {duration}"),
         rate => format!(
-            "{} req/s for {duration}, open loop",
+            "{} {rate_unit} for {duration}, open loop",
             number_format::group_digits(rate)
         ),
     };
@@ -91,6 +98,7 @@ pub(super) fn write_totals(report: &Report, out: &mut Layout) {
     };
     let mut fields = request_fields(report, overall, out);
     fields.extend(load.map(|load| rate_fields(load, out)).unwrap_or_default());
+    fields.push(generator_counter_field(report, out));
     out.fields(&fields);
     // The loads of a benchmark differ on purpose, so their combined latency means little.
     if load.is_some() || !is_benchmark(report) || out.is_verbose() {
@@ -117,6 +125,10 @@ fn request_fields(report: &Report, overall: &Series, out: &Layout) -> Vec<Field>
         is_shown.then(|| format!("{} {description}", number_format::count(count)))
     });
     fields.push(Field::new("", counters.collect::<Vec<_>>().join(", ")));
+    fields.push(Field::new(
+        "Statuses",
+        describe_successes(overall, number_format::count),
+    ));
     for (index, text) in describe_errors(report, &overall.errors, out)
         .into_iter()
         .enumerate()
@@ -125,6 +137,19 @@ fn request_fields(report: &Report, overall: &Series, out: &Layout) -> Vec<Field>
         fields.push(Field::new(label, text).with_tone(Tone::Caution));
     }
     fields
+}
+
+/// Lists the counters of generator plugins: `1,200 x hit, 3 x miss`.
+fn generator_counter_field(report: &Report, out: &Layout) -> Field {
+    let counters = workflow::generator_counters(&report.metrics);
+    let shown = counters.iter().take(out.limit(MAX_GENERATOR_COUNTERS));
+    let mut texts: Vec<String> = shown
+        .map(|(name, count)| format!("{} x {name}", number_format::count(*count)))
+        .collect();
+    if let omitted @ 1.. = counters.len() - texts.len() {
+        texts.push(format!("({omitted} more with -v)"));
+    }
+    Field::new("Counters", texts.join(", "))
 }
 
 /// Describes the most frequent classes of errors, such as `40 x HTTP 429 (too many requests)`.
@@ -174,6 +199,9 @@ fn rate_fields(load: &Phase, out: &Layout) -> Vec<Field> {
         number_format::rate(load.metric("achieved_rate").unwrap_or(0.0)),
         number_format::value(per_second(received, load.length_ns), "bytes-per-second"),
     );
+    if let Some(iterations) = load.metric(workflow::ITERATION_RATE) {
+        rate = format!("{} iterations/s, {rate}", number_format::rate(iterations));
+    }
     let uncompressed = load.overall.counters.get(counter::UNCOMPRESSED_BYTES);
     if let Some(&bytes) = uncompressed.filter(|bytes| **bytes != received && out.is_verbose()) {
         let bytes = number_format::value(per_second(bytes, load.length_ns), "bytes-per-second");
@@ -236,7 +264,10 @@ fn write_series(series: &[Series], out: &mut Layout) {
     let rows = series.iter().map(|series| {
         let counts = [series.sent, series.failed].map(number_format::count);
         let latencies = number_format::quantiles(&series.response_time, &[0.5, 0.99]);
-        Row::new(&series.name, counts.into_iter().chain(latencies))
+        Row {
+            remark: describe_successes(series, number_format::count),
+            ..Row::new(&series.name, counts.into_iter().chain(latencies))
+        }
     });
     let table = Table::new("By request type", &["sent", "failed", "p50", "p99"], rows);
     out.limited_table(table, MAX_SERIES);

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use kperf_report::{Distribution, Labels, Metric, Report};
-use run_result::{Breakdown, Impact};
+use run_result::{Breakdown, Impact, workflow};
 
 use super::{
     layout::{Layout, Row, Table},
@@ -16,8 +16,9 @@ const MAX_METRICS_PER_NAME: usize = 4;
 const MAX_DISTRIBUTIONS: usize = 16;
 
 /// Metrics that repeat the rate of the loads, or that exist for exporters: limits, and the durations of test cases.
-const DETAIL_METRICS: [&str; 5] = [
+const DETAIL_METRICS: [&str; 6] = [
     "achieved_rate",
+    workflow::ITERATION_RATE,
     "received_rate",
     "threshold",
     "latency_threshold",
@@ -29,6 +30,7 @@ pub(super) fn write_distributions(report: &Report, out: &mut Layout) {
         .distributions
         .iter()
         .filter(|distribution| !is_user_result(&distribution.name))
+        .filter(|distribution| !workflow::covers(&distribution.name))
         .filter(|distribution| distribution.times.count > 0 || distribution.missing > 0)
         .filter(|distribution| out.is_verbose() || !is_subset(&distribution.labels))
         .collect();
@@ -69,6 +71,8 @@ pub(super) fn write_metrics(report: &Report, out: &mut Layout) {
             !server_metrics::is_server_metric(metric)
                 && !runners::is_runner_metric(metric)
                 && !is_user_result(&metric.name)
+                && !workflow::covers(&metric.name)
+                && metric.name != workflow::GENERATOR_COUNTER
                 && !phase_tables::is_step_metric(metric)
                 && !Breakdown::covers(metric)
                 && !Impact::covers(metric)

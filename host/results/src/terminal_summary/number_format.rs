@@ -20,7 +20,7 @@ pub(super) fn amount(amount: &Amount) -> String {
     }
 }
 
-pub(super) fn count(count: u64) -> String {
+pub(crate) fn count(count: u64) -> String {
     group_digits(&count.to_string())
 }
 

@@ -96,7 +96,7 @@ fn build_rows(metrics: &[report::Metric]) -> Vec<Row<'_>> {
         };
         match metric.name.as_str() {
             runner_metric::SENT => row.sent = metric.value,
-            runner_metric::FAILED => row.failed = metric.value,
+            runner_metric::FAILURES => row.failed = metric.value,
             runner_metric::ACHIEVED_RATE => row.rate = metric.value,
             runner_metric::P99 => row.p99_seconds = Some(metric.value),
             runner_metric::START_OFFSET => row.offset_seconds = metric.value,

@@ -1,6 +1,7 @@
 //! Evaluates error thresholds on the failures that a saturated load generator cannot have caused.
 
 use kperf_report::{Report, Series};
+use run_result::workflow::{self, NAME_LABEL, Workflow};
 
 use super::{
     Operator, Statistic, Subject, ThresholdSpec, never_sent_ratio,
@@ -32,7 +33,8 @@ impl ThresholdSpec {
                 name: Some(name),
                 labels,
             }) if labels.is_empty() && names_match(name, "failed") => vec![&report.overall],
-            Subject::Named(_) | Subject::Latency(..) => return false,
+            Subject::Named(selector) => return self.fails_on_workflow_errors(selector, report),
+            Subject::Latency(..) => return false,
         };
         series.into_iter().any(|series| {
             let errors = server_errors(series) as f64;
@@ -43,6 +45,33 @@ impl ThresholdSpec {
             };
             errors > 0.0 && !self.operator.holds(value, self.limit)
         })
+    }
+
+    /// The reasons for failed iterations are free text, so each request that failed on the client is assumed to have
+    /// failed one iteration of the selected workflow.
+    fn fails_on_workflow_errors(&self, selector: &Selector, report: &Report) -> bool {
+        let client_errors = report
+            .overall
+            .failed
+            .saturating_sub(server_errors(&report.overall));
+        let workflows = Workflow::from_metrics(&report.metrics);
+        let metrics = report.metrics.iter();
+        metrics
+            .filter(|metric| selector.matches_metric(metric))
+            .any(|metric| {
+                let is_named =
+                    |workflow: &&Workflow| metric.label(NAME_LABEL) == Some(&workflow.name);
+                let value = match (metric.name.as_str(), workflows.iter().find(is_named)) {
+                    (workflow::FAILED, _) => metric.value - client_errors as f64,
+                    (workflow::ERROR_RATIO, Some(workflow)) => {
+                        let never_sent = never_sent_ratio(report, &[&report.overall]);
+                        let errors = workflow.failed().saturating_sub(client_errors);
+                        errors as f64 * (1.0 - never_sent) / workflow.finished() as f64
+                    }
+                    _ => return false,
+                };
+                value > 0.0 && !self.operator.holds(value, self.limit)
+            })
     }
 }
 

@@ -50,7 +50,7 @@ impl Selector {
         let matching = |metrics: &[Metric]| -> Vec<Measurement> {
             metrics
                 .iter()
-                .filter(|metric| self.matches_name(&metric.name) && self.has_labels(&metric.labels))
+                .filter(|metric| self.matches_metric(metric))
                 .map(|metric| Measurement {
                     value: metric.value,
                     unit: metric.unit.clone(),
@@ -123,6 +123,10 @@ impl Selector {
             .filter(|(name, _)| self.matches_name(name))
             .map(|(_, count)| *count)
             .reduce(u64::saturating_add)
+    }
+
+    pub(super) fn matches_metric(&self, metric: &Metric) -> bool {
+        self.matches_name(&metric.name) && self.has_labels(&metric.labels)
     }
 
     fn matches_name(&self, name: &str) -> bool {

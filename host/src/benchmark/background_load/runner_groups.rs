@@ -13,12 +13,16 @@ use kperf_cluster::{OUTER_RUN_LABEL, RunId, Session, session::cleanup::CleanupRe
 use kperf_engine::{StopSignal, histogram::TimeHistogram};
 use kperf_pods::runner_group::delete_namespace;
 use kperf_report::{self as report, EndState, LoadGeneratorStatus, Severity};
-use kperf_results::report_builder::{MeasuredPhase, PLUGIN_FAILURE_PREFIX};
+use kperf_results::{
+    report_builder::{MeasuredPhase, PLUGIN_FAILURE_PREFIX},
+    workflow_results::{self, WORKFLOW_FAILURES},
+};
 use kperf_runtime::{
     Failure,
     benchmark::{LoadHandle, LoadOutcome},
     failure,
 };
+use run_result::workflow;
 use serde_json::json;
 use tokio::sync::oneshot;
 
@@ -324,7 +328,14 @@ impl GroupLoad {
             })
             .collect();
         let report = group_outcome.into_report()?;
-        let merged = report.report;
+        let mut merged = report.report;
+        // The report derives the results of workflows from the phases of the whole run.
+        merged
+            .metrics
+            .retain(|metric| !workflow_results::is_derived_from_phases(&metric.name));
+        merged
+            .findings
+            .retain(|finding| finding.code != WORKFLOW_FAILURES);
         let phases = to_run_phases(&self.name, &merged);
         let mut outcome = load_outcome(&phases);
         if !missing.is_empty() && EndState::parse(&outcome.ended) == Some(EndState::Completed) {
@@ -398,6 +409,13 @@ fn to_run_phases(load: &str, merged: &report::Report) -> Vec<MeasuredPhase> {
             },
             watch_delivery: TimeHistogram::default(),
             users: Vec::new(),
+            // The merged distributions cover all phases, so only one phase carries them.
+            workflows: merged
+                .distributions
+                .iter()
+                .filter(|distribution| index == 0 && distribution.name == workflow::LATENCY)
+                .cloned()
+                .collect(),
         })
         .collect()
 }

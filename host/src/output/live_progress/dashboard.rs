@@ -46,7 +46,7 @@ pub(super) struct DashboardState {
 impl DashboardState {
     pub(super) fn new(phase: &PhaseConfig) -> Self {
         let length_label = match (phase.total, phase.duration) {
-            (Some(total), _) => format!("of {total} requests"),
+            (Some(total), _) => format!("of {total} iterations"),
             (None, Some(duration)) => format!("of {:.0} s", duration.as_secs_f64()),
             (None, None) => String::new(),
         };
@@ -90,6 +90,12 @@ impl DashboardState {
                 self.events.push(format!("{elapsed:.0} s: first {class}"));
             }
             *self.errors.entry(class).or_default() += count;
+        }
+        for workflow in &interval.workflows {
+            for (reason, count) in &workflow.errors {
+                let class = line(&format!("{}: {reason}", workflow.name));
+                *self.errors.entry(class).or_default() += count;
+            }
         }
         let is_stalled = !has_responses && interval.in_flight > 0;
         if is_stalled != self.is_stalled {

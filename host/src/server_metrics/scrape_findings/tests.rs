@@ -12,6 +12,7 @@ fn client_stats(service_ms: u64) -> ClientStats {
     ClientStats {
         responses: 1000,
         succeeded: 1000,
+        has_unserved_latencies: false,
         service_time: [service_ms * 1_000_000; 1000].into_iter().collect(),
     }
 }

@@ -13,7 +13,7 @@
 //!
 //! | metric | unit | meaning |
 //! | --- | --- | --- |
-//! | `highest_rate` | requests-per-second or objects-per-second | the highest rate at which all thresholds passed |
+//! | `highest_rate` | requests, iterations or objects per second | the highest rate at which all thresholds passed |
 //! | `lowest_rate_missed` | the same | the lowest rate above it at which a threshold failed |
 //! | `highest_count`, `lowest_count_missed` | count | the same bounds for `grow`, which increases a count instead of the rate |
 //! | `search_step` | as `highest_rate` or `highest_count` | the rate or count of each step; labels `step`, `result` (`pass` or `fail`) and `reason` |
@@ -26,6 +26,7 @@ mod pod_rate_step;
 mod rate_bisection;
 mod request_rate_step;
 mod scale_step;
+mod workflow_timing;
 
 use kperf_sdk::benchmark::prelude::*;
 
@@ -123,6 +124,11 @@ const REQUESTS: Dimension = Dimension {
     upper_bound_hint: RAISE_TO_HINT,
     load_generator_hint: None,
 };
+const ITERATIONS: Dimension = Dimension {
+    display_unit: "iterations/s",
+    unit: "iterations-per-second",
+    ..REQUESTS
+};
 const PODS: Dimension = Dimension {
     display_unit: "pods/s",
     unit: "objects-per-second",
@@ -164,9 +170,14 @@ impl Benchmark for Search {
                     findings::info("dry-run", &load.describe_plan());
                     return Ok(Verdict::passed("no requests were sent"));
                 }
+                let dimension = if load.has_workflows() {
+                    ITERATIONS
+                } else {
+                    REQUESTS
+                };
                 search(
                     &config,
-                    REQUESTS,
+                    dimension,
                     |rate| load.step_seconds(rate) as f64,
                     |rate, name| load.run_step(rate, name),
                 )

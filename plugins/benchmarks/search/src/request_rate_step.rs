@@ -7,6 +7,7 @@ use thresholds::{evaluate, start_reading};
 use crate::{
     Config, StepResult,
     bottleneck::{Evidence, Symptom, checkpoint},
+    workflow_timing::WorkflowTiming,
 };
 
 /// Warm-up before each step, for connections and caches.
@@ -32,6 +33,8 @@ const MAX_CLIENTS: u64 = 5000;
 /// The number of streams per connection that API servers handle without queueing.
 const CLIENTS_PER_CONNECTION: u64 = 100;
 const DEFAULT_THRESHOLDS: [&str; 2] = ["response p99 < 1s", "errors ratio < 0.1%"];
+/// A workflow can fail although all its requests have an expected status.
+const DEFAULT_WORKFLOW_THRESHOLD: &str = "workflow_error_ratio < 0.1%";
 
 /// The metric expressions that [`Backlog::new`] needs, and a latency, which shows whether the step has samples.
 const STEP_EXPRESSIONS: [&str; 4] = [
@@ -64,6 +67,7 @@ pub(crate) struct RequestWorkload {
     min_requests: f64,
     /// The highest latency that any threshold allows.
     max_latency_seconds: f64,
+    workflows: Option<WorkflowTiming>,
     runners: u32,
 }
 
@@ -78,8 +82,11 @@ impl RequestWorkload {
             }
         };
         let number = |key: &str| spec.get(key).and_then(Value::as_u64).unwrap_or(0);
+        let workflows = WorkflowTiming::from_spec(spec);
         let thresholds = if config.limits.is_empty() {
-            DEFAULT_THRESHOLDS.map(str::to_owned).to_vec()
+            let on_workflows = workflows.map(|_| DEFAULT_WORKFLOW_THRESHOLD);
+            let defaults = DEFAULT_THRESHOLDS.into_iter().chain(on_workflows);
+            defaults.map(str::to_owned).collect()
         } else {
             config.limits.clone()
         };
@@ -96,12 +103,25 @@ impl RequestWorkload {
             min_requests: min_requests(&thresholds),
             max_latency_seconds: max_latency_seconds(&thresholds),
             thresholds,
+            workflows,
             runners: config.runners.max(1),
         })
     }
 
     pub(crate) fn thresholds(&self) -> &[String] {
         &self.thresholds
+    }
+
+    /// Returns true if the rate counts whole workflows.
+    pub(crate) fn has_workflows(&self) -> bool {
+        self.workflows.is_some()
+    }
+
+    /// Returns how long an iteration occupies a client if each request takes `request_seconds`.
+    fn iteration_seconds(&self, request_seconds: f64) -> f64 {
+        self.workflows.map_or(request_seconds, |timing| {
+            timing.iteration_seconds(request_seconds)
+        })
     }
 
     /// Returns the rate in the profile, or 0 if it has none.
@@ -133,8 +153,8 @@ impl RequestWorkload {
 
     /// Returns the duration of a step at `rate`, in seconds.
     pub(crate) fn step_seconds(&self, rate: f64) -> u64 {
-        let seconds =
-            (self.min_requests / rate).max(self.max_latency_seconds * STEP_LATENCY_FACTOR);
+        let iteration_seconds = self.iteration_seconds(self.max_latency_seconds);
+        let seconds = (self.min_requests / rate).max(iteration_seconds * STEP_LATENCY_FACTOR);
         let seconds = seconds.min(self.max_seconds).ceil() as u64;
         seconds.max(self.min_seconds)
     }
@@ -190,7 +210,9 @@ impl RequestWorkload {
     /// fixed their number.
     fn step_profile(&self, rate: f64, seconds: u64) -> Value {
         let clients = self.fixed_clients.unwrap_or_else(|| {
-            let clients = rate * CLIENT_HEADROOM_SECONDS * self.max_latency_seconds.max(1.0);
+            let clients = rate
+                * self
+                    .iteration_seconds(CLIENT_HEADROOM_SECONDS * self.max_latency_seconds.max(1.0));
             let clients = clients.ceil() as u64;
             clients
                 .clamp(MIN_CLIENTS, MAX_CLIENTS)

@@ -3,8 +3,9 @@
 
 use kperf_sdk::{
     exporter::prelude::*,
-    report::{Labels, Metric},
+    report::{self, Labels, Metric},
 };
+use run_result::expected_statuses;
 
 /// Writes one table as CSV. If the output is a directory, the file is named after the table.
 #[derive(Default, Deserialize, JsonSchema)]
@@ -183,6 +184,19 @@ fn metric_rows(report: &Report) -> Rows<'_> {
             ));
         }
         for series in &phase.series {
+            for (status, count) in expected_statuses(series) {
+                let labels = report::labels([
+                    ("series", series.name.clone()),
+                    ("status", status.to_string()),
+                ]);
+                rows.push(row(
+                    &phase.name,
+                    "succeeded",
+                    &labels,
+                    count as f64,
+                    "count",
+                ));
+            }
             for (class, count) in &series.errors {
                 let labels = [("series", &series.name), ("class", class)];
                 let labels = labels

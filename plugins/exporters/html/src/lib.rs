@@ -5,7 +5,7 @@
 //!        → intervals_by_load → time_charts ─┬→ chart (SVG) ─────────┤
 //!        → percentile_charts, breakdown ────┘                       │
 //!        → search, incident, comparison, history, network ──────────┼→ page (HTML, inline CSS and script)
-//!        → report_tables, user_table ───────────────────────────────┘
+//!        → report_tables, user_table, workflow_tables ──────────────┘
 //! ```
 //!
 //! Input: a report, or a comparison and its runs, which are overlaid in the charts. Output: one file, named
@@ -33,6 +33,7 @@ mod time_charts;
 mod units;
 mod user_table;
 mod warnings;
+mod workflow_tables;
 
 use kperf_sdk::exporter::prelude::*;
 

@@ -13,7 +13,7 @@ use crate::{
     percentile_charts, report_tables,
     search::Search,
     tiles::{self, Tile},
-    time_charts, user_table,
+    time_charts, user_table, workflow_tables,
 };
 
 const CONTENT_SECURITY_POLICY: &str =
@@ -91,6 +91,7 @@ fn run_content(report: &Report) -> Markup {
         @if let Some(search) = &search { (search.table()) }
         @if !search.as_ref().is_some_and(Search::covers_all_phases) { (report_tables::phase_table(report)) }
         (report_tables::series_table(report))
+        (workflow_tables::render(report))
         (user_table::render(report))
         (breakdown::tables(&plain))
         (report_tables::distribution_table(report))

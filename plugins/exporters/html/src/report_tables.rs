@@ -2,7 +2,7 @@
 
 use kperf_sdk::report::{Distribution, Histogram, Labels, Report, Series};
 use maud::{Markup, html};
-use run_result::{Breakdown, Impact};
+use run_result::{Breakdown, Impact, workflow};
 
 use crate::{
     comparison,
@@ -123,6 +123,7 @@ pub(crate) fn distribution_table(report: &Report) -> Markup {
         .distributions
         .iter()
         .filter(|distribution| !user_table::covers(&distribution.name))
+        .filter(|distribution| !workflow::covers(&distribution.name))
         .filter(|distribution| {
             distribution.times.count + distribution.missing > 0 && !is_subset(&distribution.labels)
         })
@@ -151,7 +152,7 @@ pub(crate) fn metric_table(report: &Report) -> Markup {
         .filter(|metric| !metric.name.starts_with("server_") && !metric.name.starts_with("runner_"))
         .filter(|metric| !SHOWN_ELSEWHERE.contains(&&*metric.name) && !is_subset(&metric.labels))
         .filter(|metric| !Breakdown::covers(metric) && !Impact::covers(metric))
-        .filter(|metric| !user_table::covers(&metric.name))
+        .filter(|metric| !user_table::covers(&metric.name) && !workflow::covers(&metric.name))
         .take(MAX_METRICS)
         .map(|metric| {
             let cell = Cell::value(Some(metric.value), &metric.unit);

@@ -148,6 +148,7 @@ impl<'a> Search<'a> {
         let subject = steps.first().map_or("response", |(_, name, _)| name);
         let title = match self.unit {
             "requests-per-second" => "req/s",
+            "iterations-per-second" => "iterations/s",
             "objects-per-second" => "objects/s",
             _ => "count",
         };

@@ -110,6 +110,7 @@ fn typeset(amount: &Amount) -> String {
         "us" => "µs",
         unit @ ("%" | "/s") => return format!("{text}{unit}"),
         "requests-per-second" => "req/s",
+        "iterations-per-second" => "iterations/s",
         "objects-per-second" => "objects/s",
         unit => unit,
     };

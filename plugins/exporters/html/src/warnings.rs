@@ -87,9 +87,10 @@ pub(crate) fn of_run(report: &Report) -> Vec<Warning> {
 fn describe_error_class(class: &str) -> String {
     let meaning = match class {
         "http/429" => "Too Many Requests: throttled by the server",
-        "http/403" => "Forbidden: the user lacks a permission",
+        "http/403" => "Forbidden: denied by RBAC or by admission",
         "http/401" => "Unauthorized: the credentials were rejected",
         "http/404" => "Not Found",
+        "http/409" => "Conflict",
         "http/503" => "Service Unavailable",
         "http/504" => "Gateway Timeout",
         _ => return class.to_owned(),

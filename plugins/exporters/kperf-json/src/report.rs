@@ -238,7 +238,8 @@ fn max_runner_duration_ns(metrics: &[report::Metric]) -> Option<u64> {
 }
 
 /// Returns the configured total, or the number of requests sent if there is none. Merged reports always use the number
-/// sent, because some runners may have stopped early.
+/// sent, because some runners may have stopped early. The configured total counts a workflow once, so its later steps are
+/// added: pipelines divide the failed requests by this number.
 fn total(phase: &report::Phase) -> u64 {
     if phase.setting("runners").is_some() {
         return phase.overall.sent;
@@ -247,7 +248,7 @@ fn total(phase: &report::Phase) -> u64 {
         .setting("total")
         .and_then(|total| total.parse::<u64>().ok())
     {
-        Some(total) if total > 0 => total,
+        Some(total) if total > 0 => total.saturating_add(phase.counter("follow_up_steps")),
         _ => phase.overall.sent,
     }
 }

@@ -2,7 +2,7 @@
 //! metrics of any other benchmark.
 
 use kperf_sdk::report::{Metric, Report, Series};
-use run_result::{Breakdown, Impact, ThresholdStatus};
+use run_result::{Breakdown, Impact, ThresholdStatus, workflow};
 
 use crate::{
     conclusion::status_cell,
@@ -153,6 +153,7 @@ pub(crate) fn write_other_metrics(report: &Report, document: &mut Document) {
             || metric.label(COMPARED_METRIC).is_some()
             || Breakdown::covers(metric)
             || Impact::covers(metric)
+            || workflow::covers(&metric.name)
             || user_table::covers(&metric.name)
     };
     let rows: Vec<Row> = report

@@ -1,7 +1,7 @@
 //! Writes the latencies and the errors of requests, and the latencies of other operations such as pod startup.
 
 use kperf_sdk::report::{Distribution, Histogram, Report, Series};
-use run_result::Impact;
+use run_result::{Impact, workflow};
 
 use crate::{
     benchmark_tables::{INCIDENT_SLOWDOWN, SEARCH_STEP},
@@ -63,6 +63,7 @@ fn write_distributions(report: &Report, document: &mut Document) {
         .distributions
         .iter()
         .filter(|distribution| !user_table::covers(&distribution.name))
+        .filter(|distribution| !workflow::covers(&distribution.name))
         .filter(|distribution| distribution.times.count > 0 || distribution.missing > 0)
         .collect();
     let is_distinctive = |key: &str, value: &str| {

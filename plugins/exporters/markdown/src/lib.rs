@@ -11,6 +11,7 @@ mod inline;
 mod latency_tables;
 mod network_table;
 mod user_table;
+mod workflow_tables;
 
 use kperf_sdk::exporter::prelude::*;
 use run_result::Breakdown;
@@ -87,6 +88,7 @@ fn render(report: &Report, title: &str, is_simulated: bool) -> String {
     benchmark_tables::write_comparison(report, &mut document);
     network_table::write(report, &mut document);
     latency_tables::write(report, &mut document);
+    workflow_tables::write(report, &mut document);
     user_table::write(report, &mut document);
     diagnosis_tables::write_breakdowns(&plain, &mut document);
     benchmark_tables::write_other_metrics(report, &mut document);

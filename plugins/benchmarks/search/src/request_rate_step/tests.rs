@@ -93,3 +93,13 @@ fn search_step_overrides_rate_and_duration_but_keeps_requests() {
     );
     assert!(RequestWorkload::new(&json!({"specs": []}), &Config::default()).is_err());
 }
+
+#[test]
+fn workflows_get_more_clients_longer_steps_and_a_threshold_on_their_failures() {
+    let steps = json!([{"path": "/a"}, {"think": "6s"}, {"path": "/b"}]);
+    let profile = json!({"specs": [{"requests": [{"name": "w", "steps": steps}]}]});
+    let load = RequestWorkload::new(&profile, &Config::default()).unwrap();
+    assert_eq!(load.step_profile(100.0, 1)["specs"][0]["client"], 1000);
+    assert_eq!(load.step_seconds(1000.0), 16);
+    assert_eq!(load.thresholds()[2], "workflow_error_ratio < 0.1%");
+}

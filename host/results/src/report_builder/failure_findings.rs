@@ -1,0 +1,153 @@
+//! Builds the findings about failed requests.
+
+use kperf_engine::non_api_response;
+use kperf_report as report;
+
+/// `is_load` is false if the requests include a benchmark's bulk operations, which have no expected statuses.
+pub(super) fn findings(overall: &report::Series, is_load: bool) -> Vec<report::Finding> {
+    let findings = [
+        auth_failure_finding(overall, is_load),
+        content_type_finding(overall),
+        error_ratio_finding(overall, is_load),
+    ];
+    findings.into_iter().flatten().collect()
+}
+
+/// Returns a finding if the server rejected every request with 401, or every request with 403. Other failed requests
+/// are valid results, but such a run measured nothing.
+fn auth_failure_finding(overall: &report::Series, is_load: bool) -> Option<report::Finding> {
+    if overall.succeeded > 0 {
+        return None;
+    }
+    let mut classes = overall.errors.iter().filter(|(_, count)| **count > 0);
+    let (Some((class, _)), None) = (classes.next(), classes.next()) else {
+        return None;
+    };
+    let (code, message) = match class.as_str() {
+        "http/401" => (
+            "target/unauthorized",
+            "every request failed with HTTP 401 Unauthorized: check the credentials",
+        ),
+        "http/403" => (
+            "target/forbidden",
+            "every request failed with HTTP 403 Forbidden: check the user's RBAC permissions",
+        ),
+        _ => return None,
+    };
+    let advice = expect_advice(overall, is_load);
+    Some(report::Finding::warning(code, format!("{message}{advice}")))
+}
+
+/// Returns a finding if any 2xx response was not a Kubernetes API response.
+fn content_type_finding(overall: &report::Series) -> Option<report::Finding> {
+    let types = overall.errors.iter().filter_map(|(key, count)| {
+        let (class, media_type) = key.split_once('/')?;
+        (class == non_api_response::ERROR_CLASS).then_some((*count, media_type))
+    });
+    let count: u64 = types.clone().map(|(count, _)| count).sum();
+    let (_, media_type) = types.max()?;
+    let message = format!(
+        "{count} of {} requests received a 2xx response that is not an API response (content type: {media_type}); a gateway or a \
+         sign-in page may have responded instead of the API server: check the server URL, the proxy and the credentials",
+        overall.sent
+    );
+    Some(report::Finding::warning("target/content-type", message))
+}
+
+/// Error ratio at which the percentiles no longer describe the requested load.
+pub(crate) const HIGH_ERROR_RATIO: f64 = 0.01;
+
+/// Returns a finding if the error ratio is high. Percentiles include only successes and timeouts, so with many other
+/// failures they do not describe the requested load.
+fn error_ratio_finding(overall: &report::Series, is_load: bool) -> Option<report::Finding> {
+    let ratio = overall.failed as f64 / overall.sent.max(1) as f64;
+    let advice = if overall.failed > overall.succeeded {
+        "and latency thresholds cannot pass when most requests fail; check the errors"
+    } else {
+        "but include timeouts; check the errors, and set a threshold such as `errors ratio <= 1%`"
+    };
+    (ratio >= HIGH_ERROR_RATIO && overall.succeeded > 0).then(|| {
+        let message = format!(
+            "{:.1} % of the requests failed; latency percentiles exclude failed requests, {advice}{}",
+            ratio * 100.0,
+            expect_advice(overall, is_load)
+        );
+        report::Finding::warning("target/failures", message)
+    })
+}
+
+/// Suggests `expect` if the most frequent error is a status that a test may provoke on purpose. Empty otherwise.
+fn expect_advice(overall: &report::Series, is_load: bool) -> String {
+    let top_error = overall.errors.iter().max_by_key(|(_, count)| **count);
+    let status = top_error.and_then(|(class, _)| class.strip_prefix("http/")?.parse::<u16>().ok());
+    match status {
+        Some(status @ (200..=299 | 403 | 404 | 409 | 422)) if is_load => {
+            format!("; if HTTP {status} is intended, list it under `expect` in the profile")
+        }
+        _ => String::new(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn warns_that_percentiles_exclude_failed_requests() {
+        let warning = |succeeded, failed| {
+            let overall = report::Series {
+                sent: succeeded + failed,
+                succeeded,
+                failed,
+                ..report::Series::default()
+            };
+            error_ratio_finding(&overall, true).map(|finding| finding.message)
+        };
+        assert!(warning(10, 90).unwrap().starts_with("90.0 %"));
+        assert_eq!(warning(999, 1), None);
+        // A run without a successful request has a separate finding.
+        assert_eq!(warning(0, 100), None);
+        assert_eq!(warning(0, 0), None);
+    }
+
+    #[test]
+    fn reports_auth_failure_only_if_all_requests_get_401_or_403() {
+        let finding_code = |succeeded, errors: &[(&str, u64)]| {
+            let overall = report::Series {
+                succeeded,
+                errors: report::counts(errors.iter().copied()),
+                ..report::Series::default()
+            };
+            auth_failure_finding(&overall, true).map(|finding| finding.code)
+        };
+        assert_eq!(
+            finding_code(0, &[("http/401", 20)]).as_deref(),
+            Some("target/unauthorized")
+        );
+        assert_eq!(
+            finding_code(0, &[("http/403", 1)]).as_deref(),
+            Some("target/forbidden")
+        );
+        assert_eq!(finding_code(1, &[("http/401", 20)]), None);
+        assert_eq!(finding_code(0, &[("http/401", 20), ("http/429", 1)]), None);
+        assert_eq!(finding_code(0, &[("http/404", 20)]), None);
+        assert_eq!(finding_code(0, &[]), None);
+    }
+
+    #[test]
+    fn suggests_expect_only_for_loads_and_statuses_that_can_be_intended() {
+        let suggests_expect = |class: &str, is_load| {
+            let overall = report::Series {
+                sent: 10,
+                succeeded: 9,
+                failed: 1,
+                errors: report::counts([(class, 1)]),
+                ..report::Series::default()
+            };
+            let finding = error_ratio_finding(&overall, is_load).unwrap();
+            finding.message.contains("`expect`")
+        };
+        assert!(suggests_expect("http/409", true) && suggests_expect("http/200", true));
+        assert!(!suggests_expect("http/409", false) && !suggests_expect("http/500", true));
+    }
+}

@@ -1,0 +1,179 @@
+//! Converts the engine's result of one phase to the report's format.
+
+use kperf_engine::{
+    histogram::TimeHistogram,
+    measure::{self, SelfCheckResult, SelfCheckStatus},
+    phase_result::{EndReason, PhaseResult, Samples, counter},
+};
+use kperf_report::{self as report, LoadGeneratorStatus, Severity};
+
+use super::{
+    PLUGIN_FAILURE_PREFIX, TARGET_UNREACHABLE, counters, end_state, nanos,
+    phase_metrics::phase_metrics, series, snake_case_labels, unix_us,
+};
+use crate::{series_aggregation::SeriesSum, workflow_results};
+
+/// A phase in the report's format, with its findings.
+#[derive(Clone, Debug)]
+pub struct MeasuredPhase {
+    pub report: report::Phase,
+    /// The load generator's status during the phase.
+    pub generator_status: LoadGeneratorStatus,
+    /// The reasons for the status, and the reason why the phase ended early.
+    pub findings: Vec<report::Finding>,
+    /// Latency from each write to its event on each watch.
+    pub watch_delivery: TimeHistogram,
+    /// The sums of the requests by user, each named after its user.
+    pub users: Vec<report::Series>,
+    /// The latency of each workflow. The counts of its iterations are metrics of the phase.
+    pub workflows: Vec<report::Distribution>,
+}
+
+impl MeasuredPhase {
+    /// Converts the engine's result. `settings` are the names and values of the requested settings.
+    pub fn new(
+        result: &PhaseResult,
+        settings: &[(String, String)],
+        self_check: &SelfCheckResult,
+    ) -> Self {
+        // A failed source is reported below, with the code of its error.
+        let checks = self_check
+            .findings
+            .iter()
+            .filter(|finding| finding.code != "source-failed");
+        let mut findings: Vec<report::Finding> = checks
+            .map(|finding| {
+                let severity = match finding.severity {
+                    measure::Severity::Note => Severity::Info,
+                    measure::Severity::Warning => Severity::Warning,
+                    measure::Severity::Error => Severity::Error,
+                };
+                let code = format!("self-check/{}", finding.code);
+                report::Finding::with_severity(severity, &code, &*finding.message)
+            })
+            .collect();
+        let early_end = match &result.end_reason {
+            EndReason::Completed | EndReason::Interrupted => None,
+            EndReason::Unreachable(time) => Some((
+                TARGET_UNREACHABLE.to_owned(),
+                format!(
+                    "load stopped early: no connection to the server for {:.0} s (--max-outage)",
+                    time.as_secs_f64()
+                ),
+            )),
+            EndReason::Failed(error) => Some((
+                format!("{PLUGIN_FAILURE_PREFIX}{}", error.code),
+                error.message.clone(),
+            )),
+        };
+        let early_end = early_end.map(|(code, message)| report::Finding::error(&code, message));
+        findings.extend(early_end);
+        findings.extend(ended_watches(result));
+        Self {
+            report: phase(result, settings),
+            generator_status: match self_check.status {
+                SelfCheckStatus::Ok => LoadGeneratorStatus::Ok,
+                SelfCheckStatus::Degraded => LoadGeneratorStatus::Degraded,
+                SelfCheckStatus::Saturated => LoadGeneratorStatus::Saturated,
+            },
+            findings,
+            watch_delivery: result.watch_delivery.clone(),
+            users: result.users.iter().map(series).collect(),
+            workflows: workflow_results::distributions(&result.workflows),
+        }
+    }
+
+    /// Discards the self-check status and findings, for a phase whose metrics do not affect any result. The reason for
+    /// an early end remains.
+    pub fn discard_self_check(&mut self) {
+        self.generator_status = LoadGeneratorStatus::Ok;
+        self.findings.retain(is_early_end);
+    }
+
+    /// Turns the errors of the self-check into warnings, for a phase whose effect is much larger than their influence.
+    pub fn downgrade_self_check(&mut self) {
+        self.generator_status = self.generator_status.min(LoadGeneratorStatus::Degraded);
+        for finding in &mut self.findings {
+            if finding.is_error() && !is_early_end(finding) {
+                finding.severity = Severity::Warning.to_string();
+            }
+        }
+    }
+
+    /// True if the load generator was saturated for a reason other than a slow or failing server.
+    pub fn is_generator_bottleneck(&self) -> bool {
+        let mut errors = self.findings.iter().filter(|finding| finding.is_error());
+        errors.any(|finding| {
+            let check = finding.code.strip_prefix("self-check/");
+            check.is_some_and(|check| !matches!(check, "dropped" | "no-success"))
+        })
+    }
+
+    /// True for a load, false for a benchmark's bulk operation.
+    pub fn is_load(&self) -> bool {
+        !self.report.is_bulk()
+    }
+
+    /// Why the phase ended early, if its source or the server was the cause.
+    pub fn failure(&self) -> Option<&str> {
+        let mut findings = self.findings.iter();
+        Some(&findings.find(|finding| is_early_end(finding))?.message)
+    }
+}
+
+fn is_early_end(finding: &report::Finding) -> bool {
+    finding.code.starts_with(PLUGIN_FAILURE_PREFIX) || finding.code == TARGET_UNREACHABLE
+}
+
+/// Returns a finding if the server closed watches early.
+fn ended_watches(result: &PhaseResult) -> Option<report::Finding> {
+    let series = result.series.iter();
+    let ended: u64 = series
+        .filter_map(|series| series.counters.get(counter::WATCHES_ENDED))
+        .sum();
+    (ended > 0).then(|| {
+        let message = format!(
+            "the server closed {} early: either the client read too slowly, or the server's watch timeout (30 minutes or more) expired",
+            kperf_text::count_as(ended, "watch", "watches")
+        );
+        report::Finding::info("target/watches-ended", message)
+    })
+}
+
+fn phase(result: &PhaseResult, settings: &[(String, String)]) -> report::Phase {
+    let series: Vec<report::Series> = result.series.iter().map(series).collect();
+    let mut phase = report::Phase {
+        name: result.name.clone(),
+        start_unix_us: unix_us(result.start),
+        length_ns: nanos(result.length),
+        settings: snake_case_labels(settings),
+        overall: SeriesSum::total("overall", &series),
+        series,
+        counters: counters(&result.counters),
+        metrics: phase_metrics(result),
+        raw: result.raw.as_ref().map(exchanges),
+        ended: end_state(&result.end_reason).to_string(),
+    };
+    let iteration_rate = workflow_results::iteration_rate(&[&phase]);
+    phase.metrics.extend(iteration_rate);
+    phase
+}
+
+fn exchanges(raw: &Samples) -> report::Exchanges {
+    report::Exchanges {
+        series: raw.series.clone(),
+        intended_unix_us: raw.scheduled.iter().map(|time| unix_us(*time)).collect(),
+        response_ns: raw.response_ns.clone(),
+        service_ns: raw.service_ns.clone(),
+        failure: raw.failure.clone(),
+        failures: raw
+            .failures
+            .iter()
+            .map(|failure| report::FailedExchange {
+                class: failure.class.to_owned(),
+                status: u32::from(failure.status),
+                message: failure.message.clone(),
+            })
+            .collect(),
+    }
+}

@@ -1,0 +1,139 @@
+//! Computes the metrics of a phase: its rates, and the load generator's measurements of itself.
+
+use std::time::Duration;
+
+use kperf_engine::{
+    histogram::TimeHistogram,
+    phase_result::{PhaseResult, counter},
+};
+use kperf_report::{self as report, Metric};
+
+use super::nanos;
+use crate::workflow_results;
+
+/// A rate per second; 0 if the length is zero.
+pub(crate) fn per_second(count: u64, length_ns: u64) -> f64 {
+    if length_ns == 0 {
+        0.0
+    } else {
+        count as f64 / (length_ns as f64 / 1e9)
+    }
+}
+
+/// Requests and bytes per second over a whole run.
+pub(crate) fn rates(sent: u64, received_bytes: u64, length_ns: u64) -> [Metric; 2] {
+    let received = per_second(received_bytes, length_ns);
+    [
+        achieved_rate(sent, length_ns),
+        Metric::new("received_rate", received, "bytes-per-second"),
+    ]
+}
+
+pub(crate) fn achieved_rate(sent: u64, length_ns: u64) -> Metric {
+    let rate = per_second(sent, length_ns);
+    Metric::new("achieved_rate", rate, "requests-per-second")
+}
+
+pub(crate) fn cpu_per_request(cpu_seconds: f64, sent: u64) -> Metric {
+    let seconds = if sent == 0 {
+        0.0
+    } else {
+        cpu_seconds / sent as f64
+    };
+    Metric::new("cpu_per_request", seconds, "seconds")
+}
+
+pub(super) fn phase_metrics(result: &PhaseResult) -> Vec<Metric> {
+    let sent = result.counters.get(counter::SENT).copied().unwrap_or(0);
+    let cpu: Duration = result.shards.iter().map(|shard| shard.cpu).sum();
+    let cpu = cpu.as_secs_f64();
+    let mut lag = TimeHistogram::default();
+    for shard in &result.shards {
+        lag.add(&shard.send_lag);
+    }
+    let mut metrics = vec![
+        achieved_rate(sent, nanos(result.length)),
+        Metric::new("cpu", cpu, "seconds"),
+        cpu_per_request(cpu, sent),
+    ];
+    for shard in &result.shards {
+        for (name, time) in [
+            ("shard_cpu", shard.sending_cpu),
+            ("shard_without_core", shard.sending_cpu_wait),
+        ] {
+            let ratio = time.as_secs_f64() / shard.sending.as_secs_f64().max(1e-9);
+            let mut ratio = Metric::new(name, ratio, "ratio");
+            ratio.labels = report::labels([("shard", shard.shard.to_string())]);
+            metrics.push(ratio);
+        }
+    }
+    for (name, q) in [
+        ("send_lag_p50", 0.5),
+        ("send_lag_p99", 0.99),
+        ("send_lag_max", 1.0),
+    ] {
+        if let Some(ns) = lag.quantile(q) {
+            metrics.push(Metric::new(name, ns as f64 / 1e9, "seconds"));
+        }
+    }
+    // A benchmark's bulk operations have no shards, and do not use the engine's connections.
+    if !result.shards.is_empty() {
+        let waits = result.streams().waits;
+        let mean_wait_ns = waits.mean() * waits.len() as f64 / sent.max(1) as f64;
+        metrics.extend(stream_wait_metrics(&waits, sent));
+        metrics.push(Metric::new(
+            "stream_wait_mean",
+            mean_wait_ns / 1e9,
+            "seconds",
+        ));
+        metrics.push(Metric::new("send_lag_mean", lag.mean() / 1e9, "seconds"));
+    }
+    // A gap of the whole load is a gap of every shard.
+    if let Some(gap) = result.shards.iter().map(|shard| shard.longest_gap).min() {
+        metrics.push(Metric::new("longest_gap", gap.as_secs_f64(), "seconds"));
+    }
+    metrics.extend(workflow_results::metrics(&result.workflows));
+    metrics.extend(workflow_results::counter_metrics(
+        &result.generator_counters,
+    ));
+    metrics
+}
+
+/// Percentiles over all requests, as for latencies: a request that found a free stream counts as zero.
+fn stream_wait_metrics(waits: &TimeHistogram, sent: u64) -> [Metric; 3] {
+    [
+        ("stream_wait_p50", 0.5),
+        ("stream_wait_p99", 0.99),
+        ("stream_wait_max", 1.0),
+    ]
+    .map(|(name, q)| {
+        let tail_count = (1.0 - q) * sent as f64;
+        let q_among_waits = 1.0 - tail_count / waits.len() as f64;
+        let ns = if q_among_waits > 0.0 {
+            waits.quantile(q_among_waits).unwrap_or_default()
+        } else {
+            0
+        };
+        Metric::new(name, ns as f64 / 1e9, "seconds")
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn stream_wait_percentiles_include_requests_that_did_not_wait() {
+        for (waited, expected) in [
+            (0, [0, 0, 0]),
+            (5, [0, 0, 2]),
+            (20, [0, 2, 2]),
+            (600, [2, 2, 2]),
+        ] {
+            let waits = std::iter::repeat_n(2_000_000_000, waited).collect();
+            let seconds =
+                stream_wait_metrics(&waits, 1000).map(|metric| metric.value.round() as u64);
+            assert_eq!(seconds, expected, "{waited}");
+        }
+    }
+}

@@ -1,0 +1,170 @@
+//! Builds the results of workflows, and the counters of generator plugins. [`run_result::workflow`] reads them.
+//!
+//! Each phase has its own counts. The counts of a run are the sums over its phases.
+
+use std::cmp::Reverse;
+
+use kperf_engine::phase_result::{Series, counter};
+use kperf_report::{self as report, Distribution, Finding, Metric, Phase};
+use run_result::workflow::{
+    self, ERROR_RATIO, FAILED, GENERATOR_COUNTER, ITERATION_RATE, LATENCY, NAME_LABEL,
+    REASON_LABEL, STARTED, SUCCEEDED, Workflow,
+};
+
+use crate::{
+    histogram::{DecodeCache, histogram},
+    ordered_map::OrderedMap,
+    report_builder::per_second,
+    series_aggregation::HistogramSum,
+    terminal_summary::number_format,
+};
+
+/// Finding code for a workflow with failed iterations.
+pub const WORKFLOW_FAILURES: &str = "workflow/failures";
+/// Maximum number of workflows with a finding.
+const MAX_FINDINGS: usize = 5;
+
+/// Converts the engine's workflows to distributions. An iteration that failed without a timeout is `missing`.
+pub fn distributions(workflows: &[Series]) -> Vec<Distribution> {
+    let distributions = workflows.iter().map(|workflow| Distribution {
+        name: LATENCY.to_owned(),
+        labels: name_label(&workflow.name),
+        times: histogram(&workflow.response_time),
+        missing: (workflow.succeeded + workflow.failed)
+            .saturating_sub(workflow.response_time.len()),
+    });
+    distributions.collect()
+}
+
+/// Converts the engine's workflows to metrics.
+pub fn metrics(workflows: &[Series]) -> Vec<Metric> {
+    let workflows = workflows.iter().map(|series| Workflow {
+        name: series.name.clone(),
+        started: series.sent,
+        succeeded: series.succeeded,
+        failures: series.errors.clone(),
+    });
+    workflows
+        .flat_map(|workflow| workflow_metrics(&workflow))
+        .collect()
+}
+
+/// Returns true for the metrics that [`run_metrics`] derives from the phases.
+pub fn is_derived_from_phases(name: &str) -> bool {
+    workflow::covers(name) || name == GENERATOR_COUNTER || name == ITERATION_RATE
+}
+
+/// The number of iterations that a phase started: its requests without the follow-up steps of workflows.
+pub fn iterations(phase: &Phase) -> u64 {
+    let follow_ups = phase.counter(counter::FOLLOW_UP_STEPS);
+    phase.overall.sent.saturating_sub(follow_ups)
+}
+
+/// Returns true if the rate and the total of a phase count workflows.
+pub fn has_workflows(phase: &Phase) -> bool {
+    phase.metrics.iter().any(|metric| metric.name == STARTED)
+}
+
+/// Returns the rate of iterations, if any of the phases has workflows.
+pub(crate) fn iteration_rate(phases: &[&Phase]) -> Option<Metric> {
+    let counts = phases.iter().map(|phase| iterations(phase));
+    let lengths = phases.iter().map(|phase| phase.length_ns);
+    let rate = per_second(
+        counts.fold(0, u64::saturating_add),
+        lengths.fold(0, u64::saturating_add),
+    );
+    phases
+        .iter()
+        .any(|phase| has_workflows(phase))
+        .then(|| Metric::new(ITERATION_RATE, rate, "iterations-per-second"))
+}
+
+/// Returns the metrics of a run: the sums over its phases, and the ratios and the rate of these sums.
+pub(crate) fn run_metrics(phases: &[&Phase]) -> Vec<Metric> {
+    let phase_metrics = || phases.iter().flat_map(|phase| &phase.metrics);
+    let workflows = Workflow::from_metrics(phase_metrics());
+    let mut metrics = Vec::from_iter(iteration_rate(phases));
+    metrics.extend(workflows.iter().flat_map(workflow_metrics));
+    let counters = workflow::generator_counters(phase_metrics());
+    metrics.extend(counter_metrics(&counters));
+    metrics
+}
+
+pub(crate) fn counter_metrics(counters: &report::Counts) -> impl Iterator<Item = Metric> + '_ {
+    counters.iter().map(|(name, count)| Metric {
+        labels: name_label(name),
+        ..Metric::new(GENERATOR_COUNTER, *count as f64, "count")
+    })
+}
+
+fn workflow_metrics(workflow: &Workflow) -> Vec<Metric> {
+    let mut metrics = vec![
+        Metric::new(STARTED, workflow.started as f64, "count"),
+        Metric::new(SUCCEEDED, workflow.succeeded as f64, "count"),
+    ];
+    metrics.extend(workflow.failures.iter().map(|(reason, count)| Metric {
+        labels: report::labels([(REASON_LABEL, reason.as_str())]),
+        ..Metric::new(FAILED, *count as f64, "count")
+    }));
+    for metric in &mut metrics {
+        metric.labels.extend(name_label(&workflow.name));
+    }
+    metrics.extend(error_ratio(workflow));
+    metrics
+}
+
+pub(crate) fn error_ratio(workflow: &Workflow) -> Option<Metric> {
+    let ratio = workflow.error_ratio()?;
+    Some(Metric {
+        labels: name_label(&workflow.name),
+        ..Metric::new(ERROR_RATIO, ratio, "ratio")
+    })
+}
+
+/// Adds up the distributions of each workflow.
+pub(crate) fn sum_distributions<'a>(
+    parts: impl IntoIterator<Item = &'a Distribution>,
+) -> Vec<Distribution> {
+    let mut sums: OrderedMap<&report::Labels, (HistogramSum, u64)> = OrderedMap::default();
+    for part in parts {
+        if let Some((times, missing)) = sums.entry(&part.labels, usize::MAX) {
+            times.add(&part.times, &DecodeCache::default());
+            *missing = missing.saturating_add(part.missing);
+        }
+    }
+    let sums = sums.entries.into_iter();
+    sums.map(|(labels, (times, missing))| Distribution {
+        name: LATENCY.to_owned(),
+        labels: labels.clone(),
+        times: times.finish(),
+        missing,
+    })
+    .collect()
+}
+
+/// Returns a warning for each of the workflows with the most failed iterations.
+pub(crate) fn failure_findings(metrics: &[Metric]) -> Vec<Finding> {
+    let mut workflows = Workflow::from_metrics(metrics);
+    workflows.sort_by_key(|workflow| Reverse(workflow.failed()));
+    let findings = workflows.iter().filter_map(|workflow| {
+        let reasons = workflow.reasons();
+        let (reason, count) = reasons.first()?;
+        let main_reason = match reasons.len() {
+            1 => (*reason).to_owned(),
+            _ => format!("{} of them with {reason}", number_format::count(*count)),
+        };
+        let message = format!(
+            "workflow `{}` failed in {} of {} iterations ({}): {main_reason}",
+            workflow.name,
+            number_format::count(workflow.failed()),
+            number_format::count(workflow.finished()),
+            number_format::value(workflow.error_ratio()?, "ratio"),
+        );
+        Some(Finding::warning(WORKFLOW_FAILURES, message))
+    });
+    findings.take(MAX_FINDINGS).collect()
+}
+
+fn name_label(name: &str) -> report::Labels {
+    report::labels([(NAME_LABEL, name)])
+}

@@ -1,0 +1,51 @@
+//! Estimates how long one iteration of a profile occupies a client.
+
+use kperf_formats::go_duration;
+use kperf_sdk::benchmark::prelude::*;
+
+/// The maximum number of requests and the maximum think time among the workflows of a spec.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) struct WorkflowTiming {
+    requests: usize,
+    think_seconds: f64,
+}
+
+impl WorkflowTiming {
+    /// Returns `None` if no entry of the spec has `steps`.
+    pub(crate) fn from_spec(spec: &Value) -> Option<Self> {
+        let entries = spec.get("requests")?.as_array()?.iter();
+        let workflows = entries.filter_map(|entry| {
+            let steps = entry.get("steps")?.as_array()?;
+            let is_request = |step: &&Value| {
+                step.as_object()
+                    .is_some_and(|keys| keys.keys().any(|key| key != "think"))
+            };
+            Some(Self {
+                requests: steps.iter().filter(is_request).count(),
+                think_seconds: steps
+                    .iter()
+                    .filter_map(|step| max_seconds(step.get("think")?))
+                    .sum(),
+            })
+        });
+        workflows.reduce(|a, b| Self {
+            requests: a.requests.max(b.requests),
+            think_seconds: a.think_seconds.max(b.think_seconds),
+        })
+    }
+
+    /// Returns the duration of an iteration in which each request takes `request_seconds`.
+    pub(crate) fn iteration_seconds(self, request_seconds: f64) -> f64 {
+        self.requests.max(1) as f64 * request_seconds + self.think_seconds
+    }
+}
+
+/// Returns the longest duration in a think time, which may be a range.
+fn max_seconds(think: &Value) -> Option<f64> {
+    match think {
+        Value::String(text) => Some(go_duration::parse(text).ok()? as f64 / 1e9),
+        Value::Array(bounds) => bounds.iter().filter_map(max_seconds).reduce(f64::max),
+        Value::Object(bounds) => bounds.values().filter_map(max_seconds).reduce(f64::max),
+        other => other.as_f64(),
+    }
+}
