@@ -23,6 +23,7 @@ pub mod sections {
     pub const REPLAY_GENERATOR: &[u8] = include_bytes!("bindings/replay-generator.world");
     pub const REACTIVE_REPLAY_GENERATOR: &[u8] =
         include_bytes!("bindings/reactive-replay-generator.world");
+    pub const WORKFLOW_GENERATOR: &[u8] = include_bytes!("bindings/workflow-generator.world");
     pub const EXPORTER: &[u8] = include_bytes!("bindings/exporter.world");
     pub const TOOL: &[u8] = include_bytes!("bindings/tool.world");
     pub const BENCHMARK: &[u8] = include_bytes!("bindings/benchmark.world");

@@ -2,7 +2,8 @@
 //! responses.
 //!
 //! In [`open`](Generator::open), a generator receives its seed, shard and configuration, and declares its request
-//! templates. It then produces batches of requests. A [`ReactiveGenerator`] also receives the outcomes of its requests.
+//! templates. It then produces batches of requests. A [`ReactiveGenerator`] also receives the outcomes of its requests,
+//! and a [`WorkflowGenerator`] chooses each request from the previous response.
 //!
 //! Each shard (load generator thread) has its own instance, and instances share no state. Use [`OpenContext::random`]
 //! for all random choices, so that runs are reproducible.
@@ -23,17 +24,22 @@ use crate::failure::{Failure, find_label};
 use crate::identity::{Identity, describe};
 use crate::random::{Random, digest};
 
+mod extensions;
 mod outcomes;
 mod template;
+mod workflow;
 
+pub use extensions::{ApiResource, count, discover};
 pub use outcomes::{Outcome, Outcomes};
 pub use template::Templates;
+pub use workflow::{Action, WorkflowGenerator};
 
 /// The types that most generators need.
 pub mod prelude {
     pub use super::{
-        Batch, Generator, OpenContext, Outcome, Outcomes, Part, ReactiveGenerator, ReplayGenerator,
-        Template, TemplateId, Templates,
+        Action, ApiResource, Batch, Generator, OpenContext, Outcome, Outcomes, Part,
+        ReactiveGenerator, ReplayGenerator, Template, TemplateId, Templates, WorkflowGenerator,
+        count, discover,
     };
     pub use crate::config::NoConfig;
     pub use crate::failure::Failure;
@@ -185,16 +191,27 @@ pub trait ReplayGenerator: Generator {
 /// `export_generator!(MyType, name = "my_name", summary = "…")`.
 ///
 /// If the type also implements `ReactiveGenerator`, `ReplayGenerator` or both, list them after a colon:
-/// `export_generator!(MyType: ReactiveGenerator + ReplayGenerator)`.
+/// `export_generator!(MyType: ReactiveGenerator + ReplayGenerator)`. Export a generator of workflows with
+/// `export_generator!(MyType: WorkflowGenerator)`.
 #[macro_export]
 macro_rules! export_generator {
+    ($plugin:ty: WorkflowGenerator $(, $key:ident = $value:expr)* $(,)?) => {
+        $crate::__export!(
+            world: WORKFLOW_GENERATOR, "component-type:kperf:workflow-generator",
+            exports: [
+                workload::generator => __export_kperf_workload_generator_0_1_1_cabi,
+                workload::workflows => __export_kperf_workload_workflows_0_1_1_cabi,
+            ],
+            plugin: $crate::generator::Component, $plugin $(, $key = $value)*
+        );
+    };
     ($plugin:ty: ReactiveGenerator + ReplayGenerator $(, $key:ident = $value:expr)* $(,)?) => {
         $crate::__export!(
             world: REACTIVE_REPLAY_GENERATOR, "component-type:kperf:reactive-replay-generator",
             exports: [
-                workload::generator => __export_kperf_workload_generator_0_1_0_cabi,
-                workload::feedback => __export_kperf_workload_feedback_0_1_0_cabi,
-                workload::arrivals => __export_kperf_workload_arrivals_0_1_0_cabi,
+                workload::generator => __export_kperf_workload_generator_0_1_1_cabi,
+                workload::feedback => __export_kperf_workload_feedback_0_1_1_cabi,
+                workload::arrivals => __export_kperf_workload_arrivals_0_1_1_cabi,
             ],
             plugin: $crate::generator::Component, $plugin $(, $key = $value)*
         );
@@ -203,8 +220,8 @@ macro_rules! export_generator {
         $crate::__export!(
             world: REACTIVE_GENERATOR, "component-type:kperf:reactive-generator",
             exports: [
-                workload::generator => __export_kperf_workload_generator_0_1_0_cabi,
-                workload::feedback => __export_kperf_workload_feedback_0_1_0_cabi,
+                workload::generator => __export_kperf_workload_generator_0_1_1_cabi,
+                workload::feedback => __export_kperf_workload_feedback_0_1_1_cabi,
             ],
             plugin: $crate::generator::Component, $plugin $(, $key = $value)*
         );
@@ -213,8 +230,8 @@ macro_rules! export_generator {
         $crate::__export!(
             world: REPLAY_GENERATOR, "component-type:kperf:replay-generator",
             exports: [
-                workload::generator => __export_kperf_workload_generator_0_1_0_cabi,
-                workload::arrivals => __export_kperf_workload_arrivals_0_1_0_cabi,
+                workload::generator => __export_kperf_workload_generator_0_1_1_cabi,
+                workload::arrivals => __export_kperf_workload_arrivals_0_1_1_cabi,
             ],
             plugin: $crate::generator::Component, $plugin $(, $key = $value)*
         );
@@ -223,7 +240,7 @@ macro_rules! export_generator {
         $crate::__export!(
             world: GENERATOR, "component-type:kperf:generator",
             exports: [
-                workload::generator => __export_kperf_workload_generator_0_1_0_cabi,
+                workload::generator => __export_kperf_workload_generator_0_1_1_cabi,
             ],
             plugin: $crate::generator::Component, $plugin $(, $key = $value)*
         );
@@ -243,7 +260,8 @@ impl OpenContext {
         ])
     }
 
-    /// Returns the value of the first label with this key. The host sets `run-id`, `phase` and `entry`.
+    /// Returns the value of the first label with this key. The host sets `run-id`, `phase` and `entry`;
+    /// `namespace` if the run has one; and `runner` and `runners` in a runner group.
     pub fn label(&self, key: &str) -> Option<&str> {
         find_label(&self.labels, key)
     }

@@ -3,9 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-// Imported Functions from `kperf:workload/data@0.1.0`
+// Imported Functions from `kperf:workload/data@0.1.1`
 
-__attribute__((__import_module__("kperf:workload/data@0.1.0"), __import_name__("read")))
+__attribute__((__import_module__("kperf:workload/data@0.1.1"), __import_name__("read")))
 extern void __wasm_import_kperf_workload_data_read(uint8_t *, size_t, int64_t, uint8_t *);
 
 // Imported Functions from `kperf:core/logging@0.1.0`
@@ -16,9 +16,9 @@ extern int32_t __wasm_import_kperf_core_logging_enabled(int32_t);
 __attribute__((__import_module__("kperf:core/logging@0.1.0"), __import_name__("emit")))
 extern void __wasm_import_kperf_core_logging_emit(int32_t, uint8_t *, size_t, uint8_t *, size_t);
 
-// Exported Functions from `kperf:workload/generator@0.1.0`
+// Exported Functions from `kperf:workload/generator@0.1.1`
 
-__attribute__((__weak__, __export_name__("cabi_post_kperf:workload/generator@0.1.0#[method]source.next")))
+__attribute__((__weak__, __export_name__("cabi_post_kperf:workload/generator@0.1.1#[method]source.next")))
 void __wasm_export_exports_kperf_workload_generator_method_source_next_post_return(uint8_t * arg0) {
   switch ((int32_t) (int32_t) *((uint8_t*) (arg0 + 0))) {
     case 0: {
@@ -126,7 +126,7 @@ void __wasm_export_exports_kperf_workload_generator_method_source_next_post_retu
   }
 }
 
-__attribute__((__weak__, __export_name__("cabi_post_kperf:workload/generator@0.1.0#open")))
+__attribute__((__weak__, __export_name__("cabi_post_kperf:workload/generator@0.1.1#open")))
 void __wasm_export_exports_kperf_workload_generator_open_post_return(uint8_t * arg0) {
   switch ((int32_t) (int32_t) *((uint8_t*) (arg0 + 0))) {
     case 0: {
@@ -232,9 +232,9 @@ void __wasm_export_exports_kperf_workload_generator_open_post_return(uint8_t * a
 }
 
 #ifdef WITH_ARRIVALS
-// Exported Functions from `kperf:workload/arrivals@0.1.0`
+// Exported Functions from `kperf:workload/arrivals@0.1.1`
 
-__attribute__((__weak__, __export_name__("cabi_post_kperf:workload/arrivals@0.1.0#schedule")))
+__attribute__((__weak__, __export_name__("cabi_post_kperf:workload/arrivals@0.1.1#schedule")))
 void __wasm_export_exports_kperf_workload_arrivals_schedule_post_return(uint8_t * arg0) {
   switch ((int32_t) (int32_t) *((uint8_t*) (arg0 + 0))) {
     case 0: {
@@ -278,9 +278,9 @@ void __wasm_export_exports_kperf_workload_arrivals_schedule_post_return(uint8_t 
 #endif
 
 #ifdef WITH_FEEDBACK
-// Exported Functions from `kperf:workload/feedback@0.1.0`
+// Exported Functions from `kperf:workload/feedback@0.1.1`
 
-__attribute__((__weak__, __export_name__("cabi_post_kperf:workload/feedback@0.1.0#observe")))
+__attribute__((__weak__, __export_name__("cabi_post_kperf:workload/feedback@0.1.1#observe")))
 void __wasm_export_exports_kperf_workload_feedback_observe_post_return(uint8_t * arg0) {
   switch ((int32_t) (int32_t) *((uint8_t*) (arg0 + 0))) {
     case 0: {
@@ -528,17 +528,17 @@ void exports_kperf_workload_generator_open_context_free(exports_kperf_workload_g
   kperf_workload_requests_open_context_free(ptr);
 }
 
-__attribute__((__import_module__("[export]kperf:workload/generator@0.1.0"), __import_name__("[resource-drop]source")))
+__attribute__((__import_module__("[export]kperf:workload/generator@0.1.1"), __import_name__("[resource-drop]source")))
 extern void __wasm_import_exports_kperf_workload_generator_source_drop(int32_t handle);
 
 void exports_kperf_workload_generator_source_drop_own(exports_kperf_workload_generator_own_source_t handle) {
   __wasm_import_exports_kperf_workload_generator_source_drop(handle.__handle);
 }
 
-__attribute__(( __import_module__("[export]kperf:workload/generator@0.1.0"), __import_name__("[resource-new]source")))
+__attribute__(( __import_module__("[export]kperf:workload/generator@0.1.1"), __import_name__("[resource-new]source")))
 extern int32_t __wasm_import_exports_kperf_workload_generator_source_new(int32_t);
 
-__attribute__((__import_module__("[export]kperf:workload/generator@0.1.0"), __import_name__("[resource-rep]source")))
+__attribute__((__import_module__("[export]kperf:workload/generator@0.1.1"), __import_name__("[resource-rep]source")))
 extern int32_t __wasm_import_exports_kperf_workload_generator_source_rep(int32_t);
 
 exports_kperf_workload_generator_own_source_t exports_kperf_workload_generator_source_new(exports_kperf_workload_generator_source_t *rep) {
@@ -549,7 +549,7 @@ exports_kperf_workload_generator_source_t* exports_kperf_workload_generator_sour
   return (exports_kperf_workload_generator_source_t*) __wasm_import_exports_kperf_workload_generator_source_rep(handle.__handle);
 }
 
-__attribute__((__export_name__("kperf:workload/generator@0.1.0#[dtor]source")))
+__attribute__((__export_name__("kperf:workload/generator@0.1.1#[dtor]source")))
 void __wasm_export_exports_kperf_workload_generator_source_dtor(exports_kperf_workload_generator_source_t* arg) {
   exports_kperf_workload_generator_source_destructor(arg);
 }
@@ -683,7 +683,7 @@ void kperf_core_logging_emit(kperf_core_logging_level_t level, generator_string_
   __wasm_import_kperf_core_logging_emit((int32_t) level, (uint8_t *) (*message).ptr, (*message).len, (uint8_t *) (*fields).ptr, (*fields).len);
 }
 
-__attribute__((__export_name__("kperf:workload/generator@0.1.0#[method]source.next")))
+__attribute__((__export_name__("kperf:workload/generator@0.1.1#[method]source.next")))
 uint8_t * __wasm_export_exports_kperf_workload_generator_method_source_next(uint8_t * arg, int32_t arg0) {
   exports_kperf_workload_generator_result_batch_failure_t ret;
   exports_kperf_workload_generator_batch_t ok;
@@ -724,7 +724,7 @@ uint8_t * __wasm_export_exports_kperf_workload_generator_method_source_next(uint
   return ptr;
 }
 
-__attribute__((__export_name__("kperf:workload/generator@0.1.0#open")))
+__attribute__((__export_name__("kperf:workload/generator@0.1.1#open")))
 uint8_t * __wasm_export_exports_kperf_workload_generator_open(int64_t arg, int32_t arg0, int32_t arg1, int64_t arg2, uint8_t * arg3, size_t arg4, uint8_t * arg5, size_t arg6) {
   exports_kperf_workload_generator_open_context_t arg7 = (kperf_workload_requests_open_context_t) {
     (uint64_t) (uint64_t) (arg),
@@ -763,7 +763,7 @@ uint8_t * __wasm_export_exports_kperf_workload_generator_open(int64_t arg, int32
 }
 
 #ifdef WITH_ARRIVALS
-__attribute__((__export_name__("kperf:workload/arrivals@0.1.0#schedule")))
+__attribute__((__export_name__("kperf:workload/arrivals@0.1.1#schedule")))
 uint8_t * __wasm_export_exports_kperf_workload_arrivals_schedule(int32_t arg, int32_t arg0) {
   exports_kperf_workload_arrivals_result_list_u64_failure_t ret;
   generator_list_u64_t ok;
@@ -794,7 +794,7 @@ uint8_t * __wasm_export_exports_kperf_workload_arrivals_schedule(int32_t arg, in
 #endif
 
 #ifdef WITH_FEEDBACK
-__attribute__((__export_name__("kperf:workload/feedback@0.1.0#observe")))
+__attribute__((__export_name__("kperf:workload/feedback@0.1.1#observe")))
 uint8_t * __wasm_export_exports_kperf_workload_feedback_observe(uint8_t * arg) {
   exports_kperf_workload_feedback_outcomes_t arg0 = (kperf_workload_requests_outcomes_t) {
     (uint32_t) (uint32_t) (*((int32_t*) (arg + sizeof(void*)))),

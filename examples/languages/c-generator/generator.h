@@ -121,12 +121,16 @@ typedef struct kperf_workload_requests_template_t {
   // - `watch-list`: a watch that succeeds at the bookmark that ends the initial events.
   // - `watch`: a watch that is held open for `hold-ms` (see `hints`), then cancelled and counted as a success.
   generator_string_t   kind;
-  // Values to capture for `feedback` from each response, including error responses: JSON pointers (RFC 6901) into the body,
+  // Values to capture for `feedback` and `workflows` from each response, including error responses: JSON pointers (RFC 6901) into the body,
   // such as `/metadata/continue`, and headers, such as `header:retry-after`. At most 16 entries. Only the first MiB of a body
   // is searched, and at most 64 KiB of values are captured per response.
   generator_list_string_t   capture;
-  // Additional settings. The host ignores unknown keys. Known keys: `hold-ms`, required for templates of kind `watch`; and
-  // `user`, the name under which the report's results by user count the template's requests.
+  // Additional settings. The host ignores unknown keys. Known keys:
+  // 
+  // - `hold-ms`: required for templates of kind `watch`.
+  // - `user`: the name under which the report's results by user count the template's requests.
+  // - `expect`: the HTTP statuses that are successes, separated by commas, such as `200,409`. The default is every 2xx status.
+  // - `workflow`: the name of the workflow that the template's requests are steps of. Requires the export `workflows`.
   kperf_workload_requests_list_label_t   hints;
 } kperf_workload_requests_template_t;
 
@@ -191,7 +195,8 @@ typedef struct kperf_workload_requests_open_context_t {
   // The client's response timeout in milliseconds; 0 = unlimited. Built-in generators send it as the query parameter
   // `timeout`.
   uint64_t   deadline_ms;
-  // Additional metadata. Ignore unknown keys. Known keys: `run-id`, `phase`, `entry`.
+  // Additional metadata. Ignore unknown keys. Known keys: `run-id`, `phase` and `entry`; `namespace` if the run has one;
+  // `runner` (zero-based) and `runners` in a runner group.
   kperf_workload_requests_list_label_t   labels;
 } kperf_workload_requests_open_context_t;
 
@@ -212,7 +217,7 @@ typedef struct kperf_workload_requests_outcomes_t {
   generator_list_u8_t   arena;
   // Additional columns. A missing column means zero for every request. Ignore unknown columns.
   // 
-  // - `failure` (text): empty on success, otherwise `http` (a status other than 2xx), `timeout` (no response before the
+  // - `failure` (text): empty on success, otherwise `http` (an unexpected status), `timeout` (no response before the
   //   deadline; the server may or may not have processed the request), `connection`, `http2-protocol` or `unknown`.
   kperf_workload_requests_list_column_t   extra;
 } kperf_workload_requests_outcomes_t;
@@ -287,7 +292,7 @@ typedef struct {
 
 typedef kperf_core_vocabulary_plugin_info_t exports_kperf_core_identity_plugin_info_t;
 
-// Imported Functions from `kperf:workload/data@0.1.0`
+// Imported Functions from `kperf:workload/data@0.1.1`
 // Returns the bytes available at `offset`: between 1 byte and 1 MiB, or none at the end of the file. Gzip files are
 // decompressed transparently. Read sequentially: seeking to any other offset rereads the file from the start.
 // 
@@ -302,14 +307,14 @@ extern bool kperf_core_logging_enabled(kperf_core_logging_level_t level);
 // Logs a message. Messages are silently dropped once the plugin's log budget is exhausted.
 extern void kperf_core_logging_emit(kperf_core_logging_level_t level, generator_string_t *message, kperf_core_logging_list_label_t *fields);
 
-// Exported Functions from `kperf:workload/generator@0.1.0`
+// Exported Functions from `kperf:workload/generator@0.1.1`
 bool exports_kperf_workload_generator_method_source_next(exports_kperf_workload_generator_borrow_source_t self, uint32_t limit, exports_kperf_workload_generator_batch_t *ret, exports_kperf_workload_generator_failure_t *err);
 bool exports_kperf_workload_generator_open(exports_kperf_workload_generator_open_context_t *context, generator_string_t *config, exports_kperf_workload_generator_opened_t *ret, exports_kperf_workload_generator_failure_t *err);
 
-// Exported Functions from `kperf:workload/arrivals@0.1.0`
+// Exported Functions from `kperf:workload/arrivals@0.1.1`
 bool exports_kperf_workload_arrivals_schedule(exports_kperf_workload_arrivals_borrow_source_t requests, uint32_t limit, generator_list_u64_t *ret, exports_kperf_workload_arrivals_failure_t *err);
 
-// Exported Functions from `kperf:workload/feedback@0.1.0`
+// Exported Functions from `kperf:workload/feedback@0.1.1`
 bool exports_kperf_workload_feedback_observe(exports_kperf_workload_feedback_borrow_source_t requests, exports_kperf_workload_feedback_outcomes_t *results, exports_kperf_workload_feedback_failure_t *err);
 
 // Exported Functions from `kperf:core/identity@0.1.0`

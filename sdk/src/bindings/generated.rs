@@ -7530,7 +7530,7 @@ pub mod kperf {
           let len0 = vec0.len();
           let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:workload/data@0.1.0")]
+          #[link(wasm_import_module = "kperf:workload/data@0.1.1")]
           unsafe extern "C" {
             #[link_name = "read"]
             fn wit_import2(_: *mut u8, _: usize, _: i64, _: *mut u8, );
@@ -7603,6 +7603,159 @@ pub mod kperf {
 
     }
 
+    /// Counters that a generator defines itself. The report has their sums over all shards as the metric `generator_counter`.
+    #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
+    pub mod counters {
+      #[used]
+      #[doc(hidden)]
+      static __FORCE_SECTION_REF: fn() =
+      super::super::super::__link_custom_section_describing_imports;
+      
+      use super::super::super::_rt;
+      #[allow(unused_unsafe, clippy::all)]
+      /// Adds `value` to a counter. A name has 1 to 64 ASCII letters, digits, `_`, `-` or `.`, and a generator has at most 100
+      /// counters; the call traps otherwise. `next` runs ahead of the load, so it may count requests that are never sent.
+      #[allow(async_fn_in_trait)]
+      pub fn add(name: &str,value: u64,) -> (){
+        unsafe {
+          let vec0 = name;
+          let ptr0 = vec0.as_ptr().cast::<u8>();
+          let len0 = vec0.len();
+
+          #[cfg(target_arch = "wasm32")]
+          #[link(wasm_import_module = "kperf:workload/counters@0.1.1")]
+          unsafe extern "C" {
+            #[link_name = "add"]
+            fn wit_import1(_: *mut u8, _: usize, _: i64, );
+          }
+
+          #[cfg(not(target_arch = "wasm32"))]
+          unsafe extern "C" fn wit_import1(_: *mut u8, _: usize, _: i64, ) { unreachable!() }
+          wit_import1(ptr0.cast_mut(), len0, _rt::as_i64(&value));
+        }
+      }
+
+    }
+
+    /// Maps kinds to the resources that the API server serves.
+    #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
+    pub mod discovery {
+      #[used]
+      #[doc(hidden)]
+      static __FORCE_SECTION_REF: fn() =
+      super::super::super::__link_custom_section_describing_imports;
+      
+      use super::super::super::_rt;
+      #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Failure;
+      #[derive(Clone, PartialEq)]
+      pub struct ApiResource {
+        /// The name of the resource in paths, such as `deployments`.
+        pub plural: _rt::String,
+        pub namespaced: bool,
+      }
+      impl ::core::fmt::Debug for ApiResource {
+        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+          f.debug_struct("ApiResource").field("plural", &self.plural).field("namespaced", &self.namespaced).finish()
+        }
+      }
+      #[allow(unused_unsafe, clippy::all)]
+      /// Resolves a kind, such as `Deployment` of `apps/v1`. Call it only in `open`, because it may wait for the server. If there is
+      /// no server yet, as when a profile is validated, the result is a guess: the conventional plural, and namespaced. Failure
+      /// code: `not-found`.
+      #[allow(async_fn_in_trait)]
+      pub fn resolve(api_version: &str,kind: &str,) -> ::core::result::Result<ApiResource,Failure>{
+        unsafe {
+
+          #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+          #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+          struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
+          let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
+          let vec0 = api_version;
+          let ptr0 = vec0.as_ptr().cast::<u8>();
+          let len0 = vec0.len();
+          let vec1 = kind;
+          let ptr1 = vec1.as_ptr().cast::<u8>();
+          let len1 = vec1.len();
+          let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
+          #[cfg(target_arch = "wasm32")]
+          #[link(wasm_import_module = "kperf:workload/discovery@0.1.1")]
+          unsafe extern "C" {
+            #[link_name = "resolve"]
+            fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
+          }
+
+          #[cfg(not(target_arch = "wasm32"))]
+          unsafe extern "C" fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
+          wit_import3(ptr0.cast_mut(), len0, ptr1.cast_mut(), len1, ptr2);
+          let l4 = i32::from(*ptr2.add(0).cast::<u8>());
+          let result24 = match l4 {
+            0 => {
+              let e = {
+                let l5 = *ptr2.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l6 = *ptr2.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let len7 = l6;
+                let bytes7 = _rt::Vec::from_raw_parts(l5.cast(), len7, len7);
+                let l8 = i32::from(*ptr2.add(3*::core::mem::size_of::<*const u8>()).cast::<u8>());
+
+                ApiResource{
+                  plural: _rt::string_lift(bytes7),
+                  namespaced: _rt::bool_lift(l8 as u8),
+                }
+              };
+              Ok(e)
+            }
+            1 => {
+              let e = {
+                let l9 = *ptr2.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l10 = *ptr2.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let len11 = l10;
+                let bytes11 = _rt::Vec::from_raw_parts(l9.cast(), len11, len11);
+                let l12 = *ptr2.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l13 = *ptr2.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let len14 = l13;
+                let bytes14 = _rt::Vec::from_raw_parts(l12.cast(), len14, len14);
+                let l15 = *ptr2.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l16 = *ptr2.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let base23 = l15;
+                let len23 = l16;
+                let mut result23 = _rt::Vec::with_capacity(len23);
+                for i in 0..len23 {
+                  let base = base23.add(i * (4*::core::mem::size_of::<*const u8>()));
+                  let e23 = {
+                    let l17 = *base.add(0).cast::<*mut u8>();
+                    let l18 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len19 = l18;
+                    let bytes19 = _rt::Vec::from_raw_parts(l17.cast(), len19, len19);
+                    let l20 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l21 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len22 = l21;
+                    let bytes22 = _rt::Vec::from_raw_parts(l20.cast(), len22, len22);
+
+                    super::super::super::kperf::core::vocabulary::Label{
+                      key: _rt::string_lift(bytes19),
+                      value: _rt::string_lift(bytes22),
+                    }
+                  };
+                  result23.push(e23);
+                }
+                _rt::cabi_dealloc(base23, len23 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                super::super::super::kperf::core::vocabulary::Failure{
+                  code: _rt::string_lift(bytes11),
+                  message: _rt::string_lift(bytes14),
+                  hints: result23,
+                }
+              };
+              Err(e)
+            }
+            _ => _rt::invalid_enum_discriminant(),
+          };
+          result24
+        }
+      }
+
+    }
+
     /// Types for requests and their outcomes.
     #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
     pub mod requests {
@@ -7637,12 +7790,16 @@ pub mod kperf {
         /// - `watch-list`: a watch that succeeds at the bookmark that ends the initial events.
         /// - `watch`: a watch that is held open for `hold-ms` (see `hints`), then cancelled and counted as a success.
         pub kind: _rt::String,
-        /// Values to capture for `feedback` from each response, including error responses: JSON pointers (RFC 6901) into the body,
+        /// Values to capture for `feedback` and `workflows` from each response, including error responses: JSON pointers (RFC 6901) into the body,
         /// such as `/metadata/continue`, and headers, such as `header:retry-after`. At most 16 entries. Only the first MiB of a body
         /// is searched, and at most 64 KiB of values are captured per response.
         pub capture: _rt::Vec::<_rt::String>,
-        /// Additional settings. The host ignores unknown keys. Known keys: `hold-ms`, required for templates of kind `watch`; and
-        /// `user`, the name under which the report's results by user count the template's requests.
+        /// Additional settings. The host ignores unknown keys. Known keys:
+        ///
+        /// - `hold-ms`: required for templates of kind `watch`.
+        /// - `user`: the name under which the report's results by user count the template's requests.
+        /// - `expect`: the HTTP statuses that are successes, separated by commas, such as `200,409`. The default is every 2xx status.
+        /// - `workflow`: the name of the workflow that the template's requests are steps of. Requires the export `workflows`.
         pub hints: _rt::Vec::<Label>,
       }
       impl ::core::fmt::Debug for Template {
@@ -7707,7 +7864,8 @@ pub mod kperf {
         /// The client's response timeout in milliseconds; 0 = unlimited. Built-in generators send it as the query parameter
         /// `timeout`.
         pub deadline_ms: u64,
-        /// Additional metadata. Ignore unknown keys. Known keys: `run_id`, `phase`, `entry`.
+        /// Additional metadata. Ignore unknown keys. Known keys: `run_id`, `phase` and `entry`; `namespace` if the run has one;
+        /// `runner` (zero-based) and `runners` in a runner group.
         pub labels: _rt::Vec::<Label>,
       }
       impl ::core::fmt::Debug for OpenContext {
@@ -7733,7 +7891,7 @@ pub mod kperf {
         pub arena: _rt::Vec::<u8>,
         /// Additional columns. A missing column means zero for every request. Ignore unknown columns.
         ///
-        /// - `failure` (text): empty on success, otherwise `http` (a status other than 2xx), `timeout` (no response before the
+        /// - `failure` (text): empty on success, otherwise `http` (an unexpected status), `timeout` (no response before the
         ///   deadline; the server may or may not have processed the request), `connection`, `http2-protocol` or `unknown`.
         pub extra: _rt::Vec::<Column>,
       }
@@ -9434,7 +9592,7 @@ pub mod workload {
       unsafe fn drop(_handle: u32) {
         
         #[cfg(target_arch = "wasm32")]
-        #[link(wasm_import_module = "[export]kperf:workload/generator@0.1.0")]
+        #[link(wasm_import_module = "[export]kperf:workload/generator@0.1.1")]
         unsafe extern "C" {
           #[link_name = "[resource-drop]source"]
           fn drop(_: i32, );
@@ -9966,7 +10124,7 @@ pub trait GuestSource: wit_bindgen::rt::Resource {
   {
     
     #[cfg(target_arch = "wasm32")]
-    #[link(wasm_import_module = "[export]kperf:workload/generator@0.1.0")]
+    #[link(wasm_import_module = "[export]kperf:workload/generator@0.1.1")]
     unsafe extern "C" {
       #[link_name = "[resource-new]source"]
       fn new(_: *mut u8, ) -> i32;
@@ -9984,7 +10142,7 @@ pub trait GuestSource: wit_bindgen::rt::Resource {
   {
     
     #[cfg(target_arch = "wasm32")]
-    #[link(wasm_import_module = "[export]kperf:workload/generator@0.1.0")]
+    #[link(wasm_import_module = "[export]kperf:workload/generator@0.1.1")]
     unsafe extern "C" {
       #[link_name = "[resource-rep]source"]
       fn rep(_: i32, ) -> *mut u8;
@@ -10049,29 +10207,29 @@ pub trait GuestSource: wit_bindgen::rt::Resource {
 }
 #[doc(hidden)]
 #[macro_export]
-macro_rules! __export_kperf_workload_generator_0_1_0_cabi{
+macro_rules! __export_kperf_workload_generator_0_1_1_cabi{
   ($ty:ident with_types_in $($path_to_types:tt)*) => (const _: () = {
 
-    #[unsafe(export_name = "kperf:workload/generator@0.1.0#[method]source.next")]
+    #[unsafe(export_name = "kperf:workload/generator@0.1.1#[method]source.next")]
     unsafe extern "C" fn export_method_source_next(arg0: *mut u8,arg1: i32,) -> *mut u8 {
       unsafe { $($path_to_types)*::_export_method_source_next_cabi::<<$ty as $($path_to_types)*::Guest>::Source>(arg0, arg1) }
     }
-    #[unsafe(export_name = "cabi_post_kperf:workload/generator@0.1.0#[method]source.next")]
+    #[unsafe(export_name = "cabi_post_kperf:workload/generator@0.1.1#[method]source.next")]
     unsafe extern "C" fn _post_return_method_source_next(arg0: *mut u8,) {
       unsafe { $($path_to_types)*::__post_return_method_source_next::<<$ty as $($path_to_types)*::Guest>::Source>(arg0) }
     }
-    #[unsafe(export_name = "kperf:workload/generator@0.1.0#open")]
+    #[unsafe(export_name = "kperf:workload/generator@0.1.1#open")]
     unsafe extern "C" fn export_open(arg0: i64,arg1: i32,arg2: i32,arg3: i64,arg4: *mut u8,arg5: usize,arg6: *mut u8,arg7: usize,) -> *mut u8 {
       unsafe { $($path_to_types)*::_export_open_cabi::<$ty>(arg0, arg1, arg2, arg3, arg4, arg5, arg6, arg7) }
     }
-    #[unsafe(export_name = "cabi_post_kperf:workload/generator@0.1.0#open")]
+    #[unsafe(export_name = "cabi_post_kperf:workload/generator@0.1.1#open")]
     unsafe extern "C" fn _post_return_open(arg0: *mut u8,) {
       unsafe { $($path_to_types)*::__post_return_open::<$ty>(arg0) }
     }
 
     const _: () = {
       #[doc(hidden)]
-      #[unsafe(export_name = "kperf:workload/generator@0.1.0#[dtor]source")]
+      #[unsafe(export_name = "kperf:workload/generator@0.1.1#[dtor]source")]
       #[allow(non_snake_case)]
       unsafe extern "C" fn dtor(rep: *mut u8) {
         unsafe {
@@ -10085,7 +10243,7 @@ macro_rules! __export_kperf_workload_generator_0_1_0_cabi{
   };);
 }
 #[doc(hidden)]
-pub use __export_kperf_workload_generator_0_1_0_cabi;
+pub use __export_kperf_workload_generator_0_1_1_cabi;
 
 #[cfg_attr(target_pointer_width="64", repr(align(8)))]
 #[cfg_attr(target_pointer_width="32", repr(align(4)))]
@@ -10262,21 +10420,21 @@ pub trait Guest {
 }
 #[doc(hidden)]
 #[macro_export]
-macro_rules! __export_kperf_workload_feedback_0_1_0_cabi{
+macro_rules! __export_kperf_workload_feedback_0_1_1_cabi{
   ($ty:ident with_types_in $($path_to_types:tt)*) => (const _: () = {
 
-    #[unsafe(export_name = "kperf:workload/feedback@0.1.0#observe")]
+    #[unsafe(export_name = "kperf:workload/feedback@0.1.1#observe")]
     unsafe extern "C" fn export_observe(arg0: *mut u8,) -> *mut u8 {
       unsafe { $($path_to_types)*::_export_observe_cabi::<$ty>(arg0) }
     }
-    #[unsafe(export_name = "cabi_post_kperf:workload/feedback@0.1.0#observe")]
+    #[unsafe(export_name = "cabi_post_kperf:workload/feedback@0.1.1#observe")]
     unsafe extern "C" fn _post_return_observe(arg0: *mut u8,) {
       unsafe { $($path_to_types)*::__post_return_observe::<$ty>(arg0) }
     }
   };);
 }
 #[doc(hidden)]
-pub use __export_kperf_workload_feedback_0_1_0_cabi;
+pub use __export_kperf_workload_feedback_0_1_1_cabi;
 
 #[cfg_attr(target_pointer_width="64", repr(align(8)))]
 #[cfg_attr(target_pointer_width="32", repr(align(4)))]
@@ -10403,26 +10561,365 @@ pub trait Guest {
 }
 #[doc(hidden)]
 #[macro_export]
-macro_rules! __export_kperf_workload_arrivals_0_1_0_cabi{
+macro_rules! __export_kperf_workload_arrivals_0_1_1_cabi{
   ($ty:ident with_types_in $($path_to_types:tt)*) => (const _: () = {
 
-    #[unsafe(export_name = "kperf:workload/arrivals@0.1.0#schedule")]
+    #[unsafe(export_name = "kperf:workload/arrivals@0.1.1#schedule")]
     unsafe extern "C" fn export_schedule(arg0: i32,arg1: i32,) -> *mut u8 {
       unsafe { $($path_to_types)*::_export_schedule_cabi::<$ty>(arg0, arg1) }
     }
-    #[unsafe(export_name = "cabi_post_kperf:workload/arrivals@0.1.0#schedule")]
+    #[unsafe(export_name = "cabi_post_kperf:workload/arrivals@0.1.1#schedule")]
     unsafe extern "C" fn _post_return_schedule(arg0: *mut u8,) {
       unsafe { $($path_to_types)*::__post_return_schedule::<$ty>(arg0) }
     }
   };);
 }
 #[doc(hidden)]
-pub use __export_kperf_workload_arrivals_0_1_0_cabi;
+pub use __export_kperf_workload_arrivals_0_1_1_cabi;
 
 #[cfg_attr(target_pointer_width="64", repr(align(8)))]
 #[cfg_attr(target_pointer_width="32", repr(align(4)))]
 struct _RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
 static mut _RET_AREA: _RetArea = _RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
+
+}
+
+/// Optional export for generators of workflows: sequences of requests in which each step depends on the previous response.
+///
+/// A request from `next` whose template has the hint `workflow` starts an iteration of that workflow. The rate counts iterations,
+/// and one client sends all steps of an iteration. The host reports the latency of each step and of the whole iteration.
+#[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
+pub mod workflows {
+  #[used]
+  #[doc(hidden)]
+  static __FORCE_SECTION_REF: fn() =
+  super::super::super::super::__link_custom_section_describing_imports;
+  
+  use super::super::super::super::_rt;
+  #[doc(hidden)] pub use super::super::super::super::kperf::core::vocabulary::Failure;
+  #[doc(hidden)] pub use super::super::super::super::kperf::workload::requests::Batch;
+  #[doc(hidden)] pub use super::super::super::super::exports::kperf::workload::generator::Source;
+  pub type SourceBorrow<'a> = super::super::super::super::exports::kperf::workload::generator::SourceBorrow<'a>;
+  /// The outcome of one step. The fields have the same meaning as the columns of `outcomes`.
+  #[derive(Clone, PartialEq)]
+  pub struct StepOutcome {
+    pub tag: u64,
+    pub template: u32,
+    pub status: u32,
+    /// The error class; empty on success.
+    pub error_class: _rt::String,
+    pub service_ns: u64,
+    pub size: u64,
+    /// The captured values as a JSON array; empty if there was no response, or nothing to capture.
+    pub captured: _rt::Vec::<u8>,
+  }
+  impl ::core::fmt::Debug for StepOutcome {
+    fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+      f.debug_struct("StepOutcome").field("tag", &self.tag).field("template", &self.template).field("status", &self.status).field("error-class", &self.error_class).field("service-ns", &self.service_ns).field("size", &self.size).field("captured", &self.captured).finish()
+    }
+  }
+  #[derive(Clone, PartialEq)]
+  pub struct Step {
+    /// Exactly one request, whose template has the hint `workflow`. `done` is ignored.
+    pub request: Batch,
+    /// Think time before the request is sent, in microseconds; at most one hour.
+    pub delay_us: u64,
+  }
+  impl ::core::fmt::Debug for Step {
+    fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+      f.debug_struct("Step").field("request", &self.request).field("delay-us", &self.delay_us).finish()
+    }
+  }
+  /// How an iteration continues.
+  #[derive(Clone, PartialEq)]
+  pub enum Action {
+    Send(Step),
+    Succeed,
+    /// The iteration has failed. The report counts failures by this reason, so it must not contain variable parts.
+    Fail(_rt::String),
+  }
+  impl ::core::fmt::Debug for Action {
+    fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+      match self {
+        Action::Send(e) => {
+          f.debug_tuple("Action::Send").field(e).finish()
+        }
+        Action::Succeed => {
+          f.debug_tuple("Action::Succeed").finish()
+        }
+        Action::Fail(e) => {
+          f.debug_tuple("Action::Fail").field(e).finish()
+        }
+      }
+    }
+  }
+  #[doc(hidden)]
+  #[allow(non_snake_case, unused_unsafe)]
+  pub unsafe fn _export_advance_cabi<T_: Guest>(arg0: i32,arg1: i64,arg2: i32,arg3: i32,arg4: *mut u8,arg5: usize,arg6: i64,arg7: i64,arg8: *mut u8,arg9: usize,) -> *mut u8 { unsafe {#[cfg(target_arch="wasm32")]
+  _rt::run_ctors_once();let result2 = {
+    let len0 = arg5;
+    let bytes0 = _rt::Vec::from_raw_parts(arg4.cast(), len0, len0);
+    let len1 = arg9;
+    T_::advance(super::super::super::super::exports::kperf::workload::generator::SourceBorrow::lift(core::ptr::with_exposed_provenance(arg0 as u32 as usize)), StepOutcome{
+      tag: arg1 as u64,
+      template: arg2 as u32,
+      status: arg3 as u32,
+      error_class: _rt::string_lift(bytes0),
+      service_ns: arg6 as u64,
+      size: arg7 as u64,
+      captured: <_ as From<_rt::Vec<_>>>::from(_rt::Vec::from_raw_parts(arg8.cast(), len1, len1)),
+    })
+  };
+  let ptr3 = (&raw mut _RET_AREA.0).cast::<u8>();
+  match result2 {
+    Ok(e) => { {
+      *ptr3.add(0).cast::<u8>() = (0i32) as u8;
+      match e {
+        Action::Send(e) => {
+          *ptr3.add(8).cast::<u8>() = (0i32) as u8;
+          let Step{ request:request4, delay_us:delay_us4, } = e;
+          let super::super::super::super::kperf::workload::requests::Batch{ count:count5, template:template5, path_len:path_len5, body_len:body_len5, tag:tag5, arena:arena5, extra:extra5, done:done5, } = request4;
+          *ptr3.add(16).cast::<i32>() = _rt::as_i32(count5);
+          let vec6 = <_ as Into<_rt::Vec<_>>>::into(template5).into_boxed_slice();
+          let ptr6 = vec6.as_ptr().cast::<u8>();
+          let len6 = vec6.len();
+          ::core::mem::forget(vec6);
+          *ptr3.add(16+2*::core::mem::size_of::<*const u8>()).cast::<usize>() = len6;
+          *ptr3.add(16+1*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr6.cast_mut();
+          let vec7 = <_ as Into<_rt::Vec<_>>>::into(path_len5).into_boxed_slice();
+          let ptr7 = vec7.as_ptr().cast::<u8>();
+          let len7 = vec7.len();
+          ::core::mem::forget(vec7);
+          *ptr3.add(16+4*::core::mem::size_of::<*const u8>()).cast::<usize>() = len7;
+          *ptr3.add(16+3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr7.cast_mut();
+          let vec8 = <_ as Into<_rt::Vec<_>>>::into(body_len5).into_boxed_slice();
+          let ptr8 = vec8.as_ptr().cast::<u8>();
+          let len8 = vec8.len();
+          ::core::mem::forget(vec8);
+          *ptr3.add(16+6*::core::mem::size_of::<*const u8>()).cast::<usize>() = len8;
+          *ptr3.add(16+5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr8.cast_mut();
+          let vec9 = <_ as Into<_rt::Vec<_>>>::into(tag5).into_boxed_slice();
+          let ptr9 = vec9.as_ptr().cast::<u8>();
+          let len9 = vec9.len();
+          ::core::mem::forget(vec9);
+          *ptr3.add(16+8*::core::mem::size_of::<*const u8>()).cast::<usize>() = len9;
+          *ptr3.add(16+7*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr9.cast_mut();
+          let vec10 = <_ as Into<_rt::Vec<_>>>::into(arena5).into_boxed_slice();
+          let ptr10 = vec10.as_ptr().cast::<u8>();
+          let len10 = vec10.len();
+          ::core::mem::forget(vec10);
+          *ptr3.add(16+10*::core::mem::size_of::<*const u8>()).cast::<usize>() = len10;
+          *ptr3.add(16+9*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr10.cast_mut();
+          let vec15 = extra5;
+          let len15 = vec15.len();
+          let layout15 = _rt::alloc::Layout::from_size_align(vec15.len() * (6*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
+          let (result15, _cleanup15) = wit_bindgen::rt::Cleanup::new(layout15);if let Some(cleanup) = _cleanup15 { cleanup.forget(); }
+          for (i, e) in vec15.into_iter().enumerate() {
+            let base = result15.add(i * (6*::core::mem::size_of::<*const u8>()));
+            {
+              let super::super::super::super::kperf::workload::requests::Column{ name:name11, numbers:numbers11, text:text11, } = e;
+              let vec12 = (name11.into_bytes()).into_boxed_slice();
+              let ptr12 = vec12.as_ptr().cast::<u8>();
+              let len12 = vec12.len();
+              ::core::mem::forget(vec12);
+              *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len12;
+              *base.add(0).cast::<*mut u8>() = ptr12.cast_mut();
+              let vec13 = <_ as Into<_rt::Vec<_>>>::into(numbers11).into_boxed_slice();
+              let ptr13 = vec13.as_ptr().cast::<u8>();
+              let len13 = vec13.len();
+              ::core::mem::forget(vec13);
+              *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len13;
+              *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr13.cast_mut();
+              let vec14 = <_ as Into<_rt::Vec<_>>>::into(text11).into_boxed_slice();
+              let ptr14 = vec14.as_ptr().cast::<u8>();
+              let len14 = vec14.len();
+              ::core::mem::forget(vec14);
+              *base.add(5*::core::mem::size_of::<*const u8>()).cast::<usize>() = len14;
+              *base.add(4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr14.cast_mut();
+            }
+          }
+          *ptr3.add(16+12*::core::mem::size_of::<*const u8>()).cast::<usize>() = len15;
+          *ptr3.add(16+11*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result15;
+          *ptr3.add(16+13*::core::mem::size_of::<*const u8>()).cast::<u8>() = (match done5 { true => 1, false => 0 }) as u8;
+          *ptr3.add(16+14*::core::mem::size_of::<*const u8>()).cast::<i64>() = _rt::as_i64(delay_us4);
+        },
+        Action::Succeed=> {
+          {
+            *ptr3.add(8).cast::<u8>() = (1i32) as u8;
+          }
+        }
+        Action::Fail(e) => {
+          *ptr3.add(8).cast::<u8>() = (2i32) as u8;
+          let vec16 = (e.into_bytes()).into_boxed_slice();
+          let ptr16 = vec16.as_ptr().cast::<u8>();
+          let len16 = vec16.len();
+          ::core::mem::forget(vec16);
+          *ptr3.add(16+1*::core::mem::size_of::<*const u8>()).cast::<usize>() = len16;
+          *ptr3.add(16).cast::<*mut u8>() = ptr16.cast_mut();
+        },
+      }
+    } },
+    Err(e) => { {
+      *ptr3.add(0).cast::<u8>() = (1i32) as u8;
+      let super::super::super::super::kperf::core::vocabulary::Failure{ code:code17, message:message17, hints:hints17, } = e;
+      let vec18 = (code17.into_bytes()).into_boxed_slice();
+      let ptr18 = vec18.as_ptr().cast::<u8>();
+      let len18 = vec18.len();
+      ::core::mem::forget(vec18);
+      *ptr3.add(8+1*::core::mem::size_of::<*const u8>()).cast::<usize>() = len18;
+      *ptr3.add(8).cast::<*mut u8>() = ptr18.cast_mut();
+      let vec19 = (message17.into_bytes()).into_boxed_slice();
+      let ptr19 = vec19.as_ptr().cast::<u8>();
+      let len19 = vec19.len();
+      ::core::mem::forget(vec19);
+      *ptr3.add(8+3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len19;
+      *ptr3.add(8+2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr19.cast_mut();
+      let vec23 = hints17;
+      let len23 = vec23.len();
+      let layout23 = _rt::alloc::Layout::from_size_align(vec23.len() * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
+      let (result23, _cleanup23) = wit_bindgen::rt::Cleanup::new(layout23);if let Some(cleanup) = _cleanup23 { cleanup.forget(); }
+      for (i, e) in vec23.into_iter().enumerate() {
+        let base = result23.add(i * (4*::core::mem::size_of::<*const u8>()));
+        {
+          let super::super::super::super::kperf::core::vocabulary::Label{ key:key20, value:value20, } = e;
+          let vec21 = (key20.into_bytes()).into_boxed_slice();
+          let ptr21 = vec21.as_ptr().cast::<u8>();
+          let len21 = vec21.len();
+          ::core::mem::forget(vec21);
+          *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len21;
+          *base.add(0).cast::<*mut u8>() = ptr21.cast_mut();
+          let vec22 = (value20.into_bytes()).into_boxed_slice();
+          let ptr22 = vec22.as_ptr().cast::<u8>();
+          let len22 = vec22.len();
+          ::core::mem::forget(vec22);
+          *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len22;
+          *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr22.cast_mut();
+        }
+      }
+      *ptr3.add(8+5*::core::mem::size_of::<*const u8>()).cast::<usize>() = len23;
+      *ptr3.add(8+4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result23;
+    } },
+  };ptr3
+} }
+#[doc(hidden)]
+#[allow(non_snake_case)]
+pub unsafe fn __post_return_advance<T_: Guest>(arg0: *mut u8,) { unsafe {
+  let l0 = i32::from(*arg0.add(0).cast::<u8>());
+  match l0 {
+    0 => {
+      let l1 = i32::from(*arg0.add(8).cast::<u8>());
+      match l1 {
+        0 => {
+          let l2 = *arg0.add(16+1*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+          let l3 = *arg0.add(16+2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+          let base4 = l2;
+          let len4 = l3;
+          _rt::cabi_dealloc(base4, len4 * 4, 4);
+          let l5 = *arg0.add(16+3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+          let l6 = *arg0.add(16+4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+          let base7 = l5;
+          let len7 = l6;
+          _rt::cabi_dealloc(base7, len7 * 4, 4);
+          let l8 = *arg0.add(16+5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+          let l9 = *arg0.add(16+6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+          let base10 = l8;
+          let len10 = l9;
+          _rt::cabi_dealloc(base10, len10 * 4, 4);
+          let l11 = *arg0.add(16+7*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+          let l12 = *arg0.add(16+8*::core::mem::size_of::<*const u8>()).cast::<usize>();
+          let base13 = l11;
+          let len13 = l12;
+          _rt::cabi_dealloc(base13, len13 * 8, 8);
+          let l14 = *arg0.add(16+9*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+          let l15 = *arg0.add(16+10*::core::mem::size_of::<*const u8>()).cast::<usize>();
+          let base16 = l14;
+          let len16 = l15;
+          _rt::cabi_dealloc(base16, len16 * 1, 1);
+          let l17 = *arg0.add(16+11*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+          let l18 = *arg0.add(16+12*::core::mem::size_of::<*const u8>()).cast::<usize>();
+          let base27 = l17;
+          let len27 = l18;
+          for i in 0..len27 {
+            let base = base27.add(i * (6*::core::mem::size_of::<*const u8>()));
+            {
+              let l19 = *base.add(0).cast::<*mut u8>();
+              let l20 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+              _rt::cabi_dealloc(l19, l20, 1);
+              let l21 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+              let l22 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+              let base23 = l21;
+              let len23 = l22;
+              _rt::cabi_dealloc(base23, len23 * 8, 8);
+              let l24 = *base.add(4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+              let l25 = *base.add(5*::core::mem::size_of::<*const u8>()).cast::<usize>();
+              let base26 = l24;
+              let len26 = l25;
+              _rt::cabi_dealloc(base26, len26 * 1, 1);
+            }
+          }
+          _rt::cabi_dealloc(base27, len27 * (6*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+        },
+        1 => (),
+        _ => {
+          let l28 = *arg0.add(16).cast::<*mut u8>();
+          let l29 = *arg0.add(16+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
+          _rt::cabi_dealloc(l28, l29, 1);
+        },
+      }
+    },
+    _ => {
+      let l30 = *arg0.add(8).cast::<*mut u8>();
+      let l31 = *arg0.add(8+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
+      _rt::cabi_dealloc(l30, l31, 1);
+      let l32 = *arg0.add(8+2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+      let l33 = *arg0.add(8+3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+      _rt::cabi_dealloc(l32, l33, 1);
+      let l34 = *arg0.add(8+4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+      let l35 = *arg0.add(8+5*::core::mem::size_of::<*const u8>()).cast::<usize>();
+      let base40 = l34;
+      let len40 = l35;
+      for i in 0..len40 {
+        let base = base40.add(i * (4*::core::mem::size_of::<*const u8>()));
+        {
+          let l36 = *base.add(0).cast::<*mut u8>();
+          let l37 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+          _rt::cabi_dealloc(l36, l37, 1);
+          let l38 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+          let l39 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+          _rt::cabi_dealloc(l38, l39, 1);
+        }
+      }
+      _rt::cabi_dealloc(base40, len40 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+    },
+  }
+} }
+pub trait Guest {
+  /// Called as soon as a step has succeeded or failed, with the same time limits as `next`. An iteration has at most 100,000 steps.
+  /// The host sends no further step after the run is interrupted, or later than 30 s after the end of the phase's duration.
+  #[allow(async_fn_in_trait)]
+  fn advance(requests: SourceBorrow<'_>,outcome: StepOutcome,) -> ::core::result::Result<Action,Failure>;
+}
+#[doc(hidden)]
+#[macro_export]
+macro_rules! __export_kperf_workload_workflows_0_1_1_cabi{
+  ($ty:ident with_types_in $($path_to_types:tt)*) => (const _: () = {
+
+    #[unsafe(export_name = "kperf:workload/workflows@0.1.1#advance")]
+    unsafe extern "C" fn export_advance(arg0: i32,arg1: i64,arg2: i32,arg3: i32,arg4: *mut u8,arg5: usize,arg6: i64,arg7: i64,arg8: *mut u8,arg9: usize,) -> *mut u8 {
+      unsafe { $($path_to_types)*::_export_advance_cabi::<$ty>(arg0, arg1, arg2, arg3, arg4, arg5, arg6, arg7, arg8, arg9) }
+    }
+    #[unsafe(export_name = "cabi_post_kperf:workload/workflows@0.1.1#advance")]
+    unsafe extern "C" fn _post_return_advance(arg0: *mut u8,) {
+      unsafe { $($path_to_types)*::__post_return_advance::<$ty>(arg0) }
+    }
+  };);
+}
+#[doc(hidden)]
+pub use __export_kperf_workload_workflows_0_1_1_cabi;
+
+#[repr(align(8))]
+struct _RetArea([::core::mem::MaybeUninit::<u8>; 24+14*::core::mem::size_of::<*const u8>()]);
+static mut _RET_AREA: _RetArea = _RetArea([::core::mem::MaybeUninit::uninit(); 24+14*::core::mem::size_of::<*const u8>()]);
 
 }
 
@@ -10715,9 +11212,10 @@ macro_rules! __export_everything_impl {
   ($ty:ident) => (self::export!($ty with_types_in self););
   ($ty:ident with_types_in $($path_to_types_root:tt)*) => (
   $($path_to_types_root)*::exports::kperf::core::identity::__export_kperf_core_identity_0_1_0_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::core::identity);
-  $($path_to_types_root)*::exports::kperf::workload::generator::__export_kperf_workload_generator_0_1_0_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::workload::generator);
-  $($path_to_types_root)*::exports::kperf::workload::feedback::__export_kperf_workload_feedback_0_1_0_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::workload::feedback);
-  $($path_to_types_root)*::exports::kperf::workload::arrivals::__export_kperf_workload_arrivals_0_1_0_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::workload::arrivals);
+  $($path_to_types_root)*::exports::kperf::workload::generator::__export_kperf_workload_generator_0_1_1_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::workload::generator);
+  $($path_to_types_root)*::exports::kperf::workload::feedback::__export_kperf_workload_feedback_0_1_1_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::workload::feedback);
+  $($path_to_types_root)*::exports::kperf::workload::arrivals::__export_kperf_workload_arrivals_0_1_1_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::workload::arrivals);
+  $($path_to_types_root)*::exports::kperf::workload::workflows::__export_kperf_workload_workflows_0_1_1_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::workload::workflows);
   $($path_to_types_root)*::exports::kperf::report::exporter::__export_kperf_report_exporter_0_1_0_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::report::exporter);
   $($path_to_types_root)*::exports::kperf::benchmark::benchmark::__export_kperf_benchmark_benchmark_0_1_4_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::benchmark::benchmark);
   $($path_to_types_root)*::exports::kperf::tool::tool::__export_kperf_tool_tool_0_1_0_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::tool::tool);
@@ -10727,8 +11225,8 @@ macro_rules! __export_everything_impl {
     #[unsafe(link_section = "component-type:wit-bindgen:0.61.1:kperf:sdk:everything:imports and exports")]
     #[doc(hidden)]
     #[allow(clippy::octal_escapes)]
-    pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 8441] = *b"\
-\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xf8@\x01A\x02\x01A3\x01\
+    pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 8938] = *b"\
+\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xe9D\x01A\x02\x01A9\x01\
 B\x07\x01r\x02\x03keys\x05values\x04\0\x05label\x03\0\0\x01p\x01\x01r\x03\x04cod\
 es\x07messages\x05hints\x02\x04\0\x07failure\x03\0\x03\x01r\x04\x04names\x07vers\
 ions\x07summarys\x0dconfig-schemas\x04\0\x0bplugin-info\x03\0\x05\x03\0\x1bkperf\
@@ -10738,188 +11236,199 @@ level\x03\0\x02\x01@\x01\x05level\x03\0\x7f\x04\0\x07enabled\x01\x04\x01p\x01\x0
 @\x03\x05level\x03\x07messages\x06fields\x05\x01\0\x04\0\x04emit\x01\x06\x03\0\x18\
 kperf:core/logging@0.1.0\x05\x02\x02\x03\0\0\x07failure\x01B\x06\x02\x03\x02\x01\
 \x03\x04\0\x07failure\x03\0\0\x01p}\x01j\x01\x02\x01\x01\x01@\x02\x04files\x06of\
-fsetw\0\x03\x04\0\x04read\x01\x04\x03\0\x19kperf:workload/data@0.1.0\x05\x04\x01\
-B\x18\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05\
-label\x03\0\x02\x04\0\x06output\x03\x01\x01p\x03\x01p}\x01r\x05\x06methods\x04pa\
-ths\x07headers\x05\x04body\x06\x05retry\x7f\x04\0\x08delivery\x03\0\x07\x01r\x03\
-\x06statusy\x07headers\x05\x04body\x06\x04\0\x07receipt\x03\0\x09\x01h\x04\x01j\0\
-\x01\x01\x01@\x02\x04self\x0b\x05chunk\x06\0\x0c\x04\0\x14[method]output.write\x01\
-\x0d\x01@\x01\x04self\x0b\0\x0c\x04\0\x15[method]output.finish\x01\x0e\x01i\x04\x01\
-j\x01\x0f\x01\x01\x01@\x02\x04names\x04files\0\x10\x04\0\x04open\x01\x11\x01j\x01\
-\x0a\x01\x01\x01@\x02\x04names\x07request\x08\0\x12\x04\0\x04send\x01\x13\x03\0\x17\
-kperf:report/sink@0.1.0\x05\x05\x01B\x0c\x01py\x01pw\x01r\x05\x06series\0\x10int\
-ended-unix-us\x01\x0bresponse-ns\x01\x0aservice-ns\x01\x07failure\0\x04\0\x04pag\
-e\x03\0\x02\x01r\x03\x05classs\x06statusy\x07messages\x04\0\x0ffailed-exchange\x03\
-\0\x04\x01k\x03\x01@\x03\x06reporty\x05phasey\x05firstw\0\x06\x04\0\x04read\x01\x07\
-\x01p\x05\x01@\x02\x06reporty\x05phasey\0\x08\x04\0\x08failures\x01\x09\x03\0\x1a\
-kperf:report/samples@0.1.0\x05\x06\x01BQ\x02\x03\x02\x01\x03\x04\0\x07failure\x03\
-\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01r\x02\x0bapi-versions\x04ki\
-nds\x04\0\x04kind\x03\0\x04\x01r\x03\x09namespaces\x0elabel-selectors\x0efield-s\
-electors\x04\0\x05scope\x03\0\x06\x01r\x07\x04verbs\x02of\x05\x09namespaces\x04n\
-ames\x0bsubresources\x0apatch-types\x04bodys\x04\0\x09operation\x03\0\x08\x01p\x09\
-\x01r\x02\x05at-nsw\x0aoperations\x0a\x04\0\x06action\x03\0\x0b\x01r\x06\x04name\
-s\x0frate-per-secondu\x05bursty\x09scheduled\x7f\x09in-flighty\x0fstop-on-failur\
-e\x7f\x04\0\x0cbulk-options\x03\0\x0d\x01p\x03\x01ps\x01r\x08\x07actionsw\x09suc\
-ceededw\x06failedw\x06errors\x0f\x08messages\x10\x09length-nsw\x0dachieved-rateu\
-\x04latew\x04\0\x0cbulk-outcome\x03\0\x11\x04\0\x04bulk\x03\x01\x04\0\x07webhook\
-\x03\x01\x01r\x02\x08after-msw\x08every-msw\x04\0\x0acall-times\x03\0\x15\x01p}\x01\
-r\x03\x08begin-nsw\x06end-nsw\x04body\x17\x04\0\x05reply\x03\0\x18\x04\0\x04call\
-\x03\x01\x01i\x13\x01@\x01\x07options\x0e\0\x1b\x04\0\x11[constructor]bulk\x01\x1c\
-\x01h\x13\x01p\x0c\x01j\0\x01\x01\x01@\x02\x04self\x1d\x07actions\x1e\0\x1f\x04\0\
-\x11[method]bulk.push\x01\x20\x01j\x01\x12\x01\x01\x01@\x01\x04self\x1d\0!\x04\0\
-\x13[method]bulk.finish\x01\"\x01i\x14\x01j\x01#\x01\x01\x01@\x01\x07addresss\0$\
-\x04\0\x15[static]webhook.start\x01%\x01h\x14\x01@\x01\x04self&\0s\x04\0\x1d[met\
-hod]webhook.client-config\x01'\x01@\x02\x04self&\x02msw\x01\0\x04\0\x15[method]w\
-ebhook.delay\x01(\x01@\x01\x04self&\0w\x04\0\x15[method]webhook.calls\x01)\x01i\x1a\
-\x01j\x01*\x01\x01\x01@\x02\x04paths\x05times\x16\0+\x04\0\x12[static]call.fetch\
-\x01,\x01@\x05\x09namespaces\x03pods\x09containers\x07command\x10\x05times\x16\0\
-+\x04\0\x11[static]call.exec\x01-\x01h\x1a\x01k\x19\x01j\x01/\x01\x01\x01@\x02\x04\
-self.\x0atimeout-msw\00\x04\0\x11[method]call.next\x011\x01@\x02\x04names\x06lab\
-els\x0f\0\x1f\x04\0\x10create-namespace\x012\x01@\x01\x04names\0\x1f\x04\0\x10de\
-lete-namespace\x013\x01@\x02\x05names\x10\x0atimeout-msw\0\x1f\x04\0\x14wait-nam\
-espaces-gone\x014\x01j\x01s\x01\x01\x01@\x01\x08manifests\05\x04\0\x06create\x01\
-6\x04\0\x05apply\x016\x01@\x03\x02of\x05\x09namespaces\x04names\05\x04\0\x03get\x01\
-7\x01j\x01\x10\x01\x01\x01@\x02\x02of\x05\x06within\x07\08\x04\0\x04list\x019\x01\
-@\x06\x02of\x05\x09namespaces\x04names\x0apatch-types\x0bsubresources\x04bodys\0\
-5\x04\0\x05patch\x01:\x01@\x03\x02of\x05\x09namespaces\x04names\0\x1f\x04\0\x06d\
-elete\x01;\x01@\x02\x02of\x05\x06within\x07\0\x1f\x04\0\x0adelete-all\x01<\x03\0\
-\x1dkperf:benchmark/cluster@0.1.4\x05\x07\x02\x03\0\x05\x04kind\x02\x03\0\x05\x05\
-scope\x01B2\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\
-\0\x05label\x03\0\x02\x02\x03\x02\x01\x08\x04\0\x04kind\x03\0\x04\x02\x03\x02\x01\
-\x09\x04\0\x05scope\x03\0\x06\x01r\x03\x04paths\x02ops\x05values\x04\0\x05check\x03\
-\0\x08\x01p\x09\x01r\x04\x04names\x06checks\x0a\x0bon-deletion\x7f\x08api-times\x04\
-\0\x09milestone\x03\0\x0b\x01p\x0c\x01ps\x01r\x05\x04names\x02of\x05\x06within\x07\
-\x0amilestones\x0d\x07capture\x0e\x04\0\x0ftracker-options\x03\0\x0f\x01r\x02\x04\
-names\x07reachedw\x04\0\x0fmilestone-count\x03\0\x11\x01p\x12\x01r\x06\x04seenw\x07\
-presentw\x0amilestones\x13\x06eventsw\x0areconnectsw\x07relistsw\x04\0\x0etracke\
-r-counts\x03\0\x14\x01r\x03\x0breceived-nsw\x0bapi-unix-usw\x05exact\x7f\x04\0\x05\
-stamp\x03\0\x16\x01p\x17\x01r\x07\x09namespaces\x04names\x03uids\x07sent-nsw\x0b\
-answered-nsw\x06stamps\x18\x08captures\x0e\x04\0\x07tracked\x03\0\x19\x04\0\x07t\
-racker\x03\x01\x01r\x09\x05countw\x07missingw\x06min-nsw\x06p50-nsw\x06p90-nsw\x06\
-p95-nsw\x06p99-nsw\x06max-nsw\x07mean-nsu\x04\0\x07latency\x03\0\x1c\x01i\x1b\x01\
-j\x01\x1e\x01\x01\x01@\x01\x07options\x10\0\x1f\x04\0\x15[static]tracker.start\x01\
-\x20\x01h\x1b\x01@\x01\x04self!\0\x15\x04\0\x16[method]tracker.counts\x01\"\x01j\
-\0\x01\x01\x01@\x04\x04self!\x09milestones\x05countw\x0atimeout-msw\0#\x04\0\x14\
-[method]tracker.wait\x01$\x01p\x1a\x01@\x02\x04self!\x06offsetw\0%\x04\0\x17[met\
-hod]tracker.objects\x01&\x01p\x03\x01j\x01\x1d\x01\x01\x01@\x06\x04self!\x04name\
-s\x06labels'\x04froms\x02tos\x05clocks\0(\x04\0\x1e[method]tracker.report-latenc\
-y\x01)\x01@\x01\x04self!\x01\0\x04\0\x1e[method]tracker.report-objects\x01*\x04\0\
-\x14[method]tracker.stop\x01*\x03\0\x1ekperf:benchmark/tracking@0.1.4\x05\x0a\x01\
-B\x14\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x01r\x09\x04sentw\x09succeede\
-dw\x06failedw\x09length-nsw\x0dachieved-rateu\x0fresponse-p50-nsw\x0fresponse-p9\
-9-nsw\x05endeds\x06reasons\x04\0\x07outcome\x03\0\x02\x04\0\x05phase\x03\x01\x01\
-i\x04\x01j\x01\x05\x01\x01\x01@\x03\x04names\x07profiles\x07runnersy\0\x06\x04\0\
-\x13[static]phase.start\x01\x07\x01h\x04\x01j\x01\x7f\x01\x01\x01@\x02\x04self\x08\
-\x0atimeout-msw\0\x09\x04\0\x1a[method]phase.ended-within\x01\x0a\x01j\x01\x03\x01\
-\x01\x01@\x01\x04self\x08\0\x0b\x04\0\x12[method]phase.wait\x01\x0c\x04\0\x12[me\
-thod]phase.stop\x01\x0c\x01j\0\x01\x01\x01@\x03\x04names\x07profiles\x07runnersy\
-\0\x0d\x04\0\x08validate\x01\x0e\x03\0\x1akperf:benchmark/load@0.1.4\x05\x0b\x01\
-B\x0c\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05\
-label\x03\0\x02\x01p\x03\x01r\x06\x04names\x05nodesy\x03cpuy\x0amemory-giby\x08m\
-ax-podsy\x06labels\x04\x04\0\x04pool\x03\0\x05\x01j\0\x01\x01\x01@\x01\x04pool\x06\
-\0\x07\x04\0\x08add-pool\x01\x08\x01@\x01\x04names\0\x07\x04\0\x0bdelete-pool\x01\
-\x09\x03\0\x1bkperf:benchmark/nodes@0.1.4\x05\x0c\x01B)\x02\x03\x02\x01\x03\x04\0\
-\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01r\x02\x0fat-\
-most-secondsu\x05countw\x04\0\x06bucket\x03\0\x04\x01p\x05\x01r\x06\x04verbs\x05\
-groups\x08resources\x0bsubresources\x05scopes\x05times\x06\x04\0\x08answered\x03\
-\0\x07\x01p\x03\x01r\x04\x04names\x06labels\x09\x05valueu\x04units\x04\0\x07meas\
-ure\x03\0\x0a\x04\0\x07reading\x03\x01\x01r\x03\x05readyw\x09not-readyw\x14longe\
-st-not-ready-nsw\x04\0\x09readiness\x03\0\x0d\x04\0\x05probe\x03\x01\x01i\x0c\x01\
-j\x01\x10\x01\x01\x01@\0\0\x11\x04\0\x15[static]reading.start\x01\x12\x01h\x0c\x01\
-p\x08\x01j\x01\x14\x01\x01\x01@\x01\x04self\x13\0\x15\x04\0\x18[method]reading.a\
-nswered\x01\x16\x01p\x0b\x01j\x01\x17\x01\x01\x01@\x01\x04self\x13\0\x18\x04\0\x18\
-[method]reading.measures\x01\x19\x01i\x0f\x01j\x01\x1a\x01\x01\x01@\x01\x08every\
--msw\0\x1b\x04\0\x13[static]probe.start\x01\x1c\x01h\x0f\x01@\x02\x04self\x1d\x06\
-paused\x7f\x01\0\x04\0\x13[method]probe.pause\x01\x1e\x01@\x01\x04self\x1d\0\x0e\
-\x04\0\x13[method]probe.found\x01\x1f\x01j\0\x01\x01\x01@\x01\x0atimeout-msw\0\x20\
-\x04\0\x0acheckpoint\x01!\x03\0\x1dkperf:benchmark/servers@0.1.4\x05\x0d\x01B\x0b\
-\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\
-\x03\0\x02\x01p\x03\x01r\x02\x06labels\x04\x05valueu\x04\0\x06sample\x03\0\x05\x01\
-p\x06\x01j\x01\x07\x01\x01\x01@\x01\x0aexpressions\0\x08\x04\0\x05query\x01\x09\x03\
-\0\x20kperf:benchmark/prometheus@0.1.4\x05\x0e\x02\x03\0\x09\x07reading\x01BQ\x02\
-\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\
-\0\x02\x02\x03\x02\x01\x0f\x04\0\x07reading\x03\0\x04\x01r\x02\x09exit-codez\x06\
-outputs\x04\0\x0bprogram-end\x03\0\x06\x04\0\x07program\x03\x01\x01ku\x01r\x03\x08\
-measured\x09\x04units\x06passed\x7f\x04\0\x06judged\x03\0\x0a\x01r\x06\x08begin-\
-nsw\x04sentw\x09succeededw\x06failedw\x0fresponse-p50-nsw\x0fresponse-p99-nsw\x04\
-\0\x06second\x03\0\x0c\x01r\x06\x09scheduledw\x06failedw\x0anever-sentw\x0bp50-s\
-econds\x09\x0bp99-seconds\x09\x13longest-gap-seconds\x09\x04\0\x0drequest-stats\x03\
-\0\x0e\x01ps\x01r\x04\x08baseline\x0f\x08measured\x0f\x08worsened\x10\x08is-vali\
-d\x7f\x04\0\x0bload-impact\x03\0\x11\x01r\x03\x09components\x10baseline-seconds\x09\
-\x0dadded-secondsu\x04\0\x0ecomponent-time\x03\0\x13\x01r\x03\x08severitys\x04co\
-des\x07messages\x04\0\x11diagnosis-finding\x03\0\x15\x01p\x14\x01ks\x01p\x16\x01\
-r\x08\x0acomponents\x17\x05cause\x18\x0bcause-shareu\x14is-generator-limited\x7f\
-\x09breakdowns\x0bexplanations\x0fserver-pressure\x18\x08findings\x19\x04\0\x09d\
-iagnosis\x03\0\x1a\x01i\x08\x01j\x01\x1c\x01\x01\x01@\x02\x07command\x10\x06expa\
-nd\x7f\0\x1d\x04\0\x15[static]program.start\x01\x1e\x01h\x08\x01j\x01\x07\x01\x01\
-\x01@\x02\x04self\x1f\x0atimeout-msw\0\x20\x04\0\x14[method]program.wait\x01!\x01\
-j\x01s\x01\x01\x01@\x01\x04paths\0\"\x04\0\x09read-file\x01#\x01j\0\x01\x01\x01@\
-\x02\x07command\x10\x06expand\x7f\0$\x04\0\x10validate-command\x01%\x01@\0\0w\x04\
-\0\x06now-ns\x01&\x01@\x01\x02msw\0$\x04\0\x05sleep\x01'\x01@\x03\x04whats\x04do\
-new\x05totalw\x01\0\x04\0\x08progress\x01(\x01@\x01\x04texts\x01\0\x04\0\x08desc\
-ribe\x01)\x01@\x02\x04names\x05values\x01\0\x04\0\x0breport-fact\x01*\x01p\x03\x01\
-@\x04\x04names\x05valueu\x04units\x06labels+\x01\0\x04\0\x0dreport-metric\x01,\x01\
-pw\x01@\x03\x04names\x06labels+\x09values-ns-\x01\0\x04\0\x13report-distribution\
-\x01.\x01h\x05\x01k/\x01p\x0b\x01j\x011\x01\x01\x01@\x03\x04parts\x06limits\x10\x05\
-since0\02\x04\0\x05judge\x013\x01p\x0d\x01@\x01\x04parts\04\x04\0\x07seconds\x01\
-5\x01j\x01\x12\x01\x01\x01@\x02\x04parts\x08baselines\06\x04\0\x06impact\x017\x01\
-j\x01\x1b\x01\x01\x01@\x02\x04parts\x08baseline\x18\08\x04\0\x08diagnose\x019\x01\
-@\x02\x04loads\x09diagnosis\x1b\x01\0\x04\0\x10report-diagnosis\x01:\x01@\x01\x04\
-parts\x01\0\x04\0\x0dconclude-from\x01;\x01@\x03\x04names\x06labels+\x04texts\x01\
-\0\x04\0\x0freport-document\x01<\x01@\x03\x08severitys\x04codes\x07messages\x01\0\
-\x04\0\x0ereport-finding\x01=\x03\0\x19kperf:benchmark/run@0.1.4\x05\x10\x01B\x12\
-\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\0\x01p\x01\x01p}\x01ps\x01r\x08\x06ser\
-iess\x06methods\x04paths\x07headers\x02\x04body\x03\x04kinds\x07capture\x04\x05h\
-ints\x02\x04\0\x08template\x03\0\x05\x01pw\x01r\x03\x04names\x07numbers\x07\x04t\
-ext\x03\x04\0\x06column\x03\0\x08\x01py\x01p\x09\x01r\x08\x05county\x08template\x0a\
-\x08path-len\x0a\x08body-len\x0a\x03tag\x07\x05arena\x03\x05extra\x0b\x04done\x7f\
-\x04\0\x05batch\x03\0\x0c\x01r\x05\x04seedw\x05shardy\x06shardsy\x0bdeadline-msw\
-\x06labels\x02\x04\0\x0copen-context\x03\0\x0e\x01r\x09\x05county\x03tag\x07\x08\
-template\x0a\x06status\x0a\x0aservice-ns\x07\x04size\x07\x0bcapture-len\x0a\x05a\
-rena\x03\x05extra\x0b\x04\0\x08outcomes\x03\0\x10\x03\0\x1dkperf:workload/reques\
-ts@0.1.0\x05\x11\x02\x03\0\0\x0bplugin-info\x01B\x04\x02\x03\x02\x01\x12\x04\0\x0b\
-plugin-info\x03\0\0\x01@\0\0\x01\x04\0\x08describe\x01\x02\x04\0\x19kperf:core/i\
-dentity@0.1.0\x05\x13\x02\x03\0\x0c\x08template\x02\x03\0\x0c\x05batch\x02\x03\0\
-\x0c\x0copen-context\x01B\x14\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\
-\x02\x01\x14\x04\0\x08template\x03\0\x02\x02\x03\x02\x01\x15\x04\0\x05batch\x03\0\
-\x04\x02\x03\x02\x01\x16\x04\0\x0copen-context\x03\0\x06\x04\0\x06source\x03\x01\
-\x01p\x03\x01i\x08\x01r\x02\x09templates\x09\x08requests\x0a\x04\0\x06opened\x03\
-\0\x0b\x01h\x08\x01j\x01\x05\x01\x01\x01@\x02\x04self\x0d\x05limity\0\x0e\x04\0\x13\
-[method]source.next\x01\x0f\x01j\x01\x0c\x01\x01\x01@\x02\x07context\x07\x06conf\
-igs\0\x10\x04\0\x04open\x01\x11\x04\0\x1ekperf:workload/generator@0.1.0\x05\x17\x02\
-\x03\0\x0c\x08outcomes\x02\x03\0\x0e\x06source\x01B\x0a\x02\x03\x02\x01\x03\x04\0\
-\x07failure\x03\0\0\x02\x03\x02\x01\x18\x04\0\x08outcomes\x03\0\x02\x02\x03\x02\x01\
-\x19\x04\0\x06source\x03\0\x04\x01h\x05\x01j\0\x01\x01\x01@\x02\x08requests\x06\x07\
-results\x03\0\x07\x04\0\x07observe\x01\x08\x04\0\x1dkperf:workload/feedback@0.1.\
-0\x05\x1a\x01B\x09\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x19\
-\x04\0\x06source\x03\0\x02\x01h\x03\x01pw\x01j\x01\x05\x01\x01\x01@\x02\x08reque\
-sts\x04\x05limity\0\x06\x04\0\x08schedule\x01\x07\x04\0\x1dkperf:workload/arriva\
-ls@0.1.0\x05\x1b\x01B\x0f\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\
-\x01\x01\x04\0\x05label\x03\0\x02\x01p\x03\x01r\x04\x06run-ids\x04sinks\x09sink-\
-kinds\x06labels\x04\x04\0\x0dbegin-context\x03\0\x05\x01j\0\x01\x01\x01@\x02\x07\
-context\x06\x06configs\0\x07\x04\0\x05begin\x01\x08\x01@\x01\x05batchs\0\x07\x04\
-\0\x09intervals\x01\x09\x01ps\x01@\x01\x07reports\x0a\0\x07\x04\0\x06finish\x01\x0b\
-\x04\0\x1bkperf:report/exporter@0.1.0\x05\x1c\x01B\x0f\x02\x03\x02\x01\x03\x04\0\
-\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01p\x03\x01r\x05\
-\x06run-ids\x04seedw\x0dstart-unix-usw\x07dry-run\x7f\x06labels\x04\x04\0\x0brun\
--context\x03\0\x05\x01r\x02\x06passed\x7f\x07messages\x04\0\x07verdict\x03\0\x07\
-\x01ps\x01@\0\0\x09\x04\0\x0dwanted-grants\x01\x0a\x01j\x01\x08\x01\x01\x01@\x02\
-\x07context\x06\x06configs\0\x0b\x04\0\x03run\x01\x0c\x04\0\x1fkperf:benchmark/b\
-enchmark@0.1.4\x05\x1d\x01B\x1b\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\
-\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01ps\x01p\x03\x01r\x03\x07programs\x09\
-arguments\x04\x0benvironment\x05\x04\0\x07command\x03\0\x06\x01r\x03\x06number{\x08\
-protocols\x07purposes\x04\0\x04port\x03\0\x08\x01r\x02\x0bserver-hosts\x06labels\
-\x05\x04\0\x0cplan-context\x03\0\x0a\x01p\x09\x01r\x09\x06server\x07\x06client\x07\
-\x05ports\x0c\x05readys\x11min-time-limit-msw\x14one-client-at-a-time\x7f\x0cmes\
-h-refuseds\x0bmain-metrics\x05hints\x05\x04\0\x08run-plan\x03\0\x0d\x01kz\x01r\x08\
-\x09arguments\x04\x06stdouts\x06stderrs\x09exit-code\x0f\x06signals\x09timed-out\
-\x7f\x07clipped\x7f\x06labels\x05\x04\0\x06output\x03\0\x10\x01r\x04\x04names\x05\
-valueu\x04units\x06labels\x05\x04\0\x07reading\x03\0\x12\x01j\x01\x0e\x01\x01\x01\
-@\x02\x07context\x0b\x06configs\0\x14\x04\0\x04plan\x01\x15\x01p\x13\x01j\x01\x16\
-\x01\x01\x01@\x01\x08finished\x11\0\x17\x04\0\x05parse\x01\x18\x04\0\x15kperf:to\
-ol/tool@0.1.0\x05\x1e\x04\0\x14kperf:sdk/everything\x04\0\x0b\x10\x01\0\x0aevery\
-thing\x03\0\0\0G\x09producers\x01\x0cprocessed-by\x02\x0dwit-component\x070.258.\
-3\x10wit-bindgen-rust\x060.61.1";
+fsetw\0\x03\x04\0\x04read\x01\x04\x03\0\x19kperf:workload/data@0.1.1\x05\x04\x01\
+B\x02\x01@\x02\x04names\x05valuew\x01\0\x04\0\x03add\x01\0\x03\0\x1dkperf:worklo\
+ad/counters@0.1.1\x05\x05\x01B\x07\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x01\
+r\x02\x06plurals\x0anamespaced\x7f\x04\0\x0capi-resource\x03\0\x02\x01j\x01\x03\x01\
+\x01\x01@\x02\x0bapi-versions\x04kinds\0\x04\x04\0\x07resolve\x01\x05\x03\0\x1ek\
+perf:workload/discovery@0.1.1\x05\x06\x01B\x18\x02\x03\x02\x01\x03\x04\0\x07fail\
+ure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x04\0\x06output\x03\x01\
+\x01p\x03\x01p}\x01r\x05\x06methods\x04paths\x07headers\x05\x04body\x06\x05retry\
+\x7f\x04\0\x08delivery\x03\0\x07\x01r\x03\x06statusy\x07headers\x05\x04body\x06\x04\
+\0\x07receipt\x03\0\x09\x01h\x04\x01j\0\x01\x01\x01@\x02\x04self\x0b\x05chunk\x06\
+\0\x0c\x04\0\x14[method]output.write\x01\x0d\x01@\x01\x04self\x0b\0\x0c\x04\0\x15\
+[method]output.finish\x01\x0e\x01i\x04\x01j\x01\x0f\x01\x01\x01@\x02\x04names\x04\
+files\0\x10\x04\0\x04open\x01\x11\x01j\x01\x0a\x01\x01\x01@\x02\x04names\x07requ\
+est\x08\0\x12\x04\0\x04send\x01\x13\x03\0\x17kperf:report/sink@0.1.0\x05\x07\x01\
+B\x0c\x01py\x01pw\x01r\x05\x06series\0\x10intended-unix-us\x01\x0bresponse-ns\x01\
+\x0aservice-ns\x01\x07failure\0\x04\0\x04page\x03\0\x02\x01r\x03\x05classs\x06st\
+atusy\x07messages\x04\0\x0ffailed-exchange\x03\0\x04\x01k\x03\x01@\x03\x06report\
+y\x05phasey\x05firstw\0\x06\x04\0\x04read\x01\x07\x01p\x05\x01@\x02\x06reporty\x05\
+phasey\0\x08\x04\0\x08failures\x01\x09\x03\0\x1akperf:report/samples@0.1.0\x05\x08\
+\x01BQ\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05\
+label\x03\0\x02\x01r\x02\x0bapi-versions\x04kinds\x04\0\x04kind\x03\0\x04\x01r\x03\
+\x09namespaces\x0elabel-selectors\x0efield-selectors\x04\0\x05scope\x03\0\x06\x01\
+r\x07\x04verbs\x02of\x05\x09namespaces\x04names\x0bsubresources\x0apatch-types\x04\
+bodys\x04\0\x09operation\x03\0\x08\x01p\x09\x01r\x02\x05at-nsw\x0aoperations\x0a\
+\x04\0\x06action\x03\0\x0b\x01r\x06\x04names\x0frate-per-secondu\x05bursty\x09sc\
+heduled\x7f\x09in-flighty\x0fstop-on-failure\x7f\x04\0\x0cbulk-options\x03\0\x0d\
+\x01p\x03\x01ps\x01r\x08\x07actionsw\x09succeededw\x06failedw\x06errors\x0f\x08m\
+essages\x10\x09length-nsw\x0dachieved-rateu\x04latew\x04\0\x0cbulk-outcome\x03\0\
+\x11\x04\0\x04bulk\x03\x01\x04\0\x07webhook\x03\x01\x01r\x02\x08after-msw\x08eve\
+ry-msw\x04\0\x0acall-times\x03\0\x15\x01p}\x01r\x03\x08begin-nsw\x06end-nsw\x04b\
+ody\x17\x04\0\x05reply\x03\0\x18\x04\0\x04call\x03\x01\x01i\x13\x01@\x01\x07opti\
+ons\x0e\0\x1b\x04\0\x11[constructor]bulk\x01\x1c\x01h\x13\x01p\x0c\x01j\0\x01\x01\
+\x01@\x02\x04self\x1d\x07actions\x1e\0\x1f\x04\0\x11[method]bulk.push\x01\x20\x01\
+j\x01\x12\x01\x01\x01@\x01\x04self\x1d\0!\x04\0\x13[method]bulk.finish\x01\"\x01\
+i\x14\x01j\x01#\x01\x01\x01@\x01\x07addresss\0$\x04\0\x15[static]webhook.start\x01\
+%\x01h\x14\x01@\x01\x04self&\0s\x04\0\x1d[method]webhook.client-config\x01'\x01@\
+\x02\x04self&\x02msw\x01\0\x04\0\x15[method]webhook.delay\x01(\x01@\x01\x04self&\
+\0w\x04\0\x15[method]webhook.calls\x01)\x01i\x1a\x01j\x01*\x01\x01\x01@\x02\x04p\
+aths\x05times\x16\0+\x04\0\x12[static]call.fetch\x01,\x01@\x05\x09namespaces\x03\
+pods\x09containers\x07command\x10\x05times\x16\0+\x04\0\x11[static]call.exec\x01\
+-\x01h\x1a\x01k\x19\x01j\x01/\x01\x01\x01@\x02\x04self.\x0atimeout-msw\00\x04\0\x11\
+[method]call.next\x011\x01@\x02\x04names\x06labels\x0f\0\x1f\x04\0\x10create-nam\
+espace\x012\x01@\x01\x04names\0\x1f\x04\0\x10delete-namespace\x013\x01@\x02\x05n\
+ames\x10\x0atimeout-msw\0\x1f\x04\0\x14wait-namespaces-gone\x014\x01j\x01s\x01\x01\
+\x01@\x01\x08manifests\05\x04\0\x06create\x016\x04\0\x05apply\x016\x01@\x03\x02o\
+f\x05\x09namespaces\x04names\05\x04\0\x03get\x017\x01j\x01\x10\x01\x01\x01@\x02\x02\
+of\x05\x06within\x07\08\x04\0\x04list\x019\x01@\x06\x02of\x05\x09namespaces\x04n\
+ames\x0apatch-types\x0bsubresources\x04bodys\05\x04\0\x05patch\x01:\x01@\x03\x02\
+of\x05\x09namespaces\x04names\0\x1f\x04\0\x06delete\x01;\x01@\x02\x02of\x05\x06w\
+ithin\x07\0\x1f\x04\0\x0adelete-all\x01<\x03\0\x1dkperf:benchmark/cluster@0.1.4\x05\
+\x09\x02\x03\0\x07\x04kind\x02\x03\0\x07\x05scope\x01B2\x02\x03\x02\x01\x03\x04\0\
+\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x02\x03\x02\x01\
+\x0a\x04\0\x04kind\x03\0\x04\x02\x03\x02\x01\x0b\x04\0\x05scope\x03\0\x06\x01r\x03\
+\x04paths\x02ops\x05values\x04\0\x05check\x03\0\x08\x01p\x09\x01r\x04\x04names\x06\
+checks\x0a\x0bon-deletion\x7f\x08api-times\x04\0\x09milestone\x03\0\x0b\x01p\x0c\
+\x01ps\x01r\x05\x04names\x02of\x05\x06within\x07\x0amilestones\x0d\x07capture\x0e\
+\x04\0\x0ftracker-options\x03\0\x0f\x01r\x02\x04names\x07reachedw\x04\0\x0fmiles\
+tone-count\x03\0\x11\x01p\x12\x01r\x06\x04seenw\x07presentw\x0amilestones\x13\x06\
+eventsw\x0areconnectsw\x07relistsw\x04\0\x0etracker-counts\x03\0\x14\x01r\x03\x0b\
+received-nsw\x0bapi-unix-usw\x05exact\x7f\x04\0\x05stamp\x03\0\x16\x01p\x17\x01r\
+\x07\x09namespaces\x04names\x03uids\x07sent-nsw\x0banswered-nsw\x06stamps\x18\x08\
+captures\x0e\x04\0\x07tracked\x03\0\x19\x04\0\x07tracker\x03\x01\x01r\x09\x05cou\
+ntw\x07missingw\x06min-nsw\x06p50-nsw\x06p90-nsw\x06p95-nsw\x06p99-nsw\x06max-ns\
+w\x07mean-nsu\x04\0\x07latency\x03\0\x1c\x01i\x1b\x01j\x01\x1e\x01\x01\x01@\x01\x07\
+options\x10\0\x1f\x04\0\x15[static]tracker.start\x01\x20\x01h\x1b\x01@\x01\x04se\
+lf!\0\x15\x04\0\x16[method]tracker.counts\x01\"\x01j\0\x01\x01\x01@\x04\x04self!\
+\x09milestones\x05countw\x0atimeout-msw\0#\x04\0\x14[method]tracker.wait\x01$\x01\
+p\x1a\x01@\x02\x04self!\x06offsetw\0%\x04\0\x17[method]tracker.objects\x01&\x01p\
+\x03\x01j\x01\x1d\x01\x01\x01@\x06\x04self!\x04names\x06labels'\x04froms\x02tos\x05\
+clocks\0(\x04\0\x1e[method]tracker.report-latency\x01)\x01@\x01\x04self!\x01\0\x04\
+\0\x1e[method]tracker.report-objects\x01*\x04\0\x14[method]tracker.stop\x01*\x03\
+\0\x1ekperf:benchmark/tracking@0.1.4\x05\x0c\x01B\x14\x02\x03\x02\x01\x03\x04\0\x07\
+failure\x03\0\0\x01r\x09\x04sentw\x09succeededw\x06failedw\x09length-nsw\x0dachi\
+eved-rateu\x0fresponse-p50-nsw\x0fresponse-p99-nsw\x05endeds\x06reasons\x04\0\x07\
+outcome\x03\0\x02\x04\0\x05phase\x03\x01\x01i\x04\x01j\x01\x05\x01\x01\x01@\x03\x04\
+names\x07profiles\x07runnersy\0\x06\x04\0\x13[static]phase.start\x01\x07\x01h\x04\
+\x01j\x01\x7f\x01\x01\x01@\x02\x04self\x08\x0atimeout-msw\0\x09\x04\0\x1a[method\
+]phase.ended-within\x01\x0a\x01j\x01\x03\x01\x01\x01@\x01\x04self\x08\0\x0b\x04\0\
+\x12[method]phase.wait\x01\x0c\x04\0\x12[method]phase.stop\x01\x0c\x01j\0\x01\x01\
+\x01@\x03\x04names\x07profiles\x07runnersy\0\x0d\x04\0\x08validate\x01\x0e\x03\0\
+\x1akperf:benchmark/load@0.1.4\x05\x0d\x01B\x0c\x02\x03\x02\x01\x03\x04\0\x07fai\
+lure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01p\x03\x01r\x06\x04n\
+ames\x05nodesy\x03cpuy\x0amemory-giby\x08max-podsy\x06labels\x04\x04\0\x04pool\x03\
+\0\x05\x01j\0\x01\x01\x01@\x01\x04pool\x06\0\x07\x04\0\x08add-pool\x01\x08\x01@\x01\
+\x04names\0\x07\x04\0\x0bdelete-pool\x01\x09\x03\0\x1bkperf:benchmark/nodes@0.1.\
+4\x05\x0e\x01B)\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\
+\x04\0\x05label\x03\0\x02\x01r\x02\x0fat-most-secondsu\x05countw\x04\0\x06bucket\
+\x03\0\x04\x01p\x05\x01r\x06\x04verbs\x05groups\x08resources\x0bsubresources\x05\
+scopes\x05times\x06\x04\0\x08answered\x03\0\x07\x01p\x03\x01r\x04\x04names\x06la\
+bels\x09\x05valueu\x04units\x04\0\x07measure\x03\0\x0a\x04\0\x07reading\x03\x01\x01\
+r\x03\x05readyw\x09not-readyw\x14longest-not-ready-nsw\x04\0\x09readiness\x03\0\x0d\
+\x04\0\x05probe\x03\x01\x01i\x0c\x01j\x01\x10\x01\x01\x01@\0\0\x11\x04\0\x15[sta\
+tic]reading.start\x01\x12\x01h\x0c\x01p\x08\x01j\x01\x14\x01\x01\x01@\x01\x04sel\
+f\x13\0\x15\x04\0\x18[method]reading.answered\x01\x16\x01p\x0b\x01j\x01\x17\x01\x01\
+\x01@\x01\x04self\x13\0\x18\x04\0\x18[method]reading.measures\x01\x19\x01i\x0f\x01\
+j\x01\x1a\x01\x01\x01@\x01\x08every-msw\0\x1b\x04\0\x13[static]probe.start\x01\x1c\
+\x01h\x0f\x01@\x02\x04self\x1d\x06paused\x7f\x01\0\x04\0\x13[method]probe.pause\x01\
+\x1e\x01@\x01\x04self\x1d\0\x0e\x04\0\x13[method]probe.found\x01\x1f\x01j\0\x01\x01\
+\x01@\x01\x0atimeout-msw\0\x20\x04\0\x0acheckpoint\x01!\x03\0\x1dkperf:benchmark\
+/servers@0.1.4\x05\x0f\x01B\x0b\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\
+\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01p\x03\x01r\x02\x06labels\x04\x05val\
+ueu\x04\0\x06sample\x03\0\x05\x01p\x06\x01j\x01\x07\x01\x01\x01@\x01\x0aexpressi\
+ons\0\x08\x04\0\x05query\x01\x09\x03\0\x20kperf:benchmark/prometheus@0.1.4\x05\x10\
+\x02\x03\0\x0b\x07reading\x01BQ\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\
+\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x02\x03\x02\x01\x11\x04\0\x07reading\x03\
+\0\x04\x01r\x02\x09exit-codez\x06outputs\x04\0\x0bprogram-end\x03\0\x06\x04\0\x07\
+program\x03\x01\x01ku\x01r\x03\x08measured\x09\x04units\x06passed\x7f\x04\0\x06j\
+udged\x03\0\x0a\x01r\x06\x08begin-nsw\x04sentw\x09succeededw\x06failedw\x0frespo\
+nse-p50-nsw\x0fresponse-p99-nsw\x04\0\x06second\x03\0\x0c\x01r\x06\x09scheduledw\
+\x06failedw\x0anever-sentw\x0bp50-seconds\x09\x0bp99-seconds\x09\x13longest-gap-\
+seconds\x09\x04\0\x0drequest-stats\x03\0\x0e\x01ps\x01r\x04\x08baseline\x0f\x08m\
+easured\x0f\x08worsened\x10\x08is-valid\x7f\x04\0\x0bload-impact\x03\0\x11\x01r\x03\
+\x09components\x10baseline-seconds\x09\x0dadded-secondsu\x04\0\x0ecomponent-time\
+\x03\0\x13\x01r\x03\x08severitys\x04codes\x07messages\x04\0\x11diagnosis-finding\
+\x03\0\x15\x01p\x14\x01ks\x01p\x16\x01r\x08\x0acomponents\x17\x05cause\x18\x0bca\
+use-shareu\x14is-generator-limited\x7f\x09breakdowns\x0bexplanations\x0fserver-p\
+ressure\x18\x08findings\x19\x04\0\x09diagnosis\x03\0\x1a\x01i\x08\x01j\x01\x1c\x01\
+\x01\x01@\x02\x07command\x10\x06expand\x7f\0\x1d\x04\0\x15[static]program.start\x01\
+\x1e\x01h\x08\x01j\x01\x07\x01\x01\x01@\x02\x04self\x1f\x0atimeout-msw\0\x20\x04\
+\0\x14[method]program.wait\x01!\x01j\x01s\x01\x01\x01@\x01\x04paths\0\"\x04\0\x09\
+read-file\x01#\x01j\0\x01\x01\x01@\x02\x07command\x10\x06expand\x7f\0$\x04\0\x10\
+validate-command\x01%\x01@\0\0w\x04\0\x06now-ns\x01&\x01@\x01\x02msw\0$\x04\0\x05\
+sleep\x01'\x01@\x03\x04whats\x04donew\x05totalw\x01\0\x04\0\x08progress\x01(\x01\
+@\x01\x04texts\x01\0\x04\0\x08describe\x01)\x01@\x02\x04names\x05values\x01\0\x04\
+\0\x0breport-fact\x01*\x01p\x03\x01@\x04\x04names\x05valueu\x04units\x06labels+\x01\
+\0\x04\0\x0dreport-metric\x01,\x01pw\x01@\x03\x04names\x06labels+\x09values-ns-\x01\
+\0\x04\0\x13report-distribution\x01.\x01h\x05\x01k/\x01p\x0b\x01j\x011\x01\x01\x01\
+@\x03\x04parts\x06limits\x10\x05since0\02\x04\0\x05judge\x013\x01p\x0d\x01@\x01\x04\
+parts\04\x04\0\x07seconds\x015\x01j\x01\x12\x01\x01\x01@\x02\x04parts\x08baselin\
+es\06\x04\0\x06impact\x017\x01j\x01\x1b\x01\x01\x01@\x02\x04parts\x08baseline\x18\
+\08\x04\0\x08diagnose\x019\x01@\x02\x04loads\x09diagnosis\x1b\x01\0\x04\0\x10rep\
+ort-diagnosis\x01:\x01@\x01\x04parts\x01\0\x04\0\x0dconclude-from\x01;\x01@\x03\x04\
+names\x06labels+\x04texts\x01\0\x04\0\x0freport-document\x01<\x01@\x03\x08severi\
+tys\x04codes\x07messages\x01\0\x04\0\x0ereport-finding\x01=\x03\0\x19kperf:bench\
+mark/run@0.1.4\x05\x12\x01B\x12\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\0\x01p\x01\
+\x01p}\x01ps\x01r\x08\x06seriess\x06methods\x04paths\x07headers\x02\x04body\x03\x04\
+kinds\x07capture\x04\x05hints\x02\x04\0\x08template\x03\0\x05\x01pw\x01r\x03\x04\
+names\x07numbers\x07\x04text\x03\x04\0\x06column\x03\0\x08\x01py\x01p\x09\x01r\x08\
+\x05county\x08template\x0a\x08path-len\x0a\x08body-len\x0a\x03tag\x07\x05arena\x03\
+\x05extra\x0b\x04done\x7f\x04\0\x05batch\x03\0\x0c\x01r\x05\x04seedw\x05shardy\x06\
+shardsy\x0bdeadline-msw\x06labels\x02\x04\0\x0copen-context\x03\0\x0e\x01r\x09\x05\
+county\x03tag\x07\x08template\x0a\x06status\x0a\x0aservice-ns\x07\x04size\x07\x0b\
+capture-len\x0a\x05arena\x03\x05extra\x0b\x04\0\x08outcomes\x03\0\x10\x03\0\x1dk\
+perf:workload/requests@0.1.1\x05\x13\x02\x03\0\0\x0bplugin-info\x01B\x04\x02\x03\
+\x02\x01\x14\x04\0\x0bplugin-info\x03\0\0\x01@\0\0\x01\x04\0\x08describe\x01\x02\
+\x04\0\x19kperf:core/identity@0.1.0\x05\x15\x02\x03\0\x0e\x08template\x02\x03\0\x0e\
+\x05batch\x02\x03\0\x0e\x0copen-context\x01B\x14\x02\x03\x02\x01\x03\x04\0\x07fa\
+ilure\x03\0\0\x02\x03\x02\x01\x16\x04\0\x08template\x03\0\x02\x02\x03\x02\x01\x17\
+\x04\0\x05batch\x03\0\x04\x02\x03\x02\x01\x18\x04\0\x0copen-context\x03\0\x06\x04\
+\0\x06source\x03\x01\x01p\x03\x01i\x08\x01r\x02\x09templates\x09\x08requests\x0a\
+\x04\0\x06opened\x03\0\x0b\x01h\x08\x01j\x01\x05\x01\x01\x01@\x02\x04self\x0d\x05\
+limity\0\x0e\x04\0\x13[method]source.next\x01\x0f\x01j\x01\x0c\x01\x01\x01@\x02\x07\
+context\x07\x06configs\0\x10\x04\0\x04open\x01\x11\x04\0\x1ekperf:workload/gener\
+ator@0.1.1\x05\x19\x02\x03\0\x0e\x08outcomes\x02\x03\0\x10\x06source\x01B\x0a\x02\
+\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x1a\x04\0\x08outcomes\x03\
+\0\x02\x02\x03\x02\x01\x1b\x04\0\x06source\x03\0\x04\x01h\x05\x01j\0\x01\x01\x01\
+@\x02\x08requests\x06\x07results\x03\0\x07\x04\0\x07observe\x01\x08\x04\0\x1dkpe\
+rf:workload/feedback@0.1.1\x05\x1c\x01B\x09\x02\x03\x02\x01\x03\x04\0\x07failure\
+\x03\0\0\x02\x03\x02\x01\x1b\x04\0\x06source\x03\0\x02\x01h\x03\x01pw\x01j\x01\x05\
+\x01\x01\x01@\x02\x08requests\x04\x05limity\0\x06\x04\0\x08schedule\x01\x07\x04\0\
+\x1dkperf:workload/arrivals@0.1.1\x05\x1d\x01B\x11\x02\x03\x02\x01\x03\x04\0\x07\
+failure\x03\0\0\x02\x03\x02\x01\x17\x04\0\x05batch\x03\0\x02\x02\x03\x02\x01\x1b\
+\x04\0\x06source\x03\0\x04\x01p}\x01r\x07\x03tagw\x08templatey\x06statusy\x0berr\
+or-classs\x0aservice-nsw\x04sizew\x08captured\x06\x04\0\x0cstep-outcome\x03\0\x07\
+\x01r\x02\x07request\x03\x08delay-usw\x04\0\x04step\x03\0\x09\x01q\x03\x04send\x01\
+\x0a\0\x07succeed\0\0\x04fail\x01s\0\x04\0\x06action\x03\0\x0b\x01h\x05\x01j\x01\
+\x0c\x01\x01\x01@\x02\x08requests\x0d\x07outcome\x08\0\x0e\x04\0\x07advance\x01\x0f\
+\x04\0\x1ekperf:workload/workflows@0.1.1\x05\x1e\x01B\x0f\x02\x03\x02\x01\x03\x04\
+\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01p\x03\x01r\
+\x04\x06run-ids\x04sinks\x09sink-kinds\x06labels\x04\x04\0\x0dbegin-context\x03\0\
+\x05\x01j\0\x01\x01\x01@\x02\x07context\x06\x06configs\0\x07\x04\0\x05begin\x01\x08\
+\x01@\x01\x05batchs\0\x07\x04\0\x09intervals\x01\x09\x01ps\x01@\x01\x07reports\x0a\
+\0\x07\x04\0\x06finish\x01\x0b\x04\0\x1bkperf:report/exporter@0.1.0\x05\x1f\x01B\
+\x0f\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05l\
+abel\x03\0\x02\x01p\x03\x01r\x05\x06run-ids\x04seedw\x0dstart-unix-usw\x07dry-ru\
+n\x7f\x06labels\x04\x04\0\x0brun-context\x03\0\x05\x01r\x02\x06passed\x7f\x07mes\
+sages\x04\0\x07verdict\x03\0\x07\x01ps\x01@\0\0\x09\x04\0\x0dwanted-grants\x01\x0a\
+\x01j\x01\x08\x01\x01\x01@\x02\x07context\x06\x06configs\0\x0b\x04\0\x03run\x01\x0c\
+\x04\0\x1fkperf:benchmark/benchmark@0.1.4\x05\x20\x01B\x1b\x02\x03\x02\x01\x03\x04\
+\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01ps\x01p\x03\
+\x01r\x03\x07programs\x09arguments\x04\x0benvironment\x05\x04\0\x07command\x03\0\
+\x06\x01r\x03\x06number{\x08protocols\x07purposes\x04\0\x04port\x03\0\x08\x01r\x02\
+\x0bserver-hosts\x06labels\x05\x04\0\x0cplan-context\x03\0\x0a\x01p\x09\x01r\x09\
+\x06server\x07\x06client\x07\x05ports\x0c\x05readys\x11min-time-limit-msw\x14one\
+-client-at-a-time\x7f\x0cmesh-refuseds\x0bmain-metrics\x05hints\x05\x04\0\x08run\
+-plan\x03\0\x0d\x01kz\x01r\x08\x09arguments\x04\x06stdouts\x06stderrs\x09exit-co\
+de\x0f\x06signals\x09timed-out\x7f\x07clipped\x7f\x06labels\x05\x04\0\x06output\x03\
+\0\x10\x01r\x04\x04names\x05valueu\x04units\x06labels\x05\x04\0\x07reading\x03\0\
+\x12\x01j\x01\x0e\x01\x01\x01@\x02\x07context\x0b\x06configs\0\x14\x04\0\x04plan\
+\x01\x15\x01p\x13\x01j\x01\x16\x01\x01\x01@\x01\x08finished\x11\0\x17\x04\0\x05p\
+arse\x01\x18\x04\0\x15kperf:tool/tool@0.1.0\x05!\x04\0\x14kperf:sdk/everything\x04\
+\0\x0b\x10\x01\0\x0aeverything\x03\0\0\0G\x09producers\x01\x0cprocessed-by\x02\x0d\
+wit-component\x070.258.3\x10wit-bindgen-rust\x060.61.1";
   };
   )
 }
@@ -10930,159 +11439,164 @@ pub use __export_everything_impl as export;
 #[unsafe(link_section = "component-type:wit-bindgen:0.61.1:kperf:sdk:everything-with-all-of-its-exports-removed:encoded world")]
 #[doc(hidden)]
 #[allow(clippy::octal_escapes)]
-pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 6857] = *b"\
-\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xa84\x01A\x02\x01A\x1f\
-\x01B\x07\x01r\x02\x03keys\x05values\x04\0\x05label\x03\0\0\x01p\x01\x01r\x03\x04\
-codes\x07messages\x05hints\x02\x04\0\x07failure\x03\0\x03\x01r\x04\x04names\x07v\
-ersions\x07summarys\x0dconfig-schemas\x04\0\x0bplugin-info\x03\0\x05\x03\0\x1bkp\
-erf:core/vocabulary@0.1.0\x05\0\x02\x03\0\0\x05label\x01B\x09\x02\x03\x02\x01\x01\
-\x04\0\x05label\x03\0\0\x01m\x05\x05trace\x05debug\x04info\x04warn\x05error\x04\0\
-\x05level\x03\0\x02\x01@\x01\x05level\x03\0\x7f\x04\0\x07enabled\x01\x04\x01p\x01\
-\x01@\x03\x05level\x03\x07messages\x06fields\x05\x01\0\x04\0\x04emit\x01\x06\x03\
-\0\x18kperf:core/logging@0.1.0\x05\x02\x02\x03\0\0\x07failure\x01B\x06\x02\x03\x02\
-\x01\x03\x04\0\x07failure\x03\0\0\x01p}\x01j\x01\x02\x01\x01\x01@\x02\x04files\x06\
-offsetw\0\x03\x04\0\x04read\x01\x04\x03\0\x19kperf:workload/data@0.1.0\x05\x04\x01\
-B\x18\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05\
-label\x03\0\x02\x04\0\x06output\x03\x01\x01p\x03\x01p}\x01r\x05\x06methods\x04pa\
-ths\x07headers\x05\x04body\x06\x05retry\x7f\x04\0\x08delivery\x03\0\x07\x01r\x03\
-\x06statusy\x07headers\x05\x04body\x06\x04\0\x07receipt\x03\0\x09\x01h\x04\x01j\0\
-\x01\x01\x01@\x02\x04self\x0b\x05chunk\x06\0\x0c\x04\0\x14[method]output.write\x01\
-\x0d\x01@\x01\x04self\x0b\0\x0c\x04\0\x15[method]output.finish\x01\x0e\x01i\x04\x01\
-j\x01\x0f\x01\x01\x01@\x02\x04names\x04files\0\x10\x04\0\x04open\x01\x11\x01j\x01\
-\x0a\x01\x01\x01@\x02\x04names\x07request\x08\0\x12\x04\0\x04send\x01\x13\x03\0\x17\
-kperf:report/sink@0.1.0\x05\x05\x01B\x0c\x01py\x01pw\x01r\x05\x06series\0\x10int\
-ended-unix-us\x01\x0bresponse-ns\x01\x0aservice-ns\x01\x07failure\0\x04\0\x04pag\
-e\x03\0\x02\x01r\x03\x05classs\x06statusy\x07messages\x04\0\x0ffailed-exchange\x03\
-\0\x04\x01k\x03\x01@\x03\x06reporty\x05phasey\x05firstw\0\x06\x04\0\x04read\x01\x07\
-\x01p\x05\x01@\x02\x06reporty\x05phasey\0\x08\x04\0\x08failures\x01\x09\x03\0\x1a\
-kperf:report/samples@0.1.0\x05\x06\x01BQ\x02\x03\x02\x01\x03\x04\0\x07failure\x03\
-\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01r\x02\x0bapi-versions\x04ki\
-nds\x04\0\x04kind\x03\0\x04\x01r\x03\x09namespaces\x0elabel-selectors\x0efield-s\
-electors\x04\0\x05scope\x03\0\x06\x01r\x07\x04verbs\x02of\x05\x09namespaces\x04n\
-ames\x0bsubresources\x0apatch-types\x04bodys\x04\0\x09operation\x03\0\x08\x01p\x09\
-\x01r\x02\x05at-nsw\x0aoperations\x0a\x04\0\x06action\x03\0\x0b\x01r\x06\x04name\
-s\x0frate-per-secondu\x05bursty\x09scheduled\x7f\x09in-flighty\x0fstop-on-failur\
-e\x7f\x04\0\x0cbulk-options\x03\0\x0d\x01p\x03\x01ps\x01r\x08\x07actionsw\x09suc\
-ceededw\x06failedw\x06errors\x0f\x08messages\x10\x09length-nsw\x0dachieved-rateu\
-\x04latew\x04\0\x0cbulk-outcome\x03\0\x11\x04\0\x04bulk\x03\x01\x04\0\x07webhook\
-\x03\x01\x01r\x02\x08after-msw\x08every-msw\x04\0\x0acall-times\x03\0\x15\x01p}\x01\
-r\x03\x08begin-nsw\x06end-nsw\x04body\x17\x04\0\x05reply\x03\0\x18\x04\0\x04call\
-\x03\x01\x01i\x13\x01@\x01\x07options\x0e\0\x1b\x04\0\x11[constructor]bulk\x01\x1c\
-\x01h\x13\x01p\x0c\x01j\0\x01\x01\x01@\x02\x04self\x1d\x07actions\x1e\0\x1f\x04\0\
-\x11[method]bulk.push\x01\x20\x01j\x01\x12\x01\x01\x01@\x01\x04self\x1d\0!\x04\0\
-\x13[method]bulk.finish\x01\"\x01i\x14\x01j\x01#\x01\x01\x01@\x01\x07addresss\0$\
-\x04\0\x15[static]webhook.start\x01%\x01h\x14\x01@\x01\x04self&\0s\x04\0\x1d[met\
-hod]webhook.client-config\x01'\x01@\x02\x04self&\x02msw\x01\0\x04\0\x15[method]w\
-ebhook.delay\x01(\x01@\x01\x04self&\0w\x04\0\x15[method]webhook.calls\x01)\x01i\x1a\
-\x01j\x01*\x01\x01\x01@\x02\x04paths\x05times\x16\0+\x04\0\x12[static]call.fetch\
-\x01,\x01@\x05\x09namespaces\x03pods\x09containers\x07command\x10\x05times\x16\0\
-+\x04\0\x11[static]call.exec\x01-\x01h\x1a\x01k\x19\x01j\x01/\x01\x01\x01@\x02\x04\
-self.\x0atimeout-msw\00\x04\0\x11[method]call.next\x011\x01@\x02\x04names\x06lab\
-els\x0f\0\x1f\x04\0\x10create-namespace\x012\x01@\x01\x04names\0\x1f\x04\0\x10de\
-lete-namespace\x013\x01@\x02\x05names\x10\x0atimeout-msw\0\x1f\x04\0\x14wait-nam\
-espaces-gone\x014\x01j\x01s\x01\x01\x01@\x01\x08manifests\05\x04\0\x06create\x01\
-6\x04\0\x05apply\x016\x01@\x03\x02of\x05\x09namespaces\x04names\05\x04\0\x03get\x01\
-7\x01j\x01\x10\x01\x01\x01@\x02\x02of\x05\x06within\x07\08\x04\0\x04list\x019\x01\
-@\x06\x02of\x05\x09namespaces\x04names\x0apatch-types\x0bsubresources\x04bodys\0\
-5\x04\0\x05patch\x01:\x01@\x03\x02of\x05\x09namespaces\x04names\0\x1f\x04\0\x06d\
-elete\x01;\x01@\x02\x02of\x05\x06within\x07\0\x1f\x04\0\x0adelete-all\x01<\x03\0\
-\x1dkperf:benchmark/cluster@0.1.4\x05\x07\x02\x03\0\x05\x04kind\x02\x03\0\x05\x05\
-scope\x01B2\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\
-\0\x05label\x03\0\x02\x02\x03\x02\x01\x08\x04\0\x04kind\x03\0\x04\x02\x03\x02\x01\
-\x09\x04\0\x05scope\x03\0\x06\x01r\x03\x04paths\x02ops\x05values\x04\0\x05check\x03\
-\0\x08\x01p\x09\x01r\x04\x04names\x06checks\x0a\x0bon-deletion\x7f\x08api-times\x04\
-\0\x09milestone\x03\0\x0b\x01p\x0c\x01ps\x01r\x05\x04names\x02of\x05\x06within\x07\
-\x0amilestones\x0d\x07capture\x0e\x04\0\x0ftracker-options\x03\0\x0f\x01r\x02\x04\
-names\x07reachedw\x04\0\x0fmilestone-count\x03\0\x11\x01p\x12\x01r\x06\x04seenw\x07\
-presentw\x0amilestones\x13\x06eventsw\x0areconnectsw\x07relistsw\x04\0\x0etracke\
-r-counts\x03\0\x14\x01r\x03\x0breceived-nsw\x0bapi-unix-usw\x05exact\x7f\x04\0\x05\
-stamp\x03\0\x16\x01p\x17\x01r\x07\x09namespaces\x04names\x03uids\x07sent-nsw\x0b\
-answered-nsw\x06stamps\x18\x08captures\x0e\x04\0\x07tracked\x03\0\x19\x04\0\x07t\
-racker\x03\x01\x01r\x09\x05countw\x07missingw\x06min-nsw\x06p50-nsw\x06p90-nsw\x06\
-p95-nsw\x06p99-nsw\x06max-nsw\x07mean-nsu\x04\0\x07latency\x03\0\x1c\x01i\x1b\x01\
-j\x01\x1e\x01\x01\x01@\x01\x07options\x10\0\x1f\x04\0\x15[static]tracker.start\x01\
-\x20\x01h\x1b\x01@\x01\x04self!\0\x15\x04\0\x16[method]tracker.counts\x01\"\x01j\
-\0\x01\x01\x01@\x04\x04self!\x09milestones\x05countw\x0atimeout-msw\0#\x04\0\x14\
-[method]tracker.wait\x01$\x01p\x1a\x01@\x02\x04self!\x06offsetw\0%\x04\0\x17[met\
-hod]tracker.objects\x01&\x01p\x03\x01j\x01\x1d\x01\x01\x01@\x06\x04self!\x04name\
-s\x06labels'\x04froms\x02tos\x05clocks\0(\x04\0\x1e[method]tracker.report-latenc\
-y\x01)\x01@\x01\x04self!\x01\0\x04\0\x1e[method]tracker.report-objects\x01*\x04\0\
-\x14[method]tracker.stop\x01*\x03\0\x1ekperf:benchmark/tracking@0.1.4\x05\x0a\x01\
-B\x14\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x01r\x09\x04sentw\x09succeede\
-dw\x06failedw\x09length-nsw\x0dachieved-rateu\x0fresponse-p50-nsw\x0fresponse-p9\
-9-nsw\x05endeds\x06reasons\x04\0\x07outcome\x03\0\x02\x04\0\x05phase\x03\x01\x01\
-i\x04\x01j\x01\x05\x01\x01\x01@\x03\x04names\x07profiles\x07runnersy\0\x06\x04\0\
-\x13[static]phase.start\x01\x07\x01h\x04\x01j\x01\x7f\x01\x01\x01@\x02\x04self\x08\
-\x0atimeout-msw\0\x09\x04\0\x1a[method]phase.ended-within\x01\x0a\x01j\x01\x03\x01\
-\x01\x01@\x01\x04self\x08\0\x0b\x04\0\x12[method]phase.wait\x01\x0c\x04\0\x12[me\
-thod]phase.stop\x01\x0c\x01j\0\x01\x01\x01@\x03\x04names\x07profiles\x07runnersy\
-\0\x0d\x04\0\x08validate\x01\x0e\x03\0\x1akperf:benchmark/load@0.1.4\x05\x0b\x01\
-B\x0c\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05\
-label\x03\0\x02\x01p\x03\x01r\x06\x04names\x05nodesy\x03cpuy\x0amemory-giby\x08m\
-ax-podsy\x06labels\x04\x04\0\x04pool\x03\0\x05\x01j\0\x01\x01\x01@\x01\x04pool\x06\
-\0\x07\x04\0\x08add-pool\x01\x08\x01@\x01\x04names\0\x07\x04\0\x0bdelete-pool\x01\
-\x09\x03\0\x1bkperf:benchmark/nodes@0.1.4\x05\x0c\x01B)\x02\x03\x02\x01\x03\x04\0\
-\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01r\x02\x0fat-\
-most-secondsu\x05countw\x04\0\x06bucket\x03\0\x04\x01p\x05\x01r\x06\x04verbs\x05\
-groups\x08resources\x0bsubresources\x05scopes\x05times\x06\x04\0\x08answered\x03\
-\0\x07\x01p\x03\x01r\x04\x04names\x06labels\x09\x05valueu\x04units\x04\0\x07meas\
-ure\x03\0\x0a\x04\0\x07reading\x03\x01\x01r\x03\x05readyw\x09not-readyw\x14longe\
-st-not-ready-nsw\x04\0\x09readiness\x03\0\x0d\x04\0\x05probe\x03\x01\x01i\x0c\x01\
-j\x01\x10\x01\x01\x01@\0\0\x11\x04\0\x15[static]reading.start\x01\x12\x01h\x0c\x01\
-p\x08\x01j\x01\x14\x01\x01\x01@\x01\x04self\x13\0\x15\x04\0\x18[method]reading.a\
-nswered\x01\x16\x01p\x0b\x01j\x01\x17\x01\x01\x01@\x01\x04self\x13\0\x18\x04\0\x18\
-[method]reading.measures\x01\x19\x01i\x0f\x01j\x01\x1a\x01\x01\x01@\x01\x08every\
--msw\0\x1b\x04\0\x13[static]probe.start\x01\x1c\x01h\x0f\x01@\x02\x04self\x1d\x06\
-paused\x7f\x01\0\x04\0\x13[method]probe.pause\x01\x1e\x01@\x01\x04self\x1d\0\x0e\
-\x04\0\x13[method]probe.found\x01\x1f\x01j\0\x01\x01\x01@\x01\x0atimeout-msw\0\x20\
-\x04\0\x0acheckpoint\x01!\x03\0\x1dkperf:benchmark/servers@0.1.4\x05\x0d\x01B\x0b\
-\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\
-\x03\0\x02\x01p\x03\x01r\x02\x06labels\x04\x05valueu\x04\0\x06sample\x03\0\x05\x01\
-p\x06\x01j\x01\x07\x01\x01\x01@\x01\x0aexpressions\0\x08\x04\0\x05query\x01\x09\x03\
-\0\x20kperf:benchmark/prometheus@0.1.4\x05\x0e\x02\x03\0\x09\x07reading\x01BQ\x02\
-\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\
-\0\x02\x02\x03\x02\x01\x0f\x04\0\x07reading\x03\0\x04\x01r\x02\x09exit-codez\x06\
-outputs\x04\0\x0bprogram-end\x03\0\x06\x04\0\x07program\x03\x01\x01ku\x01r\x03\x08\
-measured\x09\x04units\x06passed\x7f\x04\0\x06judged\x03\0\x0a\x01r\x06\x08begin-\
-nsw\x04sentw\x09succeededw\x06failedw\x0fresponse-p50-nsw\x0fresponse-p99-nsw\x04\
-\0\x06second\x03\0\x0c\x01r\x06\x09scheduledw\x06failedw\x0anever-sentw\x0bp50-s\
-econds\x09\x0bp99-seconds\x09\x13longest-gap-seconds\x09\x04\0\x0drequest-stats\x03\
-\0\x0e\x01ps\x01r\x04\x08baseline\x0f\x08measured\x0f\x08worsened\x10\x08is-vali\
-d\x7f\x04\0\x0bload-impact\x03\0\x11\x01r\x03\x09components\x10baseline-seconds\x09\
-\x0dadded-secondsu\x04\0\x0ecomponent-time\x03\0\x13\x01r\x03\x08severitys\x04co\
-des\x07messages\x04\0\x11diagnosis-finding\x03\0\x15\x01p\x14\x01ks\x01p\x16\x01\
-r\x08\x0acomponents\x17\x05cause\x18\x0bcause-shareu\x14is-generator-limited\x7f\
-\x09breakdowns\x0bexplanations\x0fserver-pressure\x18\x08findings\x19\x04\0\x09d\
-iagnosis\x03\0\x1a\x01i\x08\x01j\x01\x1c\x01\x01\x01@\x02\x07command\x10\x06expa\
-nd\x7f\0\x1d\x04\0\x15[static]program.start\x01\x1e\x01h\x08\x01j\x01\x07\x01\x01\
-\x01@\x02\x04self\x1f\x0atimeout-msw\0\x20\x04\0\x14[method]program.wait\x01!\x01\
-j\x01s\x01\x01\x01@\x01\x04paths\0\"\x04\0\x09read-file\x01#\x01j\0\x01\x01\x01@\
-\x02\x07command\x10\x06expand\x7f\0$\x04\0\x10validate-command\x01%\x01@\0\0w\x04\
-\0\x06now-ns\x01&\x01@\x01\x02msw\0$\x04\0\x05sleep\x01'\x01@\x03\x04whats\x04do\
-new\x05totalw\x01\0\x04\0\x08progress\x01(\x01@\x01\x04texts\x01\0\x04\0\x08desc\
-ribe\x01)\x01@\x02\x04names\x05values\x01\0\x04\0\x0breport-fact\x01*\x01p\x03\x01\
-@\x04\x04names\x05valueu\x04units\x06labels+\x01\0\x04\0\x0dreport-metric\x01,\x01\
-pw\x01@\x03\x04names\x06labels+\x09values-ns-\x01\0\x04\0\x13report-distribution\
-\x01.\x01h\x05\x01k/\x01p\x0b\x01j\x011\x01\x01\x01@\x03\x04parts\x06limits\x10\x05\
-since0\02\x04\0\x05judge\x013\x01p\x0d\x01@\x01\x04parts\04\x04\0\x07seconds\x01\
-5\x01j\x01\x12\x01\x01\x01@\x02\x04parts\x08baselines\06\x04\0\x06impact\x017\x01\
-j\x01\x1b\x01\x01\x01@\x02\x04parts\x08baseline\x18\08\x04\0\x08diagnose\x019\x01\
-@\x02\x04loads\x09diagnosis\x1b\x01\0\x04\0\x10report-diagnosis\x01:\x01@\x01\x04\
-parts\x01\0\x04\0\x0dconclude-from\x01;\x01@\x03\x04names\x06labels+\x04texts\x01\
-\0\x04\0\x0freport-document\x01<\x01@\x03\x08severitys\x04codes\x07messages\x01\0\
-\x04\0\x0ereport-finding\x01=\x03\0\x19kperf:benchmark/run@0.1.4\x05\x10\x01B\x12\
-\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\0\x01p\x01\x01p}\x01ps\x01r\x08\x06ser\
-iess\x06methods\x04paths\x07headers\x02\x04body\x03\x04kinds\x07capture\x04\x05h\
-ints\x02\x04\0\x08template\x03\0\x05\x01pw\x01r\x03\x04names\x07numbers\x07\x04t\
-ext\x03\x04\0\x06column\x03\0\x08\x01py\x01p\x09\x01r\x08\x05county\x08template\x0a\
-\x08path-len\x0a\x08body-len\x0a\x03tag\x07\x05arena\x03\x05extra\x0b\x04done\x7f\
-\x04\0\x05batch\x03\0\x0c\x01r\x05\x04seedw\x05shardy\x06shardsy\x0bdeadline-msw\
-\x06labels\x02\x04\0\x0copen-context\x03\0\x0e\x01r\x09\x05county\x03tag\x07\x08\
-template\x0a\x06status\x0a\x0aservice-ns\x07\x04size\x07\x0bcapture-len\x0a\x05a\
-rena\x03\x05extra\x0b\x04\0\x08outcomes\x03\0\x10\x03\0\x1dkperf:workload/reques\
-ts@0.1.0\x05\x11\x04\04kperf:sdk/everything-with-all-of-its-exports-removed\x04\0\
-\x0b0\x01\0*everything-with-all-of-its-exports-removed\x03\0\0\0G\x09producers\x01\
-\x0cprocessed-by\x02\x0dwit-component\x070.258.3\x10wit-bindgen-rust\x060.61.1";
+pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 7059] = *b"\
+\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xf25\x01A\x02\x01A#\x01\
+B\x07\x01r\x02\x03keys\x05values\x04\0\x05label\x03\0\0\x01p\x01\x01r\x03\x04cod\
+es\x07messages\x05hints\x02\x04\0\x07failure\x03\0\x03\x01r\x04\x04names\x07vers\
+ions\x07summarys\x0dconfig-schemas\x04\0\x0bplugin-info\x03\0\x05\x03\0\x1bkperf\
+:core/vocabulary@0.1.0\x05\0\x02\x03\0\0\x05label\x01B\x09\x02\x03\x02\x01\x01\x04\
+\0\x05label\x03\0\0\x01m\x05\x05trace\x05debug\x04info\x04warn\x05error\x04\0\x05\
+level\x03\0\x02\x01@\x01\x05level\x03\0\x7f\x04\0\x07enabled\x01\x04\x01p\x01\x01\
+@\x03\x05level\x03\x07messages\x06fields\x05\x01\0\x04\0\x04emit\x01\x06\x03\0\x18\
+kperf:core/logging@0.1.0\x05\x02\x02\x03\0\0\x07failure\x01B\x06\x02\x03\x02\x01\
+\x03\x04\0\x07failure\x03\0\0\x01p}\x01j\x01\x02\x01\x01\x01@\x02\x04files\x06of\
+fsetw\0\x03\x04\0\x04read\x01\x04\x03\0\x19kperf:workload/data@0.1.1\x05\x04\x01\
+B\x02\x01@\x02\x04names\x05valuew\x01\0\x04\0\x03add\x01\0\x03\0\x1dkperf:worklo\
+ad/counters@0.1.1\x05\x05\x01B\x07\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x01\
+r\x02\x06plurals\x0anamespaced\x7f\x04\0\x0capi-resource\x03\0\x02\x01j\x01\x03\x01\
+\x01\x01@\x02\x0bapi-versions\x04kinds\0\x04\x04\0\x07resolve\x01\x05\x03\0\x1ek\
+perf:workload/discovery@0.1.1\x05\x06\x01B\x18\x02\x03\x02\x01\x03\x04\0\x07fail\
+ure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x04\0\x06output\x03\x01\
+\x01p\x03\x01p}\x01r\x05\x06methods\x04paths\x07headers\x05\x04body\x06\x05retry\
+\x7f\x04\0\x08delivery\x03\0\x07\x01r\x03\x06statusy\x07headers\x05\x04body\x06\x04\
+\0\x07receipt\x03\0\x09\x01h\x04\x01j\0\x01\x01\x01@\x02\x04self\x0b\x05chunk\x06\
+\0\x0c\x04\0\x14[method]output.write\x01\x0d\x01@\x01\x04self\x0b\0\x0c\x04\0\x15\
+[method]output.finish\x01\x0e\x01i\x04\x01j\x01\x0f\x01\x01\x01@\x02\x04names\x04\
+files\0\x10\x04\0\x04open\x01\x11\x01j\x01\x0a\x01\x01\x01@\x02\x04names\x07requ\
+est\x08\0\x12\x04\0\x04send\x01\x13\x03\0\x17kperf:report/sink@0.1.0\x05\x07\x01\
+B\x0c\x01py\x01pw\x01r\x05\x06series\0\x10intended-unix-us\x01\x0bresponse-ns\x01\
+\x0aservice-ns\x01\x07failure\0\x04\0\x04page\x03\0\x02\x01r\x03\x05classs\x06st\
+atusy\x07messages\x04\0\x0ffailed-exchange\x03\0\x04\x01k\x03\x01@\x03\x06report\
+y\x05phasey\x05firstw\0\x06\x04\0\x04read\x01\x07\x01p\x05\x01@\x02\x06reporty\x05\
+phasey\0\x08\x04\0\x08failures\x01\x09\x03\0\x1akperf:report/samples@0.1.0\x05\x08\
+\x01BQ\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05\
+label\x03\0\x02\x01r\x02\x0bapi-versions\x04kinds\x04\0\x04kind\x03\0\x04\x01r\x03\
+\x09namespaces\x0elabel-selectors\x0efield-selectors\x04\0\x05scope\x03\0\x06\x01\
+r\x07\x04verbs\x02of\x05\x09namespaces\x04names\x0bsubresources\x0apatch-types\x04\
+bodys\x04\0\x09operation\x03\0\x08\x01p\x09\x01r\x02\x05at-nsw\x0aoperations\x0a\
+\x04\0\x06action\x03\0\x0b\x01r\x06\x04names\x0frate-per-secondu\x05bursty\x09sc\
+heduled\x7f\x09in-flighty\x0fstop-on-failure\x7f\x04\0\x0cbulk-options\x03\0\x0d\
+\x01p\x03\x01ps\x01r\x08\x07actionsw\x09succeededw\x06failedw\x06errors\x0f\x08m\
+essages\x10\x09length-nsw\x0dachieved-rateu\x04latew\x04\0\x0cbulk-outcome\x03\0\
+\x11\x04\0\x04bulk\x03\x01\x04\0\x07webhook\x03\x01\x01r\x02\x08after-msw\x08eve\
+ry-msw\x04\0\x0acall-times\x03\0\x15\x01p}\x01r\x03\x08begin-nsw\x06end-nsw\x04b\
+ody\x17\x04\0\x05reply\x03\0\x18\x04\0\x04call\x03\x01\x01i\x13\x01@\x01\x07opti\
+ons\x0e\0\x1b\x04\0\x11[constructor]bulk\x01\x1c\x01h\x13\x01p\x0c\x01j\0\x01\x01\
+\x01@\x02\x04self\x1d\x07actions\x1e\0\x1f\x04\0\x11[method]bulk.push\x01\x20\x01\
+j\x01\x12\x01\x01\x01@\x01\x04self\x1d\0!\x04\0\x13[method]bulk.finish\x01\"\x01\
+i\x14\x01j\x01#\x01\x01\x01@\x01\x07addresss\0$\x04\0\x15[static]webhook.start\x01\
+%\x01h\x14\x01@\x01\x04self&\0s\x04\0\x1d[method]webhook.client-config\x01'\x01@\
+\x02\x04self&\x02msw\x01\0\x04\0\x15[method]webhook.delay\x01(\x01@\x01\x04self&\
+\0w\x04\0\x15[method]webhook.calls\x01)\x01i\x1a\x01j\x01*\x01\x01\x01@\x02\x04p\
+aths\x05times\x16\0+\x04\0\x12[static]call.fetch\x01,\x01@\x05\x09namespaces\x03\
+pods\x09containers\x07command\x10\x05times\x16\0+\x04\0\x11[static]call.exec\x01\
+-\x01h\x1a\x01k\x19\x01j\x01/\x01\x01\x01@\x02\x04self.\x0atimeout-msw\00\x04\0\x11\
+[method]call.next\x011\x01@\x02\x04names\x06labels\x0f\0\x1f\x04\0\x10create-nam\
+espace\x012\x01@\x01\x04names\0\x1f\x04\0\x10delete-namespace\x013\x01@\x02\x05n\
+ames\x10\x0atimeout-msw\0\x1f\x04\0\x14wait-namespaces-gone\x014\x01j\x01s\x01\x01\
+\x01@\x01\x08manifests\05\x04\0\x06create\x016\x04\0\x05apply\x016\x01@\x03\x02o\
+f\x05\x09namespaces\x04names\05\x04\0\x03get\x017\x01j\x01\x10\x01\x01\x01@\x02\x02\
+of\x05\x06within\x07\08\x04\0\x04list\x019\x01@\x06\x02of\x05\x09namespaces\x04n\
+ames\x0apatch-types\x0bsubresources\x04bodys\05\x04\0\x05patch\x01:\x01@\x03\x02\
+of\x05\x09namespaces\x04names\0\x1f\x04\0\x06delete\x01;\x01@\x02\x02of\x05\x06w\
+ithin\x07\0\x1f\x04\0\x0adelete-all\x01<\x03\0\x1dkperf:benchmark/cluster@0.1.4\x05\
+\x09\x02\x03\0\x07\x04kind\x02\x03\0\x07\x05scope\x01B2\x02\x03\x02\x01\x03\x04\0\
+\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x02\x03\x02\x01\
+\x0a\x04\0\x04kind\x03\0\x04\x02\x03\x02\x01\x0b\x04\0\x05scope\x03\0\x06\x01r\x03\
+\x04paths\x02ops\x05values\x04\0\x05check\x03\0\x08\x01p\x09\x01r\x04\x04names\x06\
+checks\x0a\x0bon-deletion\x7f\x08api-times\x04\0\x09milestone\x03\0\x0b\x01p\x0c\
+\x01ps\x01r\x05\x04names\x02of\x05\x06within\x07\x0amilestones\x0d\x07capture\x0e\
+\x04\0\x0ftracker-options\x03\0\x0f\x01r\x02\x04names\x07reachedw\x04\0\x0fmiles\
+tone-count\x03\0\x11\x01p\x12\x01r\x06\x04seenw\x07presentw\x0amilestones\x13\x06\
+eventsw\x0areconnectsw\x07relistsw\x04\0\x0etracker-counts\x03\0\x14\x01r\x03\x0b\
+received-nsw\x0bapi-unix-usw\x05exact\x7f\x04\0\x05stamp\x03\0\x16\x01p\x17\x01r\
+\x07\x09namespaces\x04names\x03uids\x07sent-nsw\x0banswered-nsw\x06stamps\x18\x08\
+captures\x0e\x04\0\x07tracked\x03\0\x19\x04\0\x07tracker\x03\x01\x01r\x09\x05cou\
+ntw\x07missingw\x06min-nsw\x06p50-nsw\x06p90-nsw\x06p95-nsw\x06p99-nsw\x06max-ns\
+w\x07mean-nsu\x04\0\x07latency\x03\0\x1c\x01i\x1b\x01j\x01\x1e\x01\x01\x01@\x01\x07\
+options\x10\0\x1f\x04\0\x15[static]tracker.start\x01\x20\x01h\x1b\x01@\x01\x04se\
+lf!\0\x15\x04\0\x16[method]tracker.counts\x01\"\x01j\0\x01\x01\x01@\x04\x04self!\
+\x09milestones\x05countw\x0atimeout-msw\0#\x04\0\x14[method]tracker.wait\x01$\x01\
+p\x1a\x01@\x02\x04self!\x06offsetw\0%\x04\0\x17[method]tracker.objects\x01&\x01p\
+\x03\x01j\x01\x1d\x01\x01\x01@\x06\x04self!\x04names\x06labels'\x04froms\x02tos\x05\
+clocks\0(\x04\0\x1e[method]tracker.report-latency\x01)\x01@\x01\x04self!\x01\0\x04\
+\0\x1e[method]tracker.report-objects\x01*\x04\0\x14[method]tracker.stop\x01*\x03\
+\0\x1ekperf:benchmark/tracking@0.1.4\x05\x0c\x01B\x14\x02\x03\x02\x01\x03\x04\0\x07\
+failure\x03\0\0\x01r\x09\x04sentw\x09succeededw\x06failedw\x09length-nsw\x0dachi\
+eved-rateu\x0fresponse-p50-nsw\x0fresponse-p99-nsw\x05endeds\x06reasons\x04\0\x07\
+outcome\x03\0\x02\x04\0\x05phase\x03\x01\x01i\x04\x01j\x01\x05\x01\x01\x01@\x03\x04\
+names\x07profiles\x07runnersy\0\x06\x04\0\x13[static]phase.start\x01\x07\x01h\x04\
+\x01j\x01\x7f\x01\x01\x01@\x02\x04self\x08\x0atimeout-msw\0\x09\x04\0\x1a[method\
+]phase.ended-within\x01\x0a\x01j\x01\x03\x01\x01\x01@\x01\x04self\x08\0\x0b\x04\0\
+\x12[method]phase.wait\x01\x0c\x04\0\x12[method]phase.stop\x01\x0c\x01j\0\x01\x01\
+\x01@\x03\x04names\x07profiles\x07runnersy\0\x0d\x04\0\x08validate\x01\x0e\x03\0\
+\x1akperf:benchmark/load@0.1.4\x05\x0d\x01B\x0c\x02\x03\x02\x01\x03\x04\0\x07fai\
+lure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01p\x03\x01r\x06\x04n\
+ames\x05nodesy\x03cpuy\x0amemory-giby\x08max-podsy\x06labels\x04\x04\0\x04pool\x03\
+\0\x05\x01j\0\x01\x01\x01@\x01\x04pool\x06\0\x07\x04\0\x08add-pool\x01\x08\x01@\x01\
+\x04names\0\x07\x04\0\x0bdelete-pool\x01\x09\x03\0\x1bkperf:benchmark/nodes@0.1.\
+4\x05\x0e\x01B)\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\
+\x04\0\x05label\x03\0\x02\x01r\x02\x0fat-most-secondsu\x05countw\x04\0\x06bucket\
+\x03\0\x04\x01p\x05\x01r\x06\x04verbs\x05groups\x08resources\x0bsubresources\x05\
+scopes\x05times\x06\x04\0\x08answered\x03\0\x07\x01p\x03\x01r\x04\x04names\x06la\
+bels\x09\x05valueu\x04units\x04\0\x07measure\x03\0\x0a\x04\0\x07reading\x03\x01\x01\
+r\x03\x05readyw\x09not-readyw\x14longest-not-ready-nsw\x04\0\x09readiness\x03\0\x0d\
+\x04\0\x05probe\x03\x01\x01i\x0c\x01j\x01\x10\x01\x01\x01@\0\0\x11\x04\0\x15[sta\
+tic]reading.start\x01\x12\x01h\x0c\x01p\x08\x01j\x01\x14\x01\x01\x01@\x01\x04sel\
+f\x13\0\x15\x04\0\x18[method]reading.answered\x01\x16\x01p\x0b\x01j\x01\x17\x01\x01\
+\x01@\x01\x04self\x13\0\x18\x04\0\x18[method]reading.measures\x01\x19\x01i\x0f\x01\
+j\x01\x1a\x01\x01\x01@\x01\x08every-msw\0\x1b\x04\0\x13[static]probe.start\x01\x1c\
+\x01h\x0f\x01@\x02\x04self\x1d\x06paused\x7f\x01\0\x04\0\x13[method]probe.pause\x01\
+\x1e\x01@\x01\x04self\x1d\0\x0e\x04\0\x13[method]probe.found\x01\x1f\x01j\0\x01\x01\
+\x01@\x01\x0atimeout-msw\0\x20\x04\0\x0acheckpoint\x01!\x03\0\x1dkperf:benchmark\
+/servers@0.1.4\x05\x0f\x01B\x0b\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\
+\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01p\x03\x01r\x02\x06labels\x04\x05val\
+ueu\x04\0\x06sample\x03\0\x05\x01p\x06\x01j\x01\x07\x01\x01\x01@\x01\x0aexpressi\
+ons\0\x08\x04\0\x05query\x01\x09\x03\0\x20kperf:benchmark/prometheus@0.1.4\x05\x10\
+\x02\x03\0\x0b\x07reading\x01BQ\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\
+\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x02\x03\x02\x01\x11\x04\0\x07reading\x03\
+\0\x04\x01r\x02\x09exit-codez\x06outputs\x04\0\x0bprogram-end\x03\0\x06\x04\0\x07\
+program\x03\x01\x01ku\x01r\x03\x08measured\x09\x04units\x06passed\x7f\x04\0\x06j\
+udged\x03\0\x0a\x01r\x06\x08begin-nsw\x04sentw\x09succeededw\x06failedw\x0frespo\
+nse-p50-nsw\x0fresponse-p99-nsw\x04\0\x06second\x03\0\x0c\x01r\x06\x09scheduledw\
+\x06failedw\x0anever-sentw\x0bp50-seconds\x09\x0bp99-seconds\x09\x13longest-gap-\
+seconds\x09\x04\0\x0drequest-stats\x03\0\x0e\x01ps\x01r\x04\x08baseline\x0f\x08m\
+easured\x0f\x08worsened\x10\x08is-valid\x7f\x04\0\x0bload-impact\x03\0\x11\x01r\x03\
+\x09components\x10baseline-seconds\x09\x0dadded-secondsu\x04\0\x0ecomponent-time\
+\x03\0\x13\x01r\x03\x08severitys\x04codes\x07messages\x04\0\x11diagnosis-finding\
+\x03\0\x15\x01p\x14\x01ks\x01p\x16\x01r\x08\x0acomponents\x17\x05cause\x18\x0bca\
+use-shareu\x14is-generator-limited\x7f\x09breakdowns\x0bexplanations\x0fserver-p\
+ressure\x18\x08findings\x19\x04\0\x09diagnosis\x03\0\x1a\x01i\x08\x01j\x01\x1c\x01\
+\x01\x01@\x02\x07command\x10\x06expand\x7f\0\x1d\x04\0\x15[static]program.start\x01\
+\x1e\x01h\x08\x01j\x01\x07\x01\x01\x01@\x02\x04self\x1f\x0atimeout-msw\0\x20\x04\
+\0\x14[method]program.wait\x01!\x01j\x01s\x01\x01\x01@\x01\x04paths\0\"\x04\0\x09\
+read-file\x01#\x01j\0\x01\x01\x01@\x02\x07command\x10\x06expand\x7f\0$\x04\0\x10\
+validate-command\x01%\x01@\0\0w\x04\0\x06now-ns\x01&\x01@\x01\x02msw\0$\x04\0\x05\
+sleep\x01'\x01@\x03\x04whats\x04donew\x05totalw\x01\0\x04\0\x08progress\x01(\x01\
+@\x01\x04texts\x01\0\x04\0\x08describe\x01)\x01@\x02\x04names\x05values\x01\0\x04\
+\0\x0breport-fact\x01*\x01p\x03\x01@\x04\x04names\x05valueu\x04units\x06labels+\x01\
+\0\x04\0\x0dreport-metric\x01,\x01pw\x01@\x03\x04names\x06labels+\x09values-ns-\x01\
+\0\x04\0\x13report-distribution\x01.\x01h\x05\x01k/\x01p\x0b\x01j\x011\x01\x01\x01\
+@\x03\x04parts\x06limits\x10\x05since0\02\x04\0\x05judge\x013\x01p\x0d\x01@\x01\x04\
+parts\04\x04\0\x07seconds\x015\x01j\x01\x12\x01\x01\x01@\x02\x04parts\x08baselin\
+es\06\x04\0\x06impact\x017\x01j\x01\x1b\x01\x01\x01@\x02\x04parts\x08baseline\x18\
+\08\x04\0\x08diagnose\x019\x01@\x02\x04loads\x09diagnosis\x1b\x01\0\x04\0\x10rep\
+ort-diagnosis\x01:\x01@\x01\x04parts\x01\0\x04\0\x0dconclude-from\x01;\x01@\x03\x04\
+names\x06labels+\x04texts\x01\0\x04\0\x0freport-document\x01<\x01@\x03\x08severi\
+tys\x04codes\x07messages\x01\0\x04\0\x0ereport-finding\x01=\x03\0\x19kperf:bench\
+mark/run@0.1.4\x05\x12\x01B\x12\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\0\x01p\x01\
+\x01p}\x01ps\x01r\x08\x06seriess\x06methods\x04paths\x07headers\x02\x04body\x03\x04\
+kinds\x07capture\x04\x05hints\x02\x04\0\x08template\x03\0\x05\x01pw\x01r\x03\x04\
+names\x07numbers\x07\x04text\x03\x04\0\x06column\x03\0\x08\x01py\x01p\x09\x01r\x08\
+\x05county\x08template\x0a\x08path-len\x0a\x08body-len\x0a\x03tag\x07\x05arena\x03\
+\x05extra\x0b\x04done\x7f\x04\0\x05batch\x03\0\x0c\x01r\x05\x04seedw\x05shardy\x06\
+shardsy\x0bdeadline-msw\x06labels\x02\x04\0\x0copen-context\x03\0\x0e\x01r\x09\x05\
+county\x03tag\x07\x08template\x0a\x06status\x0a\x0aservice-ns\x07\x04size\x07\x0b\
+capture-len\x0a\x05arena\x03\x05extra\x0b\x04\0\x08outcomes\x03\0\x10\x03\0\x1dk\
+perf:workload/requests@0.1.1\x05\x13\x04\04kperf:sdk/everything-with-all-of-its-\
+exports-removed\x04\0\x0b0\x01\0*everything-with-all-of-its-exports-removed\x03\0\
+\0\0G\x09producers\x01\x0cprocessed-by\x02\x0dwit-component\x070.258.3\x10wit-bi\
+ndgen-rust\x060.61.1";
 
 #[inline(never)]
 #[doc(hidden)]

@@ -22,7 +22,7 @@ pub struct Outcome<'a> {
     pub status: Option<u32>,
     /// The error class, or `None` if the request succeeded.
     ///
-    /// `http` means a status outside 2xx. `timeout` means that no response arrived before the deadline, so the server
+    /// `http` means an [unexpected](super::Template::expect) status. `timeout` means that no response arrived before the deadline, so the server
     /// may or may not have processed the request. The other classes are `connection`, `http2-protocol` and `unknown`.
     pub failure: Option<&'a str>,
     /// The latency from the actual send time to the last byte of the response.

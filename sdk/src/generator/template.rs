@@ -104,6 +104,19 @@ impl Template {
         self
     }
 
+    /// Makes exactly these HTTP statuses successes, instead of all 2xx statuses. The report counts them by status.
+    #[must_use]
+    pub fn expect(self, statuses: impl IntoIterator<Item = u16>) -> Self {
+        let statuses = statuses.into_iter().map(|status| status.to_string());
+        self.hint("expect", statuses.collect::<Vec<_>>().join(","))
+    }
+
+    /// Makes the requests steps of the workflow `name`; see [`WorkflowGenerator`](super::WorkflowGenerator).
+    #[must_use]
+    pub fn workflow(self, name: impl Into<String>) -> Self {
+        self.hint("workflow", name)
+    }
+
     /// Adds a hint for the host. The host ignores unknown hints.
     #[must_use]
     pub fn hint(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {

@@ -4,10 +4,12 @@ use std::time::Duration;
 
 use serde_json::Value;
 
+use crate::bindings::exports::kperf::workload::workflows;
 use crate::bindings::kperf::workload::requests as wit;
-use crate::failure::{Failure, Label};
+use crate::failure::{Failure, Label, find_label};
 use crate::generator::{
-    Generator, OpenContext, ReactiveGenerator, ReplayGenerator, Source, Template, TemplateId,
+    Action, Generator, OpenContext, ReactiveGenerator, ReplayGenerator, Source, Template,
+    TemplateId, WorkflowGenerator,
 };
 
 /// Returns a default context for tests: seed 1, shard 0 of 1, a deadline of one minute, and the label `run-id` =
@@ -69,7 +71,7 @@ pub struct Request {
     pub tag: u64,
 }
 
-/// A mock response or failure, to pass to [`Opened::observe`]. Created by [`Request::answered`] and
+/// A mock response or failure, to pass to [`Opened::observe`] or [`Opened::advance`]. Created by [`Request::answered`] and
 /// [`Request::failed`].
 #[derive(Clone, Debug)]
 pub struct Answer {
@@ -84,13 +86,9 @@ pub struct Answer {
 impl Request {
     /// Creates a mock response to this request with the given HTTP status.
     pub fn answered(&self, status: u32) -> Answer {
-        let failure = match status {
-            200..=299 => "",
-            _ => "http",
-        };
         Answer {
             status,
-            ..self.failed(failure)
+            ..self.failed("")
         }
     }
 
@@ -123,8 +121,25 @@ impl Answer {
         self
     }
 
+    /// Returns the error class that the host would report; empty for a success.
+    fn error_class(&self, templates: &[Template]) -> &'static str {
+        let template = templates.get(self.template.0 as usize);
+        let expected = template.and_then(|template| find_label(&template.hints, "expect"));
+        let is_expected = match expected {
+            Some(list) => list.split(',').any(|text| text.parse() == Ok(self.status)),
+            None => (200..300).contains(&self.status),
+        };
+        if self.failure.is_empty() && !is_expected {
+            "http"
+        } else {
+            self.failure
+        }
+    }
+
     /// Returns the values that the host would capture from this response.
-    fn captured(&self, selectors: &[String]) -> Vec<u8> {
+    fn captured(&self, templates: &[Template]) -> Vec<u8> {
+        let template = templates.get(self.template.0 as usize);
+        let selectors = template.map_or(&[][..], |template| &template.capture);
         if self.status == 0 || selectors.is_empty() {
             return Vec::new();
         }
@@ -150,6 +165,10 @@ impl<G: Generator> Opened<G> {
     /// Requests one batch of at most `limit` requests. Returns the requests, and `true` if the generator has finished.
     pub fn next(&self, limit: u32) -> Result<(Vec<Request>, bool), Failure> {
         let batch = self.source.next_batch(limit)?;
+        Ok((self.decode(&batch)?, batch.done))
+    }
+
+    fn decode(&self, batch: &wit::Batch) -> Result<Vec<Request>, Failure> {
         let mut rest = batch.arena.as_slice();
         let mut take = |column: &[u32], index: usize| {
             let length = column.get(index).map_or(0, |&length| length as usize);
@@ -214,7 +233,7 @@ impl<G: Generator> Opened<G> {
                 ),
             ));
         }
-        Ok((requests, batch.done))
+        Ok(requests)
     }
 }
 
@@ -222,12 +241,12 @@ impl<G: ReactiveGenerator> Opened<G> {
     /// Passes outcomes to the generator: `opened.observe(&[requests[0].answered(201)])`. As in the host, the values
     /// that templates [capture](Template::capture) are extracted from the headers and bodies.
     pub fn observe(&self, responses: &[Answer]) -> Result<(), Failure> {
-        let captured = |response: &Answer| {
-            let template = self.templates.get(response.template.0 as usize);
-            response.captured(template.map_or(&[], |template| &template.capture))
-        };
+        let captured = |response: &Answer| response.captured(&self.templates);
         let captured: Vec<Vec<u8>> = responses.iter().map(captured).collect();
-        let failures: Vec<&str> = responses.iter().map(|response| response.failure).collect();
+        let failures: Vec<&str> = responses
+            .iter()
+            .map(|response| response.error_class(&self.templates))
+            .collect();
         let lengths = captured.iter().map(Vec::len);
         self.source.observe_outcomes(wit::Outcomes {
             count: u32::try_from(responses.len()).unwrap_or(u32::MAX),
@@ -254,5 +273,36 @@ impl<G: ReplayGenerator> Opened<G> {
     /// Returns the send times of the next requests, at most `limit` of them.
     pub fn schedule(&self, limit: u32) -> Result<Vec<u64>, Failure> {
         self.source.next_arrivals(limit)
+    }
+}
+
+impl<G: WorkflowGenerator> Opened<G> {
+    /// Passes the outcome of a step to the generator. Returns its action, and the next step if there is one.
+    pub fn advance(&self, response: &Answer) -> Result<(Action, Option<Request>), Failure> {
+        let outcome = workflows::StepOutcome {
+            tag: response.tag,
+            template: response.template.0,
+            status: response.status,
+            error_class: response.error_class(&self.templates).to_owned(),
+            service_ns: 1_000_000,
+            size: 0,
+            captured: response.captured(&self.templates),
+        };
+        let step = match self.source.advance_workflow(&outcome)? {
+            workflows::Action::Send(step) => step,
+            workflows::Action::Succeed => return Ok((Action::Succeed, None)),
+            workflows::Action::Fail(reason) => return Ok((Action::Fail(reason), None)),
+        };
+        let action = match step.delay_us {
+            0 => Action::Send,
+            delay_us => Action::SendAfter(Duration::from_micros(delay_us)),
+        };
+        let request = self.decode(&step.request)?.pop().ok_or_else(|| {
+            Failure::new(
+                "bad-batch",
+                "`advance` must add one request for the next step",
+            )
+        })?;
+        Ok((action, Some(request)))
     }
 }

@@ -3,6 +3,8 @@
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
 
+use crate::failure::Failure;
+use crate::generator::ApiResource;
 use crate::log::Level;
 use crate::sink::{Delivery, Receipt};
 
@@ -13,13 +15,14 @@ struct Memory {
     deliveries: Vec<(String, Delivery)>,
     responses: VecDeque<Receipt>,
     logs: Vec<(Level, String)>,
+    counters: BTreeMap<String, u64>,
 }
 
 thread_local! {
     static MEMORY: RefCell<Memory> = RefCell::default();
 }
 
-/// Clears this thread's files, deliveries, queued responses and logs.
+/// Clears this thread's files, deliveries, queued responses, logs and counters.
 pub fn reset() {
     MEMORY.take();
 }
@@ -54,6 +57,34 @@ pub fn answer(status: u32, body: &[u8]) {
         body: body.to_vec(),
     };
     MEMORY.with_borrow_mut(|memory| memory.responses.push_back(receipt));
+}
+
+/// Returns the sum of the values that were passed to [`count`](crate::generator::count) for this name.
+pub fn counter(name: &str) -> u64 {
+    MEMORY.with_borrow(|memory| memory.counters.get(name).copied().unwrap_or(0))
+}
+
+pub(crate) fn add_to_counter(name: &str, value: u64) {
+    MEMORY.with_borrow_mut(|memory| *memory.counters.entry(name.to_owned()).or_default() += value);
+}
+
+/// Guesses as the host does without a server.
+#[allow(
+    clippy::unnecessary_wraps,
+    reason = "has the signature of the host function"
+)]
+pub(crate) fn guess_resource(_api_version: &str, kind: &str) -> Result<ApiResource, Failure> {
+    let singular = kind.to_lowercase();
+    let plural = match singular.strip_suffix('y') {
+        Some(stem) if !stem.ends_with(['a', 'e', 'o', 'u']) => format!("{stem}ies"),
+        _ if singular == "endpoints" => singular,
+        _ if singular.ends_with(['s', 'x']) => format!("{singular}es"),
+        _ => format!("{singular}s"),
+    };
+    Ok(ApiResource {
+        plural,
+        namespaced: true,
+    })
 }
 
 /// Returns the logged messages, in order.

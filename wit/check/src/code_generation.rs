@@ -17,7 +17,9 @@ const COMBINED_WORLD: &str = "
 
     world everything {
         import kperf:core/logging@0.1.0;
-        import kperf:workload/data@0.1.0;
+        import kperf:workload/data@0.1.1;
+        import kperf:workload/counters@0.1.1;
+        import kperf:workload/discovery@0.1.1;
         import kperf:report/sink@0.1.0;
         import kperf:report/samples@0.1.0;
         import kperf:benchmark/cluster@0.1.4;
@@ -28,9 +30,10 @@ const COMBINED_WORLD: &str = "
         import kperf:benchmark/prometheus@0.1.4;
         import kperf:benchmark/run@0.1.4;
         export kperf:core/identity@0.1.0;
-        export kperf:workload/generator@0.1.0;
-        export kperf:workload/feedback@0.1.0;
-        export kperf:workload/arrivals@0.1.0;
+        export kperf:workload/generator@0.1.1;
+        export kperf:workload/feedback@0.1.1;
+        export kperf:workload/arrivals@0.1.1;
+        export kperf:workload/workflows@0.1.1;
         export kperf:report/exporter@0.1.0;
         export kperf:benchmark/benchmark@0.1.4;
         export kperf:tool/tool@0.1.0;
@@ -41,11 +44,12 @@ const COMBINED_WORLD: &str = "
 const OBJECT_FILE_MARKER: &str = "\n// Ensure that the *_component_type.o object is linked in";
 
 /// Worlds of `kperf:plugin` that a plugin can be built for.
-const WORLDS: [&str; 7] = [
+const WORLDS: [&str; 8] = [
     "generator",
     "reactive-generator",
     "replay-generator",
     "reactive-replay-generator",
+    "workflow-generator",
     "exporter",
     "benchmark",
     "tool",
@@ -64,7 +68,7 @@ pub fn files(root: &Path) -> anyhow::Result<Vec<(String, Vec<u8>)>> {
     let mut files = Vec::new();
     for name in WORLDS {
         let path = format!("sdk/src/bindings/{name}.world");
-        files.push((path, encode_world(&resolve, package, name)?));
+        files.push((path, encode_world(resolve.clone(), package, name)?));
     }
     for example in EXAMPLES {
         let directory = format!("examples/languages/{example}");
@@ -88,10 +92,23 @@ pub fn files(root: &Path) -> anyhow::Result<Vec<(String, Vec<u8>)>> {
     Ok(files)
 }
 
-/// Encodes a world's type as the custom section that turns a linked module into a component.
-fn encode_world(resolve: &Resolve, package: PackageId, name: &str) -> anyhow::Result<Vec<u8>> {
+/// Encodes a world's type as the custom section that turns a linked module into a component. Every generator may use the
+/// optional imports; the component contains only those that it calls.
+fn encode_world(mut resolve: Resolve, package: PackageId, name: &str) -> anyhow::Result<Vec<u8>> {
+    let package = if name.ends_with("generator") {
+        let extended = format!(
+            "package kperf:sdk;
+             world {name} {{
+                 include kperf:plugin/{name}@0.1.0;
+                 include kperf:plugin/generator-extensions@0.1.0;
+             }}"
+        );
+        resolve.push_str("extended.wit", &extended)?
+    } else {
+        package
+    };
     let world = resolve.select_world(&[package], Some(name))?;
-    wit_component::metadata::encode(resolve, world, StringEncoding::UTF8, None)
+    wit_component::metadata::encode(&resolve, world, StringEncoding::UTF8, None)
 }
 
 /// Generates an example's bindings as paths and contents.

@@ -131,7 +131,8 @@ fn compare_package(
             (Some(before), Some(after)) => difference(before, after),
             (None, Some(added)) => match breaking_addition(added, key, current, old, name) {
                 Some(reason) => Some(reason.to_owned()),
-                None if bump == Bump::None => {
+                // A component names the interfaces of its world, but not the world.
+                None if bump == Bump::None && !matches!(added, Item::World(_)) => {
                     report(
                         key,
                         format!(

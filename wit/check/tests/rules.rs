@@ -183,6 +183,12 @@ fn reports_removed_interface() {
 }
 
 #[test]
+fn accepts_new_world_without_version_bump() {
+    let findings = after(&[("world worker {", "world idle {}\n\nworld worker {")]);
+    assert_eq!(findings, Vec::<String>::new());
+}
+
+#[test]
 fn rejects_new_import_in_existing_world() {
     let findings = after(&[(
         "import t:core/log@0.1.0;",

@@ -3,7 +3,7 @@
 // This code was generated from the following packages:
 //     kperf:core@0.1.0
 //     kperf:benchmark@0.1.4
-//     kperf:workload@0.1.0
+//     kperf:workload@0.1.1
 //     kperf:report@0.1.0
 //     kperf:tool@0.1.0
 //     kperf:plugin@0.1.0
@@ -15,16 +15,16 @@ import (
 	"unsafe"
 )
 
-//go:wasmimport [export]kperf:workload/generator@0.1.0 [resource-new]source
+//go:wasmimport [export]kperf:workload/generator@0.1.1 [resource-new]source
 func resourceNewSource(pointer unsafe.Pointer) int32
 
-//go:wasmimport [export]kperf:workload/generator@0.1.0 [resource-rep]source
+//go:wasmimport [export]kperf:workload/generator@0.1.1 [resource-rep]source
 func resourceRepSource(handle int32) unsafe.Pointer
 
-//go:wasmimport [export]kperf:workload/generator@0.1.0 [resource-drop]source
+//go:wasmimport [export]kperf:workload/generator@0.1.1 [resource-drop]source
 func resourceDropSource(handle int32)
 
-//go:wasmexport kperf:workload/generator@0.1.0#[dtor]source
+//go:wasmexport kperf:workload/generator@0.1.1#[dtor]source
 func resourceDtorSource(rep int32) {
 	val := (*Source)(unsafe.Pointer(uintptr(rep)))
 	val.handle = 0

@@ -3,7 +3,7 @@
 // This code was generated from the following packages:
 //     kperf:core@0.1.0
 //     kperf:benchmark@0.1.4
-//     kperf:workload@0.1.0
+//     kperf:workload@0.1.1
 //     kperf:report@0.1.0
 //     kperf:tool@0.1.0
 //     kperf:plugin@0.1.0
@@ -20,7 +20,7 @@ import (
 
 type Failure = kperf_core_vocabulary.Failure
 
-//go:wasmimport kperf:workload/data@0.1.0 read
+//go:wasmimport kperf:workload/data@0.1.1 read
 func wasm_import_read(arg0 uintptr, arg1 uint32, arg2 int64, arg3 uintptr)
 
 func Read(file string, offset uint64) witTypes.Result[[]uint8, kperf_core_vocabulary.Failure] {

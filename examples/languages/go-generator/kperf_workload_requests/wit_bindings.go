@@ -3,7 +3,7 @@
 // This code was generated from the following packages:
 //     kperf:core@0.1.0
 //     kperf:benchmark@0.1.4
-//     kperf:workload@0.1.0
+//     kperf:workload@0.1.1
 //     kperf:report@0.1.0
 //     kperf:tool@0.1.0
 //     kperf:plugin@0.1.0
@@ -39,12 +39,16 @@ type Template struct {
 	// - `watch-list`: a watch that succeeds at the bookmark that ends the initial events.
 	// - `watch`: a watch that is held open for `hold-ms` (see `hints`), then cancelled and counted as a success.
 	Kind string
-	// Values to capture for `feedback` from each response, including error responses: JSON pointers (RFC 6901) into the body,
+	// Values to capture for `feedback` and `workflows` from each response, including error responses: JSON pointers (RFC 6901) into the body,
 	// such as `/metadata/continue`, and headers, such as `header:retry-after`. At most 16 entries. Only the first MiB of a body
 	// is searched, and at most 64 KiB of values are captured per response.
 	Capture []string
-	// Additional settings. The host ignores unknown keys. Known keys: `hold-ms`, required for templates of kind `watch`; and
-	// `user`, the name under which the report's results by user count the template's requests.
+	// Additional settings. The host ignores unknown keys. Known keys:
+	//
+	// - `hold-ms`: required for templates of kind `watch`.
+	// - `user`: the name under which the report's results by user count the template's requests.
+	// - `expect`: the HTTP statuses that are successes, separated by commas, such as `200,409`. The default is every 2xx status.
+	// - `workflow`: the name of the workflow that the template's requests are steps of. Requires the export `workflows`.
 	Hints []kperf_core_vocabulary.Label
 }
 
@@ -94,7 +98,8 @@ type OpenContext struct {
 	// The client's response timeout in milliseconds; 0 = unlimited. Built-in generators send it as the query parameter
 	// `timeout`.
 	DeadlineMs uint64
-	// Additional metadata. Ignore unknown keys. Known keys: `run-id`, `phase`, `entry`.
+	// Additional metadata. Ignore unknown keys. Known keys: `run-id`, `phase` and `entry`; `namespace` if the run has one;
+	// `runner` (zero-based) and `runners` in a runner group.
 	Labels []kperf_core_vocabulary.Label
 }
 
@@ -115,7 +120,7 @@ type Outcomes struct {
 	Arena      []uint8
 	// Additional columns. A missing column means zero for every request. Ignore unknown columns.
 	//
-	//   - `failure` (text): empty on success, otherwise `http` (a status other than 2xx), `timeout` (no response before the
+	//   - `failure` (text): empty on success, otherwise `http` (an unexpected status), `timeout` (no response before the
 	//     deadline; the server may or may not have processed the request), `connection`, `http2-protocol` or `unknown`.
 	Extra []Column
 }

@@ -5,7 +5,7 @@
 // This code was generated from the following packages:
 //     kperf:core@0.1.0
 //     kperf:benchmark@0.1.4
-//     kperf:workload@0.1.0
+//     kperf:workload@0.1.1
 //     kperf:report@0.1.0
 //     kperf:tool@0.1.0
 //     kperf:plugin@0.1.0
@@ -20,7 +20,7 @@ import (
 	"unsafe"
 )
 
-//go:wasmexport kperf:workload/arrivals@0.1.0#schedule
+//go:wasmexport kperf:workload/arrivals@0.1.1#schedule
 func wasm_export_kperf_workload_arrivals_schedule(arg0 int32, arg1 int32) uintptr {
 
 	pinner := &syncExportPinner
@@ -72,7 +72,7 @@ func wasm_export_kperf_workload_arrivals_schedule(arg0 int32, arg1 int32) uintpt
 
 }
 
-//go:wasmexport cabi_post_kperf:workload/arrivals@0.1.0#schedule
+//go:wasmexport cabi_post_kperf:workload/arrivals@0.1.1#schedule
 func wasm_export_post_return_kperf_workload_arrivals_schedule(result uintptr) {
 	syncExportPinner.Unpin()
 }

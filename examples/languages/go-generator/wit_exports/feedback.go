@@ -5,7 +5,7 @@
 // This code was generated from the following packages:
 //     kperf:core@0.1.0
 //     kperf:benchmark@0.1.4
-//     kperf:workload@0.1.0
+//     kperf:workload@0.1.1
 //     kperf:report@0.1.0
 //     kperf:tool@0.1.0
 //     kperf:plugin@0.1.0
@@ -21,7 +21,7 @@ import (
 	"unsafe"
 )
 
-//go:wasmexport kperf:workload/feedback@0.1.0#observe
+//go:wasmexport kperf:workload/feedback@0.1.1#observe
 func wasm_export_kperf_workload_feedback_observe(arg0 uintptr) uintptr {
 
 	pinner := &syncExportPinner
@@ -87,7 +87,7 @@ func wasm_export_kperf_workload_feedback_observe(arg0 uintptr) uintptr {
 
 }
 
-//go:wasmexport cabi_post_kperf:workload/feedback@0.1.0#observe
+//go:wasmexport cabi_post_kperf:workload/feedback@0.1.1#observe
 func wasm_export_post_return_kperf_workload_feedback_observe(result uintptr) {
 	syncExportPinner.Unpin()
 }

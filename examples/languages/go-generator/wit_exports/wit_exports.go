@@ -3,7 +3,7 @@
 // This code was generated from the following packages:
 //     kperf:core@0.1.0
 //     kperf:benchmark@0.1.4
-//     kperf:workload@0.1.0
+//     kperf:workload@0.1.1
 //     kperf:report@0.1.0
 //     kperf:tool@0.1.0
 //     kperf:plugin@0.1.0
@@ -25,7 +25,7 @@ var staticPinner = runtime.Pinner{}
 var exportReturnArea = uintptr(witRuntime.Allocate(&staticPinner, (15 * 4), 4))
 var syncExportPinner = runtime.Pinner{}
 
-//go:wasmexport kperf:workload/generator@0.1.0#[method]source.next
+//go:wasmexport kperf:workload/generator@0.1.1#[method]source.next
 func wasm_export_kperf_workload_generator_method_source_next(arg0 uintptr, arg1 int32) uintptr {
 
 	pinner := &syncExportPinner
@@ -123,12 +123,12 @@ func wasm_export_kperf_workload_generator_method_source_next(arg0 uintptr, arg1 
 
 }
 
-//go:wasmexport cabi_post_kperf:workload/generator@0.1.0#[method]source.next
+//go:wasmexport cabi_post_kperf:workload/generator@0.1.1#[method]source.next
 func wasm_export_post_return_kperf_workload_generator_method_source_next(result uintptr) {
 	syncExportPinner.Unpin()
 }
 
-//go:wasmexport kperf:workload/generator@0.1.0#open
+//go:wasmexport kperf:workload/generator@0.1.1#open
 func wasm_export_kperf_workload_generator_open(arg0 int64, arg1 int32, arg2 int32, arg3 int64, arg4 uintptr, arg5 uint32, arg6 uintptr, arg7 uint32) uintptr {
 
 	pinner := &syncExportPinner
@@ -268,7 +268,7 @@ func wasm_export_kperf_workload_generator_open(arg0 int64, arg1 int32, arg2 int3
 
 }
 
-//go:wasmexport cabi_post_kperf:workload/generator@0.1.0#open
+//go:wasmexport cabi_post_kperf:workload/generator@0.1.1#open
 func wasm_export_post_return_kperf_workload_generator_open(result uintptr) {
 	syncExportPinner.Unpin()
 }
