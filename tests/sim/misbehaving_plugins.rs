@@ -154,7 +154,7 @@ fn interface_version_mismatch_reports_both_versions() {
     let kperf = kperf!();
     let mut component = std::fs::read(hostile("generator")).unwrap();
     let (supported, unsupported) = (
-        b"kperf:workload/generator@0.1.0",
+        b"kperf:workload/generator@0.1.1",
         b"kperf:workload/generator@0.9.0",
     );
     let mut replacements = 0;

@@ -51,6 +51,8 @@ fn source() -> SourceFactory {
             body: Bytes::new(),
             kind: ExchangeKind::Request,
             bytes_per_second: None,
+            expect: None,
+            workflow: None,
             user: None,
             capture: Vec::new(),
         }])) as Box<dyn Source>)

@@ -18,6 +18,8 @@ pub(crate) fn template(name: &str) -> Template {
         body: Bytes::new(),
         kind: ExchangeKind::Request,
         bytes_per_second: None,
+        expect: None,
+        workflow: None,
         user: None,
         capture: Vec::new(),
     }

@@ -23,7 +23,7 @@ pub struct Series {
     /// Like `response_time`, but measured from the actual send.
     pub service_time: TimeHistogram,
     pub sent: u64,
-    /// Number of 2xx responses that were read completely.
+    /// Number of responses that were read completely and had an expected status, by default 2xx.
     pub succeeded: u64,
     /// Number of all other finished requests.
     pub failed: u64,
@@ -89,10 +89,40 @@ pub type Counters = BTreeMap<&'static str, u64>;
 
 /// Names of counters of phases and series.
 pub mod counter {
+    use std::sync::LazyLock;
+
+    use crate::request::ExpectedStatuses;
+
+    const STATUS_PREFIX: &str = "status_";
+
+    /// The counter of successes with an expected status, such as `status_409`. Only in the counters of a series whose
+    /// templates have expected statuses.
+    #[must_use]
+    pub fn status(status: u16) -> &'static str {
+        static NAMES: LazyLock<Vec<String>> = LazyLock::new(|| {
+            let statuses = ExpectedStatuses::RANGE;
+            statuses
+                .map(|status| format!("{STATUS_PREFIX}{status}"))
+                .collect()
+        });
+        let index = status.checked_sub(*ExpectedStatuses::RANGE.start());
+        let name = index.and_then(|index| NAMES.get(usize::from(index)));
+        name.map_or("status_other", String::as_str)
+    }
+
+    /// The inverse of [`status`].
+    #[must_use]
+    pub fn parse_status(name: &str) -> Option<u16> {
+        let parsed = name.strip_prefix(STATUS_PREFIX)?.parse().ok()?;
+        (status(parsed) == name).then_some(parsed)
+    }
+
     /// Arrivals whose scheduled time was reached.
     pub const SCHEDULED: &str = "intended";
     /// Requests that were sent. A retry does not count again.
     pub const SENT: &str = "sent";
+    /// Sent requests that continued a workflow, and therefore were no arrivals. Absent if there were none.
+    pub const FOLLOW_UP_STEPS: &str = "follow_up_steps";
     /// Requests that were sent more than 1 ms or one tick, whichever is longer, after their scheduled time.
     pub const LATE: &str = "late";
     /// Arrivals that were never sent, because the backlog was full or the phase was over.
@@ -142,6 +172,8 @@ pub struct Interval {
     pub length: Duration,
     /// Only the series with at least one request, response or watch event in the interval.
     pub series: Vec<Series>,
+    /// The workflows that started or ended an iteration in the interval; see [`PhaseResult::workflows`].
+    pub workflows: Vec<Series>,
     pub counters: Counters,
     /// Requests that were in flight at the end of the interval.
     pub in_flight: u64,
@@ -232,6 +264,12 @@ pub struct PhaseResult {
     pub series: Vec<Series>,
     /// The sums of the requests whose templates name a user, each named after its user.
     pub users: Vec<Series>,
+    /// The iterations of each workflow. `sent` counts the started iterations, and `errors` has the reasons of failures.
+    /// The latencies last until the last response and include think time. An iteration that was cut short by the end of
+    /// the phase has neither succeeded nor failed.
+    pub workflows: Vec<Series>,
+    /// The sums of the sources' own counters.
+    pub generator_counters: BTreeMap<String, u64>,
     pub counters: Counters,
     pub shards: Vec<ShardReport>,
     /// Raw samples, if enabled.

@@ -8,7 +8,9 @@ use std::collections::BTreeMap;
 
 use kperf_splitmix::{GOLDEN_GAMMA, SplitMix64};
 
-use crate::request::{Batch, ExchangeKind, Outcomes, Source, SourceError, Template};
+use crate::request::{
+    Batch, ExchangeKind, NextStep, Outcomes, Source, SourceError, StepOutcome, Template,
+};
 
 pub struct Mix {
     entries: Vec<MixEntry>,
@@ -286,6 +288,33 @@ impl Source for Mix {
             [only] => only.source.schedule(limit),
             _ => Ok(Vec::new()),
         }
+    }
+
+    fn advance(&mut self, outcome: &StepOutcome<'_>) -> Result<NextStep, SourceError> {
+        let index = self.entry_for_template(outcome.template);
+        let Some(entry) = index.and_then(|index| self.entries.get_mut(index)) else {
+            return Ok(NextStep::Succeed);
+        };
+        let mut next = entry.source.advance(&StepOutcome {
+            template: outcome.template - entry.first_template,
+            ..*outcome
+        })?;
+        if let NextStep::Send { request, .. } = &mut next {
+            request.check_limit(1)?;
+            request.check_columns(entry.template_count as usize)?;
+            request.template.resize(request.count as usize, 0);
+            for template in &mut request.template {
+                *template += entry.first_template;
+            }
+        }
+        Ok(next)
+    }
+
+    fn take_counters(&mut self) -> Vec<(String, u64)> {
+        let entries = self.entries.iter_mut();
+        entries
+            .flat_map(|entry| entry.source.take_counters())
+            .collect()
     }
 }
 

@@ -5,10 +5,14 @@
 //! the WIT (`kperf:workload/requests`).
 
 mod batch;
+mod expected_statuses;
 mod source;
 
 pub use batch::{Batch, HeaderColumn, MalformedBatch, Row, parse_path};
-pub use source::{Outcomes, ShardContext, Source, SourceError, SourceFactory};
+pub use expected_statuses::ExpectedStatuses;
+pub use source::{
+    NextStep, Outcomes, ShardContext, Source, SourceError, SourceFactory, StepOutcome,
+};
 
 use std::{num::NonZeroU32, time::Duration};
 
@@ -34,9 +38,13 @@ pub struct Template {
     pub kind: ExchangeKind,
     /// Limits the rate at which the response is read, to simulate a slow client. `None` means unlimited.
     pub bytes_per_second: Option<NonZeroU32>,
-    /// Values to capture from each response for [`Source::observe`]: JSON pointers (RFC 6901) into the body, and
+    /// Values to capture from each response for [`Source::observe`] and [`Source::advance`]: JSON pointers (RFC 6901) into the body, and
     /// headers, written as [`HEADER_PREFIX`] followed by the lower-case name.
     pub capture: Vec<String>,
+    /// The statuses that are successes. `None` means all 2xx statuses, which are then not counted separately.
+    pub expect: Option<ExpectedStatuses>,
+    /// The name of the workflow that these requests are steps of; see [`Source::advance`].
+    pub workflow: Option<String>,
 }
 
 /// Prefix that marks a header in a list of values to capture, as in `header:retry-after`.

@@ -1,6 +1,6 @@
 //! The interface of request sources.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use crate::{Batch, MalformedBatch, Template};
 
@@ -15,7 +15,7 @@ pub struct Outcomes {
     pub template: Vec<u32>,
     /// HTTP status; 0 = no response.
     pub status: Vec<u32>,
-    /// Error class: `http` (a status outside 2xx), `timeout`, `connection`, `http2-protocol` or `unknown`; empty =
+    /// Error class: `http` (an unexpected status), `timeout`, `connection`, `http2-protocol` or `unknown`; empty =
     /// success.
     pub failure: Vec<&'static str>,
     /// Time from the actual send to the last byte, in nanoseconds.
@@ -26,6 +26,36 @@ pub struct Outcomes {
     pub capture_len: Vec<u32>,
     /// The captured values of all requests.
     pub arena: Vec<u8>,
+}
+
+/// The outcome of one step of a workflow. The fields have the same meaning as the columns of [`Outcomes`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct StepOutcome<'a> {
+    pub tag: u64,
+    pub template: u32,
+    pub status: u32,
+    pub failure: &'static str,
+    pub service_ns: u64,
+    pub size: u64,
+    /// The captured values as a JSON array, or empty.
+    pub captured: &'a [u8],
+}
+
+/// How an iteration of a workflow continues.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[allow(
+    clippy::large_enum_variant,
+    reason = "boxing would allocate for every step"
+)]
+pub enum NextStep {
+    /// Send the only request of the batch after a think time.
+    Send {
+        request: Batch,
+        delay: Duration,
+    },
+    Succeed,
+    /// Failures are counted by this reason.
+    Fail(String),
 }
 
 /// A source failure. The message is ready to be shown to the user: it names the plugin, version, phase and limit.
@@ -89,6 +119,17 @@ pub trait Source {
     fn schedule(&mut self, limit: u32) -> Result<Vec<u64>, SourceError> {
         let _ = limit;
         Ok(Vec::new())
+    }
+
+    /// Continues a workflow. Called as soon as a request whose template has a [`Template::workflow`] has finished.
+    fn advance(&mut self, outcome: &StepOutcome<'_>) -> Result<NextStep, SourceError> {
+        let _ = outcome;
+        Ok(NextStep::Succeed)
+    }
+
+    /// Returns what the source has added to its own counters since the last call.
+    fn take_counters(&mut self) -> Vec<(String, u64)> {
+        Vec::new()
     }
 }
 

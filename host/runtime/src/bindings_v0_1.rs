@@ -9,6 +9,7 @@ wasmtime::component::bindgen!({
         package kperf:host-view;
         world everything {
             include kperf:plugin/reactive-replay-generator@0.1.0;
+            include kperf:plugin/workflow-generator@0.1.0;
             include kperf:plugin/exporter@0.1.0;
             include kperf:plugin/benchmark@0.1.0;
             include kperf:plugin/tool@0.1.0;

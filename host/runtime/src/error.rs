@@ -14,6 +14,7 @@ pub enum Phase {
     Next,
     Observe,
     Schedule,
+    Advance,
     Begin,
     Intervals,
     Finish,

@@ -12,7 +12,10 @@ use std::{
 };
 
 use http::HeaderValue;
-use kperf_request::{Batch, MalformedBatch, Outcomes, Source, SourceError, Template};
+use kperf_request::{
+    Batch, ExpectedStatuses, MalformedBatch, NextStep, Outcomes, Source, SourceError, StepOutcome,
+    Template,
+};
 use nix::time::{ClockId, clock_gettime};
 use serde_json::Value;
 use wasmtime::{Store, Trap, UpdateDeadline, component::ResourceAny};
@@ -20,10 +23,11 @@ use wasmtime::{Store, Trap, UpdateDeadline, component::ResourceAny};
 use crate::{
     Label,
     bindings_v0_1::{
-        exports::kperf::workload::{arrivals, feedback, generator},
+        exports::kperf::workload::{arrivals, feedback, generator, workflows},
         kperf::workload::requests as wit,
     },
     data_files::DataFiles,
+    discovery::{self, Discovery},
     error::{Phase, PluginError},
     host_call_failure::Failure,
     instance_state::Guest,
@@ -45,10 +49,12 @@ pub struct OpenContext {
     pub shards: u32,
     /// Response timeout of a client; zero = no limit.
     pub deadline: Duration,
-    /// Labels with the names `run-id`, `phase` and `entry`.
+    /// Labels such as `run-id`, `phase` and `entry`.
     pub labels: Vec<Label>,
     /// Files that the plugin may read.
     pub files: Option<Arc<dyn DataFiles>>,
+    /// Resolves kinds. With `None`, the plugin receives [guesses](crate::ApiResource::guess).
+    pub discovery: Option<Arc<dyn Discovery>>,
 }
 
 /// The largest integer that is exact in languages that store all numbers as doubles.
@@ -79,6 +85,7 @@ struct Instance {
     generator: generator::Guest,
     feedback: Option<feedback::Guest>,
     arrivals: Option<arrivals::Guest>,
+    workflows: Option<workflows::Guest>,
     /// Number of sources opened so far, including those that were dropped.
     sources: u32,
 }
@@ -181,16 +188,23 @@ impl Instance {
                 .arrivals
                 .then(|| arrivals::GuestIndices::new(prepared)?.load(&mut store, &instance))
                 .transpose()?;
-            Ok((generator, feedback, arrivals))
+            let workflows = identity
+                .inspection
+                .workflows
+                .then(|| workflows::GuestIndices::new(prepared)?.load(&mut store, &instance))
+                .transpose()?;
+            Ok((generator, feedback, arrivals, workflows))
         };
-        let (generator, feedback, arrivals) = instantiate().map_err(|error: wasmtime::Error| {
-            identity.trap(Phase::Open, &error, store.data(), limits.open_timeout)
-        })?;
+        let (generator, feedback, arrivals, workflows) =
+            instantiate().map_err(|error: wasmtime::Error| {
+                identity.trap(Phase::Open, &error, store.data(), limits.open_timeout)
+            })?;
         Ok(Self {
             store,
             generator,
             feedback,
             arrivals,
+            workflows,
             sources: 0,
         })
     }
@@ -219,12 +233,21 @@ impl Instance {
                 .min(MAX_SAFE_INTEGER),
             labels: context.labels.clone(),
         };
+        store.data_mut().discovery.clone_from(&context.discovery);
+        store.data_mut().discovery_calls_left = discovery::MAX_CALLS;
         let opened = generator.call_open(&mut *store, &wit_context, config);
+        store.data_mut().discovery_calls_left = 0;
         limit_cpu_time(store, limits.next_timeout);
         let opened =
             identity.map_call_result(Phase::Open, opened, store.data(), limits.open_timeout)?;
         let templates = template_validation::validate_all(opened.templates, limits)
             .map_err(|reason| identity.error(Phase::Open, "malformed-template", reason))?;
+        let has_steps = templates.iter().any(|template| template.workflow.is_some());
+        if has_steps && !identity.inspection.workflows {
+            let reason = "a template has the hint `workflow`, but the plugin does not export kperf:workload/workflows; \
+                          build it for the world `workflow-generator`";
+            return Err(identity.error(Phase::Open, "malformed-template", reason.to_owned()));
+        }
         Ok(OpenSource {
             source: opened.requests,
             templates,
@@ -303,10 +326,37 @@ impl Generator {
 
     /// Makes all requests impersonate `user`.
     pub fn impersonate(&mut self, user: &HeaderValue) {
-        if let State::Open(_, opened) = &mut self.state {
-            for template in &mut opened.templates {
-                template.headers.insert("impersonate-user", user.clone());
-            }
+        for template in self.templates_mut() {
+            template.headers.insert("impersonate-user", user.clone());
+        }
+    }
+
+    /// Sets the expected statuses of all templates that have none of their own.
+    pub fn expect(&mut self, statuses: &ExpectedStatuses) {
+        for template in self.templates_mut() {
+            template.expect.get_or_insert_with(|| statuses.clone());
+        }
+    }
+
+    /// Reports the requests under `name`, or under `name/SERIES` if the generator has several series.
+    pub fn rename(&mut self, name: &str) {
+        let templates = self.templates_mut();
+        let is_single = templates
+            .windows(2)
+            .all(|pair| pair[0].series == pair[1].series);
+        for template in templates {
+            template.series = if is_single {
+                name.to_owned()
+            } else {
+                format!("{name}/{}", template.series)
+            };
+        }
+    }
+
+    fn templates_mut(&mut self) -> &mut [Template] {
+        match &mut self.state {
+            State::Open(_, opened) => &mut opened.templates,
+            State::Failed(_) => &mut [],
         }
     }
 
@@ -389,6 +439,33 @@ impl Generator {
         })
     }
 
+    /// Passes the outcome of a workflow's step to the plugin, and returns how the iteration continues.
+    pub fn advance(&mut self, outcome: &StepOutcome<'_>) -> Result<NextStep, PluginError> {
+        self.call(Phase::Advance, |plugin, instance, opened| {
+            let Some(workflows) = &instance.workflows else {
+                return Ok(NextStep::Succeed);
+            };
+            let outcome = workflows::StepOutcome {
+                tag: outcome.tag,
+                template: outcome.template,
+                status: outcome.status,
+                error_class: outcome.failure.to_owned(),
+                service_ns: outcome.service_ns,
+                size: outcome.size,
+                captured: outcome.captured.to_vec(),
+            };
+            let action = workflows.call_advance(&mut instance.store, opened.source, &outcome);
+            let action = instance.map_call_result(plugin, Phase::Advance, action)?;
+            request_batch::next_step_from_wit(action, &opened.templates, &plugin.limits).map_err(
+                |MalformedBatch(reason)| {
+                    plugin
+                        .identity
+                        .error(Phase::Advance, "malformed-batch", reason)
+                },
+            )
+        })
+    }
+
     /// Makes a call with the time limit [`Limits::next_timeout`](crate::Limits::next_trap).
     fn call<T>(
         &mut self,
@@ -452,6 +529,17 @@ impl Source for Generator {
 
     fn schedule(&mut self, limit: u32) -> Result<Vec<u64>, SourceError> {
         Ok(self.schedule(limit)?)
+    }
+
+    fn advance(&mut self, outcome: &StepOutcome<'_>) -> Result<NextStep, SourceError> {
+        Ok(self.advance(outcome)?)
+    }
+
+    fn take_counters(&mut self) -> Vec<(String, u64)> {
+        match &self.state {
+            State::Open(instance, _) => instance.borrow_mut().store.data_mut().counters.take(),
+            State::Failed(_) => Vec::new(),
+        }
     }
 }
 

@@ -22,6 +22,8 @@ pub enum World {
     /// A generator that sets the time of each request.
     ReplayGenerator,
     ReactiveReplayGenerator,
+    /// A generator whose requests depend on the previous response.
+    WorkflowGenerator,
     Exporter,
     Benchmark,
     Tool,
@@ -36,6 +38,7 @@ impl World {
             Self::ReactiveGenerator => "reactive-generator",
             Self::ReplayGenerator => "replay-generator",
             Self::ReactiveReplayGenerator => "reactive-replay-generator",
+            Self::WorkflowGenerator => "workflow-generator",
             Self::Exporter => "exporter",
             Self::Benchmark => "benchmark",
             Self::Tool => "tool",
@@ -57,6 +60,7 @@ impl World {
                 | Self::ReactiveGenerator
                 | Self::ReplayGenerator
                 | Self::ReactiveReplayGenerator
+                | Self::WorkflowGenerator
         )
     }
 }
@@ -75,6 +79,8 @@ pub struct Inspection {
     pub feedback: bool,
     /// True if the plugin exports `kperf:workload/arrivals`.
     pub arrivals: bool,
+    /// True if the plugin exports `kperf:workload/workflows`.
+    pub workflows: bool,
     /// All `kperf:` interfaces that the plugin imports and exports, sorted.
     pub interfaces: Vec<InterfaceUse>,
     /// For example `wasi:cli/stderr@0.2.6`.
@@ -98,17 +104,21 @@ pub struct InterfaceUse {
 /// The `kperf:` packages that this host supports, with their versions.
 pub const SUPPORTED_PACKAGES: [(&str, &str); 5] = [
     ("kperf:core", "0.1.0"),
-    ("kperf:workload", "0.1.0"),
+    ("kperf:workload", "0.1.1"),
     ("kperf:report", "0.1.0"),
     ("kperf:benchmark", "0.1.4"),
     ("kperf:tool", "0.1.0"),
 ];
 
-const GENERATOR_IMPORTS: [&str; 4] = [
+const WORKFLOWS: &str = "kperf:workload/workflows";
+
+const GENERATOR_IMPORTS: [&str; 6] = [
     "kperf:core/vocabulary",
     "kperf:core/logging",
     "kperf:workload/requests",
     "kperf:workload/data",
+    "kperf:workload/counters",
+    "kperf:workload/discovery",
 ];
 
 const EXPORTER_IMPORTS: [&str; 4] = [
@@ -221,6 +231,7 @@ pub fn inspect_with_limits(
         world,
         feedback,
         arrivals,
+        workflows: signature.exports(WORKFLOWS),
         interfaces,
         wasi_imports,
         size_bytes,
@@ -334,6 +345,7 @@ fn find_world(
         ["generator"] if arrivals && feedback => World::ReactiveReplayGenerator,
         ["generator"] if arrivals => World::ReplayGenerator,
         ["generator"] if feedback => World::ReactiveGenerator,
+        ["generator"] if signature.exports(WORKFLOWS) => World::WorkflowGenerator,
         ["generator"] => World::Generator,
         ["exporter"] => World::Exporter,
         ["benchmark"] => World::Benchmark,

@@ -15,14 +15,16 @@ use crate::{
             self as exports,
             report::exporter,
             tool::tool,
-            workload::{arrivals, feedback, generator},
+            workload::{arrivals, feedback, generator, workflows},
         },
         kperf::{core::logging, report, workload},
     },
     data_files::DataState,
     denied_imports,
+    discovery::Discovery,
     exporter_data::Reports,
     exporter_sink::Sinks,
+    generator_counters::GeneratorCounters,
     inspect::{Inspection, World},
     limits::Limits,
     plugin_log::Log,
@@ -46,6 +48,10 @@ pub(crate) struct Guest {
     pub(crate) reports: Option<Arc<Reports>>,
     pub(crate) benchmark: Option<benchmark::BenchmarkState>,
     pub(crate) data: DataState,
+    pub(crate) discovery: Option<Arc<dyn Discovery>>,
+    /// Zero outside of a generator's `open`.
+    pub(crate) discovery_calls_left: u32,
+    pub(crate) counters: GeneratorCounters,
     /// Counts the calls that have a CPU time limit, so that the epoch callback can detect a new call.
     pub(crate) calls: u64,
     pub(crate) limits: Arc<Limits>,
@@ -75,6 +81,9 @@ impl Guest {
             benchmark: None,
             calls: 0,
             data: DataState::default(),
+            discovery: None,
+            discovery_calls_left: 0,
+            counters: GeneratorCounters::default(),
             limits: Arc::clone(limits),
         }
     }
@@ -175,6 +184,8 @@ pub(crate) fn sync_linker(engine: &wasmtime::Engine) -> wasmtime::Result<Linker<
     wasi::add_to_sync_linker(&mut linker)?;
     logging::add_to_linker::<Guest, HasSelf<Guest>>(&mut linker, |guest| guest)?;
     workload::data::add_to_linker::<Guest, HasSelf<Guest>>(&mut linker, |guest| guest)?;
+    workload::counters::add_to_linker::<Guest, HasSelf<Guest>>(&mut linker, |guest| guest)?;
+    workload::discovery::add_to_linker::<Guest, HasSelf<Guest>>(&mut linker, |guest| guest)?;
     Ok(linker)
 }
 
@@ -231,7 +242,8 @@ pub(crate) fn check_exports(
         World::Generator
         | World::ReactiveGenerator
         | World::ReplayGenerator
-        | World::ReactiveReplayGenerator => {
+        | World::ReactiveReplayGenerator
+        | World::WorkflowGenerator => {
             generator::GuestIndices::new(prepared)?.load(&mut *store, instance)?;
         }
     }
@@ -240,6 +252,9 @@ pub(crate) fn check_exports(
     }
     if inspection.arrivals {
         arrivals::GuestIndices::new(prepared)?.load(&mut *store, instance)?;
+    }
+    if inspection.workflows {
+        workflows::GuestIndices::new(prepared)?.load(&mut *store, instance)?;
     }
     Ok(())
 }

@@ -7,7 +7,7 @@
 //! 4. [`Plugin::open_generator`], [`Plugin::open_exporter`], [`Plugin::run_benchmark`] and [`Plugin::open_tool`] create
 //!    an instance that is subject to [`Limits`].
 //!
-//! A plugin can access only its own memory, the log and the capabilities passed to it: [`DataFiles`] for a generator,
+//! A plugin can access only its own memory, the log and the capabilities passed to it: [`DataFiles`] and [`Discovery`] for a generator,
 //! [`Sinks`] for an exporter and [`benchmark::BenchmarkHost`] for a benchmark. Every call has a deadline. Any plugin
 //! failure becomes a [`PluginError`] that names the plugin, phase and limit; it never causes a panic. Return values are
 //! validated before use.
@@ -21,11 +21,13 @@ mod compilation_cache;
 mod config_schema;
 mod data_files;
 mod denied_imports;
+mod discovery;
 mod error;
 mod exporter;
 mod exporter_data;
 mod exporter_sink;
 mod generator;
+mod generator_counters;
 mod host_call_failure;
 mod inspect;
 mod instance_state;
@@ -45,6 +47,7 @@ pub use bindings_v0_1::kperf::core::vocabulary::Label;
 pub use compilation_cache::evict_oldest;
 pub use config_schema::{ConfigError, ConfigProblem, choices};
 pub use data_files::DataFiles;
+pub use discovery::{ApiResource, Discovery};
 pub use error::{Phase, PluginError, PluginErrorDetails};
 pub use exporter::{BeginContext, Exporter};
 pub use exporter_data::Reports;

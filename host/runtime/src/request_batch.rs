@@ -1,12 +1,19 @@
 //! Converts a plugin's request batch to a validated [`Batch`], and outcomes to their WIT type.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use http::{HeaderName, HeaderValue};
-use kperf_request::{Batch, HEADER_PREFIX, HeaderColumn, MalformedBatch, Outcomes, Template};
+use kperf_request::{
+    Batch, HEADER_PREFIX, HeaderColumn, MalformedBatch, NextStep, Outcomes, Template,
+};
 use kperf_text::one_line;
 
 use crate::{
-    bindings_v0_1::kperf::workload::requests::{self as wit, Column},
+    bindings_v0_1::{
+        exports::kperf::workload::workflows::Action,
+        kperf::workload::requests::{self as wit, Column},
+    },
     limits::Limits,
     template_validation::is_reserved_header,
 };
@@ -65,6 +72,41 @@ pub(crate) fn from_wit(
         add_extra_column(&mut batch, column, templates)?;
     }
     Ok(batch)
+}
+
+/// Maximum think time before a step. A larger value probably has the wrong unit.
+const MAX_THINK_TIME: Duration = Duration::from_secs(3600);
+const MAX_REASON_BYTES: usize = 200;
+
+/// Converts and validates the result of `advance`.
+pub(crate) fn next_step_from_wit(
+    action: Action,
+    templates: &[Template],
+    limits: &Limits,
+) -> Result<NextStep, MalformedBatch> {
+    let step = match action {
+        Action::Send(step) => step,
+        Action::Succeed => return Ok(NextStep::Succeed),
+        Action::Fail(reason) => return Ok(NextStep::Fail(one_line(&reason, MAX_REASON_BYTES))),
+    };
+    let delay = Duration::from_micros(step.delay_us);
+    if delay > MAX_THINK_TIME {
+        return Err(MalformedBatch(format!(
+            "the think time of a step is {} s, which exceeds the limit of one hour",
+            delay.as_secs()
+        )));
+    }
+    let request = from_wit(step.request, 1, templates, limits)?;
+    let is_step = |row: kperf_request::Row| {
+        let template = templates.get(row.template as usize);
+        template.is_some_and(|template| template.workflow.is_some())
+    };
+    if !request.rows().any(is_step) {
+        return Err(MalformedBatch(
+            "a step must be one request whose template has the hint `workflow`".to_owned(),
+        ));
+    }
+    Ok(NextStep::Send { request, delay })
 }
 
 fn add_extra_column(

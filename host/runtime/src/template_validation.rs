@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use http::{HeaderName, HeaderValue, Method, uri::PathAndQuery};
-use kperf_request::{ExchangeKind, HEADER_PREFIX, Template};
+use kperf_request::{ExchangeKind, ExpectedStatuses, HEADER_PREFIX, Template};
 use kperf_text::one_line;
 
 use crate::{Label, bindings_v0_1::kperf::workload::requests as wit, limits::Limits};
@@ -36,7 +36,8 @@ pub(crate) fn is_reserved_header(name: &HeaderName) -> bool {
 }
 
 const MAX_SERIES_BYTES: usize = 1024;
-const MAX_USER_BYTES: usize = 256;
+/// Maximum length of the name of a user or workflow.
+const MAX_NAME_BYTES: usize = 256;
 const MAX_CAPTURES: usize = 16;
 /// Maximum time to hold a watch open. A larger value probably has the wrong unit.
 const MAX_HOLD: Duration = Duration::from_secs(7 * 24 * 3600);
@@ -102,8 +103,26 @@ fn validate(template: wit::Template) -> Result<Template, String> {
         body: template.body.into(),
         kind,
         bytes_per_second: hint("bytes-per-second").and_then(|hint| hint.value.parse().ok()),
-        user: hint("user").map(|hint| one_line(&hint.value, MAX_USER_BYTES)),
+        user: hint("user").map(|hint| one_line(&hint.value, MAX_NAME_BYTES)),
+        expect: hint("expect")
+            .map(|hint| parse_statuses(&hint.value))
+            .transpose()?,
+        workflow: hint("workflow").map(|hint| one_line(&hint.value, MAX_NAME_BYTES)),
     })
+}
+
+fn parse_statuses(list: &str) -> Result<ExpectedStatuses, String> {
+    let statuses = list.split(',').map(|status| status.trim().parse());
+    statuses
+        .collect::<Result<Vec<u16>, _>>()
+        .map_err(|_| "expected HTTP statuses separated by commas".to_owned())
+        .and_then(ExpectedStatuses::new)
+        .map_err(|reason| {
+            format!(
+                "invalid value `{}` for the hint `expect`: {reason}",
+                one_line(list, 40)
+            )
+        })
 }
 
 fn path(path: &str) -> Result<PathAndQuery, String> {

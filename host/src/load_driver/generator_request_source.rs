@@ -6,7 +6,10 @@ use std::{sync::Arc, time::Duration};
 use http::HeaderValue;
 use kperf_cluster::access::authorization_gate::{Gate, LoadRequest, LoadRequestDenied};
 use kperf_engine::{
-    request::{Batch, Outcomes, ShardContext, Source, SourceError, SourceFactory, Template},
+    request::{
+        Batch, NextStep, Outcomes, ShardContext, Source, SourceError, SourceFactory, StepOutcome,
+        Template,
+    },
     weighted_mix::Mix,
 };
 use kperf_runtime::{DataFiles, Generator, OpenContext, Plugin, PluginError, SharedInstances};
@@ -260,5 +263,17 @@ impl Source for GatedSource {
 
     fn schedule(&mut self, limit: u32) -> Result<Vec<u64>, SourceError> {
         Ok(self.source.schedule(limit)?)
+    }
+
+    fn advance(&mut self, outcome: &StepOutcome<'_>) -> Result<NextStep, SourceError> {
+        let next = self.source.advance(outcome)?;
+        if let NextStep::Send { request, .. } = &next {
+            self.check(request)?;
+        }
+        Ok(next)
+    }
+
+    fn take_counters(&mut self) -> Vec<(String, u64)> {
+        self.source.take_counters()
     }
 }

@@ -4,7 +4,9 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use http::Method;
 use kperf_cluster::server_metrics::RequestKey;
-use kperf_engine::request::{Batch, Outcomes, Source, SourceError, SourceFactory, Template};
+use kperf_engine::request::{
+    Batch, NextStep, Outcomes, Source, SourceError, SourceFactory, StepOutcome, Template,
+};
 use parking_lot::Mutex;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -140,6 +142,23 @@ impl Source for ClassifyingSource {
 
     fn schedule(&mut self, limit: u32) -> Result<Vec<u64>, SourceError> {
         self.source.schedule(limit)
+    }
+
+    fn advance(&mut self, outcome: &StepOutcome<'_>) -> Result<NextStep, SourceError> {
+        let next = self.source.advance(outcome)?;
+        // Classifying every step would cost more than sending it, so only the first step of each template is inspected.
+        if let NextStep::Send { request, .. } = &next
+            && request
+                .rows()
+                .any(|row| self.keys.get(row.template as usize) == Some(&None))
+        {
+            self.inspect(request);
+        }
+        Ok(next)
+    }
+
+    fn take_counters(&mut self) -> Vec<(String, u64)> {
+        self.source.take_counters()
     }
 }
 

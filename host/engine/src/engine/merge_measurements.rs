@@ -32,6 +32,8 @@ pub(crate) struct Merger {
     series: Vec<Series>,
     series_by_name: BTreeMap<Arc<str>, u32>,
     users: BTreeMap<Arc<str>, Series>,
+    workflows: BTreeMap<String, Series>,
+    generator_counters: BTreeMap<String, u64>,
     shard_states: BTreeMap<u32, ShardState>,
     pending_intervals: BTreeMap<u32, PendingInterval>,
     next_index: u32,
@@ -48,10 +50,9 @@ pub(crate) struct Merger {
 
 /// State of one shard.
 struct ShardState {
-    /// Maps each series index of the shard to its index in `Merger::series`.
+    /// Maps the index of each record of requests to its index in `Merger::series`.
     series: Vec<u32>,
-    /// The user of each series index of the shard.
-    users: Vec<Option<Arc<str>>>,
+    keys: Vec<RecordKey>,
     recycle: mpsc::Sender<Box<Recorder>>,
     /// Number of intervals delivered so far.
     delivered: u32,
@@ -62,6 +63,7 @@ struct ShardState {
 #[derive(Default)]
 struct PendingInterval {
     series: BTreeMap<u32, Series>,
+    workflows: BTreeMap<Arc<str>, Series>,
     counters: ShardCounters,
     in_flight: u64,
     end_ns: u64,
@@ -78,6 +80,8 @@ impl Merger {
             series: Vec::new(),
             series_by_name: BTreeMap::new(),
             users: BTreeMap::new(),
+            workflows: BTreeMap::new(),
+            generator_counters: BTreeMap::new(),
             shard_states: BTreeMap::new(),
             pending_intervals: BTreeMap::new(),
             next_index: 0,
@@ -123,7 +127,15 @@ impl Merger {
         recycle: mpsc::Sender<Box<Recorder>>,
     ) {
         let mut series = Vec::with_capacity(keys.len());
-        for RecordKey { series: name, .. } in &keys {
+        for key in &keys {
+            let name = match key {
+                RecordKey::Requests { series, .. } => series,
+                RecordKey::Workflow(name) => {
+                    self.workflows.insert(name.to_string(), Series::empty(name));
+                    series.push(u32::MAX);
+                    continue;
+                }
+            };
             let next = self.series.len() as u32;
             let index = *self.series_by_name.entry(Arc::clone(name)).or_insert(next);
             if index == next {
@@ -135,7 +147,7 @@ impl Merger {
             shard,
             ShardState {
                 series,
-                users: keys.into_iter().map(|key| key.user).collect(),
+                keys,
                 recycle,
                 delivered: 0,
                 send_lag: TimeHistogram::default(),
@@ -195,6 +207,15 @@ impl Merger {
         let mut recorder = interval.recorder;
         let pending = self.pending_intervals.entry(interval.index).or_default();
         for (shard_series_index, record) in recorder.active_series() {
+            let user = match state.keys.get(shard_series_index) {
+                Some(RecordKey::Requests { user, .. }) => user,
+                Some(RecordKey::Workflow(name)) => {
+                    let workflow = pending.workflows.entry(Arc::clone(name));
+                    record.drain_into(workflow.or_insert_with(|| Series::empty(name)));
+                    continue;
+                }
+                None => continue,
+            };
             let Some(&index) = state.series.get(shard_series_index) else {
                 continue;
             };
@@ -205,7 +226,7 @@ impl Merger {
                 .series
                 .entry(index)
                 .or_insert_with(|| Series::empty(&total.name));
-            let Some(Some(user)) = state.users.get(shard_series_index) else {
+            let Some(user) = user else {
                 record.drain_into(series);
                 continue;
             };
@@ -216,6 +237,10 @@ impl Merger {
                 .entry(Arc::clone(user))
                 .and_modify(|sum| sum.merge(&measured))
                 .or_insert(measured);
+        }
+        for (name, value) in interval.generator_counters {
+            let sum = self.generator_counters.entry(name).or_default();
+            *sum = sum.saturating_add(value);
         }
         recorder.send_lag.drain_into(&mut state.send_lag);
         add_counters(&mut pending.counters, recorder.counters);
@@ -248,6 +273,11 @@ impl Merger {
                     total.merge(series);
                 }
             }
+            for workflow in pending.workflows.values() {
+                if let Some(total) = self.workflows.get_mut(&workflow.name) {
+                    total.merge(workflow);
+                }
+            }
             add_counters(&mut self.counters, pending.counters);
             self.deliveries.match_events();
             let series: Vec<Series> = pending.series.into_values().collect();
@@ -260,6 +290,7 @@ impl Merger {
                 length: Duration::from_nanos(pending.end_ns.saturating_sub(start_ns)),
                 counters: phase_counters(pending.counters, &series),
                 series,
+                workflows: pending.workflows.into_values().collect(),
                 in_flight: pending.in_flight,
             });
         }
@@ -292,6 +323,8 @@ impl Merger {
             counters: phase_counters(self.counters, &self.series),
             series: self.series,
             users: self.users.into_values().collect(),
+            workflows: self.workflows.into_values().collect(),
+            generator_counters: self.generator_counters,
             shards: self.reports,
             raw: self.raw,
             watch_delivery: self.deliveries.latencies,
@@ -313,7 +346,7 @@ fn add_counters(into: &mut ShardCounters, from: ShardCounters) {
     into.abandoned += from.abandoned;
 }
 
-/// Builds the counters of a phase, including the sums over its series. Zero counters are included.
+/// Builds the counters of a phase, including the sums over its series. Zero counters are included, except for that of workflows.
 fn phase_counters(shards: ShardCounters, series: &[Series]) -> Counters {
     let sum = |name| {
         series
@@ -321,7 +354,7 @@ fn phase_counters(shards: ShardCounters, series: &[Series]) -> Counters {
             .map(|series| series.counters.get(name).copied().unwrap_or_default())
             .sum()
     };
-    BTreeMap::from([
+    let mut counters = BTreeMap::from([
         (counter::SCHEDULED, shards.scheduled),
         (counter::SENT, series.iter().map(|series| series.sent).sum()),
         (counter::LATE, sum(counter::LATE)),
@@ -335,5 +368,10 @@ fn phase_counters(shards: ShardCounters, series: &[Series]) -> Counters {
         (counter::IN_FLIGHT_AT_END, shards.in_flight_at_end),
         (counter::IN_FLIGHT_HALFWAY, shards.in_flight_halfway),
         (counter::ABANDONED, shards.abandoned),
-    ])
+    ]);
+    let follow_up_steps = sum(counter::FOLLOW_UP_STEPS);
+    if follow_up_steps > 0 {
+        counters.insert(counter::FOLLOW_UP_STEPS, follow_up_steps);
+    }
+    counters
 }

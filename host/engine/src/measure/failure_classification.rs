@@ -12,6 +12,7 @@ use crate::{
     },
     non_api_response,
     phase_result::FailedExchange,
+    request::ExpectedStatuses,
 };
 
 const DIAL_TIMEOUT: &str = "dial timeout";
@@ -51,10 +52,16 @@ const CONTENT_ENCODING: &str = "content-encoding";
 const MAX_MESSAGE_BYTES: usize = 256;
 
 impl Failure {
-    /// Returns `None` if the request succeeded. As in kperf, only 2xx is a success.
-    pub(super) fn from_completion(completion: &Completion) -> Option<Self> {
+    /// Returns `None` if the request succeeded. Without `expect`, only 2xx is a success, as in kperf.
+    pub(super) fn from_completion(
+        completion: &Completion,
+        expect: Option<&ExpectedStatuses>,
+    ) -> Option<Self> {
         let status = completion.status;
-        let is_success = (200..300).contains(&status);
+        let is_success = match expect {
+            Some(expected) => expected.contains(status),
+            None => (200..300).contains(&status),
+        };
         Some(match &completion.end {
             ExchangeEnd::DeadlineExceeded => Self::connection("request deadline exceeded"),
             ExchangeEnd::StreamWaitTimeout => {

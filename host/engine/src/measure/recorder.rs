@@ -14,6 +14,7 @@ use crate::{
     histogram::SampleBuffer,
     net::in_flight_request::Completion,
     phase_result::{FailedExchange, Samples, Series, count_error, counter, reaches_handler},
+    request::ExpectedStatuses,
 };
 
 /// Maximum number of distinct failures per interval and shard; further failures are recorded as `other`.
@@ -42,11 +43,16 @@ impl RawMode {
     }
 }
 
-/// Identifies a [`SeriesRecord`] of a shard. The engine sums the records by series, and by user.
-#[derive(Clone, Debug)]
-pub(crate) struct RecordKey {
-    pub(crate) series: Arc<str>,
-    pub(crate) user: Option<Arc<str>>,
+/// Identifies a [`SeriesRecord`] of a shard.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum RecordKey {
+    /// The engine sums these records by series, and by user.
+    Requests {
+        series: Arc<str>,
+        user: Option<Arc<str>>,
+    },
+    /// The iterations of a workflow.
+    Workflow(Arc<str>),
 }
 
 #[derive(Debug, Default)]
@@ -65,12 +71,15 @@ pub(crate) struct SeriesRecord {
     pub(crate) watch_events: u64,
     pub(crate) watches_ended: u64,
     pub(crate) extra_pages: u64,
+    pub(crate) follow_up_steps: u64,
     failed_service_us: u64,
+    /// Successes by status, for templates with expected statuses.
+    statuses: Vec<(u16, u64)>,
     errors: BTreeMap<String, u64>,
 }
 
 impl SeriesRecord {
-    fn record_success(&mut self, response_ns: u64, service_ns: Option<u64>) {
+    pub(crate) fn record_success(&mut self, response_ns: u64, service_ns: Option<u64>) {
         self.succeeded += 1;
         self.record_latency(response_ns, service_ns);
     }
@@ -86,16 +95,27 @@ impl SeriesRecord {
     }
 
     /// Records the latencies of one request. A request that was never sent has no service time.
-    fn record_latency(&mut self, response_ns: u64, service_ns: Option<u64>) {
+    pub(crate) fn record_latency(&mut self, response_ns: u64, service_ns: Option<u64>) {
         self.response.record(response_ns);
         if let Some(service_ns) = service_ns {
             self.service.record(service_ns);
         }
     }
 
-    fn record_failure(&mut self, failure: &Failure) {
+    pub(crate) fn record_failure(&mut self, key: String) {
         self.failed += 1;
-        count_error(&mut self.errors, failure.key(), 1);
+        count_error(&mut self.errors, key, 1);
+    }
+
+    fn count_status(&mut self, status: u16) {
+        match self
+            .statuses
+            .iter_mut()
+            .find(|(counted, _)| *counted == status)
+        {
+            Some((_, count)) => *count += 1,
+            None => self.statuses.push((status, 1)),
+        }
     }
 
     fn is_empty(&self) -> bool {
@@ -115,6 +135,9 @@ impl SeriesRecord {
         for (key, count) in &self.errors {
             count_error(&mut series.errors, key.clone(), *count);
         }
+        for (status, count) in &self.statuses {
+            *series.counters.entry(counter::status(*status)).or_default() += count;
+        }
         for (name, count) in [
             (counter::LATE, self.late),
             (counter::RETRIES, self.retries),
@@ -123,6 +146,7 @@ impl SeriesRecord {
             (counter::WATCHES_ENDED, self.watches_ended),
             (counter::UNCOMPRESSED_BYTES, self.uncompressed_bytes),
             (counter::EXTRA_PAGES, self.extra_pages),
+            (counter::FOLLOW_UP_STEPS, self.follow_up_steps),
             (counter::FAILED_SERVICE_US, self.failed_service_us),
         ] {
             if count > 0 {
@@ -187,14 +211,20 @@ impl Recorder {
         response_ns: u64,
         service_ns: Option<u64>,
         completion: &Completion,
+        expect: Option<&ExpectedStatuses>,
     ) -> &'static str {
-        let failure = Failure::from_completion(completion);
+        let failure = Failure::from_completion(completion, expect);
         if let Some(record) = self.series.get_mut(series) {
             record.record_bytes(completion, failure.is_none());
             match &failure {
-                None => record.record_success(response_ns, service_ns),
+                None => {
+                    record.record_success(response_ns, service_ns);
+                    if expect.is_some() {
+                        record.count_status(completion.status);
+                    }
+                }
                 Some(failure) => {
-                    record.record_failure(failure);
+                    record.record_failure(failure.key());
                     if completion.is_timeout() {
                         record.record_latency(response_ns, service_ns);
                     } else if reaches_handler(completion.status) {

@@ -6,7 +6,10 @@ use bytes::Bytes;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, uri::PathAndQuery};
 
 use super::{http2::RequestHead, response_capture::CapturePointers};
-use crate::{measure::watch_latency::VersionLog, request::ExchangeKind};
+use crate::{
+    measure::watch_latency::VersionLog,
+    request::{ExchangeKind, ExpectedStatuses},
+};
 
 /// The part that all requests of a template share.
 #[derive(Debug)]
@@ -24,6 +27,10 @@ pub(crate) struct PreparedRequest {
     pub(crate) kind: ExchangeKind,
     pub(crate) bytes_per_second: Option<NonZeroU32>,
     pub(crate) pointers: Rc<CapturePointers>,
+    /// The statuses that are successes; `None` means all 2xx statuses.
+    pub(crate) expect: Option<ExpectedStatuses>,
+    /// For a step of a workflow, the index of the workflow's record.
+    pub(crate) workflow: Option<usize>,
     /// Events are counted while a watch is still open, because it may be held for an hour.
     pub(crate) watch_events: Rc<Cell<u64>>,
     /// Size of the largest successful response so far.

@@ -208,7 +208,12 @@ async fn run_phase(mut assignment: Assignment, pool: &ConnectionPool) {
         timer.sleep_until(start).await;
     }
     let thread_start = ThreadTime::now();
-    let coalescing_window = assignment.config.effective_coalescing_window();
+    // A delayed read would delay the next step of a workflow, and so inflate the workflow's latency.
+    let coalescing_window = if phase.borrow().templates.has_workflows() {
+        Duration::ZERO
+    } else {
+        assignment.config.effective_coalescing_window()
+    };
     read_coalescing::configure(
         coalescing_window,
         pool.active_connections(assignment.clients.len()),

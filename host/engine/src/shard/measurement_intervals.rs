@@ -13,6 +13,7 @@ use crate::{
 pub(crate) struct ShardInterval {
     pub(crate) index: u32,
     pub(crate) recorder: Box<Recorder>,
+    pub(crate) generator_counters: Vec<(String, u64)>,
     pub(crate) in_flight: u64,
     /// Relative to the start of the phase.
     pub(crate) end_ns: u64,
@@ -75,6 +76,7 @@ impl IntervalSplitter {
         ShardInterval {
             index: self.index - 1,
             recorder,
+            generator_counters: phase.feed.take_counters(),
             in_flight: u64::from(phase.busy_clients()),
             end_ns: phase.progress().at_ns,
         }

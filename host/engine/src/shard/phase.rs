@@ -9,6 +9,8 @@
 //!                  ▲                                     │
 //!                  └───── resend, next page, retry ──────┘
 //! ```
+//!
+//! After a step of a workflow, `finish` sends the next step instead of claiming an arrival; see [`workflow`].
 
 mod arrival_dispatch;
 mod clients;
@@ -20,6 +22,7 @@ mod stream_wait;
 mod termination;
 mod termination_state;
 mod timers;
+mod workflow;
 
 use std::{
     cell::RefCell,
@@ -101,6 +104,8 @@ pub(super) struct Phase {
     pub(super) recorder: Box<Recorder>,
     pub(super) totals: Totals,
     lifecycle: Lifecycle,
+    /// A reused buffer for the values that were captured from a response.
+    captured: Vec<u8>,
     /// True if the server has responded with 401 since the credentials were last renewed or polled.
     pub(super) is_unauthorized: bool,
 }
@@ -151,7 +156,7 @@ impl Phase {
         let drain = DrainPeriod::new(config.drain, phase_config, start);
         Self {
             clock: PhaseClock::new(start),
-            settings: PhaseSettings::new(phase_config, config),
+            settings: PhaseSettings::new(phase_config, config, workload.templates.has_workflows()),
             rate_limiter: workload.rate_limiter,
             feed: workload.feed,
             templates: workload.templates,
@@ -163,6 +168,7 @@ impl Phase {
             recorder: Box::new(recorder),
             totals: Totals::new(phase_config),
             lifecycle: Lifecycle::new(drain, assignment.stop_all.clone()),
+            captured: Vec::new(),
             is_unauthorized: false,
         }
     }
@@ -215,8 +221,12 @@ impl Phase {
         // Always found, because the template indices of batches are validated.
         if let Some((template, series)) = self.templates.get(fetched.template) {
             let (template, deadline) = (Rc::clone(template), self.settings.deadline);
-            let request =
+            let mut request =
                 ActiveRequest::new(fetched, template, series, deadline, arrival.scheduled_ns);
+            if let Some(record) = request.template.workflow {
+                request.iteration =
+                    Some(self.start_iteration(record, arrival.scheduled_ns, claimed_at));
+            }
             self.clients.assign(client_id, request);
             self.send(client_id, claimed_at);
         }
@@ -255,13 +265,14 @@ impl Phase {
             return client.connection.enqueue(client_id);
         };
         let (series, scheduled_ns) = (request.series, request.scheduled_ns);
+        let is_follow_up = request.is_follow_up_step();
         request.end_stream_wait(now);
         let is_first = request.first_sent_at.is_none();
         request.first_sent_at.get_or_insert(now);
         self.transition(client_id, ClientState::Sent(stream));
         self.totals.sends += 1;
         if is_first {
-            self.record_sent(series, scheduled_ns, now);
+            self.record_sent(series, scheduled_ns, is_follow_up, now);
         }
         self.start_deadline(client_id, now);
     }
@@ -315,7 +326,9 @@ impl Phase {
             return self.send(client_id, now);
         }
         // Do not retry if Retry-After is longer than the request's deadline.
+        let expect = request.template.expect.as_ref();
         let delay = retry_delay(&completion)
+            .filter(|_| !expect.is_some_and(|expected| expected.contains(completion.status)))
             .filter(|delay| request.deadline.is_none_or(|deadline| *delay <= deadline))
             .filter(|_| {
                 request.retries < self.settings.max_retries && !self.lifecycle.is_stopped()
@@ -347,7 +360,10 @@ impl Phase {
         );
         request.record_response_size(&completion);
         self.totals.count_finished(ended_ns);
-        self.record(&request, &completion, ended_ns);
+        let continuation = self.record(&request, &completion, ended_ns);
+        if let Some((iteration, continuation)) = request.iteration.zip(continuation) {
+            return self.continue_iteration(client_id, iteration, continuation, &completion);
+        }
         let should_restart = match completion.end {
             // A watch from an expired resource version would fail repeatedly.
             ExchangeEnd::ErrorEvent(_) => false,

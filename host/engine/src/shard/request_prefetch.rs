@@ -14,7 +14,9 @@ use bytes::Bytes;
 use super::request_templates::with_prefix;
 use crate::net::prepared_request::Overrides;
 use crate::rate_limiter::{clock::as_ns, schedule::Replay};
-use crate::request::{Outcomes, Source, SourceError, parse_path};
+use crate::request::{
+    Batch, MalformedBatch, NextStep, Outcomes, Row, Source, SourceError, StepOutcome, parse_path,
+};
 
 /// Batch size of the first call. The size then adapts, so that each call takes about `CALL_BUDGET`.
 const INITIAL_BATCH_SIZE: u32 = 64;
@@ -48,6 +50,39 @@ pub(crate) struct FetchedRequest {
 }
 
 impl FetchedRequest {
+    /// `arena` has been taken from `batch`, whose columns are valid.
+    #[inline]
+    fn from_row(
+        batch: &Batch,
+        row: Row,
+        arena: &Bytes,
+        path_prefix: &str,
+    ) -> Result<Self, SourceError> {
+        let path = if row.path.is_empty() {
+            None
+        } else {
+            Some(with_prefix(path_prefix, &parse_path(&row, arena)?)?)
+        };
+        let headers = batch.request_headers(row.index);
+        let duration = |column: &[u64]| {
+            let ms = column.get(row.index).copied();
+            ms.filter(|&ms| ms > 0).map(Duration::from_millis)
+        };
+        Ok(Self {
+            template: row.template,
+            deadline: duration(&batch.deadline_ms),
+            hold: duration(&batch.hold_ms),
+            tag: row.tag,
+            overrides: Overrides {
+                path,
+                body: (!row.body.is_empty()).then(|| arena.slice(row.body)),
+                headers: headers
+                    .map(|(name, value)| (name.clone(), value.clone()))
+                    .collect(),
+            },
+        })
+    }
+
     fn size_bytes(&self) -> usize {
         let Overrides {
             path,
@@ -213,11 +248,7 @@ impl Feed {
     }
 
     /// Buffers the outcome of a request. The next refill passes it to the source.
-    pub(crate) fn push_outcome(
-        &mut self,
-        outcome: &Outcome,
-        write_captured: impl FnOnce(&mut Vec<u8>) -> usize,
-    ) {
+    pub(crate) fn push_outcome(&mut self, outcome: &StepOutcome<'_>) {
         let outcomes = &mut self.outcomes;
         outcomes.count += 1;
         outcomes.tag.push(outcome.tag);
@@ -226,13 +257,34 @@ impl Feed {
         outcomes.failure.push(outcome.failure);
         outcomes.service_ns.push(outcome.service_ns);
         outcomes.size.push(outcome.size);
-        let length = write_captured(&mut outcomes.arena);
-        outcomes
-            .capture_len
-            .push(u32::try_from(length).unwrap_or(0));
+        outcomes.arena.extend_from_slice(outcome.captured);
+        outcomes.capture_len.push(outcome.captured.len() as u32);
         if self.state == SourceState::Pending {
             self.state = SourceState::Open;
         }
+    }
+
+    /// Asks the source how a workflow continues after a step.
+    pub(crate) fn advance(
+        &mut self,
+        outcome: &StepOutcome<'_>,
+    ) -> Result<Continuation, SourceError> {
+        let (mut batch, delay) = match catch_panic(|| self.source.advance(outcome))? {
+            NextStep::Send { request, delay } => (request, delay),
+            NextStep::Succeed => return Ok(Continuation::Succeed),
+            NextStep::Fail(reason) => return Ok(Continuation::Fail(reason)),
+        };
+        if batch.count != 1 {
+            return Err(MalformedBatch("a step must be exactly one request".to_owned()).into());
+        }
+        batch.check_columns(self.template_count)?;
+        let arena = Bytes::from(std::mem::take(&mut batch.arena));
+        let request = FetchedRequest::from_row(&batch, batch.row(0, 0), &arena, &self.path_prefix)?;
+        Ok(Continuation::Send { request, delay })
+    }
+
+    pub(crate) fn take_counters(&mut self) -> Vec<(String, u64)> {
+        catch_panic(|| Ok(self.source.take_counters())).unwrap_or_default()
     }
 
     pub(crate) fn is_outcome_buffer_full(&self) -> bool {
@@ -296,30 +348,7 @@ impl Feed {
         };
         let arena = Bytes::from(std::mem::take(&mut batch.arena));
         for row in batch.rows() {
-            let path = if row.path.is_empty() {
-                None
-            } else {
-                let path = parse_path(&row, &arena)?;
-                Some(with_prefix(&self.path_prefix, &path)?)
-            };
-            let headers = batch.request_headers(row.index);
-            let duration = |column: &[u64]| {
-                let ms = column.get(row.index).copied();
-                ms.filter(|&ms| ms > 0).map(Duration::from_millis)
-            };
-            let request = FetchedRequest {
-                template: row.template,
-                overrides: Overrides {
-                    path,
-                    body: (!row.body.is_empty()).then(|| arena.slice(row.body)),
-                    headers: headers
-                        .map(|(name, value)| (name.clone(), value.clone()))
-                        .collect(),
-                },
-                deadline: duration(&batch.deadline_ms),
-                hold: duration(&batch.hold_ms),
-                tag: row.tag,
-            };
+            let request = FetchedRequest::from_row(&batch, row, &arena, &self.path_prefix)?;
             self.ready_bytes += request.size_bytes();
             self.ready.push_back(request);
         }
@@ -365,15 +394,14 @@ impl Feed {
     }
 }
 
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Outcome {
-    pub(crate) tag: u64,
-    pub(crate) template: u32,
-    pub(crate) status: u32,
-    /// The error class; empty for a success.
-    pub(crate) failure: &'static str,
-    pub(crate) service_ns: u64,
-    pub(crate) size: u64,
+/// A validated [`NextStep`].
+pub(crate) enum Continuation {
+    Send {
+        request: FetchedRequest,
+        delay: Duration,
+    },
+    Succeed,
+    Fail(String),
 }
 
 /// Calls a source, and turns a panic into an error.

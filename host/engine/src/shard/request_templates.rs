@@ -26,7 +26,7 @@ use crate::{
 };
 
 pub(crate) struct Templates {
-    /// The series and user of each record, by its index.
+    /// What each record counts, by its index.
     pub(crate) keys: Vec<RecordKey>,
     validated: Vec<ValidatedTemplate>,
     path_prefix_bytes: usize,
@@ -39,6 +39,7 @@ pub(crate) struct Templates {
 struct ValidatedTemplate {
     template: Template,
     series: usize,
+    workflow: Option<usize>,
     pointers: Rc<CapturePointers>,
     watch_events: Rc<Cell<u64>>,
     versions: Option<VersionLog>,
@@ -56,28 +57,32 @@ const FORBIDDEN_HEADERS: [HeaderName; 7] = [
 ];
 
 impl Templates {
-    /// Validates the templates, and assigns an index to each distinct pair of series name and user.
+    /// Validates the templates, and assigns an index to each distinct pair of series name and user, and to each workflow.
     pub(crate) fn new(templates: &[Template], path_prefix: &str) -> Result<Self, SourceError> {
         if templates.is_empty() {
             return Err(malformed(
                 "the generator provides no request templates".to_owned(),
             ));
         }
-        let mut keys = Vec::new();
+        let mut keys: Vec<RecordKey> = Vec::new();
         let mut index_by_key = HashMap::new();
         let mut validated = Vec::with_capacity(templates.len());
         let recorded_versions = Rc::default();
         let logs = VersionLog::for_templates(templates, &recorded_versions);
         for ((index, template), versions) in templates.iter().enumerate().zip(logs) {
             let pointers = validate(index, template)?;
-            let (name, user) = (template.series.as_str(), template.user.as_deref());
-            let series = *index_by_key.entry((name, user)).or_insert_with(|| {
-                keys.push(RecordKey {
-                    series: name.into(),
-                    user: user.map(Arc::from),
-                });
-                keys.len() - 1
+            let mut index_of = |key: RecordKey| {
+                *index_by_key.entry(key).or_insert_with_key(|key| {
+                    keys.push(key.clone());
+                    keys.len() - 1
+                })
+            };
+            let series = index_of(RecordKey::Requests {
+                series: template.series.as_str().into(),
+                user: template.user.as_deref().map(Arc::from),
             });
+            let workflow = template.workflow.as_deref();
+            let workflow = workflow.map(|name| index_of(RecordKey::Workflow(name.into())));
             let path = with_prefix(path_prefix, &template.path)?;
             validated.push(ValidatedTemplate {
                 template: Template {
@@ -85,6 +90,7 @@ impl Templates {
                     ..template.clone()
                 },
                 series,
+                workflow,
                 pointers: Rc::new(pointers),
                 watch_events: Rc::default(),
                 versions,
@@ -134,6 +140,8 @@ impl Templates {
                 kind: template.kind,
                 bytes_per_second: template.bytes_per_second,
                 pointers: Rc::clone(&entry.pointers),
+                expect: template.expect.clone(),
+                workflow: entry.workflow,
                 watch_events: Rc::clone(&entry.watch_events),
                 max_response_bytes: Cell::new(None),
                 has_valid_gzip: Cell::new(false),
@@ -141,6 +149,10 @@ impl Templates {
             })
         };
         self.prepared = self.validated.iter().map(prepare).collect();
+    }
+
+    pub(crate) fn has_workflows(&self) -> bool {
+        self.validated.iter().any(|entry| entry.workflow.is_some())
     }
 
     /// A template with the current headers, and the index of its series.

@@ -77,6 +77,8 @@ fn template(path: &'static str) -> Template {
         body: Bytes::new(),
         kind: ExchangeKind::Request,
         bytes_per_second: None,
+        expect: None,
+        workflow: None,
         user: None,
         capture: Vec::new(),
     }

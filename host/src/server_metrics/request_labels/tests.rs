@@ -14,6 +14,8 @@ fn template(method: Method, path: &'static str) -> Template {
         body: Bytes::new(),
         kind: ExchangeKind::Request,
         bytes_per_second: None,
+        expect: None,
+        workflow: None,
         user: None,
         capture: Vec::new(),
     }

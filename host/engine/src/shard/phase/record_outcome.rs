@@ -7,7 +7,8 @@ use crate::{
     config::PhaseConfig,
     net::in_flight_request::{Completion, ExchangeEnd},
     rate_limiter::{clock::as_ns, limiter::Arrival},
-    shard::{read_coalescing, request_prefetch::Outcome},
+    request::StepOutcome,
+    shard::{read_coalescing, request_prefetch::Continuation},
 };
 
 /// Measurements that cover the whole phase. The phase's recorder, in contrast, is replaced after each interval.
@@ -68,24 +69,37 @@ impl Phase {
         }
     }
 
-    pub(super) fn record_sent(&mut self, series: usize, scheduled_ns: u64, now: Instant) {
+    pub(super) fn record_sent(
+        &mut self,
+        series: usize,
+        scheduled_ns: u64,
+        is_follow_up_step: bool,
+        now: Instant,
+    ) {
         let delay_ns = self.clock.to_ns(now).saturating_sub(scheduled_ns);
         if let Some(series) = self.recorder.series.get_mut(series) {
             series.sent += 1;
+            series.follow_up_steps += u64::from(is_follow_up_step);
             series.late += u64::from(delay_ns > self.settings.late_after_ns);
         }
     }
 
-    /// Records the latencies and the result of a finished request.
+    /// Records the latencies and the result of a finished request. For a step of a workflow, returns how the source
+    /// continues the iteration, unless the source failed.
     pub(super) fn record(
         &mut self,
         request: &ActiveRequest,
         completion: &Completion,
         ended_ns: u64,
-    ) {
+    ) -> Option<Continuation> {
         if request.first_sent_at.is_none() {
             // A request that got no connection or no stream in time still counts as sent.
-            self.record_sent(request.series, request.scheduled_ns, completion.ended_at);
+            self.record_sent(
+                request.series,
+                request.scheduled_ns,
+                request.is_follow_up_step(),
+                completion.ended_at,
+            );
         }
         let sent_at = request.first_sent_at.unwrap_or(completion.ended_at);
         let service = completion.ended_at.saturating_duration_since(sent_at);
@@ -112,31 +126,48 @@ impl Phase {
             streams.waits.record(request.stream_wait_ns);
         }
         recorder.counters.abandoned += u64::from(matches!(completion.end, ExchangeEnd::Abandoned));
-        let failure = recorder.record(series, scheduled_ns, response_ns, service_ns, completion);
+        let expect = request.template.expect.as_ref();
+        let failure = recorder.record(
+            series,
+            scheduled_ns,
+            response_ns,
+            service_ns,
+            completion,
+            expect,
+        );
         if failure.is_empty() {
             self.totals.count_success(ended_ns);
         }
-        if !self.feed.wants_outcomes() {
-            return;
+        if !self.feed.wants_outcomes() && request.iteration.is_none() {
+            return None;
         }
-        let outcome = Outcome {
+        self.captured.clear();
+        if let Some(body) = &completion.body {
+            body.write_captured(&mut self.captured);
+        }
+        let outcome = StepOutcome {
             tag: request.fetched.tag,
             template: request.fetched.template,
             status: u32::from(completion.status),
             failure,
             service_ns: service_ns.unwrap_or_default(),
             size: completion.bytes,
+            captured: &self.captured,
         };
-        let was_pending = self.feed.is_pending();
-        let body = completion.body.as_ref();
-        let write_captured =
-            |arena: &mut Vec<u8>| body.map_or(0, |body| body.write_captured(arena));
-        self.feed.push_outcome(&outcome, write_captured);
-        if was_pending
-            || self.feed.is_outcome_buffer_full()
-            || self.rate_limiter.needs_replay_times()
-        {
-            self.signals.pacer.notify_one();
+        if self.feed.wants_outcomes() {
+            let was_pending = self.feed.is_pending();
+            self.feed.push_outcome(&outcome);
+            if was_pending
+                || self.feed.is_outcome_buffer_full()
+                || self.rate_limiter.needs_replay_times()
+            {
+                self.signals.pacer.notify_one();
+            }
         }
+        request.iteration?;
+        self.feed
+            .advance(&outcome)
+            .map_err(|error| self.fail(error))
+            .ok()
     }
 }

@@ -8,7 +8,7 @@ use std::{
 use bytes::Bytes;
 use http::uri::PathAndQuery;
 
-use super::idle_sleep::ReadDelay;
+use super::{idle_sleep::ReadDelay, workflow::Iteration};
 use crate::{
     net::{in_flight_request::Completion, prepared_request::PreparedRequest},
     request::ExchangeKind,
@@ -36,6 +36,8 @@ pub(super) struct ActiveRequest {
     pub(super) read_delay: ReadDelay,
     pub(super) resends: u32,
     pub(super) retries: u32,
+    /// The iteration of a workflow that this request is a step of.
+    pub(super) iteration: Option<Iteration>,
 }
 
 impl ActiveRequest {
@@ -61,9 +63,15 @@ impl ActiveRequest {
             read_delay: ReadDelay::None,
             resends: 0,
             retries: 0,
+            iteration: None,
         };
         request.read_delay = request.allowed_read_delay();
         request
+    }
+
+    /// True for every step of a workflow but the first.
+    pub(super) fn is_follow_up_step(&self) -> bool {
+        self.iteration.is_some_and(|iteration| iteration.steps > 1)
     }
 
     /// How long to hold a watch open; `None` if the request is not a held watch.

@@ -8,6 +8,9 @@ use crate::{
     rate_limiter::clock::as_ns,
 };
 
+/// How long workflows may continue after the duration of a phase, like `gracefulStop` in k6.
+const WORKFLOW_GRACE: Duration = Duration::from_secs(30);
+
 /// Values derived from the phase's and the engine's configuration. They do not change during the phase.
 pub(super) struct PhaseSettings {
     pub(super) deadline: Option<Duration>,
@@ -15,21 +18,31 @@ pub(super) struct PhaseSettings {
     /// A request that is sent more than this long after its scheduled time counts as late.
     pub(super) late_after_ns: u64,
     /// True if responses may be read long after they arrive. Never true for HTTP/1.1, where a request fails on a socket
-    /// that the server has closed in the meantime.
+    /// that the server has closed in the meantime, or for workflows, whose next step would be delayed.
     pub(super) allows_delayed_reads: bool,
     /// True if only the number of requests ends the phase.
     pub(super) ends_by_count: bool,
+    /// No step of a workflow is sent after this time since the start of the phase.
+    pub(super) last_step_ns: u64,
 }
 
 impl PhaseSettings {
-    pub(super) fn new(phase_config: &PhaseConfig, config: &EngineConfig) -> Self {
+    pub(super) fn new(
+        phase_config: &PhaseConfig,
+        config: &EngineConfig,
+        has_workflows: bool,
+    ) -> Self {
         Self {
             deadline: config.deadline,
             max_retries: phase_config.max_retries,
             late_after_ns: as_ns(config.tick.max(limit::LATE)),
             allows_delayed_reads: !config.effective_coalescing_window().is_zero()
-                && config.protocol == Protocol::Http2,
+                && config.protocol == Protocol::Http2
+                && !has_workflows,
             ends_by_count: phase_config.total.is_some() && phase_config.duration.is_none(),
+            last_step_ns: phase_config
+                .duration
+                .map_or(u64::MAX, |duration| as_ns(duration + WORKFLOW_GRACE)),
         }
     }
 }

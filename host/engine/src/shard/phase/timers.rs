@@ -1,4 +1,4 @@
-//! Handles client timers: request deadlines, held watches, and retry delays.
+//! Handles client timers: request deadlines, held watches, retry delays and think times.
 
 use std::time::{Duration, Instant};
 
@@ -126,14 +126,18 @@ impl Phase {
                     }
                     self.send(client_id, now);
                 }
+                (ClientState::Thinking, Some(request)) => {
+                    request.scheduled_ns = self.clock.to_ns(now);
+                    self.send(client_id, now);
+                }
                 (ClientState::Holding(_), _) => self.end_wait(client_id),
                 _ => self.cancel_request(client_id, ExchangeEnd::DeadlineExceeded),
             }
         }
     }
 
-    /// Ends a held watch or a retry delay early. The watch counts as a success; for a retry delay, the response that
-    /// requested the retry is recorded.
+    /// Ends a held watch, a retry delay or a think time early. The watch counts as a success; for a retry delay, the
+    /// response that requested the retry is recorded; the step after a think time is not sent.
     pub(super) fn end_wait(&mut self, client_id: u32) {
         match self.transition(client_id, ClientState::Idle) {
             ClientState::Holding(stream) => {
@@ -142,6 +146,7 @@ impl Phase {
                 }
             }
             ClientState::AwaitingRetry { completion, .. } => self.finish(client_id, completion),
+            ClientState::Thinking => self.skip_step(client_id),
             other => {
                 self.transition(client_id, other);
             }
@@ -152,6 +157,7 @@ impl Phase {
     pub(super) fn cancel_request(&mut self, client_id: u32, reason: ExchangeEnd) {
         let exchange = match self.transition(client_id, ClientState::Idle) {
             ClientState::Idle => return,
+            ClientState::Thinking => return self.skip_step(client_id),
             ClientState::Sent(stream) | ClientState::Holding(stream) => match stream.cancel() {
                 // The response has already arrived, and will be recorded.
                 None => return,

@@ -135,15 +135,16 @@ fn polls_source_again_after_empty_batch_once_a_request_completes() {
     let mut feed = scripted(|_| Ok(Batch::default()));
     feed.refill().unwrap();
     assert!(feed.is_pending() && !feed.needs_refill(0) && !feed.is_exhausted());
-    let outcome = Outcome {
+    let outcome = StepOutcome {
         tag: 1,
         template: 0,
         status: 200,
         failure: "",
         service_ns: 5,
         size: 0,
+        captured: b"",
     };
-    feed.push_outcome(&outcome, |_| 0);
+    feed.push_outcome(&outcome);
     assert!(feed.needs_refill(0));
 }
 
@@ -152,19 +153,17 @@ fn flushes_outcomes_when_captured_bytes_reach_limit() {
     let source = FixedSource::new(vec![template("a")], u64::MAX).reactive();
     let observed = source.observed();
     let mut feed = Feed::new(Box::new(source), "", u64::MAX);
-    let outcome = Outcome {
+    let outcome = StepOutcome {
         tag: 0,
         template: 0,
         status: 200,
         failure: "",
         service_ns: 5,
         size: 0,
+        captured: &vec![b' '; 60_000],
     };
     for _ in 0..100 {
-        feed.push_outcome(&outcome, |arena| {
-            arena.resize(arena.len() + 60_000, b' ');
-            60_000
-        });
+        feed.push_outcome(&outcome);
         feed.flush_outcomes_if_full().unwrap();
     }
     let observed = observed.borrow();
@@ -183,18 +182,16 @@ fn refill_delivers_request_outcomes_to_source_that_wants_them() {
     let mut feed = Feed::new(Box::new(source), "", u64::MAX);
     feed.refill().unwrap();
     assert_eq!(feed.len(), REACTIVE_BATCH_SIZE as usize);
-    let outcome = Outcome {
+    let outcome = StepOutcome {
         tag: 9,
         template: 0,
         status: 201,
         failure: "",
         service_ns: 5,
         size: 3,
+        captured: b"[1]",
     };
-    feed.push_outcome(&outcome, |arena| {
-        arena.extend_from_slice(b"[1]");
-        3
-    });
+    feed.push_outcome(&outcome);
     feed.refill().unwrap();
     assert_eq!(observed.borrow()[0].tag, [9]);
     assert_eq!(observed.borrow()[0].capture_len, [3]);
