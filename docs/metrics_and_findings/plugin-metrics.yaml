@@ -10,7 +10,7 @@
   metrics:
     - {name: pod_startup, in: [distributions], labels: [part], meaning: "Time from the create request of a pod to its `Ready` condition."}
     - {name: reached, in: [distributions], labels: [part], meaning: "With `--grow`: time from the create request of an object to its `--condition`."}
-    - {name: highest_rate, unit: requests-per-second, meaning: "Highest rate that passed."}
+    - {name: highest_rate, unit: requests-per-second, meaning: "Highest rate that passed. With workflows, the unit is `iterations-per-second`."}
     - {name: lowest_rate_missed, unit: requests-per-second, meaning: "Lowest rate that failed."}
     - {name: highest_count, unit: count, meaning: "With `--grow`: highest count that passed."}
     - {name: lowest_count_missed, unit: count, meaning: "With `--grow`: lowest count that failed."}

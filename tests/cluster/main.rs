@@ -17,6 +17,7 @@ mod capacity_search;
 mod cleanup_list;
 mod compare_command;
 mod dry_run_permissions;
+mod example_profiles;
 mod existing_cluster;
 mod grafana_dashboard;
 mod html_report;

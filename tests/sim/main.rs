@@ -73,4 +73,5 @@ mod virtual_node_warnings;
 mod warmup;
 mod watches;
 mod webhook_listener;
+mod workflow_outputs;
 mod workload_files;

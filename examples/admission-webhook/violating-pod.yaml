@@ -1,0 +1,9 @@
+apiVersion: v1
+kind: Pod
+metadata:
+  name: violating-$index
+  labels: {load-test: $run}
+spec:
+  containers:
+    - name: app
+      image: registry.k8s.io/pause:3.10
