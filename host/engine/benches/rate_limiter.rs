@@ -136,6 +136,8 @@ fn main() {
         duration: Some(Duration::from_secs(3)),
         clients: 100,
         max_retries: 0,
+        arrivals: Default::default(),
+        growth: Default::default(),
     };
     let closed = PhaseConfig {
         name: "closed loop, 10 x 10".into(),

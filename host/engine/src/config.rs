@@ -4,6 +4,8 @@ use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use http::{HeaderMap, HeaderValue};
 
+pub use crate::rate_limiter::stages::{Stage, Stages};
+
 #[derive(Clone, Debug)]
 pub struct Target {
     /// Host name or address as written in the URL; also sent as `:authority`.
@@ -128,7 +130,7 @@ pub struct EngineConfig {
     /// A phase without a duration ends once the server has been unreachable for this long; `None` means never.
     pub max_outage: Option<Duration>,
     /// Maximum number of arrivals that wait for an idle client; further arrivals are dropped. `None` means ten seconds
-    /// of arrivals, but at least 10,000.
+    /// of arrivals at the peak rate, but at least 10,000.
     pub max_backlog: Option<u64>,
     /// Arrivals within one tick are sent together; zero sends each at its own time.
     pub tick: Duration,
@@ -164,12 +166,12 @@ impl EngineConfig {
     /// Maximum number of arrivals that wait for an idle client in `phase`.
     #[must_use]
     pub fn max_backlog_for(&self, phase: &PhaseConfig) -> u64 {
-        let ten_seconds = (phase.pacing.rate_per_sec() * 10.0) as u64;
+        let ten_seconds = (phase.pacing.peak_rate() * 10.0) as u64;
         self.max_backlog.unwrap_or(ten_seconds.max(10_000))
     }
 }
 
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq)]
 pub enum Pacing {
     /// Each client sends its next request as soon as it has received the previous response.
     ClosedLoop,
@@ -178,6 +180,8 @@ pub enum Pacing {
         /// Arrivals per second over all shards; finite and above 0.
         rate_per_sec: f64,
     },
+    /// An open loop whose rate changes over time.
+    Staged(Stages),
 }
 
 impl Pacing {
@@ -191,14 +195,73 @@ impl Pacing {
         }
     }
 
-    /// The rate in requests per second; 0 for a closed loop.
     #[must_use]
-    pub fn rate_per_sec(self) -> f64 {
+    pub fn is_open_loop(&self) -> bool {
+        !matches!(self, Self::ClosedLoop)
+    }
+
+    /// The highest rate in requests per second; 0 for a closed loop.
+    #[must_use]
+    pub fn peak_rate(&self) -> f64 {
         match self {
             Self::ClosedLoop => 0.0,
-            Self::OpenLoop { rate_per_sec } => rate_per_sec,
+            Self::OpenLoop { rate_per_sec } => *rate_per_sec,
+            Self::Staged(stages) => stages.peak_rate(),
         }
     }
+
+    /// The integral of the rate over the first `elapsed` of the phase, which is the expected number of arrivals.
+    #[must_use]
+    pub fn count_by(&self, elapsed: Duration) -> f64 {
+        match self {
+            Self::Staged(stages) => stages.count_by(elapsed),
+            _ => self.peak_rate() * elapsed.as_secs_f64(),
+        }
+    }
+
+    /// The inverse of [`Self::count_by`], in nanoseconds. `None` in a closed loop, and after the last stage.
+    #[must_use]
+    pub fn time_of_ns(&self, count: f64) -> Option<u64> {
+        match self {
+            Self::ClosedLoop => None,
+            Self::OpenLoop { rate_per_sec } => Some((count * 1e9 / rate_per_sec) as u64),
+            Self::Staged(stages) => stages.time_of_ns(count),
+        }
+    }
+
+    /// Multiplies all rates by `factor`.
+    #[must_use]
+    pub fn scaled(&self, factor: f64) -> Self {
+        match self {
+            Self::Staged(stages) => Self::Staged(Stages::new(stages.iter().map(|stage| Stage {
+                rate_per_sec: stage.rate_per_sec * factor,
+                ..stage
+            }))),
+            _ => Self::new(self.peak_rate() * factor),
+        }
+    }
+}
+
+/// How the arrivals of an open loop are spaced.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum ArrivalProcess {
+    /// Evenly, at the current rate.
+    #[default]
+    Uniform,
+    /// With independent, exponentially distributed gaps. The times depend on the seed, but not on the number of shards.
+    Poisson { seed: u64 },
+}
+
+/// What the engine adds during a phase when all clients are busy.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Growth {
+    /// Nothing: all clients exist from the start.
+    #[default]
+    Fixed,
+    /// Clients, which share the connection pool. With HTTP/1.1, each client opens its own socket.
+    Clients,
+    /// Clients, and connections so that every client has an HTTP/2 stream. The connections are closed after the phase.
+    ClientsAndConnections,
 }
 
 /// The configuration of one phase: a profile's `spec` with all defaults applied.
@@ -207,12 +270,15 @@ pub struct PhaseConfig {
     /// Name in reports.
     pub name: String,
     pub pacing: Pacing,
+    /// Ignored in a closed loop.
+    pub arrivals: ArrivalProcess,
     /// Number of requests over all shards. If there is also a duration, the phase ends with whichever is reached first.
     pub total: Option<u64>,
     /// How long requests are sent.
     pub duration: Option<Duration>,
-    /// Number of clients. Client `i` uses connection `i % conns`.
+    /// Number of clients, or their limit if they are added on demand. Client `i` uses connection `i % conns`.
     pub clients: u32,
+    pub growth: Growth,
     /// Maximum number of retries after a 429 or 5xx with `Retry-After`.
     pub max_retries: u32,
 }

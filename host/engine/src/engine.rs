@@ -15,7 +15,7 @@ use std::{
 use tokio::sync::{mpsc, oneshot};
 
 use crate::{
-    config::{EngineConfig, Pacing, PhaseConfig, Protocol, Target},
+    config::{EngineConfig, Pacing, PhaseConfig, Protocol, Stage, Target},
     histogram::TimeHistogram,
     net::{ConnectError, ConnectStage},
     phase_result::{Interval, PhaseResult},
@@ -348,6 +348,15 @@ fn validate(phase: &PhaseConfig) -> Result<(), SourceError> {
         return invalid(
             "the rate must be a finite number greater than 0; for unlimited load (a closed loop), set no rate",
         );
+    }
+    if let Pacing::Staged(stages) = &phase.pacing {
+        let is_valid = |stage: Stage| stage.rate_per_sec.is_finite() && stage.rate_per_sec >= 0.0;
+        if !stages.iter().all(is_valid) {
+            return invalid("the rate of each stage must be a finite number and not negative");
+        }
+        if phase.duration.is_none() {
+            return invalid("a phase with stages requires a duration");
+        }
     }
     Ok(())
 }

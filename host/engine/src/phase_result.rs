@@ -155,7 +155,7 @@ pub mod counter {
     /// far the server had fallen behind.
     pub const IN_FLIGHT_AT_END: &str = "unanswered";
     /// Requests that were in flight after half of the phase's duration; 0 for phases without a duration. If
-    /// [`IN_FLIGHT_AT_END`] is much higher, the server could not keep up.
+    /// [`IN_FLIGHT_AT_END`] is much higher at a constant rate, the server could not keep up.
     pub const IN_FLIGHT_HALFWAY: &str = "unanswered_halfway";
     /// Requests that were still in flight at the end of the drain period.
     pub const ABANDONED: &str = "given_up";
@@ -214,6 +214,16 @@ pub struct ShardReport {
     /// idle, until the request was sent. In a closed loop, it starts at the receipt of the client's previous response.
     pub send_lag: TimeHistogram,
     pub streams: StreamUsage,
+    pub concurrency: Concurrency,
+}
+
+/// The concurrency that a shard needed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Concurrency {
+    /// The highest number of clients that were busy at the same time.
+    pub clients: u32,
+    /// Number of connections at the end of the phase; 0 if the number of clients is fixed.
+    pub connections: u32,
 }
 
 /// How the server's limit on concurrent HTTP/2 streams per connection delayed requests.
@@ -283,6 +293,16 @@ pub struct PhaseResult {
 }
 
 impl PhaseResult {
+    /// The sum of the peaks of all shards.
+    #[must_use]
+    pub fn concurrency(&self) -> Concurrency {
+        let peaks = || self.shards.iter().map(|shard| shard.concurrency);
+        Concurrency {
+            clients: peaks().map(|peak| peak.clients).sum(),
+            connections: peaks().map(|peak| peak.connections).sum(),
+        }
+    }
+
     /// The stream usage of all shards together.
     #[must_use]
     pub fn streams(&self) -> StreamUsage {

@@ -1,6 +1,6 @@
 //! The rate limiter: decides when each request of a phase is sent.
 //!
-//! Its inputs are the rate, this shard's subset of the clients, and the current time. Its output is arrivals with their
+//! Its inputs are the rate or the stages, this shard's subset of the clients, and the current time. Its output is arrivals with their
 //! scheduled times. The scheduled time depends only on the arrival's index, so a slow server, a late wake-up or a
 //! paused process cannot shift the schedule; this avoids coordinated omission.
 //!
@@ -8,5 +8,8 @@
 
 pub(crate) mod clock;
 pub(crate) mod limiter;
+mod poisson;
 pub(crate) mod schedule;
+pub(crate) mod stages;
 pub(crate) mod timer;
+pub(crate) mod variable_rate;

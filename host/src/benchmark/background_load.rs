@@ -455,6 +455,8 @@ mod tests {
             duration: None,
             clients: 4,
             max_retries: 1,
+            arrivals: Default::default(),
+            growth: Default::default(),
         };
         scale_by_runners(&mut plan, 10);
         assert_eq!(plan.pacing, Pacing::new(25.0));

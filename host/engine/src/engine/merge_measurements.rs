@@ -9,7 +9,7 @@ use std::{
 };
 
 use crate::{
-    config::{EngineConfig, PhaseConfig},
+    config::{ArrivalProcess, EngineConfig, Pacing, PhaseConfig},
     histogram::TimeHistogram,
     measure::{
         recorder::{RecordKey, Recorder, ShardCounters},
@@ -25,6 +25,7 @@ use crate::{
 /// Accumulates the result of a phase while its shards deliver intervals.
 pub(crate) struct Merger {
     name: String,
+    /// 0 unless all gaps between arrivals are equal.
     rate_per_sec: f64,
     duration: Option<Duration>,
     shards: u32,
@@ -73,7 +74,10 @@ impl Merger {
     pub(crate) fn new(phase: &PhaseConfig, config: &EngineConfig, shards: u32) -> Self {
         Self {
             name: phase.name.clone(),
-            rate_per_sec: phase.pacing.rate_per_sec(),
+            rate_per_sec: match (&phase.pacing, phase.arrivals) {
+                (Pacing::OpenLoop { rate_per_sec }, ArrivalProcess::Uniform) => *rate_per_sec,
+                _ => 0.0,
+            },
             duration: phase.duration,
             shards,
             start: SystemTime::now(),

@@ -7,9 +7,10 @@ use std::time::Duration;
 use serde::Serialize;
 
 use crate::{
-    config::{Pacing, PhaseConfig},
+    config::{Growth, Pacing, PhaseConfig},
     histogram::TimeHistogram,
     phase_result::{EndReason, PhaseResult, ShardReport, counter},
+    rate_limiter::variable_rate::planned_arrivals,
 };
 
 /// Limits of the self-check.
@@ -113,7 +114,7 @@ pub fn self_check(result: &PhaseResult, phase: &PhaseConfig, tick: Duration) -> 
         .is_some_and(|finding| finding.severity > Severity::Note);
     findings.extend(stream_wait);
     if !lacks_streams {
-        check_clients(&result.shards, &mut findings);
+        check_clients(&result.shards, phase, &mut findings);
     }
     check_feed(result, &mut findings);
     check_dropped(result, phase, lacks_streams, &mut findings);
@@ -274,7 +275,18 @@ fn client_wait_ratio(result: &PhaseResult, tick: Duration) -> f64 {
     )
 }
 
-fn check_clients(shards: &[ShardReport], findings: &mut Vec<Finding>) {
+/// Advice for a phase whose clients were all busy.
+fn more_clients(phase: &PhaseConfig) -> String {
+    match phase.growth {
+        Growth::Fixed => "add clients (--client)".to_owned(),
+        Growth::Clients | Growth::ClientsAndConnections => format!(
+            "set --client above the automatic limit of {}, with enough connections (--conns)",
+            phase.clients
+        ),
+    }
+}
+
+fn check_clients(shards: &[ShardReport], phase: &PhaseConfig, findings: &mut Vec<Finding>) {
     let max_wait = shards.iter().map(|shard| shard.max_client_wait).max();
     let Some(max_wait) = max_wait.filter(|max_wait| *max_wait >= limit::MIN_REPORTED_WAIT) else {
         return;
@@ -284,7 +296,8 @@ fn check_clients(shards: &[ShardReport], findings: &mut Vec<Finding>) {
         code: "clients-busy",
         message: format!(
             "requests waited up to {max_wait:.1?} because all clients were busy; the wait counts as response time, but the \
-             server saw less concurrency than scheduled; add clients (--client) to apply the full load"
+             server saw less concurrency than scheduled; to apply the full load, {}",
+            more_clients(phase)
         ),
     });
 }
@@ -353,7 +366,10 @@ fn check_dropped(
         } else if lacks_streams {
             "clients were waiting for HTTP/2 streams; raise --conns, or lower the rate"
         } else {
-            "all clients were busy; add clients (--client), or lower the rate to the server's capacity"
+            &format!(
+                "all clients were busy; {}, or lower the rate to the server's capacity",
+                more_clients(phase)
+            )
         };
         findings.push(Finding {
             severity,
@@ -374,15 +390,14 @@ fn has_failed_dials(result: &PhaseResult) -> bool {
 }
 
 fn check_rate(result: &PhaseResult, phase: &PhaseConfig, findings: &mut Vec<Finding>) {
-    let (Pacing::OpenLoop { rate_per_sec }, Some(duration), EndReason::Completed) =
-        (phase.pacing, phase.duration, &result.end_reason)
+    let (Some(planned), EndReason::Completed) = (planned_arrivals(phase), &result.end_reason)
     else {
         return;
     };
     if result.is_replay {
         return;
     }
-    let expected = rate_per_sec * duration.as_secs_f64();
+    let expected = planned as f64;
     let total = phase.total.map_or(f64::INFINITY, |total| total as f64);
     let sent = count(result, counter::SENT) as f64;
     // With fewer than ten requests, a single missing request would trigger the finding.

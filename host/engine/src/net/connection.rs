@@ -104,7 +104,23 @@ impl Connection {
         counters: Rc<ConnectionCounters>,
     ) -> Result<(Rc<Self>, Duration), ConnectError> {
         let started = Instant::now();
-        let connection = Rc::new(Self {
+        let connection = Self::without_socket(dialer, counters);
+        connection.dial().await?;
+        Ok((connection, started.elapsed()))
+    }
+
+    /// Creates another connection to the same server for the same clients, and dials in the background. Clients queue
+    /// until the dial succeeds.
+    pub(crate) fn open_sibling(&self) -> Rc<Self> {
+        let sibling = Self::without_socket(Rc::clone(&self.dialer), Rc::clone(&self.counters));
+        sibling.set_clients(self.clients.borrow().clone());
+        let connection = Rc::clone(&sibling);
+        spawn_local(async move { dial_with_backoff(&connection).await });
+        sibling
+    }
+
+    fn without_socket(dialer: Rc<Dialer>, counters: Rc<ConnectionCounters>) -> Rc<Self> {
+        Rc::new(Self {
             dialer,
             counters,
             socket: RefCell::default(),
@@ -112,9 +128,7 @@ impl Connection {
             clients: RefCell::default(),
             is_closed: Cell::new(false),
             in_flight: Cell::new(0),
-        });
-        connection.dial().await?;
-        Ok((connection, started.elapsed()))
+        })
     }
 
     async fn dial(self: &Rc<Self>) -> Result<(), ConnectError> {
@@ -292,24 +306,30 @@ async fn drive_http1(connection: Rc<Connection>, socket: Rc<Http1Socket>, driver
     connection.retire(&HttpSocket::Http1(socket));
 }
 
-/// Dials with exponential backoff until the connection has a socket again.
+/// Replaces the socket of a connection.
 async fn redial(connection: Rc<Connection>, immediately: bool) {
-    let mut attempt = 0;
     if !immediately {
         tokio::time::sleep(backoff(0)).await;
     }
+    if dial_with_backoff(&connection).await {
+        let counters = &connection.counters;
+        counters.redials.set(counters.redials.get() + 1);
+    }
+}
+
+/// Dials with exponential backoff until the connection has a socket. Returns false if the connection is closed first.
+async fn dial_with_backoff(connection: &Rc<Connection>) -> bool {
+    let mut attempt = 0;
     while !connection.is_closed.get() {
         match connection.dial().await {
             Ok(()) => {
-                let counters = &connection.counters;
-                counters.redials.set(counters.redials.get() + 1);
                 if connection.is_closed.get() {
                     connection.close();
                 }
-                return;
+                return true;
             }
             Err(error) => {
-                tracing::debug!(%error, attempt, "redial failed");
+                tracing::debug!(%error, attempt, "dial failed");
                 // Take the whole queue first, so that clients that requeue immediately wait for the next dial.
                 let queued = connection.queue.take();
                 let clients = connection.clients.borrow().clone();
@@ -325,6 +345,7 @@ async fn redial(connection: Rc<Connection>, immediately: bool) {
             }
         }
     }
+    false
 }
 
 /// Delay before a dial; `attempt` counts from 0 after the connection was lost.

@@ -17,6 +17,8 @@ pub(crate) struct RateLimiter {
     /// Maximum number of arrivals that this shard sends.
     max_arrivals: u64,
     duration_ns: u64,
+    /// True until the end of the duration if the last arrival may be long before that end, as in a final pause.
+    awaits_end: bool,
     tick_ns: u64,
     max_backlog: u64,
     /// Index of the first arrival whose scheduled time has not been reached.
@@ -46,6 +48,8 @@ pub(crate) struct ShardLimits {
 impl RateLimiter {
     pub(crate) fn new(arrivals: Option<Arrivals>, limits: ShardLimits) -> Self {
         Self {
+            awaits_end: matches!(arrivals, Some(Arrivals::Variable(_)))
+                && limits.duration_ns < u64::MAX,
             arrivals,
             max_arrivals: limits.total,
             duration_ns: limits.duration_ns,
@@ -72,6 +76,7 @@ impl RateLimiter {
         let Some(arrivals) = &self.arrivals else {
             return;
         };
+        self.awaits_end &= now_ns < self.duration_ns;
         // With ticks, an arrival is released at the end of its tick.
         let now_ns = match self.tick_ns {
             0 => now_ns,
@@ -159,14 +164,14 @@ impl RateLimiter {
     }
 
     /// When the next arrival will be released. Returns `None` in a closed loop, after the last arrival, and while the
-    /// source has not provided the next time.
+    /// source has not provided the next time. Stages and Poisson arrivals end with a release at the end of the duration.
     pub(crate) fn next_release_ns(&self) -> Option<u64> {
         if self.next_index >= self.max_arrivals {
             return None;
         }
         let scheduled = self.arrivals.as_ref()?.scheduled_ns(self.next_index)?;
         if scheduled >= self.duration_ns {
-            return None;
+            return self.awaits_end.then_some(self.duration_ns);
         }
         let tick_end = match self.tick_ns {
             0 => scheduled,
@@ -190,9 +195,9 @@ impl RateLimiter {
         match &self.arrivals {
             None => false,
             Some(arrivals) => match arrivals.scheduled_ns(self.next_index) {
-                Some(scheduled) => scheduled >= self.duration_ns,
+                Some(scheduled) => scheduled >= self.duration_ns && !self.awaits_end,
                 None => match arrivals {
-                    Arrivals::Rate(_) => false,
+                    Arrivals::Rate(_) | Arrivals::Variable(_) => false,
                     Arrivals::Replay(replay) => replay.is_ended(),
                 },
             },

@@ -2,8 +2,10 @@
 
 use std::collections::VecDeque;
 
+use super::variable_rate::VariableRate;
+
 /// Maximum number of arrivals in a phase, so that the sums of its counters cannot overflow at any rate.
-const MAX_ARRIVALS: u64 = 1 << 62;
+pub(super) const MAX_ARRIVALS: u64 = 1 << 62;
 
 /// A shard's share of the arrivals of a phase. Arrival `i` belongs to client `i % clients`, so that each client gets
 /// the same number of requests, regardless of its shard.
@@ -33,7 +35,7 @@ impl ShardShare {
     }
 
     /// Converts the shard-local index of an arrival to its phase-wide index.
-    fn phase_index(&self, index: u64) -> u64 {
+    pub(super) fn phase_index(&self, index: u64) -> u64 {
         let client_count = self.shard_clients.len().max(1) as u64;
         let client = self
             .shard_clients
@@ -94,6 +96,7 @@ impl ConstantRate {
 #[derive(Debug)]
 pub(crate) enum Arrivals {
     Rate(ConstantRate),
+    Variable(VariableRate),
     Replay(Replay),
 }
 
@@ -157,6 +160,7 @@ impl Arrivals {
     pub(crate) fn scheduled_ns(&self, index: u64) -> Option<u64> {
         match self {
             Self::Rate(rate) => Some(rate.scheduled_ns(index)),
+            Self::Variable(rate) => Some(rate.scheduled_ns(index)),
             Self::Replay(replay) => replay.scheduled_ns(index),
         }
     }
@@ -165,6 +169,7 @@ impl Arrivals {
     pub(crate) fn count_until(&self, now_ns: u64) -> u64 {
         match self {
             Self::Rate(rate) => rate.count_until(now_ns),
+            Self::Variable(rate) => rate.count_until(now_ns),
             Self::Replay(replay) => replay.count_until(now_ns),
         }
     }

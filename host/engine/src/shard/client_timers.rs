@@ -2,6 +2,9 @@
 
 use std::{collections::BTreeSet, time::Instant};
 
+/// The timer for the end of the drain period. No client has this index.
+pub(crate) const DRAIN_TIMER: u32 = u32::MAX;
+
 /// The client timers of a phase.
 ///
 /// Nearly all timers are deadlines that never expire, so the queue is updated lazily: setting a later time leaves the
@@ -10,6 +13,7 @@ use std::{collections::BTreeSet, time::Instant};
 #[derive(Debug)]
 pub(crate) struct ClientTimers {
     queue: BTreeSet<(Instant, u32)>,
+    /// Indexed by [`slot`]. Grows when a client is added.
     clients: Vec<ClientTimer>,
 }
 
@@ -24,13 +28,17 @@ impl ClientTimers {
     pub(crate) fn new(clients: usize) -> Self {
         Self {
             queue: BTreeSet::new(),
-            clients: vec![ClientTimer::default(); clients],
+            clients: vec![ClientTimer::default(); clients + 1],
         }
     }
 
     /// Sets or clears a client's timer. Returns true if this timer is now the earliest.
     pub(crate) fn set(&mut self, client: u32, expires_at: Option<Instant>) -> bool {
-        let Some(timer) = self.clients.get_mut(client as usize) else {
+        if slot(client) >= self.clients.len() {
+            self.clients
+                .resize(slot(client) + 1, ClientTimer::default());
+        }
+        let Some(timer) = self.clients.get_mut(slot(client)) else {
             return false;
         };
         timer.expires_at = expires_at;
@@ -57,7 +65,7 @@ impl ClientTimers {
     pub(crate) fn pop_expired(&mut self, now: Instant) -> Option<u32> {
         while self.next_expiry().is_some_and(|instant| instant <= now) {
             let (_, client) = self.queue.pop_first()?;
-            let timer = self.clients.get_mut(client as usize)?;
+            let timer = self.clients.get_mut(slot(client))?;
             timer.queued_at = None;
             if timer.expires_at.is_some_and(|expires_at| expires_at <= now) {
                 timer.expires_at = None;
@@ -68,6 +76,11 @@ impl ClientTimers {
         }
         None
     }
+}
+
+/// The position of a timer: [`DRAIN_TIMER`] is first, followed by the clients.
+fn slot(client: u32) -> usize {
+    client.wrapping_add(1) as usize
 }
 
 #[cfg(test)]

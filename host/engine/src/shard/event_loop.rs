@@ -26,7 +26,7 @@ use super::{
     thread_cpu_time::ThreadTime,
 };
 use crate::{
-    config::{EngineConfig, Pacing, PhaseConfig, Target},
+    config::{ArrivalProcess, EngineConfig, Growth, Pacing, PhaseConfig, Target},
     histogram::TimeHistogram,
     measure::recorder::{RawMode, RecordKey, Recorder},
     net::{
@@ -39,6 +39,7 @@ use crate::{
         limiter::{RateLimiter, ShardLimits},
         schedule::{Arrivals, ConstantRate, Replay, ShardShare},
         timer::{Timer, reduce_timer_slack},
+        variable_rate::VariableRate,
     },
     request::{ShardContext, SourceError, SourceFactory},
     stop_signal::{StopSignal, StopState},
@@ -78,6 +79,17 @@ pub(crate) struct Assignment {
     /// Receives the common start time of all shards. The sender is dropped if a shard cannot start.
     pub(crate) start_time: oneshot::Receiver<Instant>,
     pub(crate) messages: std_mpsc::Sender<ShardMessage>,
+}
+
+impl Assignment {
+    /// The clients that exist at the start. If clients are added on demand, each connection starts with one client.
+    fn initial_clients(&self) -> &[u32] {
+        let is_fixed = self.phase_config.growth == Growth::Fixed;
+        let is_initial = |client: &u32| is_fixed || *client < self.config.conns;
+        self.clients
+            .split_at(self.clients.partition_point(is_initial))
+            .0
+    }
 }
 
 /// Messages from a shard to the engine during a phase.
@@ -230,6 +242,7 @@ async fn run_phase(mut assignment: Assignment, pool: &ConnectionPool) {
     pool.set_clients(None);
     read_coalescing::configure(Duration::ZERO, 1);
     let mut phase = phase.borrow_mut();
+    let concurrency = phase.release_connections();
     let flushed = phase.feed.flush_outcomes();
     let end_reason = match phase.take_failure().or(flushed.err()) {
         Some(error) => EndReason::Failed(error),
@@ -249,6 +262,7 @@ async fn run_phase(mut assignment: Assignment, pool: &ConnectionPool) {
         // Left empty: `Merger` sums it from the intervals.
         send_lag: TimeHistogram::default(),
         streams: phase.totals.streams.take_usage(),
+        concurrency,
     });
     let _ = assignment.messages.send(ShardMessage::Done {
         shard,
@@ -279,7 +293,7 @@ async fn drive(
     let interval = assignment.config.interval.max(MIN_INTERVAL);
     let mut next_interval = start + interval;
     let grace = match phase_config.pacing {
-        Pacing::OpenLoop { .. } => END_GRACE,
+        Pacing::OpenLoop { .. } | Pacing::Staged(_) => END_GRACE,
         Pacing::ClosedLoop => Duration::ZERO,
     };
     let mut end = phase_config
@@ -381,7 +395,7 @@ fn sending_period(phase: &Phase, phase_config: &PhaseConfig, end: Progress) -> (
         .min(phase_config.duration.map_or(u64::MAX, as_ns));
     let is_replay = phase.feed.owns_arrivals();
     match phase_config.pacing {
-        Pacing::OpenLoop { .. } if !is_replay => (closed, closed_ns),
+        Pacing::OpenLoop { .. } | Pacing::Staged(_) if !is_replay => (closed, closed_ns),
         // A burst: most responses arrived after the last request had been sent.
         _ if closed.finished < end.finished - closed.finished => {
             (end, phase.totals.last_response_ns)
@@ -442,14 +456,14 @@ async fn prepare(
         .total
         .map_or(u64::MAX, |total| share.count_in(total));
     let mut feed = Feed::new(source, path_prefix, total);
-    let prefetch = assignment.clients.len().min(MAX_PREFETCH);
+    let prefetch = assignment.initial_clients().len().min(MAX_PREFETCH);
     feed.refill()?;
     while feed.needs_refill(prefetch) {
         feed.refill()?;
     }
     let replay = feed.owns_arrivals().then(|| feed.fetch_first_burst());
     let replay = replay.transpose()?;
-    let connections = pool.connections_for(&assignment.clients).await;
+    let connections = pool.connections_for(assignment.initial_clients()).await;
     let connections = connections.map_err(|error| SourceError {
         code: "connect".to_owned(),
         message: error.to_string(),
@@ -483,8 +497,14 @@ fn build_rate_limiter(
     let arrivals = match phase_config.pacing {
         _ if replay.is_some() => replay.map(Arrivals::Replay),
         Pacing::ClosedLoop => None,
-        Pacing::OpenLoop { rate_per_sec } => {
+        Pacing::OpenLoop { rate_per_sec } if phase_config.arrivals == ArrivalProcess::Uniform => {
             Some(Arrivals::Rate(ConstantRate::new(rate_per_sec, share)))
+        }
+        Pacing::OpenLoop { .. } | Pacing::Staged(_) => {
+            let (pacing, process) = (phase_config.pacing.clone(), phase_config.arrivals);
+            Some(Arrivals::Variable(VariableRate::new(
+                pacing, process, share,
+            )))
         }
     };
     RateLimiter::new(arrivals, limits)

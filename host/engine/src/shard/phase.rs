@@ -13,6 +13,7 @@
 //! After a step of a workflow, `finish` sends the next step instead of claiming an arrival; see [`workflow`].
 
 mod arrival_dispatch;
+mod client_growth;
 mod clients;
 mod idle_sleep;
 mod record_outcome;
@@ -152,7 +153,7 @@ impl Phase {
             ..
         } = assignment;
         let recorder = Recorder::new(workload.templates.keys.len(), RawMode::from_config(config));
-        let clients = ClientPool::new(connections);
+        let clients = ClientPool::new(assignment, connections);
         let drain = DrainPeriod::new(config.drain, phase_config, start);
         Self {
             clock: PhaseClock::new(start),
@@ -161,8 +162,7 @@ impl Phase {
             feed: workload.feed,
             templates: workload.templates,
             pacer: PacerState::new(start),
-            // One timer for each client, and one for the end of the drain period.
-            timers: ClientTimers::new(clients.len() + 1),
+            timers: ClientTimers::new(clients.len()),
             clients,
             signals: Rc::default(),
             recorder: Box::new(recorder),

@@ -124,6 +124,8 @@ fn closed_loop(total: u64, clients: u32) -> PhaseConfig {
         duration: None,
         clients,
         max_retries: 0,
+        arrivals: Default::default(),
+        growth: Default::default(),
     }
 }
 

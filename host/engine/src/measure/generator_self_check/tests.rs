@@ -11,6 +11,8 @@ fn phase_config(pacing: Pacing) -> PhaseConfig {
         duration: Some(Duration::from_secs(10)),
         clients: 1,
         max_retries: 0,
+        arrivals: Default::default(),
+        growth: Default::default(),
     }
 }
 
@@ -37,6 +39,7 @@ fn result(counters: &[(&'static str, u64)], cpu: Duration, lag: Duration) -> Pha
             max_client_wait: Duration::ZERO,
             longest_gap: Duration::ZERO,
             send_lag,
+            concurrency: Default::default(),
             streams: StreamUsage::default(),
         }],
         raw: None,
@@ -260,7 +263,7 @@ fn http2_stream_wait_means_degraded_not_saturated_in_overload_or_closed_loop() {
             .into_iter()
             .collect();
         assert_eq!(
-            self_check(&result, &phase_config(pacing)).status,
+            self_check(&result, &phase_config(pacing.clone())).status,
             expected,
             "{pacing:?} {min_ms}"
         );

@@ -2,10 +2,14 @@
 
 use std::{collections::VecDeque, mem, rc::Rc, time::Instant};
 
-use super::{idle_sleep::ReadDelay, request_state::ActiveRequest};
-use crate::net::{
-    connection::{Connection, OpenStream},
-    in_flight_request::Completion,
+use super::{client_growth::ClientGrowth, idle_sleep::ReadDelay, request_state::ActiveRequest};
+use crate::{
+    net::{
+        connection::{Connection, OpenStream},
+        in_flight_request::Completion,
+    },
+    phase_result::Concurrency,
+    shard::event_loop::Assignment,
 };
 
 /// A client, which sends one request at a time.
@@ -15,6 +19,17 @@ pub(super) struct Client {
     pub(super) state: ClientState,
     /// When the client's last request ended.
     pub(super) idle_since_ns: u64,
+}
+
+impl Client {
+    fn new(connection: Rc<Connection>) -> Self {
+        Self {
+            connection,
+            request: None,
+            state: ClientState::Idle,
+            idle_since_ns: 0,
+        }
+    }
 }
 
 /// The state of a client.
@@ -54,20 +69,17 @@ pub(super) struct ClientPool {
     connections_in_use: u32,
     /// Number of requests being handled, for each [`ReadDelay`].
     by_read_delay: [u32; 3],
+    /// The highest value of `busy` so far.
+    peak_busy: u32,
+    /// `None` if the number of clients is fixed.
+    growth: Option<ClientGrowth>,
 }
 
 impl ClientPool {
     /// Creates one idle client for each entry of `connections`.
-    pub(super) fn new(connections: Vec<Rc<Connection>>) -> Self {
-        let clients: Vec<Client> = connections
-            .into_iter()
-            .map(|connection| Client {
-                connection,
-                request: None,
-                state: ClientState::Idle,
-                idle_since_ns: 0,
-            })
-            .collect();
+    pub(super) fn new(assignment: &Assignment, connections: Vec<Rc<Connection>>) -> Self {
+        let growth = ClientGrowth::new(assignment, &connections);
+        let clients: Vec<Client> = connections.into_iter().map(Client::new).collect();
         Self {
             idle: (0..clients.len() as u32).collect(),
             clients,
@@ -75,6 +87,8 @@ impl ClientPool {
             in_flight: 0,
             connections_in_use: 0,
             by_read_delay: [0; 3],
+            peak_busy: 0,
+            growth,
         }
     }
 
@@ -106,8 +120,10 @@ impl ClientPool {
         self.connections_in_use
     }
 
+    /// Number of clients that are idle, or can be added.
     pub(super) fn idle_count(&self) -> usize {
-        self.idle.len()
+        let max_clients = self.growth.as_ref().map_or(0, ClientGrowth::max_clients);
+        self.idle.len() + max_clients.saturating_sub(self.clients.len())
     }
 
     /// The client that has been idle for the longest time.
@@ -115,9 +131,29 @@ impl ClientPool {
         self.idle.front().copied()
     }
 
-    /// Removes the client that [`Self::peek_idle`] returns from the idle queue.
+    /// Removes the client that [`Self::peek_idle`] returns from the idle queue. A pool that may grow adds a client when
+    /// its last idle client is taken, so the next arrival never waits for a client.
     pub(super) fn pop_idle(&mut self) {
         self.idle.pop_front();
+        if self.idle.is_empty()
+            && let Some(growth) = &mut self.growth
+            && let Some(connection) = growth.connection_for(self.clients.len())
+        {
+            self.idle.push_back(self.clients.len() as u32);
+            self.clients.push(Client::new(connection));
+        }
+    }
+
+    /// Closes the connections that were added during the phase, and returns the concurrency that the phase needed.
+    pub(super) fn release_connections(&self) -> Concurrency {
+        let growth = self.growth.as_ref();
+        if let Some(growth) = growth {
+            growth.close_added_connections();
+        }
+        Concurrency {
+            clients: self.peak_busy,
+            connections: growth.map_or(0, ClientGrowth::connection_count) as u32,
+        }
     }
 
     pub(super) fn push_idle(&mut self, index: u32) {
@@ -130,6 +166,7 @@ impl ClientPool {
             let request = client.request.insert(request);
             self.by_read_delay[request.read_delay as usize] += 1;
             self.busy += 1;
+            self.peak_busy = self.peak_busy.max(self.busy);
         }
     }
 

@@ -12,7 +12,10 @@ use std::time::{Duration, Instant};
 
 use super::{ClientState, Phase, termination_state::Cutoff};
 use crate::{
-    net::in_flight_request::ExchangeEnd, request::SourceError, shard::drain_period::DrainPeriod,
+    net::in_flight_request::ExchangeEnd,
+    phase_result::Concurrency,
+    request::SourceError,
+    shard::{client_timers::DRAIN_TIMER, drain_period::DrainPeriod},
 };
 
 /// Time limit, at the end of a phase, for fetching the remaining arrival times that were scheduled before the end.
@@ -47,7 +50,7 @@ impl Phase {
     /// Starts or shortens the drain period.
     fn update_drain(&mut self, change: impl FnOnce(&mut DrainPeriod, Instant)) {
         change(&mut self.lifecycle.drain, Instant::now());
-        self.set_timer(self.clients.len() as u32, self.lifecycle.drain.end());
+        self.set_timer(DRAIN_TIMER, self.lifecycle.drain.end());
     }
 
     pub(in crate::shard) fn on_duration_elapsed(&mut self) {
@@ -101,6 +104,11 @@ impl Phase {
         self.stop();
         (0..self.clients.len() as u32)
             .for_each(|client_id| self.cancel_request(client_id, ExchangeEnd::Aborted));
+    }
+
+    /// Closes the connections that were added during the phase, and returns the concurrency that the phase needed.
+    pub(in crate::shard) fn release_connections(&self) -> Concurrency {
+        self.clients.release_connections()
     }
 
     /// Abandons the requests that are still in flight at the end of the drain period.
