@@ -3,6 +3,7 @@
 //! ```text
 //! report → conclusion, tiles, warnings ─────────────────────────────┐
 //!        → intervals_by_load → time_charts ─┬→ chart (SVG) ─────────┤
+//!        → rate_plan → ramp_charts ─────────┤                       │
 //!        → percentile_charts, breakdown ────┘                       │
 //!        → search, incident, comparison, history, network ──────────┼→ page (HTML, inline CSS and script)
 //!        → report_tables, user_table, workflow_tables ──────────────┘
@@ -22,6 +23,8 @@ mod intervals_by_load;
 mod network;
 mod page;
 mod percentile_charts;
+mod ramp_charts;
+mod rate_plan;
 mod report_tables;
 mod search;
 mod stalls;

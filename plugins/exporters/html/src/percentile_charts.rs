@@ -137,7 +137,7 @@ fn with_rates(line: Line, report: &Report, q: f64) -> Line {
     let mut phases: Vec<(f64, &Phase)> = report
         .phases
         .iter()
-        .filter(|phase| !phase.is_bulk())
+        .filter(|phase| !phase.is_bulk() && phase.setting("stages").is_none())
         .filter_map(|phase| Some((phase.setting("rate")?.parse().ok()?, phase)))
         .filter(|(rate, _)| *rate > 0.0)
         .collect();

@@ -2,6 +2,8 @@
 
 use kperf_sdk::report::{Interval, Report};
 
+use crate::rate_plan::RatePlan;
+
 /// An interval with less than this fraction of the median response count is part of a stall.
 const STALL_RATIO: f64 = 0.1;
 /// Phases with a lower median response count per interval are skipped, because an empty interval could be random
@@ -66,6 +68,19 @@ pub(crate) fn detect(report: &Report) -> Vec<Span> {
         if median < MIN_MEDIAN_RESPONSES {
             continue;
         }
+        let name = phase.first().map(|interval| &interval.phase);
+        let plan = report
+            .phases
+            .iter()
+            .find(|phase| Some(&phase.name) == name)
+            .and_then(RatePlan::from_phase);
+        // The low rates of a ramp are not stalls.
+        let expected = |interval: &Interval| {
+            let planned = plan
+                .as_ref()
+                .map(|plan| plan.count_in(plan.span_of(interval)) as u64);
+            median.min(planned.unwrap_or(median))
+        };
         // Skip the start of the phase, before the first responses have arrived.
         let mut indexed = phase.iter().enumerate();
         let active_intervals = indexed
@@ -76,7 +91,8 @@ pub(crate) fn detect(report: &Report) -> Vec<Span> {
             let seconds = interval.length_ns as f64 / 1e9;
             let has_pending_requests = count("intended") + count("in_flight") > 0;
             let is_stalled = has_pending_requests
-                && (response_count(interval) as f64) < STALL_RATIO * median as f64;
+                && expected(interval) >= MIN_MEDIAN_RESPONSES
+                && (response_count(interval) as f64) < STALL_RATIO * expected(interval) as f64;
             if !is_stalled || seconds < MIN_INTERVAL_SECONDS {
                 continue;
             }
@@ -87,7 +103,7 @@ pub(crate) fn detect(report: &Report) -> Vec<Span> {
                     // The stall started during the previous interval.
                     let previous = index.checked_sub(1).and_then(|index| phase.get(index));
                     let lead_seconds =
-                        previous.map_or(0.0, |interval| idle_seconds(interval, median));
+                        previous.map_or(0.0, |interval| idle_seconds(interval, expected(interval)));
                     let start = start - lead_seconds;
                     stalls.push(Span { start, end });
                 }

@@ -228,3 +228,25 @@ fn comparison_plots_confidence_intervals_and_overlays_runs() {
     let page = render_html(comparison, vec![run("before"), run("after")]);
     assert_contains(&page, &parts);
 }
+
+#[test]
+fn ramp_plots_latency_by_planned_rate_and_has_no_stall() {
+    let mut report = report_with(&[intervals("ramp", 0, &[2, 102, 200, 200, 150, 50, 1])]);
+    for (interval, ms) in report.intervals.iter_mut().zip([1, 2, 8, 8, 9, 3, 99]) {
+        interval.series[0].response_time = histogram(ms);
+        interval.counters.insert("intended".to_owned(), 1);
+    }
+    report.phases = vec![report::Phase {
+        name: "ramp".to_owned(),
+        settings: labels([("stages", "1s:2,1s:100,2s:100,2s:0"), ("runners", "2")]),
+        ..report::Phase::default()
+    }];
+    let charts = ramp_charts::latency_by_offered_rate(&report);
+    let line = |name: &str| {
+        let mut lines = charts[0].lines.iter();
+        lines.find(|line| line.name == name).unwrap().points.clone()
+    };
+    assert_eq!(line("p99"), [(2.0, 0.001), (102.0, 0.002), (200.0, 0.008)]);
+    assert_eq!(line("p99 after the peak"), [(50.0, 0.003), (150.0, 0.009)]);
+    assert_eq!(stalls::detect(&report), []);
+}
