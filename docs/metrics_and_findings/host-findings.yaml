@@ -19,7 +19,7 @@
     - code: self-check/clients-busy
       severity: [info]
       meaning: "A request waited 100 ms or more for an idle client."
-      fix: "Raise `--client`."
+      fix: "Raise `--client`. If clients are added on demand, set it above their limit."
     - code: self-check/dropped
       severity: [warning, error]
       meaning: "0.1% of the scheduled requests were never sent (error: 10%)."

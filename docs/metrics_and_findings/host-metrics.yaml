@@ -87,7 +87,7 @@
     - {name: resent, meaning: "Requests sent again because the server had not processed them."}
     - {name: stream_waits, in: [phase-counters, series-counters], meaning: "Requests that waited for an HTTP/2 stream."}
     - {name: feed_starved, meaning: "Sends for which the generator plugin had no request ready."}
-    - {name: unanswered, meaning: "Requests in flight at the last send."}
+    - {name: unanswered, meaning: "Requests in flight at the last send; with `stages` or Poisson arrivals, at the end of the duration."}
     - {name: unanswered_halfway, meaning: "Requests in flight after half of the duration."}
     - {name: given_up, meaning: "Requests abandoned at the end of the drain period."}
     - {name: goaways, meaning: "Connections that received a GOAWAY."}

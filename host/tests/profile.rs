@@ -104,7 +104,7 @@ fn example_profiles_are_valid() {
         assert!(resolved.warnings.is_empty(), "{}", path.display());
         count += 1;
     }
-    assert_eq!(count, 4);
+    assert!(count >= 5, "{count}");
 }
 
 fn one_spec(fields: &str) -> Profile {
@@ -137,7 +137,12 @@ fn flags_override_profile_with_single_spec() {
     let resolved = with_flags(profile, flags).unwrap();
     let phase = &resolved.phases[0];
     assert_eq!(
-        (phase.pacing, phase.total, phase.clients, phase.max_retries),
+        (
+            phase.pacing.clone(),
+            phase.total,
+            phase.clients,
+            phase.max_retries
+        ),
         (Pacing::new(7.5), None, 8, 9)
     );
     assert_eq!(phase.duration, Some(Duration::from_millis(1500)));

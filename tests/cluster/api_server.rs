@@ -6,6 +6,7 @@ mod authentication;
 mod outage;
 mod overload;
 mod pod_requests;
+mod ramp;
 mod request_kinds;
 mod server_metrics;
 

@@ -62,6 +62,7 @@ mod server_faults;
 mod server_metrics;
 mod shutdown;
 mod source_archive;
+mod stages;
 mod target_flags;
 mod terminal_sanitising;
 mod terminal_summary;

@@ -18,7 +18,7 @@ use std::{
 use kperf_cluster::Session;
 use kperf_engine::{
     StopSignal,
-    config::{EngineConfig, Pacing, PhaseConfig, Target},
+    config::{EngineConfig, Growth, PhaseConfig, Target},
     histogram::TimeHistogram,
     phase_result::{Interval, counter},
 };
@@ -330,9 +330,12 @@ fn phase_name(load: &str, spec: Option<&str>, index: usize, is_multi_phase: bool
 
 /// Scales a phase so that this process alone sends the combined load of `runners` runners.
 fn scale_by_runners(plan: &mut PhaseConfig, runners: u32) {
-    plan.pacing = Pacing::new(plan.pacing.rate_per_sec() * f64::from(runners));
+    plan.pacing = plan.pacing.scaled(f64::from(runners));
     plan.total = plan.total.map(|total| total.saturating_mul(runners.into()));
-    plan.clients = plan.clients.saturating_mul(runners);
+    // The limit for clients on demand applies to the process.
+    if plan.growth == Growth::Fixed {
+        plan.clients = plan.clients.saturating_mul(runners);
+    }
 }
 
 /// A load that this process sends.
@@ -444,6 +447,8 @@ fn to_second(interval: &Interval, epoch: Instant) -> Second {
 
 #[cfg(test)]
 mod tests {
+    use kperf_engine::config::Pacing;
+
     use super::*;
 
     #[test]

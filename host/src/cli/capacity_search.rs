@@ -375,6 +375,12 @@ impl SearchArgs {
             }
             prepared_run::read_profile(path, false, live)?
         };
+        if let Some(spec) = profile.specs.iter().find(|spec| !spec.stages.is_empty()) {
+            let location = profile.location(&format!("{}.stages", spec.path));
+            bail_usage!(
+                "{location}: a search sets the rate and the duration of each step itself; remove `stages`, or run the ramp with `kperf-host run`"
+            );
+        }
         // Validate the profile here, because errors from the plugin cannot include line numbers.
         let (_, phases) = prepared_run::check_profile(&profile, plugins)?;
         self.check_thresholds(&profile, &phases)?;

@@ -48,7 +48,8 @@ pub struct LoadArgs {
     pub conns: Option<u32>,
     /// Concurrent clients.
     ///
-    /// Client i uses connection i mod conns. Defaults to the value in the profile, or 1.
+    /// Client i uses connection i mod conns. Defaults to the value in the profile, or 1. An open loop with stages, arrivals,
+    /// request or steps adds clients on demand by default.
     #[arg(long, aliases = ["clients", "concurrency", "vus"], value_name = "N")]
     pub client: Option<u32>,
     /// Response content type to request in the Accept header.

@@ -15,6 +15,7 @@ mod request_kind;
 mod runner_group_spec;
 mod serialize;
 mod source_map;
+mod stages;
 mod yaml_document;
 mod yaml_fields;
 
@@ -24,10 +25,11 @@ use std::{
 };
 
 pub use diagnostic::{KeyError, Problem, ProfileError};
-pub use flags_and_defaults::{MAX_CLIENTS, MAX_CONNS, ResolvedProfile};
+pub use flags_and_defaults::{MAX_AUTO_CLIENTS, MAX_CLIENTS, MAX_CONNS, ResolvedProfile};
 use http::HeaderValue;
 use jiff::SignedDuration;
 use kperf_cluster::access::grant::Grant;
+use kperf_engine::config::{ArrivalProcess, Stage};
 use kperf_text::file::{self, Kind};
 pub use parse::{PROFILE_KEYS, SPEC_KEYS};
 pub use request_entry::{REQUEST_PLUGIN, request_keys};
@@ -36,6 +38,7 @@ pub use runner_group_spec::{
     GROUP_KEYS, GroupFile, MAX_REPORT_PARTS, MAX_RUNNERS, parse_group, read_group,
 };
 use serde_json::Value;
+pub use stages::{MAX_STAGES, STAGE_KEYS, arrivals_name};
 use yaml_document::Document;
 pub use yaml_document::{from_yaml, yaml_to_json};
 
@@ -116,8 +119,12 @@ pub struct LoadSpec {
     pub name: Option<String>,
     /// The user to impersonate, as with `kubectl --as`.
     pub user: Option<String>,
-    /// Requests per second; 0 = closed loop.
+    /// Requests per second; 0 = closed loop. With `stages`, the rate at the start.
     pub rate: Option<f64>,
+    /// Linear ramps of the rate. Not part of kperf's format.
+    pub stages: Vec<Stage>,
+    /// Not part of kperf's format.
+    pub arrivals: Option<ArrivalProcess>,
     /// Total number of requests.
     pub total: Option<i64>,
     /// How long to send requests. Files give it in whole seconds.
@@ -135,6 +142,16 @@ pub struct LoadSpec {
 }
 
 impl LoadSpec {
+    /// Returns whether the spec has `stages` or `arrivals`.
+    pub fn shapes_arrivals(&self) -> bool {
+        !self.stages.is_empty() || self.arrivals.is_some()
+    }
+
+    /// Returns whether the spec has keys that exempt it from kperf's defaults for clients, connections and later specs.
+    fn extends_kperf(&self) -> bool {
+        self.shapes_arrivals() || self.uses_iteration_keys()
+    }
+
     /// Returns whether an entry has `request` or `steps`. kperf cannot read such a spec.
     pub fn uses_iteration_keys(&self) -> bool {
         self.entries.iter().any(|entry| entry.form.is_iteration())

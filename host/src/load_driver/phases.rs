@@ -12,14 +12,14 @@ use anyhow::{Context as _, anyhow};
 use kperf_cluster::access::authorization_gate::Gate;
 use kperf_engine::{
     ConnectError, Engine, StopSignal,
-    config::{EngineConfig, PhaseConfig, Protocol, Target},
+    config::{ArrivalProcess, EngineConfig, Growth, Pacing, PhaseConfig, Protocol, Target},
     measure::self_check,
-    phase_result::Interval,
+    phase_result::{Interval, PhaseResult},
 };
 use kperf_results::report_builder::MeasuredPhase;
 
 use crate::{
-    input::profile::ContentType,
+    input::profile::{ContentType, arrivals_name},
     load_driver::generator_request_source::{self, PhaseContext, WeightedGenerator},
     process::exit_code::{Exit, ExitError, OrExit as _},
     server_metrics::request_labels::{self, SeriesClasses},
@@ -100,6 +100,7 @@ impl PhaseRunner {
             choose_shards(config.shards, config.conns, phases, in_process_server);
         check_instances(phases, shards)?;
         config.shards = Some(shards);
+        config.conns = config.conns.max(shards);
         let mut engine = connect(target, &config, stop, description)?;
         if config.protocol == Protocol::Http2
             && engine
@@ -199,7 +200,7 @@ impl PhaseRunner {
         stop: &StopSignal,
         listener: &mut dyn PhaseListener,
     ) -> MeasuredPhase {
-        let phase_config = &phase.config;
+        let phase_config = &self.with_seed(&phase.config);
         let mut factory = generator_request_source::factory(
             phase.generators.clone(),
             PhaseContext {
@@ -223,13 +224,22 @@ impl PhaseRunner {
                     listener.on_interval(phase_config, interval);
                 });
         let health = self_check(&result, phase_config, self.config.tick);
-        let settings = self.settings(phase_config, result.is_replay);
+        let settings = self.settings(phase_config, &result);
         let measured = MeasuredPhase::new(&result, &settings, &health);
         listener.on_end(&measured);
         measured
     }
 
-    fn settings(&self, phase: &PhaseConfig, is_replay: bool) -> Vec<(String, String)> {
+    /// Gives the Poisson arrivals of each phase their own seed. The run's seed occupies only the low 53 bits.
+    fn with_seed(&self, phase: &PhaseConfig) -> PhaseConfig {
+        let mut phase = phase.clone();
+        if let ArrivalProcess::Poisson { seed } = &mut phase.arrivals {
+            *seed = self.seed ^ u64::from(self.phase_count).reverse_bits();
+        }
+        phase
+    }
+
+    fn settings(&self, phase: &PhaseConfig, result: &PhaseResult) -> Vec<(String, String)> {
         let config = &self.config;
         let format_time = |duration: Duration| {
             kperf_text::time(u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX))
@@ -240,10 +250,10 @@ impl PhaseRunner {
         let mut settings = vec![
             (
                 "rate",
-                if is_replay {
+                if result.is_replay {
                     "replay".to_owned()
                 } else {
-                    phase.pacing.rate_per_sec().to_string()
+                    phase.pacing.peak_rate().to_string()
                 },
             ),
             ("conns", config.conns.to_string()),
@@ -292,6 +302,17 @@ impl PhaseRunner {
         }
         if let Some(duration) = phase.duration {
             settings.push(("duration_ns", duration.as_nanos().to_string()));
+        }
+        if let Pacing::Staged(stages) = &phase.pacing {
+            settings.push(("stages", stages.to_string()));
+        }
+        if phase.arrivals != ArrivalProcess::Uniform {
+            settings.push(("arrivals", arrivals_name(phase.arrivals).to_owned()));
+        }
+        if phase.growth != Growth::Fixed {
+            let peak = result.concurrency();
+            settings.push(("peak_clients", peak.clients.to_string()));
+            settings.push(("peak_conns", peak.connections.to_string()));
         }
         if let Some(drain) = config.drain {
             settings.push(("drain", format_time(drain)));

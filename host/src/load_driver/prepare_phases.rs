@@ -49,9 +49,21 @@ pub fn prepare_phases(
             ))
             .or_exit(Exit::Usage);
         }
+        if let Some(entry) = self_scheduled.filter(|_| spec.shapes_arrivals()) {
+            let (location, name) = (&entry.location, &entry.plugin.info().name);
+            return Err(anyhow!(
+                "{location}: plugin `{name}` schedules its own requests; remove `stages` and `arrivals` from this spec"
+            ))
+            .or_exit(Exit::Usage);
+        }
+        // A warm-up sends the beginning of the stages, and cannot outlast them.
+        let max_warm_up = config.duration.filter(|_| !spec.stages.is_empty());
+        let warm_up = profile
+            .warm_up
+            .map(|warm_up| warm_up.min(max_warm_up.unwrap_or(warm_up)));
         phases.push(PreparedPhase {
             config: config.clone(),
-            warm_up: profile.warm_up.filter(|_| phases.is_empty()),
+            warm_up: warm_up.filter(|_| phases.is_empty()),
             generators,
         });
     }

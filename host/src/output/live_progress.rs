@@ -5,7 +5,7 @@ use std::{fmt::Display, time::Duration};
 
 use kperf_cluster::server_metrics::BoundSide;
 use kperf_engine::{
-    config::PhaseConfig,
+    config::{Pacing, PhaseConfig},
     histogram::TimeHistogram,
     phase_result::{Interval, Series, counter},
 };
@@ -145,6 +145,14 @@ impl LiveView {
             return;
         }
         let mut text = format!("{rate:>9.0}/s");
+        if let Pacing::Staged(stages) = &phase.pacing {
+            let planned =
+                stages.count_by(self.elapsed) - stages.count_by(self.elapsed - interval.length);
+            text.push_str(&format!(
+                "  plan {:>5.0}/s",
+                planned / interval.length.as_secs_f64().max(1e-9)
+            ));
+        }
         for (name, q) in [("p50", 0.5), ("p99", 0.99), ("max", 1.0)] {
             if let Some(ns) = response_time.quantile(q) {
                 text.push_str(&format!("  {name} {:>7}", time(ns)));

@@ -43,7 +43,7 @@ pub(super) fn definitions() -> Map<String, Value> {
     }
     let mut spec = profile_schema::spec();
     let spec_keys = spec["properties"].as_object_mut().unwrap();
-    spec_keys.retain(|key, _| !["duration", "total"].contains(&key.as_str()));
+    spec_keys.retain(|key, _| !["duration", "total", "stages"].contains(&key.as_str()));
 
     let mut load = with_name(spec.clone());
     load["properties"]["limits"] = strings(

@@ -4,8 +4,9 @@
 use std::collections::BTreeSet;
 
 use kperf_host::input::profile::{
-    ContentType, GROUP_KEYS, MAX_CLIENTS, MAX_CONNS, MAX_REPORT_PARTS, MAX_RUNNERS, PROFILE_KEYS,
-    REQUEST_KINDS, RequestKind, SPEC_KEYS, request_keys,
+    ContentType, GROUP_KEYS, MAX_AUTO_CLIENTS, MAX_CLIENTS, MAX_CONNS, MAX_REPORT_PARTS,
+    MAX_RUNNERS, MAX_STAGES, PROFILE_KEYS, REQUEST_KINDS, RequestKind, SPEC_KEYS, STAGE_KEYS,
+    request_keys,
 };
 use serde_json::{Map, Value, json};
 
@@ -77,6 +78,20 @@ pub(super) fn profile() -> Value {
     schema
 }
 
+fn stage() -> Value {
+    let properties = json!({
+        "duration": {
+            "type": ["number", "string"], "pattern": DURATION, "minimum": 0,
+            "description": "Length of the stage, in seconds or with a unit (`30s`). 0 jumps to the rate.",
+        },
+        "rate": {
+            "type": ["number", "string"], "pattern": RATE, "minimum": 0,
+            "description": "The rate at the end of the stage. Nothing is sent while the rate is 0.",
+        },
+    });
+    mapping(STAGE_KEYS, STAGE_KEYS, properties)
+}
+
 pub(super) fn spec() -> Value {
     let properties = json!({
         "name": {
@@ -86,7 +101,15 @@ pub(super) fn spec() -> Value {
         "as": {"type": "string", "description": "User to impersonate, as with `kubectl --as`."},
         "rate": {
             "type": ["number", "string"], "pattern": RATE, "minimum": 0, "default": 0,
-            "description": "Requests per second (QPS), from 1e-9 to 1e15, or a rate with a unit (`100/s`, `600/m`). 0 is a closed loop: each client sends as fast as it can.",
+            "description": "Requests per second (QPS), from 1e-9 to 1e15, or a rate with a unit (`100/s`, `600/m`). 0 is a closed loop: each client sends as fast as it can. With `stages`, the rate at the start.",
+        },
+        "stages": {
+            "type": "array", "items": stage(), "minItems": 1, "maxItems": MAX_STAGES,
+            "description": "Linear ramps of an open loop, each from the previous rate. Excludes `total` and `duration`.",
+        },
+        "arrivals": {
+            "enum": ["uniform", "poisson"], "default": "uniform",
+            "description": "How an open loop spaces its requests: evenly, or with random, exponentially distributed gaps.",
         },
         "total": {
             "type": "integer", "minimum": 0,
@@ -98,11 +121,11 @@ pub(super) fn spec() -> Value {
         },
         "conns": {
             "type": "integer", "minimum": 0, "maximum": MAX_CONNS, "default": 1,
-            "description": "Number of connections. 0 selects the default.",
+            "description": "Number of connections. 0 selects the default. If clients are added on demand, so are connections by default.",
         },
         "client": {
             "type": "integer", "minimum": 0, "maximum": MAX_CLIENTS, "default": 1,
-            "description": "Number of concurrent clients, each with one request in flight. 0 selects the default.",
+            "description": format!("Number of concurrent clients, each with one request in flight. 0 selects the default. An open loop with `stages`, `arrivals`, `request` or `steps` adds up to {MAX_AUTO_CLIENTS} clients on demand by default."),
         },
         "contentType": {
             "enum": ContentType::ALL.map(ContentType::as_str), "default": "json",

@@ -82,7 +82,8 @@ impl Stages {
     }
 
     /// The integral of the rate over the first `elapsed` of the phase.
-    pub(crate) fn count_by(&self, elapsed: Duration) -> f64 {
+    #[must_use]
+    pub fn count_by(&self, elapsed: Duration) -> f64 {
         let elapsed_ns = as_ns(elapsed);
         let index = self
             .segments

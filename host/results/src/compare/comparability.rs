@@ -7,8 +7,10 @@ use kperf_report::{Finding, Phase, Report, Severity};
 use super::metric_extraction::loads;
 
 /// Settings of a phase that the user chooses. All other settings are derived from these.
-const SETTINGS: [&str; 11] = [
+const SETTINGS: [&str; 13] = [
     "rate",
+    "stages",
+    "arrivals",
     "total",
     "duration_ns",
     "conns",

@@ -9,10 +9,21 @@ use kperf_report::{Labels, Phase, Report};
 use super::metadata::MergedLabels;
 
 /// Settings that are summed over runners: ten runners at 100 req/s give 1 000 req/s.
-const SUMMED_SETTINGS: [&str; 6] = ["rate", "total", "conns", "clients", "shards", "max_backlog"];
-/// Settings that must be equal for all runners. For summed settings, the per-runner value is compared.
-const MATCHED_SETTINGS: [&str; 9] = [
+const SUMMED_SETTINGS: [&str; 8] = [
     "rate",
+    "total",
+    "conns",
+    "clients",
+    "peak_conns",
+    "peak_clients",
+    "shards",
+    "max_backlog",
+];
+/// Settings that must be equal for all runners. For summed settings, the per-runner value is compared.
+const MATCHED_SETTINGS: [&str; 11] = [
+    "rate",
+    "stages",
+    "arrivals",
     "total",
     "duration_ns",
     "conns",

@@ -65,10 +65,24 @@ pub(super) fn setup_fields(report: &Report, verbose: bool) -> Vec<Field> {
             number_format::group_digits(rate)
         ),
     };
-    let (clients, connections) = (count("clients", "client"), count("conns", "connection"));
+    let shape = load.setting("stages").map_or("", |_| "stages up to ");
+    let arrivals = match load.setting("arrivals") {
+        Some("poisson") => ", Poisson arrivals",
+        _ => "",
+    };
+    let (clients, connections) = match load.setting("peak_clients") {
+        Some(_) => (
+            format!("peak of {}", count("peak_clients", "client")),
+            count("peak_conns", "connection"),
+        ),
+        None => (count("clients", "client"), count("conns", "connection")),
+    };
     let mut fields = vec![Field::new(
         "Load",
-        format!("{pacing}, {clients}, {connections}, {}", setting("http")),
+        format!(
+            "{shape}{pacing}{arrivals}, {clients}, {connections}, {}",
+            setting("http")
+        ),
     )];
     if let [series] = load.series.as_slice() {
         fields.push(Field::new("", &series.name));

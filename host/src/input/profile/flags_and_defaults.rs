@@ -2,11 +2,11 @@
 //!
 //! The rules are those of kperf's runner. Defaults apply only to the first spec, so later specs must be complete.
 //! Connections, content type and HTTP version come from the first spec. Flags are only allowed if there is a single
-//! spec.
+//! spec. A spec with `stages`, `arrivals`, `request` or `steps` always gets defaults, and adds clients on demand.
 
 use std::{ops::RangeInclusive, time::Duration};
 
-use kperf_engine::config::{EngineConfig, Pacing, PhaseConfig, Protocol};
+use kperf_engine::config::{EngineConfig, Growth, Pacing, PhaseConfig, Protocol};
 
 use super::{
     ContentType, LoadSpec, Profile,
@@ -22,12 +22,14 @@ const DEFAULT_TOTAL: i64 = 1000;
 pub const MAX_CONNS: u32 = 100_000;
 /// Maximum number of clients per spec.
 pub const MAX_CLIENTS: u32 = 1_000_000;
+/// Maximum number of clients that are added on demand.
+pub const MAX_AUTO_CLIENTS: u32 = 10_000;
 
 /// Valid open-loop rates, in requests per second. Below this range, the time between two requests exceeds 30 years.
 /// Above it, the counter of scheduled requests reaches its limit within about an hour.
-const RATE_RANGE: RangeInclusive<f64> = 1e-9..=1e15;
+pub(super) const RATE_RANGE: RangeInclusive<f64> = 1e-9..=1e15;
 /// Maximum duration of a spec, the same as for flags. Adding it to an instant cannot overflow.
-const MAX_DURATION: Duration = Duration::from_secs(100 * 365 * 24 * 3600);
+pub(super) const MAX_DURATION: Duration = Duration::from_secs(100 * 365 * 24 * 3600);
 
 /// A profile with all flags and defaults applied.
 #[derive(Clone, Debug)]
@@ -134,7 +136,21 @@ impl Resolver<'_> {
             );
             self.add_problem(spec, "rate", flags.rate.is_some(), message);
         }
-        let (total, duration) = self.total_and_duration(spec);
+        let (pacing, total, duration) = match self.profile.resolve_stages(spec, &mut self.problems)
+        {
+            Some(stages) => {
+                let duration = stages.duration().min(MAX_DURATION);
+                (Pacing::Staged(stages), None, Some(duration))
+            }
+            None => {
+                let (total, duration) = self.total_and_duration(spec);
+                (Pacing::new(rate), total, duration)
+            }
+        };
+        if spec.arrivals.is_some() && !pacing.is_open_loop() {
+            let message = "requires an open loop; set `rate` or `stages`, or remove `arrivals`";
+            self.add_problem(spec, "arrivals", false, message.into());
+        }
         if let Some(duration) = duration.filter(|duration| *duration > MAX_DURATION) {
             let message = format!(
                 "duration must be at most 100 years, but is {} s",
@@ -142,8 +158,12 @@ impl Resolver<'_> {
             );
             self.add_problem(spec, "duration", flags.duration.is_some(), message);
         }
-        let clients = self.count(spec, "client", (flags.client, spec.client), MAX_CLIENTS);
-        if !self.is_first && spec.content_type.is_none() {
+        let growth = self.growth(spec, &pacing);
+        let clients = match growth {
+            Growth::Fixed => self.count(spec, "client", (flags.client, spec.client), MAX_CLIENTS),
+            Growth::Clients | Growth::ClientsAndConnections => MAX_AUTO_CLIENTS,
+        };
+        if !self.has_defaults(spec) && spec.content_type.is_none() {
             self.add_problem(
                 spec,
                 "contentType",
@@ -154,11 +174,32 @@ impl Resolver<'_> {
         let max_retries = flags.max_retries.or(spec.max_retries).unwrap_or(0).max(0);
         PhaseConfig {
             name,
-            pacing: Pacing::new(rate),
+            pacing,
+            arrivals: spec.arrivals.unwrap_or_default(),
             total,
             duration,
             clients,
+            growth,
             max_retries: u32::try_from(max_retries).unwrap_or(u32::MAX),
+        }
+    }
+
+    fn has_defaults(&self, spec: &LoadSpec) -> bool {
+        self.is_first || spec.extends_kperf()
+    }
+
+    /// Determines what is added on demand. The connections are those of the first spec.
+    fn growth(&self, spec: &LoadSpec, pacing: &Pacing) -> Growth {
+        let Profile { flags, specs, .. } = self.profile;
+        let is_set = |flag: Option<i64>, key: Option<i64>| {
+            flag.is_some() || key.is_some_and(|count| count != 0)
+        };
+        if !spec.extends_kperf() || !pacing.is_open_loop() || is_set(flags.client, spec.client) {
+            Growth::Fixed
+        } else if is_set(flags.conns, specs.first().and_then(|first| first.conns)) {
+            Growth::Clients
+        } else {
+            Growth::ClientsAndConnections
         }
     }
 
@@ -168,7 +209,11 @@ impl Resolver<'_> {
         let first_rate = self.profile.specs.first().map_or(0.0, rate);
         let max_rate = first_rate * f64::from(conns);
         let is_slower = rate(spec) > max_rate || rate(spec) == 0.0;
-        if !self.is_first && first_rate > 0.0 && is_slower {
+        if !self.is_first
+            && first_rate > 0.0
+            && is_slower
+            && !self.profile.specs.iter().any(LoadSpec::extends_kperf)
+        {
             let message = format!(
                 "unlike kperf-host, kperf would send at most {max_rate} req/s for this spec, because kperf limits each connection to the rate of the first spec \
                  (conns: {conns})"
@@ -225,7 +270,7 @@ impl Resolver<'_> {
     ) -> u32 {
         let value = match (flag, from_spec.unwrap_or(0)) {
             (Some(value), _) => value,
-            (None, 0) if self.is_first => 1,
+            (None, 0) if self.has_defaults(spec) => 1,
             (None, value) => value,
         };
         if value <= 0 {

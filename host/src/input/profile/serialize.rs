@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use kperf_engine::config::PhaseConfig;
+use kperf_engine::config::{Growth, Pacing, PhaseConfig};
 use serde_yaml::{Mapping, Value as Yaml};
 
-use super::{EntryForm, LoadSpec, Profile, RequestSpec, ResolvedProfile};
+use super::{EntryForm, LoadSpec, Profile, RequestSpec, ResolvedProfile, arrivals_name};
 use crate::input::status_pattern::StatusPattern;
 
 impl Profile {
@@ -32,7 +32,8 @@ impl Profile {
             .specs
             .iter()
             .zip(&resolved.phases)
-            .map(|(spec, phase)| write_spec(resolved, spec, phase))
+            .enumerate()
+            .map(|(index, (spec, phase))| write_spec(resolved, index == 0, spec, phase))
             .collect::<Result<_, _>>()?;
         top.insert("specs".into(), Yaml::Sequence(specs));
         serde_yaml::to_string(&Yaml::Mapping(top))
@@ -41,6 +42,7 @@ impl Profile {
 
 fn write_spec(
     resolved: &ResolvedProfile,
+    is_first: bool,
     spec: &LoadSpec,
     phase: &PhaseConfig,
 ) -> Result<Yaml, serde_yaml::Error> {
@@ -50,15 +52,15 @@ fn write_spec(
             map.insert(key.into(), text.clone().into());
         }
     }
-    map.insert("rate".into(), phase.pacing.rate_per_sec().into());
-    if let Some(total) = phase.total {
-        map.insert("total".into(), total.into());
+    write_schedule(&mut map, spec, phase);
+    // Clients and connections are added on demand only if their keys are missing.
+    let adds_connections = |phase: &PhaseConfig| phase.growth == Growth::ClientsAndConnections;
+    if !(adds_connections(phase) || is_first && resolved.phases.iter().any(adds_connections)) {
+        map.insert("conns".into(), resolved.conns.into());
     }
-    if let Some(duration) = phase.duration {
-        map.insert("duration".into(), write_duration(duration));
+    if phase.growth == Growth::Fixed {
+        map.insert("client".into(), phase.clients.into());
     }
-    map.insert("conns".into(), resolved.conns.into());
-    map.insert("client".into(), phase.clients.into());
     map.insert("contentType".into(), resolved.content_type.as_str().into());
     map.insert("disableHTTP2".into(), resolved.disable_http2.into());
     map.insert("maxRetries".into(), phase.max_retries.into());
@@ -69,6 +71,31 @@ fn write_spec(
         .collect::<Result<_, _>>()?;
     map.insert("requests".into(), Yaml::Sequence(requests));
     Ok(Yaml::Mapping(map))
+}
+
+/// Writes the keys that determine the send times.
+fn write_schedule(map: &mut Mapping, spec: &LoadSpec, phase: &PhaseConfig) {
+    if matches!(phase.pacing, Pacing::Staged(_)) {
+        let stages = spec.stages.iter().map(|stage| {
+            let mut map = Mapping::new();
+            map.insert("duration".into(), write_duration(stage.duration));
+            map.insert("rate".into(), stage.rate_per_sec.into());
+            Yaml::Mapping(map)
+        });
+        map.insert("rate".into(), spec.rate.unwrap_or(0.0).into());
+        map.insert("stages".into(), Yaml::Sequence(stages.collect()));
+    } else {
+        map.insert("rate".into(), phase.pacing.peak_rate().into());
+        if let Some(total) = phase.total {
+            map.insert("total".into(), total.into());
+        }
+        if let Some(duration) = phase.duration {
+            map.insert("duration".into(), write_duration(duration));
+        }
+    }
+    if let Some(arrivals) = spec.arrivals {
+        map.insert("arrivals".into(), arrivals_name(arrivals).into());
+    }
 }
 
 /// Whole seconds are written as an integer, which is the only form that kperf reads.

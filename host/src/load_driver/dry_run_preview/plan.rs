@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use kperf_cluster::run_preview::Intents;
-use kperf_engine::config::Pacing;
+use kperf_engine::config::{ArrivalProcess, Growth, Pacing};
 
 use super::{request_sampling::Sample, truncated};
 use crate::load_driver::phases::PreparedPhase;
@@ -46,7 +46,11 @@ fn format_phase(phase: &PreparedPhase, samples: &[Sample]) -> Vec<String> {
             .warm_up
             .map(|warm_up| field("warm-up", &seconds(warm_up))),
     );
-    lines.push(field("clients", &phase.config.clients.to_string()));
+    let clients = match phase.config.growth {
+        Growth::Fixed => phase.config.clients.to_string(),
+        _ => format!("on demand, at most {}", phase.config.clients),
+    };
+    lines.push(field("clients", &clients));
     let total_shares: f64 = phase
         .generators
         .iter()
@@ -72,7 +76,20 @@ fn format_phase(phase: &PreparedPhase, samples: &[Sample]) -> Vec<String> {
 /// Requests, rate and duration of a phase that the host paces.
 fn describe_paced(phase: &PreparedPhase) -> [String; 3] {
     let config = &phase.config;
-    match config.pacing {
+    let (about, arrivals) = match (config.arrivals, config.total) {
+        (ArrivalProcess::Uniform, _) => ("", ""),
+        (ArrivalProcess::Poisson { .. }, None) => ("about ", ", Poisson arrivals"),
+        (ArrivalProcess::Poisson { .. }, Some(_)) => ("", ", Poisson arrivals"),
+    };
+    match &config.pacing {
+        Pacing::Staged(stages) => [
+            format!("{about}{:.0}", stages.count_by(stages.duration())),
+            format!(
+                "stages up to {} req/s, open loop{arrivals}",
+                stages.peak_rate()
+            ),
+            seconds(stages.duration()),
+        ],
         Pacing::OpenLoop { rate_per_sec } => {
             let by_time = config
                 .duration
@@ -81,8 +98,10 @@ fn describe_paced(phase: &PreparedPhase) -> [String; 3] {
             let requests = by_time.into_iter().chain(by_total).reduce(f64::min);
             let unlimited = || "unlimited".to_owned();
             [
-                requests.map_or_else(unlimited, |requests| format!("{:.0}", requests.ceil())),
-                format!("{rate_per_sec} req/s, open loop"),
+                requests.map_or_else(unlimited, |requests| {
+                    format!("{about}{:.0}", requests.ceil())
+                }),
+                format!("{rate_per_sec} req/s, open loop{arrivals}"),
                 requests.map_or_else(unlimited, |requests| {
                     kperf_text::seconds(requests / rate_per_sec)
                 }),

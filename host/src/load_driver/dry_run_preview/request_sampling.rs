@@ -10,7 +10,10 @@ use kperf_cluster::{
     access::authorization_gate::{Access, Gate},
     run_preview::Intents,
 };
-use kperf_engine::request::{Batch, ExchangeKind, Outcomes, ShardContext, Source, SourceError};
+use kperf_engine::{
+    config::ArrivalProcess,
+    request::{Batch, ExchangeKind, Outcomes, ShardContext, Source, SourceError},
+};
 use tracing::subscriber::NoSubscriber;
 
 use crate::{
@@ -220,11 +223,12 @@ impl Sampler<'_> {
         if self.phase.warm_up.is_some() {
             return u64::MAX;
         }
-        let rate = config.pacing.rate_per_sec();
+        // The number of Poisson arrivals has no upper bound.
+        let is_exact = config.pacing.is_open_loop() && config.arrivals == ArrivalProcess::Uniform;
         let paced = config
             .duration
-            .filter(|_| rate > 0.0 && !is_scheduled)
-            .map(|duration| (rate * duration.as_secs_f64()).ceil() as u64);
+            .filter(|_| is_exact && !is_scheduled)
+            .map(|duration| config.pacing.count_by(duration).ceil() as u64);
         paced
             .into_iter()
             .chain(config.total)

@@ -4,13 +4,14 @@
 use std::{fs, num::NonZero};
 
 use anyhow::anyhow;
-use kperf_engine::config::Pacing;
+use kperf_engine::config::{Growth, Pacing};
 use kperf_runtime::Plugin;
 
 use super::PreparedPhase;
 use crate::process::exit_code::{Exit, ExitError};
 
-/// Returns the number of sending threads, and the reason for that number.
+/// Returns the number of sending threads, and the reason for that number. The number exceeds `conns` only if all phases
+/// open connections on demand.
 #[must_use]
 pub fn choose_shards(
     requested: Option<u32>,
@@ -20,7 +21,15 @@ pub fn choose_shards(
 ) -> (u32, String) {
     /// The request rate per shard, in req/s. A conservative guess, not a measured limit.
     const RATE_PER_SHARD: f64 = 10_000.0;
-    let conns = conns.max(1);
+    /// Limits the threads of a load that sets no number of connections.
+    const MAX_AUTO_CONNS: u32 = 256;
+    let adds_connections =
+        |phase: &PreparedPhase| phase.config.growth == Growth::ClientsAndConnections;
+    let conns = if !phases.is_empty() && phases.iter().all(adds_connections) {
+        conns.max(MAX_AUTO_CONNS)
+    } else {
+        conns.max(1)
+    };
     let mut entries = phases.iter().flat_map(|phase| &phase.generators);
     if let Some(entry) = entries.find(|entry| !supports_sharding(&entry.plugin)) {
         let reason = format!("{} schedules its own requests", entry.plugin.info().name);
@@ -42,9 +51,7 @@ pub fn choose_shards(
         cores
     };
     let usable = u32::try_from(usable).unwrap_or(1);
-    let rates = phases
-        .iter()
-        .map(|phase| phase.config.pacing.rate_per_sec());
+    let rates = phases.iter().map(|phase| phase.config.pacing.peak_rate());
     let max_rate = rates.fold(0.0, f64::max);
     let is_closed = |phase: &PreparedPhase| phase.config.pacing == Pacing::ClosedLoop;
     let by_rate = if phases.iter().any(is_closed) {

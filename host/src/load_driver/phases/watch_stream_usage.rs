@@ -9,7 +9,7 @@ use std::{
 };
 
 use kperf_engine::{
-    config::{Pacing, PhaseConfig},
+    config::{Growth, PhaseConfig},
     request::{ExchangeKind, Source},
     weighted_mix::Mix,
 };
@@ -26,8 +26,9 @@ const BATCH_SIZE: u32 = 256;
 /// Returns a warning if a request of the phase will be scheduled while held watches occupy all streams.
 pub(super) fn warning(phase: &PreparedPhase, conns: u32, max_streams: u32) -> Option<String> {
     let streams = u64::from(conns) * u64::from(max_streams);
+    let adds_connections = phase.config.growth == Growth::ClientsAndConnections;
     // A client uses one stream at most.
-    if max_streams == 0 || u64::from(phase.config.clients) <= streams {
+    if adds_connections || max_streams == 0 || u64::from(phase.config.clients) <= streams {
         return None;
     }
     // The generators' messages would repeat those of the run.
@@ -76,12 +77,12 @@ fn peak_stream_demand(source: &mut dyn Source, phase: &PhaseConfig) -> u64 {
         && let Ok(batch) = source.next(BATCH_SIZE)
     {
         for row in batch.rows() {
-            let scheduled_ns = match phase.pacing {
-                _ if source.owns_arrivals() => next_arrival(source, &mut arrivals_ns),
-                Pacing::OpenLoop { rate_per_sec } => {
-                    Some((index as f64 * 1e9 / rate_per_sec) as u64)
-                }
-                Pacing::ClosedLoop => Some(0),
+            let scheduled_ns = if source.owns_arrivals() {
+                next_arrival(source, &mut arrivals_ns)
+            } else if phase.pacing.is_open_loop() {
+                phase.pacing.time_of_ns(index as f64)
+            } else {
+                Some(0)
             };
             let scheduled_ns = scheduled_ns.map_or(u128::MAX, u128::from);
             if scheduled_ns >= end_ns || index >= total || peak >= u64::from(phase.clients) {

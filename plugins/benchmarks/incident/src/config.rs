@@ -405,9 +405,9 @@ fn take_name(key: &str, value: Value) -> Result<(String, Map<String, Value>), Fa
     Err(Failure::invalid_config(key, "missing `name`"))
 }
 
-/// Rejects `duration` and `total`. The host's load profile parser validates all other keys.
+/// Rejects `duration`, `total` and `stages`. The host's load profile parser validates all other keys.
 fn reject_length_keys(key: &str, spec: &Map<String, Value>) -> Result<(), Failure> {
-    match ["duration", "total"]
+    match ["duration", "total", "stages"]
         .iter()
         .find(|key| spec.contains_key(**key))
     {

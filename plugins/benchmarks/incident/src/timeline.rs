@@ -262,15 +262,26 @@ pub(crate) fn incident_profile(spec: &Map<String, Value>, periods: Periods) -> V
     json!({"version": 1, "specs": [phase_spec(spec, None, periods.during)]})
 }
 
+/// Only the first spec of a profile has defaults, unless the spec has `arrivals`, `request` or `steps`. Such a spec adds clients
+/// on demand, which an explicit `client` would prevent.
+fn has_defaults_in_every_phase(spec: &Map<String, Value>) -> bool {
+    let entries = spec.get("requests").and_then(Value::as_array);
+    let is_iteration = |entry: &Value| !entry["request"].is_null() || !entry["steps"].is_null();
+    spec.get("arrivals")
+        .is_some_and(|arrivals| !arrivals.is_null())
+        || entries.into_iter().flatten().any(is_iteration)
+}
+
 fn phase_spec(spec: &Map<String, Value>, name: Option<&str>, seconds: u64) -> Value {
     let mut spec = spec.clone();
-    // Only the first spec of a profile has defaults.
-    for (key, default) in [
-        ("client", json!(1)),
-        ("conns", json!(1)),
-        ("contentType", json!("json")),
-    ] {
-        spec.entry(key).or_insert(default);
+    if !has_defaults_in_every_phase(&spec) {
+        for (key, default) in [
+            ("client", json!(1)),
+            ("conns", json!(1)),
+            ("contentType", json!("json")),
+        ] {
+            spec.entry(key).or_insert(default);
+        }
     }
     if let Some(name) = name {
         spec.insert("name".to_owned(), name.into());
