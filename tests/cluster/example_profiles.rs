@@ -44,7 +44,9 @@ fn admission_and_conflict_examples_agree_with_audit_log() {
     // The server may log a request just after it has responded.
     let events = eventually("the audit log has all requests", || {
         let events = load_events(&log);
-        (events.len() >= sent(&admission) + sent(&conflicts)).then_some(events)
+        (events.len() >= sent(&admission) + sent(&conflicts))
+            .then_some(events)
+            .ok_or_else(|| "events are missing".to_owned())
     });
     assert_eq!(events.len(), sent(&admission) + sent(&conflicts));
     assert_admission(&admission, &events);

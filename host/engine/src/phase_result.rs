@@ -77,11 +77,11 @@ pub(crate) fn count_error(errors: &mut BTreeMap<String, u64>, key: String, count
     }
 }
 
-/// Returns true if an API server responds with this error status only after the request has passed authentication,
+/// Returns true if an API server responds with this status only after the request has passed authentication,
 /// authorisation and API Priority and Fairness. The server measures the duration of only those requests.
 #[must_use]
 pub fn reaches_handler(status: u16) -> bool {
-    status >= 400 && !matches!(status, 401 | 403 | 429)
+    matches!(status, 200..=299 | 400..) && !matches!(status, 401 | 403 | 429)
 }
 
 /// Counters by name; see [`counter`].

@@ -29,7 +29,7 @@ impl ResponseCounts {
                 Some((status, *count))
             })
         };
-        let is_served = |status| status < 300 || reaches_handler(status) && status < 500;
+        let is_served = |status| reaches_handler(status) && status < 500;
         // Bulks and older releases do not measure the time of failed requests.
         let has_failure_times = series.counter(counter::FAILED_SERVICE_US) > 0;
         let timed_failures = sum(failures(), |status| {
@@ -87,7 +87,7 @@ mod tests {
             ..Series::default()
         };
         let expected = ResponseCounts {
-            timed: 31 + 200 + 800,
+            timed: 31 + 100 + 200 + 800,
             rejected: 2 + 16,
             forbidden: 4,
             served: 1 + 8 + 100 + 200,

@@ -93,6 +93,11 @@ impl Failure {
         })
     }
 
+    /// True if the failure is an unexpected status of the response itself, not that of a watch's error event.
+    pub(super) fn is_status(&self, status: u16) -> bool {
+        self.class == HTTP && self.status == status
+    }
+
     fn from_stream_end(end: http2::StreamEnd) -> Self {
         match end {
             http2::StreamEnd::Reset(code) => Self::new(HTTP2_PROTOCOL, code.to_string()),

@@ -227,7 +227,9 @@ impl Recorder {
                     record.record_failure(failure.key());
                     if completion.is_timeout() {
                         record.record_latency(response_ns, service_ns);
-                    } else if reaches_handler(completion.status) {
+                    } else if failure.is_status(completion.status)
+                        && reaches_handler(completion.status)
+                    {
                         record.failed_service_us += service_ns.unwrap_or_default() / 1000;
                     }
                 }

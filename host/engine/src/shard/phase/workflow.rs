@@ -59,6 +59,8 @@ impl Phase {
             ExchangeEnd::Abandoned | ExchangeEnd::Aborted
         );
         let result = match continuation {
+            // An iteration that an interruption cuts short has neither succeeded nor failed.
+            _ if is_cancelled && self.lifecycle.is_stopped() => return self.send_next(client_id),
             Continuation::Send { .. } if is_cancelled => return self.send_next(client_id),
             Continuation::Send { request, delay } if iteration.steps < MAX_STEPS => {
                 return self.start_step(client_id, iteration, request, delay, completion.ended_at);
