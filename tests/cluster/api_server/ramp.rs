@@ -1,8 +1,7 @@
 //! Compares a ramp with the API server's audit log.
 
-use std::fs;
+use std::{fs, time::UNIX_EPOCH};
 
-use jiff::Timestamp;
 use kperf_control_plane::{ControlPlane, Options};
 use kperf_tests::kperf;
 use serde_json::Value;
@@ -40,7 +39,8 @@ fn received_us(log: &str) -> Vec<i64> {
         .filter(|event| event["userAgent"] == "ramp")
         .map(|event| {
             let text = event["requestReceivedTimestamp"].as_str().unwrap();
-            text.parse::<Timestamp>().unwrap().as_microsecond()
+            let time = humantime::parse_rfc3339(text).unwrap();
+            time.duration_since(UNIX_EPOCH).unwrap().as_micros() as i64
         })
         .collect();
     times.sort_unstable();
