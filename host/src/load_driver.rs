@@ -2,7 +2,9 @@
 
 pub mod dry_run_preview;
 pub mod generator_request_source;
+pub mod kind_discovery;
 pub mod phases;
 pub mod preflight;
 pub mod prepare_phases;
 pub mod required_grants;
+pub mod workflow_sampling;

@@ -21,7 +21,7 @@ mod spec_uri;
 
 pub use local_processes::{LocalTarget, start_locally};
 pub use placement::Placement;
-pub use prepare_group::{Group, GroupOptions, prepare};
+pub use prepare_group::{Group, GroupOptions, KindSource, prepare};
 pub use result::{GroupResult, RunnerStatus};
 pub use running_group::{RunningGroup, start_in_cluster};
 pub use spec_uri::{SpecUri, SpecUriError};

@@ -44,6 +44,7 @@ use super::{
 use crate::{
     input::profile::{self, PluginRef, Profile, ResolvedProfile},
     load_driver::{
+        kind_discovery::{self, UnknownKind},
         phases::{PhaseListener, PhaseRunner, PreparedPhase},
         prepare_phases::prepare_phases,
     },
@@ -172,6 +173,7 @@ impl Host {
         let (started_tx, started_rx) = oneshot::channel();
         let (outcome_tx, outcome_rx) = oneshot::channel();
         let load = InProcessLoad {
+            name: request.name.clone(),
             specs,
             engine: EngineSettings {
                 config,
@@ -340,6 +342,7 @@ fn scale_by_runners(plan: &mut PhaseConfig, runners: u32) {
 
 /// A load that this process sends.
 struct InProcessLoad {
+    name: String,
     specs: Vec<PreparedPhase>,
     engine: EngineSettings,
     stop: StopSignal,
@@ -354,6 +357,7 @@ struct InProcessLoad {
 impl InProcessLoad {
     fn run(self, started_tx: oneshot::Sender<()>) -> Result<LoadOutcome, Failure> {
         let Self {
+            name,
             specs,
             engine,
             stop,
@@ -363,6 +367,11 @@ impl InProcessLoad {
             request_log,
             epoch,
         } = self;
+        let discovered = kind_discovery::connect(&specs, &engine.target, &[], UnknownKind::Wait);
+        discovered.map_err(|failed| match failed.exit {
+            Exit::Target => failure("unreachable", failed.to_string()),
+            _ => invalid_load(&name, failed),
+        })?;
         let connected = PhaseRunner::connect(
             &engine.target,
             &engine.description,

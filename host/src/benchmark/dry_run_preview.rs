@@ -29,6 +29,7 @@ use super::{
 use crate::{
     load_driver::{
         dry_run_preview::{self, Coverage, Preview, countdown},
+        kind_discovery::{self, UnknownKind},
         phases::PreparedPhase,
     },
     output::live_progress::LiveView,
@@ -119,6 +120,7 @@ pub(super) fn prepare(
         let declared = silent_dry_run(job, benchmark, &target, stop, live)?;
         let mut intents = declared.intents;
         for (_, specs) in &declared.loads {
+            discover_kinds(specs, &target);
             intents.merge(&dry_run_preview::sample_intents(specs, Coverage::Writers));
         }
         countdown::confirm(&target, &intents, stop)?;
@@ -176,6 +178,9 @@ impl DryRun {
             .cluster_declarations
             .unwrap_or_else(|| host.take_declared());
         for (name, specs) in &loads {
+            if let Some(cluster) = &self.cluster {
+                discover_kinds(specs, cluster);
+            }
             let heading = format!("plan of load {name}:");
             intents.merge(&dry_run_preview::print_plan(
                 &heading,
@@ -196,6 +201,11 @@ impl DryRun {
         dry_run_preview::print_dry_run(preview.transpose()?.as_ref(), &intents);
         Ok(())
     }
+}
+
+/// Resolves the kinds of a load for its preview. A failure recurs when the load is sampled, and is reported then.
+fn discover_kinds(specs: &[PreparedPhase], target: &RunTarget) {
+    kind_discovery::connect(specs, &target.server, &[], UnknownKind::Guess).ok();
 }
 
 /// For a plugin that declares nothing, its grants are the best estimate. Wildcards show that they are only an upper bound.

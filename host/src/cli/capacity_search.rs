@@ -30,7 +30,7 @@ use crate::{
         profile::{self, Profile},
         units::{parse_percent, parse_rate},
     },
-    load_driver::phases::PreparedPhase,
+    load_driver::{kind_discovery, phases::PreparedPhase},
     output::live_progress::LiveView,
     plugins::{Plugins, file_access::FileAccess, suggest_only},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
@@ -384,6 +384,10 @@ impl SearchArgs {
         // Validate the profile here, because errors from the plugin cannot include line numbers.
         let (_, phases) = prepared_run::check_profile(&profile, plugins)?;
         self.check_thresholds(&profile, &phases)?;
+        if !self.dry_run {
+            let target = self.target.choice().or_exit(Exit::Usage)?;
+            kind_discovery::check(&phases, &target, &[])?;
+        }
         profile.flags = self.load.to_spec();
         let resolved = profile.resolve().or_exit(Exit::Usage)?;
         let text = profile.to_yaml(&resolved).or_exit(Exit::Failure)?;

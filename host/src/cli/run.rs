@@ -19,7 +19,7 @@ use crate::{
         server_metrics_flags::ServerArgs,
         user_selection_flags::{UserSelectionArgs, merge_config, parse_user_factor},
     },
-    input::{profile::Profile, units::parse_factor},
+    input::{profile::Profile, status_pattern::StatusPattern, units::parse_factor},
     output::live_progress::LiveView,
     plugins::{Plugins, suggest_only},
     process::exit_code::{Exit, ExitError, OrExit as _},
@@ -143,6 +143,18 @@ pub struct RunArgs {
         help_heading = "Input"
     )]
     pub config: Option<PathBuf>,
+    /// HTTP statuses that count as successes, such as 404 or 2xx,409 [default: 2xx].
+    ///
+    /// Applies to the generator of --plugin. Any other status is a failure. In a load profile, set `expect` in an entry.
+    #[arg(
+        long,
+        value_name = "STATUSES",
+        value_delimiter = ',',
+        conflicts_with = "profile",
+        help_heading = "Input",
+        hide_short_help = true
+    )]
+    pub expect: Vec<StatusPattern>,
     /// Like FILE, but always read as a load profile (kperf's format, plus `plugin:` entries).
     #[arg(
         long,
@@ -290,6 +302,10 @@ impl RunArgs {
             let base = config.unwrap_or_else(|| generator_defaults(generator, &self.sets));
             config = Some(merge_config(apply_sets(base, &self.sets)?, user_config));
         }
-        Ok(Profile::for_plugin(name, config))
+        let mut profile = Profile::for_plugin(name, config);
+        for entry in profile.specs.iter_mut().flat_map(|spec| &mut spec.entries) {
+            entry.expect.clone_from(&self.expect);
+        }
+        Ok(profile)
     }
 }

@@ -18,7 +18,7 @@ use crate::{
     },
     load_driver::required_grants,
     output::live_progress::LiveView,
-    plugins::{Plugins, file_access::FileAccess},
+    plugins::Plugins,
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     run::{PlannedLoad, prepared_run},
     runner_group::{GroupOptions, prepare},
@@ -104,7 +104,7 @@ fn validate_runner_group(
     result: &mut FileResult,
     live: &LiveView,
 ) -> Result<String, ExitError> {
-    let mut group = profile::read_group(file, lenient).or_exit(Exit::Usage)?;
+    let group = profile::read_group(file, lenient).or_exit(Exit::Usage)?;
     result.warn_all(&group.warnings, live);
     // `rg run` flags may supply the image and grants later; `check_profile` warns about missing grants.
     let options = GroupOptions {
@@ -113,8 +113,6 @@ fn validate_runner_group(
         ..GroupOptions::default()
     };
     prepare(group.clone(), "group", options, plugins)?.in_namespace("default")?;
-    // Runners cannot access local files.
-    group.profile.files = Some(FileAccess::none());
     check_profile(&group.profile, true, plugins, result, live)?;
     Ok(format!(
         "a runner group with {}, for `kperf-host rg run --runnergroup`",

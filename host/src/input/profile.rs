@@ -32,7 +32,7 @@ use kperf_cluster::access::grant::Grant;
 use kperf_engine::config::{ArrivalProcess, Stage};
 use kperf_text::file::{self, Kind};
 pub use parse::{PROFILE_KEYS, SPEC_KEYS};
-pub use request_entry::{REQUEST_PLUGIN, request_keys};
+pub use request_entry::{REQUEST_PLUGIN, WORKFLOW_KEYS, request_keys};
 pub use request_kind::{REQUEST_KINDS, RequestKind};
 pub use runner_group_spec::{
     GROUP_KEYS, GroupFile, MAX_REPORT_PARTS, MAX_RUNNERS, parse_group, read_group,

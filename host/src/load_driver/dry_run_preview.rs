@@ -11,6 +11,7 @@
 pub mod countdown;
 mod plan;
 mod request_sampling;
+mod workflow_intents;
 
 use std::{
     collections::BTreeMap,

@@ -7,15 +7,17 @@ use http::HeaderValue;
 use kperf_cluster::access::authorization_gate::{Gate, LoadRequest, LoadRequestDenied};
 use kperf_engine::{
     request::{
-        Batch, NextStep, Outcomes, ShardContext, Source, SourceError, SourceFactory, StepOutcome,
-        Template,
+        Batch, ExpectedStatuses, NextStep, Outcomes, ShardContext, Source, SourceError,
+        SourceFactory, StepOutcome, Template,
     },
     weighted_mix::Mix,
 };
 use kperf_runtime::{DataFiles, Generator, OpenContext, Plugin, PluginError, SharedInstances};
 
+use crate::load_driver::{kind_discovery::EntryDiscovery, prepare_phases::EntryOrigin};
+
 /// One entry of a request mix: a plugin, its configuration and its weight.
-#[derive(Clone)]
+#[derive(Clone, Debug)]
 pub struct WeightedGenerator {
     /// Relative weight, greater than 0.
     pub shares: u32,
@@ -34,6 +36,15 @@ pub struct WeightedGenerator {
     pub impersonates: bool,
     /// The user to impersonate in all requests.
     pub user: Option<HeaderValue>,
+    /// Replaces the name that the generator gives its series.
+    pub name: Option<String>,
+    /// The statuses that count as successes. `None` leaves them to the generator.
+    pub expect: Option<ExpectedStatuses>,
+    pub discovery: Arc<EntryDiscovery>,
+    /// Set if the generator uses discovery, so that its configuration must be validated again on the target.
+    pub origin: Option<Arc<EntryOrigin>>,
+    /// The index of this runner and the number of runners. `None` outside of runner groups.
+    pub runner: Option<(u32, u32)>,
 }
 
 impl WeightedGenerator {
@@ -41,14 +52,26 @@ impl WeightedGenerator {
     /// sources.
     pub(crate) fn open(
         &self,
-        context: OpenContext,
+        mut context: OpenContext,
         instances: &mut SharedInstances,
     ) -> Result<Generator, PluginError> {
-        if self.is_builtin {
-            instances.open(&self.plugin, context, &self.config)
-        } else {
-            self.plugin.open_generator(context, &self.config)
+        context.discovery = Some(Arc::clone(&self.discovery) as _);
+        if let Some((index, count)) = self.runner {
+            context.labels.push(("runner", index.to_string()).into());
+            context.labels.push(("runners", count.to_string()).into());
         }
+        let mut generator = if self.is_builtin {
+            instances.open(&self.plugin, context, &self.config)?
+        } else {
+            self.plugin.open_generator(context, &self.config)?
+        };
+        if let Some(name) = &self.name {
+            generator.rename(name);
+        }
+        if let Some(statuses) = &self.expect {
+            generator.expect(statuses);
+        }
+        Ok(generator)
     }
 }
 

@@ -32,7 +32,7 @@ mod watch_stream_usage;
 pub use shard_count::{check_instances, choose_shards, supports_sharding};
 
 /// A phase that is ready to run: its configuration and its loaded generators.
-#[derive(Clone)]
+#[derive(Clone, Debug)]
 pub struct PreparedPhase {
     pub config: PhaseConfig,
     /// How long to send the same load before measuring starts.

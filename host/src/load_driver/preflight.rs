@@ -15,7 +15,11 @@ use kperf_engine::StopSignal;
 use kperf_runtime::{OpenContext, SharedInstances};
 
 use crate::{
-    load_driver::{generator_request_source::WeightedGenerator, phases::PreparedPhase},
+    load_driver::{
+        generator_request_source::WeightedGenerator,
+        phases::PreparedPhase,
+        workflow_sampling::{has_placeholder, request_path},
+    },
     output::live_progress::LiveView,
     process::{
         blocking_runtime::BlockingRuntime,
@@ -49,20 +53,19 @@ pub fn check(
     // Skip replays: a log refers to objects that existed when it was recorded.
     let entries = entries.filter(|entry| entry.is_builtin && !entry.plugin.inspection().arrivals);
     let mut seen = BTreeSet::new();
-    let requests: Vec<(&WeightedGenerator, String, String)> = entries
+    let requests: Vec<(&WeightedGenerator, FirstRequest)> = entries
         .take(MAX_ENTRIES)
         .filter_map(|entry| {
-            let (method, path) = first_request(entry)?;
-            seen.insert((method.clone(), path.clone()))
-                .then_some((entry, method, path))
+            let request = first_request(entry)?;
+            seen.insert(request.clone()).then_some((entry, request))
         })
         .collect();
     let runtime = BlockingRuntime::new().or_exit(Exit::Failure)?;
     let cluster = target.cluster(&runtime).or_exit(Exit::Target)?;
     let mut missing = Vec::new();
     let run_checks = async {
-        for (entry, method, path) in &requests {
-            if let Some(message) = describe_missing(&cluster, method, path).await {
+        for (entry, request) in &requests {
+            if let Some(message) = describe_missing(&cluster, request).await {
                 missing.push((*entry, message));
             }
         }
@@ -89,8 +92,27 @@ pub fn check(
     Ok(())
 }
 
-/// The method and path of the generator's first request. `None` if it produces no request; the load reports that later.
-fn first_request(entry: &WeightedGenerator) -> Option<(String, String)> {
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct FirstRequest {
+    method: String,
+    path: String,
+    objects: RequiredObjects,
+}
+
+/// The objects that must exist for the requests of a generator to succeed.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum RequiredObjects {
+    /// The names are only known during the run, or the requests create their objects.
+    Unknown,
+    /// The object in the path.
+    Addressed,
+    /// Writing generators pick a random name from `<name>-0`, `<name>-1` and so on.
+    KeySpace,
+}
+
+/// The generator's first request. `None` if it is meant to be rejected, or if the generator produces no request; the load
+/// reports that later.
+fn first_request(entry: &WeightedGenerator) -> Option<FirstRequest> {
     let context = OpenContext {
         shards: 1,
         files: Some(entry.files.clone()),
@@ -100,15 +122,34 @@ fn first_request(entry: &WeightedGenerator) -> Option<(String, String)> {
     let batch = source.next(1).ok()?;
     let row = batch.rows().next()?;
     let template = source.templates().get(row.template as usize)?;
-    let path = match batch.bytes(&row.path) {
-        [] => template.path.as_str().to_owned(),
-        row_path => String::from_utf8(row_path.to_vec()).ok()?,
+    let mut expected = template.expect.iter();
+    if expected.any(|expected| expected.contains(403) || expected.contains(404)) {
+        return None;
+    }
+    let content_type = template.headers.get(http::header::CONTENT_TYPE);
+    let is_apply =
+        content_type.is_some_and(|value| value.as_bytes().starts_with(b"application/apply-patch"));
+    let objects = if is_apply || has_placeholder(template.path.as_str()) {
+        RequiredObjects::Unknown
+    } else if row.path.is_empty() {
+        RequiredObjects::Addressed
+    } else {
+        RequiredObjects::KeySpace
     };
-    Some((template.method.to_string(), path))
+    Some(FirstRequest {
+        method: template.method.to_string(),
+        path: request_path(&batch, &row, template).into_owned(),
+        objects,
+    })
 }
 
 /// Describes the missing resource or object of a request, with alternatives. `None` if nothing is known to be missing.
-async fn describe_missing(cluster: &Cluster, method: &str, path: &str) -> Option<String> {
+async fn describe_missing(cluster: &Cluster, first: &FirstRequest) -> Option<String> {
+    let FirstRequest {
+        method,
+        path,
+        objects,
+    } = first;
     let RequestClass::Resource(request) = RequestClass::parse(method, path) else {
         return None;
     };
@@ -139,6 +180,7 @@ async fn describe_missing(cluster: &Cluster, method: &str, path: &str) -> Option
     }
     let namespace = request.namespace.unwrap_or_default();
     match (request.verb, request.name) {
+        _ if *objects == RequiredObjects::Unknown => None,
         (Verb::Create, _) if !namespace.is_empty() => {
             let namespaces = cluster.resolve_kind("v1", "Namespace").await.ok()?;
             describe_missing_object(cluster, &namespaces, "", namespace).await
@@ -147,8 +189,10 @@ async fn describe_missing(cluster: &Cluster, method: &str, path: &str) -> Option
             describe_missing_object(cluster, &resource, namespace, name).await
         }
         (Verb::Update | Verb::Patch, Some(name)) => {
-            // Writing generators pick a random name from `<name>-0`, `<name>-1` and so on.
-            let Some((prefix, _)) = name.rsplit_once('-') else {
+            let Some((prefix, _)) = name
+                .rsplit_once('-')
+                .filter(|_| *objects == RequiredObjects::KeySpace)
+            else {
                 return describe_missing_object(cluster, &resource, namespace, name).await;
             };
             let missing =

@@ -4,17 +4,30 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, anyhow};
 use http::HeaderValue;
+use kperf_engine::request::ExpectedStatuses;
 use kperf_runtime::{DataFiles, OpenContext, SharedInstances, World};
+use tracing::subscriber::NoSubscriber;
 
 use crate::{
     input::{
         profile::{self, KeyError, Profile, ProfileError, ResolvedProfile},
         units,
     },
-    load_driver::{generator_request_source::WeightedGenerator, phases::PreparedPhase},
+    load_driver::{
+        generator_request_source::WeightedGenerator,
+        kind_discovery::{EntryDiscovery, KindCache},
+        phases::PreparedPhase,
+    },
     plugins::{Plugins, file_access::FileAccess, lockfile::Lock, suggest_only},
     process::exit_code::{Exit, ExitError, OrExit as _},
 };
+
+/// The profile and the entry from which a generator was loaded, for the locations of later errors.
+#[derive(Debug)]
+pub struct EntryOrigin {
+    profile: Arc<Profile>,
+    entry: profile::RequestSpec,
+}
 
 /// Loads the plugin of every entry and validates its configuration. Invalid keys are reported with their lines.
 pub fn prepare_phases(
@@ -26,11 +39,25 @@ pub fn prepare_phases(
     let mut instances = SharedInstances::default();
     let files = profile.files();
     let lock = profile.lock().or_exit(Exit::Usage)?;
+    let kinds = Arc::new(KindCache::default());
+    let mut shared_profile = None;
     for (spec, config) in profile.specs.iter().zip(&resolved.phases) {
         let mut generators = Vec::with_capacity(spec.entries.len());
         for entry in &spec.entries {
-            let mut loaded =
-                load_generator(profile, entry, (&files, &lock), plugins, &mut instances)?;
+            let mut loaded = load_generator(
+                profile,
+                entry,
+                (&files, &lock, &kinds),
+                plugins,
+                &mut instances,
+            )?;
+            loaded.origin = loaded.discovery.is_used().then(|| {
+                let profile = shared_profile.get_or_insert_with(|| Arc::new(profile.clone()));
+                Arc::new(EntryOrigin {
+                    profile: Arc::clone(profile),
+                    entry: entry.clone(),
+                })
+            });
             // The profile parser has already validated the characters.
             loaded.user = spec
                 .user
@@ -74,7 +101,7 @@ pub fn prepare_phases(
 fn load_generator(
     profile: &Profile,
     entry: &profile::RequestSpec,
-    (files, lock): (&FileAccess, &Lock),
+    (files, lock, kinds): (&FileAccess, &Lock, &Arc<KindCache>),
     plugins: &mut Plugins,
     instances: &mut SharedInstances,
 ) -> Result<WeightedGenerator, ExitError> {
@@ -116,7 +143,13 @@ fn load_generator(
         .map_err(|error| with_flag_context(profile, &name, error))
         .or_exit(Exit::Usage)?;
     let is_builtin = plugins.is_builtin(&plugin);
-    let files: Arc<dyn DataFiles> = Arc::new(files.for_plugin(is_builtin));
+    let files: Arc<dyn DataFiles> = Arc::new(files.for_generator(is_builtin));
+    let statuses = entry.expect.iter().flat_map(|pattern| pattern.statuses());
+    let expect = (!entry.expect.is_empty()).then(|| ExpectedStatuses::new(statuses));
+    let expect = expect
+        .transpose()
+        .map_err(|reason| anyhow!("{location}: {reason}"))
+        .or_exit(Exit::Usage)?;
     let mut generator = WeightedGenerator {
         shares: entry.shares,
         is_builtin,
@@ -127,9 +160,30 @@ fn load_generator(
         is_from_file: profile.is_from_file(),
         impersonates: false,
         user: None,
+        name: entry.name.clone(),
+        expect,
+        discovery: Arc::new(EntryDiscovery::new(Arc::clone(kinds))),
+        origin: None,
+        runner: None,
     };
     generator.impersonates = open_once(profile, entry, &generator, instances)?;
     Ok(generator)
+}
+
+/// Opens the generators that use discovery again, because their first `open` was based on guesses.
+pub(super) fn revalidate<'a>(
+    generators: impl Iterator<Item = &'a WeightedGenerator>,
+) -> Result<(), ExitError> {
+    let mut instances = SharedInstances::default();
+    // The generators have already printed their warnings.
+    tracing::subscriber::with_default(NoSubscriber::new(), || {
+        for generator in generators {
+            if let Some(origin) = &generator.origin {
+                open_once(&origin.profile, &origin.entry, generator, &mut instances)?;
+            }
+        }
+        Ok(())
+    })
 }
 
 /// Converts a key path from a plugin, such as `shares.create` or `steps[2].name`, to a JSON pointer.

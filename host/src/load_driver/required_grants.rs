@@ -9,16 +9,17 @@ use std::{
 
 use anyhow::anyhow;
 use kperf_cluster::access::{
-    authorization_gate::{Access, Gate, MissingGrants},
+    authorization_gate::{Access, Gate, LoadRequest, MissingGrants},
     grant::{Grant, merge_grants},
 };
-use kperf_engine::request::{ShardContext, SourceError};
+use kperf_engine::request::{ShardContext, SourceError, Template};
 use kperf_report as report;
 
 use crate::{
     load_driver::{
         generator_request_source::{self, PhaseContext, WeightedGenerator},
         phases::PreparedPhase,
+        workflow_sampling::{self, UNKNOWN_VALUE},
     },
     process::exit_code::{Exit, ExitError},
     run_id,
@@ -35,7 +36,8 @@ const MAX_NAMESPACES: usize = 5;
 const MAX_FLAGS: usize = 20;
 
 /// Samples the requests of each generator that needs grants, and rejects the run if a grant is missing. Requests that
-/// do not appear in the sample are still checked by the gate during the run.
+/// do not appear in the sample are still checked by the gate during the run. Skips generators whose paths are still
+/// based on guessed resources.
 ///
 /// # Errors
 /// Fails if a grant is missing, naming the flags to add, or if a generator fails.
@@ -49,7 +51,7 @@ pub fn check_grants(phases: &[PreparedPhase], access: &Access) -> Result<(), Exi
                 Exit::Usage.with_error(anyhow!("{}: {denial}", entry.location))
             })?;
         }
-        if entry.is_builtin && access.trusts_builtin {
+        if entry.is_builtin && access.trusts_builtin || entry.discovery.is_guessing() {
             continue;
         }
         let entry_missing = missing_grants(entry, access)?;
@@ -123,6 +125,17 @@ pub fn missing_grants(
     };
     let mut source = generator_request_source::open(std::slice::from_ref(entry), &context, shard)
         .map_err(to_exit_error)?;
+    // A sample may miss a step of a workflow, and some of the namespaces that a placeholder stands for.
+    for template in source
+        .templates()
+        .iter()
+        .filter(|template| !template.needs_path)
+    {
+        let path = template.path.as_str();
+        if template.workflow.is_some() || workflow_sampling::has_placeholder(path) {
+            record_request(&gate, template, path);
+        }
+    }
     let started = Instant::now();
     let mut sampled = 0;
     while sampled < SAMPLE_AND_BATCH_SIZE.0 && started.elapsed() < SAMPLE_TIMEOUT {
@@ -130,12 +143,44 @@ pub fn missing_grants(
             .next(SAMPLE_AND_BATCH_SIZE.1)
             .map_err(to_exit_error)?;
         sampled += batch.count;
-        // A generator that waits for responses receives none here.
-        if batch.done || batch.count == 0 {
+        let record_step =
+            &mut |_: usize, template: &Template, path: &str| record_request(&gate, template, path);
+        // A workflow may reject the simulated responses and still work with those of a server.
+        let steps = workflow_sampling::complete_iterations(&mut *source, &batch, record_step);
+        // A reactive generator receives no responses here.
+        if steps.is_err() || batch.done || batch.count == 0 {
             break;
         }
     }
-    Ok(gate.missing_grants())
+    let mut missing = gate.missing_grants();
+    remove_redundant(&mut missing.grants);
+    missing.paths.retain(|path| !path.contains(UNKNOWN_VALUE));
+    Ok(missing)
+}
+
+/// Makes `gate` record the grants for a request whose path may have placeholders.
+fn record_request(gate: &Gate, template: &Template, path: &str) {
+    let method = template.method.as_str();
+    let content_type = template.headers.get(http::header::CONTENT_TYPE);
+    let request = LoadRequest {
+        method,
+        path: &workflow_sampling::without_unknown_namespace(method, path),
+        content_type: content_type
+            .and_then(|value| value.to_str().ok())
+            .unwrap_or_default(),
+        body: &[],
+    };
+    gate.check(&request).ok();
+}
+
+/// Removes the grants for single namespaces that a cluster-wide grant includes.
+fn remove_redundant(grants: &mut BTreeSet<Grant>) {
+    let cluster_wide = grants.iter().filter(|grant| grant.namespace().is_none());
+    let cluster_wide: Vec<Grant> = cluster_wide.cloned().collect();
+    grants.retain(|grant| {
+        let is_covered = |request| cluster_wide.iter().any(|wide| wide.covers(&request));
+        grant.namespace().is_none() || !grant.requests().all(is_covered)
+    });
 }
 
 /// Formats grants as a minimal set of flags to copy. Grants for many namespaces become one grant for all namespaces.

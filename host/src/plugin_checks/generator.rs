@@ -6,12 +6,12 @@ use std::{
 };
 
 use bytes::Bytes;
-use kperf_engine::request::{Batch, Outcomes, parse_path};
+use kperf_engine::request::{Batch, Outcomes, Template, parse_path};
 use kperf_runtime::{DataFiles, Generator, Limits, OpenContext, Plugin, PluginError};
 use serde_json::Value;
 
 use super::Checks;
-use crate::load_driver::phases::supports_sharding;
+use crate::load_driver::{phases::supports_sharding, workflow_sampling::complete_iterations};
 
 const MAX_REQUESTS: u32 = 10_000;
 const BATCH_SIZE: u32 = 256;
@@ -27,6 +27,8 @@ const SEED: u64 = 1;
 struct SampleStats {
     requests: u32,
     batches: u32,
+    /// The requests that followed the first step of a workflow.
+    later_steps: u64,
     is_deterministic: bool,
     /// The last batches were empty, but none was marked as `done`.
     never_finishes: bool,
@@ -157,6 +159,10 @@ fn summarise(stats: &SampleStats) -> Result<String, String> {
         kperf_text::time(each_ns),
         kperf_text::time(stats.max_call_time.as_nanos() as u64)
     );
+    if stats.later_steps > 0 {
+        let steps = kperf_text::count(stats.later_steps, "later step");
+        summary.push_str(&format!("; {steps} of workflows after simulated responses"));
+    }
     let warn_after = Limits::default().slow_call_warning;
     if stats.max_call_time > warn_after {
         summary.push_str(&format!(
@@ -192,6 +198,9 @@ fn sample_requests(first: &mut Generator, second: &mut Generator) -> Result<Samp
             parse_path(&row, &arena).map_err(|error| error.to_string())?;
         }
         stats.is_deterministic &= batch == second.next(limit).map_err(error_text)?;
+        let steps = later_steps(first, &batch)?;
+        stats.is_deterministic = stats.is_deterministic && steps == later_steps(second, &batch)?;
+        stats.later_steps += steps.len() as u64;
         stats.total_call_time += elapsed;
         stats.max_call_time = stats.max_call_time.max(elapsed);
         stats.batches += 1;
@@ -208,6 +217,15 @@ fn sample_requests(first: &mut Generator, second: &mut Generator) -> Result<Samp
         }
     }
     Ok(stats)
+}
+
+/// Completes the workflows that a batch starts, and returns the template index and the path of each later step.
+fn later_steps(generator: &mut Generator, batch: &Batch) -> Result<Vec<(usize, String)>, String> {
+    let mut steps = Vec::new();
+    let on_step =
+        &mut |index: usize, _: &Template, path: &str| steps.push((index, path.to_owned()));
+    complete_iterations(generator, batch, on_step).map_err(|error| error.message)?;
+    Ok(steps)
 }
 
 /// Simulates the outcomes of a batch. Every third request times out.

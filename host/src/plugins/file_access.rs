@@ -2,6 +2,7 @@
 //! the user chose. A third-party plugin never receives the run's credentials, wherever they appear in a file.
 
 mod normalise_text;
+mod runner_files;
 mod secret_scanner;
 mod secret_scanning_reader;
 
@@ -19,7 +20,10 @@ use kperf_text::{
     flag,
 };
 
-use self::secret_scanning_reader::{SecretGuard, denial_message};
+use self::{
+    runner_files::GroupRole,
+    secret_scanning_reader::{SecretGuard, denial_message},
+};
 use crate::{plugins, process::untrusted_file};
 
 /// Maximum size of a file that is read in one piece.
@@ -35,6 +39,7 @@ pub struct FileAccess {
     /// A built-in plugin may also read below this directory, by absolute paths.
     working_directory: Option<PathBuf>,
     is_builtin: bool,
+    group: Option<GroupRole>,
 }
 
 impl FileAccess {
@@ -47,6 +52,7 @@ impl FileAccess {
             default_root: Some(parent_dir(config.unwrap_or(Path::new("")))),
             working_directory: None,
             is_builtin,
+            group: None,
         }
     }
 
@@ -58,13 +64,14 @@ impl FileAccess {
         }
     }
 
-    /// Allows no files. Runners on other machines do not have the local files.
+    /// Allows no files.
     pub fn none() -> Self {
         Self {
             explicit_root: None,
             default_root: None,
             working_directory: None,
             is_builtin: true,
+            group: None,
         }
     }
 
@@ -210,7 +217,7 @@ impl FileAccess {
             .or(default_root)
             .ok_or_else(|| {
                 let reason = if self.default_root.is_none() {
-                    "the runners of a runner group have no access to local files"
+                    "runners receive local files only for built-in generators, and only if the runner group file is local too"
                 } else {
                     "use --files DIR to give this plugin access to a directory"
                 };
@@ -221,7 +228,13 @@ impl FileAccess {
 
 impl DataFiles for FileAccess {
     fn open(&self, path: &str) -> Result<Box<dyn Read + Send>, Failure> {
+        if let Some(GroupRole::Runner(copies)) = &self.group {
+            return runner_files::open_copy(copies, path);
+        }
         let (resolved, file) = self.open_file(path)?;
+        if let Some(GroupRole::Launcher(opened)) = &self.group {
+            opened.lock().insert(path.to_owned());
+        }
         // The interface promises the bytes of the file. Built-in plugins read text, whatever its encoding.
         let content = if self.is_builtin {
             file::stream(file)

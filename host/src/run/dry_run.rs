@@ -6,11 +6,13 @@ use super::prepared_run::Job;
 use crate::{
     load_driver::{
         dry_run_preview::{self, Preview},
+        kind_discovery::{self, UnknownKind},
         phases::{PreparedPhase, check_instances, choose_shards},
         required_grants,
     },
     output::run_exporters::ExportTarget,
     process::exit_code::{Exit, ExitError},
+    target::{RunTarget, TargetChoice},
     terminal::warn,
 };
 
@@ -37,8 +39,25 @@ pub fn preview_load(job: &Job, phases: &[PreparedPhase]) -> Result<(), ExitError
         }
         cluster => cluster?,
     };
+    if let Some(cluster) = cluster.as_ref().filter(|_| kind_discovery::is_used(phases)) {
+        check_kinds(job, phases, cluster)?;
+    }
     let intents = dry_run_preview::print_plan("plan:", phases, cluster.is_some());
     let preview = cluster.map(|cluster| Preview::query(&cluster, &intents, &StopSignal::new()));
     dry_run_preview::print_dry_run(preview.transpose()?.as_ref(), &intents);
     Ok(())
+}
+
+/// Resolves the kinds of the load, and checks the grants that depend on them.
+fn check_kinds(job: &Job, phases: &[PreparedPhase], cluster: &RunTarget) -> Result<(), ExitError> {
+    let checked = kind_discovery::connect(phases, &cluster.server, &[], UnknownKind::Reject)
+        .and_then(|()| required_grants::check_grants(phases, &job.access));
+    match (checked, &job.target) {
+        // The result of a dry run must not depend on a context that the user did not select explicitly.
+        (Err(error), TargetChoice::Cluster(choice)) if choice.is_implicit => {
+            warn(error);
+            Ok(())
+        }
+        (checked, _) => checked,
+    }
 }

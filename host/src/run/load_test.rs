@@ -20,6 +20,7 @@ use super::Run;
 use crate::{
     load_driver::{
         dry_run_preview::countdown,
+        kind_discovery::{self, UnknownKind},
         phases::{PhaseListener, PhaseRunner, PreparedPhase},
         preflight, required_grants,
     },
@@ -71,6 +72,11 @@ pub fn run_load_with(
     let setup = signals::SetupGuard::start();
     let gate = build_gate(&job, phases, ready.is_some())?;
     let target = target::resolve(&job.target)?;
+    kind_discovery::connect(phases, &target.server, &[], UnknownKind::Reject)?;
+    if kind_discovery::is_used(phases) {
+        // The grants of these generators could not be checked while their paths were guesses.
+        build_gate(&job, phases, ready.is_some())?;
+    }
     if ready.is_none() && countdown::is_required(&job.target) {
         countdown::confirm_load(&target, phases, stop)?;
     }

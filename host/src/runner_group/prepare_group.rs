@@ -1,5 +1,5 @@
 //! Turns a spec file into a group that can be started: validates the profile and plugins, bundles the components, and
-//! derives the permissions. Needs no cluster.
+//! derives the permissions. Contacts the cluster only if a generator uses discovery.
 
 use std::{
     collections::BTreeMap,
@@ -11,6 +11,7 @@ use kperf_cluster::{
     RunId,
     access::{authorization_gate::Access, grant::Grant, policy::Policy},
 };
+use kperf_engine::config::Target;
 use kperf_pods::runner_group::{Bundle, Component, FlowControl, GroupSpec, Plan};
 
 use super::generator_permissions;
@@ -18,10 +19,16 @@ use kperf_results::threshold::ThresholdSpec;
 
 use crate::{
     input::profile::{GroupFile, Profile},
-    load_driver::{phases::PreparedPhase, prepare_phases::prepare_phases, required_grants},
-    plugins::{self, Plugins, file_access::FileAccess},
+    load_driver::{
+        kind_discovery::{self, UnknownKind},
+        phases::PreparedPhase,
+        prepare_phases::prepare_phases,
+        required_grants,
+    },
+    plugins::{self, Plugins},
     process::exit_code::{Exit, ExitError, OrExit as _},
     run_id,
+    target::TargetChoice,
 };
 
 /// Default number of 700 KiB parts for a runner's report: without and with raw per-request data.
@@ -54,6 +61,31 @@ pub struct GroupOptions {
     pub access: Option<Access>,
     /// Whether the runners target a simulator that is started for them, where every request is allowed.
     pub is_simulator: bool,
+    pub kinds: KindSource,
+}
+
+/// The server that resolves the kinds of a group's load, before the runners' permissions are derived from them.
+#[derive(Clone, Debug, Default)]
+pub enum KindSource {
+    /// The resources are guessed, which is enough for validation.
+    #[default]
+    None,
+    /// The target that the user's flags select.
+    Flags(TargetChoice),
+    /// The server of a benchmark, which may just have created a CustomResourceDefinition.
+    Benchmark(Target),
+}
+
+impl KindSource {
+    fn connect(&self, phases: &[PreparedPhase]) -> Result<(), ExitError> {
+        match self {
+            Self::None => Ok(()),
+            Self::Flags(choice) => kind_discovery::check(phases, choice, &[]),
+            Self::Benchmark(server) => {
+                kind_discovery::connect(phases, server, &[], UnknownKind::Wait)
+            }
+        }
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -65,6 +97,7 @@ pub struct Group {
     pub grants: Vec<Grant>,
     /// Warnings for the user. They do not prevent the group from starting.
     pub warnings: Vec<String>,
+    phases: Vec<PreparedPhase>,
     run: RunId,
     file: GroupFile,
     options: GroupOptions,
@@ -80,7 +113,7 @@ pub fn prepare(
 ) -> Result<Group, ExitError> {
     let name = file.name.clone().unwrap_or_else(|| default_name.to_owned());
     let resolved = file.profile.resolve().or_exit(Exit::Usage)?;
-    let warnings: Vec<String> = file
+    let mut warnings: Vec<String> = file
         .warnings
         .iter()
         .chain(&resolved.warnings)
@@ -93,7 +126,7 @@ pub fn prepare(
     }
     // Check the cheap settings first: opening thousands of generators takes long.
     let mut profile = file.profile.clone();
-    let components = collect_components(&mut profile, plugins)?;
+    let mut components = collect_components(&mut profile, plugins)?;
     // Thresholds and grants are for the whole group, not for each runner.
     profile.thresholds.clear();
     profile.grants.clear();
@@ -104,8 +137,10 @@ pub fn prepare(
     Bundle::check_profile(&profile)
         .with_context(|| file.location("loadProfile"))
         .or_exit(Exit::Usage)?;
-    file.profile.files = Some(FileAccess::none());
+    let files = file.profile.files().for_launcher();
+    file.profile.files = Some(files.clone());
     let phases = prepare_phases(&file.profile, &resolved, plugins)?;
+    options.kinds.connect(&phases)?;
     let access = options.access.clone().unwrap_or_else(|| Access {
         targets_simulator: options.is_simulator,
         ..Access::for_user_profile(user_grants(&file, &options))
@@ -113,7 +148,7 @@ pub fn prepare(
     if options.access.is_none() && !access.targets_simulator {
         required_grants::check_grants(&phases, &access)?;
     }
-    let grants = service_account_grants(&file, &options, &phases)?;
+    let grants = service_account_grants(&file, &options, &phases, &mut warnings)?;
 
     let seed = options.seed.unwrap_or_else(run_id::random_seed);
     let run: RunId = run_id::new(SystemTime::now(), seed)
@@ -124,6 +159,16 @@ pub fn prepare(
     plan.description.clone_from(&file.profile.description);
     plan.thresholds.clone_from(&file.profile.thresholds);
     plan.access = access;
+    for (index, (path, bytes)) in files
+        .read_opened()
+        .or_exit(Exit::Usage)?
+        .into_iter()
+        .enumerate()
+    {
+        let file = format!("data-{index}");
+        plan.data_files.insert(path, file.clone());
+        components.push(Component { file, bytes });
+    }
     plan.raw_data = options.raw_data;
     plan.report_parts = file.report_parts.unwrap_or(if options.raw_data {
         DEFAULT_REPORT_PARTS.1
@@ -140,6 +185,7 @@ pub fn prepare(
         bundle: Bundle::pack(plan, profile, &components).or_exit(Exit::Usage)?,
         grants,
         warnings,
+        phases,
         run,
         file,
         options,
@@ -223,6 +269,7 @@ fn service_account_grants(
     file: &GroupFile,
     options: &GroupOptions,
     phases: &[PreparedPhase],
+    warnings: &mut Vec<String>,
 ) -> Result<Vec<Grant>, ExitError> {
     let mut grants = user_grants(file, options);
     // A service account that the user names already has its permissions.
@@ -252,7 +299,15 @@ fn service_account_grants(
             },
             ..Access::default()
         };
-        grants.extend(required_grants::missing_grants(entry, &current_access)?.grants);
+        let missing = required_grants::missing_grants(entry, &current_access)?;
+        grants.extend(missing.grants);
+        if let Some(request) = missing.paths.first() {
+            warnings.push(format!(
+                "{}: no RBAC permission can be derived for `{}`; for runners in a cluster, set `serviceAccount` to an account that may send this request",
+                entry.location,
+                kperf_text::one_line(request, 200)
+            ));
+        }
     }
     grants.sort();
     grants.dedup();
@@ -266,9 +321,8 @@ impl Group {
     }
 
     /// The load of one runner.
-    pub fn phases(&self, plugins: &mut Plugins) -> Result<Vec<PreparedPhase>, ExitError> {
-        let resolved = self.file.profile.resolve().or_exit(Exit::Usage)?;
-        prepare_phases(&self.file.profile, &resolved, plugins)
+    pub fn phases(&self) -> &[PreparedPhase] {
+        &self.phases
     }
 
     pub(super) fn verbosity(&self) -> u32 {

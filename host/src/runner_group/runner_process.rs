@@ -23,7 +23,7 @@ use super::local_processes::TEMP_DIR_PREFIX;
 use crate::{
     load_driver::phases::PreparedPhase,
     output::{live_progress::LiveView, run_exporters::ExportTarget, sink::Destination},
-    plugins::Plugins,
+    plugins::{Plugins, file_access::FileAccess},
     process::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _, bail_usage},
@@ -203,15 +203,23 @@ fn build_job(
     live: &LiveView,
 ) -> Result<(Job, Vec<PreparedPhase>), ExitError> {
     let mut plugins = Plugins::with_memory(256).or_exit(Exit::Failure)?;
-    let profile = prepared_run::read_profile(&runner.work_dir.join(PROFILE_FILE), false, live)?;
+    let mut profile = prepared_run::read_profile(&runner.work_dir.join(PROFILE_FILE), false, live)?;
+    let copies = plan
+        .data_files
+        .iter()
+        .map(|(path, file)| (path.clone(), runner.work_dir.join(file)));
+    profile.files = Some(FileAccess::for_runner(copies.collect()));
     let mut load = runner.load.clone();
     load.user_agent = HeaderValue::from_str(&runner.name)
         .with_context(|| format!("invalid runner name {:?}", runner.name))
         .or_exit(Exit::Usage)?;
     let seed = Some(plan.runner_seed(runner.index));
     let target = runner.target.clone();
-    let (mut job, phases) =
+    let (mut job, mut phases) =
         prepared_run::from_profile(&profile, load, seed, target, &mut plugins, live)?;
+    for entry in phases.iter_mut().flat_map(|phase| &mut phase.generators) {
+        entry.runner = Some((runner.index, plan.count));
+    }
     let exporter = plugins.load("json").or_exit(Exit::Plugin)?;
     job.outputs = vec![ExportTarget {
         name: "json".to_owned(),

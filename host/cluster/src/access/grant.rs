@@ -253,7 +253,7 @@ impl Grant {
         Some(rule)
     }
 
-    pub(crate) fn covers(&self, request: &Request<'_>) -> bool {
+    pub fn covers(&self, request: &Request<'_>) -> bool {
         let matches_pattern = |pattern: &str, text: &str, is_sensitive: bool| {
             pattern == text || pattern == "*" && !is_sensitive
         };

@@ -1,6 +1,9 @@
 //! The file `group.json`, which each runner of a group receives.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use kperf_cluster::access::{authorization_gate::Access, grant::Grant};
 use kperf_splitmix::{GOLDEN_GAMMA, mix64};
@@ -30,8 +33,11 @@ pub struct Plan {
     /// The requests that plugins may send to the API server. Each runner checks every request against this.
     pub access: Access,
     pub(crate) profile_sha256: String,
-    /// Plugin components that are not built in.
+    /// Plugin components that are not built in, and data files.
     pub components: Vec<PackedComponent>,
+    /// The files that generators read: maps each path, as written in the profile, to a file of `components`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub data_files: BTreeMap<String, String>,
     /// The scope of the runners' RBAC permissions for the load. These permissions are deleted with the group.
     #[serde(default)]
     #[serde(rename = "reach")]
@@ -83,6 +89,7 @@ impl Plan {
             ready_timeout_ms: 60_000,
             profile_sha256: String::new(),
             components: Vec::new(),
+            data_files: BTreeMap::new(),
             permission_scope: PermissionScope::default(),
         }
     }

@@ -16,7 +16,7 @@ pub const PROFILE_FILE: &str = "profile.yaml";
 /// Plan and profile share one ConfigMap, which can hold 1 MiB.
 const MAX_PROFILE_BYTES: usize = 900 << 10;
 
-/// A plugin component that is not built in.
+/// A plugin component that is not built in, or a file that a generator reads.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Component {
     /// The file name used in the profile, without a directory.
@@ -146,6 +146,12 @@ pub fn unpack(from: &Path, to: &Path) -> Result<Plan, BundleError> {
         });
     }
     write(&to.join(PROFILE_FILE), &profile)?;
+    let is_packed = |file: &String| plan.components.iter().any(|packed| packed.file == *file);
+    if let Some(file) = plan.data_files.values().find(|file| !is_packed(file)) {
+        return Err(invalid_plan(format!(
+            "the data file {file:?} is not in the bundle"
+        )));
+    }
     for component in &plan.components {
         if Path::new(&component.file).file_name() != Some(component.file.as_ref()) {
             return Err(invalid_plan(format!(

@@ -43,7 +43,9 @@ use crate::{
     input::profile::{self, ResolvedProfile},
     output::live_progress::LiveView,
     process::exit_code::{Exit, ExitError},
-    runner_group::{Group, GroupOptions, GroupResult, Placement, prepare, to_name_prefix},
+    runner_group::{
+        Group, GroupOptions, GroupResult, KindSource, Placement, prepare, to_name_prefix,
+    },
 };
 
 /// Maximum number of raw exchanges to record, as (all runners, one runner). The kperf result needs them to list errors.
@@ -121,6 +123,7 @@ impl Host {
             seed: Some(seed),
             access: Some(self.session.gate().access()),
             raw_data: wants_raw || parts.is_some(),
+            kinds: KindSource::Benchmark(self.loads.engine.target.clone()),
             ..placement.options()
         };
         let run = self.session.run().as_str();
@@ -135,7 +138,8 @@ impl Host {
             file["reportParts"] = parts.into();
         }
         let file = profile::parse_group(&file.to_string(), &request.base_path, false);
-        let file = file.map_err(|error| invalid(&error))?;
+        let mut file = file.map_err(|error| invalid(&error))?;
+        file.profile.files.clone_from(&request.profile.files);
         let group_name = group_name(name, run, index);
         let plugins = Arc::clone(&self.loads.plugins);
         // Blocking: this compiles plugins and may run them.

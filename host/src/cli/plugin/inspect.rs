@@ -150,6 +150,11 @@ fn generator_grants(plugin: &Arc<Plugin>, is_builtin: bool) -> Option<Vec<Grant>
         // No requests are sent.
         impersonates: false,
         user: None,
+        name: None,
+        expect: None,
+        discovery: Arc::default(),
+        origin: None,
+        runner: None,
     };
     let missing = required_grants::missing_grants(&generator, &Access::default()).ok()?;
     Some(missing.grants.into_iter().collect())

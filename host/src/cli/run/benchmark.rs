@@ -25,7 +25,8 @@ pub(super) fn run(
     live: &LiveView,
 ) -> Result<Exit, ExitError> {
     let labels = parse_labels(&args.labels)?;
-    if let Some(flag) = args.load.first_set_flag() {
+    let expect = (!args.expect.is_empty()).then_some("--expect");
+    if let Some(flag) = args.load.first_set_flag().or(expect) {
         bail_usage!(
             "{flag} applies only to load tests; {} is a benchmark, so configure it with --config and --set",
             plugin.info().name

@@ -32,6 +32,11 @@ impl RunArgs {
                     (!self.sets.is_empty(), "--set"),
                     (!self.variables.is_empty(), "--variables"),
                 ];
+                if !self.expect.is_empty() {
+                    bail!(
+                        "{path} is a load profile, which does not support --expect; set `expect` in its entries"
+                    );
+                }
                 if let Some((_, flag)) = flags.iter().find(|(is_set, _)| *is_set) {
                     bail!(
                         "{path} is a load profile, which does not support {flag}; override its values with load flags such as --rate and --total"

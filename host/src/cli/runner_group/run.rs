@@ -16,14 +16,15 @@ use crate::{
     input::profile::GroupFile,
     load_driver::{dry_run_preview::countdown, required_grants},
     output::live_progress::LiveView,
-    plugins::Plugins,
+    plugins::{Plugins, file_access::FileAccess},
     process::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     },
     run::{PlannedLoad, prepared_run, signals},
     runner_group::{
-        Group, GroupOptions, RunningGroup, SpecUri, prepare, start_in_cluster, start_locally,
+        Group, GroupOptions, KindSource, RunningGroup, SpecUri, prepare, start_in_cluster,
+        start_locally,
     },
     server_metrics::Observer,
     target,
@@ -44,7 +45,7 @@ pub(super) fn run(args: &RunArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let groups = prepare_groups(args, &uris, connection.as_ref(), &mut plugins, live)?;
     let names: Vec<&str> = groups.iter().map(|group| group.name.as_str()).collect();
     results::check_outputs(&args.output, &names, &mut plugins)?;
-    confirm(args, &groups, connection.as_ref(), &mut plugins)?;
+    confirm(args, &groups, connection.as_ref())?;
     match connection {
         Some(connection) if args.local.is_none() => {
             run_in_cluster(args, &groups, &connection, plugins, live)
@@ -58,7 +59,6 @@ fn confirm(
     args: &RunArgs,
     groups: &[Group],
     connection: Option<&ClusterConnection>,
-    plugins: &mut Plugins,
 ) -> Result<(), ExitError> {
     let choice = args.place.target.choice().or_exit(Exit::Usage)?;
     if !countdown::is_required(&choice) {
@@ -68,10 +68,7 @@ fn confirm(
         Some(connection) => connection.resolved.clone(),
         None => target::resolve(&choice)?,
     };
-    let mut phases = Vec::new();
-    for group in groups {
-        phases.extend(group.phases(plugins)?);
-    }
+    let phases: Vec<_> = groups.iter().flat_map(Group::phases).cloned().collect();
     countdown::confirm_load(&target, &phases, &signals::new_stop())
 }
 
@@ -94,11 +91,13 @@ fn prepare_groups(
     let mut groups: Vec<Group> = Vec::with_capacity(uris.len());
     for (uri, text) in uris.iter().zip(&args.groups) {
         let file = runtime.block_on(uri.read(cluster, args.lenient));
-        let file = file.or_exit(Exit::Usage)?;
+        let mut file = file.or_exit(Exit::Usage)?;
         if matches!(uri, SpecUri::ConfigMap { .. }) {
             check_untrusted_file(&file, args)
                 .with_context(|| text.clone())
                 .or_exit(Exit::Usage)?;
+            // An untrusted file must not be able to send local files to the cluster.
+            file.profile.files = Some(FileAccess::none());
         }
         let options = GroupOptions {
             affinity: affinity.clone(),
@@ -112,12 +111,13 @@ fn prepare_groups(
             count: Some(runner_count(args, &file)?),
             access: None,
             is_simulator: args.place.target.sim.is_some(),
+            kinds: KindSource::Flags(args.place.target.choice().or_exit(Exit::Usage)?),
         };
         let thresholds = prepared_run::parse_thresholds(&file.profile)?;
         let location = file.profile.location("thresholds");
         let group = prepare(file, &uri.default_name(), options, plugins)?;
         if !thresholds.is_empty() {
-            PlannedLoad::from_runners(&group.phases(plugins)?)
+            PlannedLoad::from_runners(group.phases())
                 .check_thresholds(&thresholds)
                 .context(location)
                 .or_exit(Exit::Usage)?;

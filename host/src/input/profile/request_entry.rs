@@ -18,11 +18,17 @@ pub const REQUEST_PLUGIN: &str = "request";
 /// Maximum length of an entry's `name`, which labels its metrics.
 const MAX_NAME_BYTES: usize = 200;
 
+/// The keys that are only valid next to `plugin`.
+const PLUGIN_KEYS: [&str; 2] = ["sha256", "config"];
+/// The keys that are only valid next to `steps`. They are part of the workflow's configuration.
+pub const WORKFLOW_KEYS: [&str; 2] = ["variables", "payload"];
+
 /// Returns the keys of an entry of `requests`.
 pub fn request_keys() -> Vec<&'static str> {
     let mut keys = vec!["shares", "name", "expect"];
     keys.extend(entry_forms().map(EntryForm::key));
-    keys.extend(["sha256", "config"]);
+    keys.extend(PLUGIN_KEYS);
+    keys.extend(WORKFLOW_KEYS);
     keys
 }
 
@@ -111,7 +117,15 @@ impl FieldReader<'_> {
                 return None;
             }
         };
-        for key in ["config", "sha256"] {
+        for key in WORKFLOW_KEYS {
+            if entry.form != EntryForm::Steps && get_non_null(map, key).is_some() {
+                self.add_problem(
+                    &source_map::key_path(path, key),
+                    "is only valid with `steps`; for a single request, nest it under `request`",
+                );
+            }
+        }
+        for key in PLUGIN_KEYS {
             if entry.form != EntryForm::Plugin && get_non_null(map, key).is_some() {
                 self.add_problem(
                     &source_map::key_path(path, key),
@@ -225,6 +239,12 @@ impl FieldReader<'_> {
         let mut config = Map::new();
         config.extend(name.map(|name| ("name".to_owned(), name.into())));
         config.insert("steps".to_owned(), self.json(&steps_path, steps)?);
+        for key in WORKFLOW_KEYS {
+            if let Some(value) = get_non_null(map, key) {
+                let value = self.json(&source_map::key_path(path, key), value)?;
+                config.insert(key.to_owned(), value);
+            }
+        }
         Some(RequestSpec {
             config: Some(Value::Object(config)),
             path: path.to_owned(),

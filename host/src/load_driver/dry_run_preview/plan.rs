@@ -59,7 +59,8 @@ fn format_phase(phase: &PreparedPhase, samples: &[Sample]) -> Vec<String> {
     let mix = phase.generators.iter().zip(samples).map(|(entry, sample)| {
         let percent = 100.0 * f64::from(entry.shares) / total_shares;
         let requests = joined(sample.intents.describe(), "no resource requests");
-        format!("{percent:.0}% {}: {requests}", entry.plugin.info().name)
+        let name = entry.name.as_ref().unwrap_or(&entry.plugin.info().name);
+        format!("{percent:.0}% {name}: {requests}")
     });
     for (index, text) in truncated(mix.collect(), MAX_ENTRIES).iter().enumerate() {
         lines.push(field(if index == 0 { "mix" } else { "" }, text));

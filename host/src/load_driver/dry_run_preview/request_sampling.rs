@@ -16,10 +16,12 @@ use kperf_engine::{
 };
 use tracing::subscriber::NoSubscriber;
 
+use super::workflow_intents::WorkflowSteps;
 use crate::{
     load_driver::{
         generator_request_source::{self, PhaseContext, WeightedGenerator},
         phases::PreparedPhase,
+        workflow_sampling::{request_path, success_status},
     },
     run_id,
 };
@@ -176,6 +178,7 @@ impl Sampler<'_> {
         } else {
             MAX_REQUESTS_FOR_KINDS
         };
+        let mut steps = WorkflowSteps::new(&self.entry.location);
         loop {
             let limit = (total.min(budget) - sample.requests).min(BATCH_SIZE) as u32;
             let mut is_last = false;
@@ -184,11 +187,18 @@ impl Sampler<'_> {
             } else {
                 limit
             };
-            let taken = take(&mut *source, limit, &mut sample.intents, &mut is_last)?;
+            let taken = take(
+                &mut *source,
+                limit,
+                &mut sample.intents,
+                &mut steps,
+                &mut is_last,
+            )?;
             sample.requests += u64::from(taken);
             sample.is_complete = is_last || sample.requests >= total;
             let is_over_budget = sample.requests >= budget || Instant::now() >= self.deadline;
             if sample.is_complete || is_over_budget || taken == 0 {
+                steps.add_unreached(source.templates(), &mut sample.intents);
                 return Ok(());
             }
         }
@@ -263,6 +273,7 @@ fn take(
     source: &mut dyn Source,
     limit: u32,
     intents: &mut Intents,
+    steps: &mut WorkflowSteps<'_>,
     is_last: &mut bool,
 ) -> Result<u32, SourceError> {
     let mut taken = 0;
@@ -272,12 +283,12 @@ fn take(
             let Some(template) = source.templates().get(row.template as usize) else {
                 continue;
             };
-            let path = match batch.bytes(&row.path) {
-                [] => template.path.as_str().into(),
-                row_path => String::from_utf8_lossy(row_path),
-            };
-            intents.add_http(template.method.as_str(), &path);
+            intents.add_http(
+                template.method.as_str(),
+                &request_path(&batch, &row, template),
+            );
         }
+        steps.add_following(source, &batch, intents)?;
         taken += batch.count;
         *is_last |= batch.done;
         if batch.done || batch.count == 0 {
@@ -306,8 +317,7 @@ fn simulate_successes(source: &dyn Source, batch: &Batch) -> Outcomes {
             outcomes.count += 1;
             outcomes.tag.push(row.tag);
             outcomes.template.push(row.template);
-            let is_creation = template.method == http::Method::POST;
-            outcomes.status.push(if is_creation { 201 } else { 200 });
+            outcomes.status.push(success_status(template).into());
         }
     }
     outcomes

@@ -31,8 +31,14 @@ fn reports_only_missing_objects_and_resources() {
             },
         }),
     ];
-    let missing =
-        |method: &str, path: &str| runtime.block_on(describe_missing(&cluster, method, path));
+    let missing = |method: &str, path: &str| {
+        let request = FirstRequest {
+            method: method.to_owned(),
+            path: path.to_owned(),
+            objects: RequiredObjects::KeySpace,
+        };
+        runtime.block_on(describe_missing(&cluster, &request))
+    };
     runtime.block_on(async {
         for object in &objects {
             let text = |key: &str| object[key].as_str().unwrap();

@@ -1,0 +1,107 @@
+//! Adds the later steps of workflows to the intents of a load.
+
+use std::collections::BTreeSet;
+
+use kperf_cluster::{
+    access::grant::{Request, RequestClass, Verb},
+    run_preview::Intents,
+};
+use kperf_engine::request::{Batch, Source, SourceError, Template};
+
+use crate::load_driver::workflow_sampling::{self, has_placeholder};
+
+/// The steps of one generator instance.
+pub(super) struct WorkflowSteps<'a> {
+    /// The location of the entry, for messages.
+    location: &'a str,
+    /// The indexes of the templates of which a request was examined.
+    reached: BTreeSet<usize>,
+}
+
+impl<'a> WorkflowSteps<'a> {
+    pub(super) fn new(location: &'a str) -> Self {
+        Self {
+            location,
+            reached: BTreeSet::new(),
+        }
+    }
+
+    /// Adds the steps that follow the requests of `batch` if all responses are successes.
+    pub(super) fn add_following(
+        &mut self,
+        source: &mut dyn Source,
+        batch: &Batch,
+        intents: &mut Intents,
+    ) -> Result<(), SourceError> {
+        if source
+            .templates()
+            .iter()
+            .all(|template| template.workflow.is_none())
+        {
+            return Ok(());
+        }
+        self.reached
+            .extend(batch.rows().map(|row| row.template as usize));
+        workflow_sampling::complete_iterations(source, batch, &mut |index, template, path| {
+            self.reached.insert(index);
+            self.add(template, path, intents);
+        })
+    }
+
+    /// Adds the steps that simulated responses did not lead to, such as those after a check, from their templates.
+    pub(super) fn add_unreached(&self, templates: &[Template], intents: &mut Intents) {
+        for (index, template) in templates.iter().enumerate() {
+            if template.workflow.is_none() || self.reached.contains(&index) {
+                continue;
+            }
+            if !template.needs_path {
+                self.add(template, template.path.as_str(), intents);
+            } else if !template.method.is_safe() {
+                self.add_unknown_target(template, intents);
+            }
+        }
+    }
+
+    fn add(&self, template: &Template, path: &str, intents: &mut Intents) {
+        let method = template.method.as_str();
+        let RequestClass::Resource(request) = RequestClass::parse(method, path) else {
+            return intents.add_http(method, path);
+        };
+        let is_target_unknown = match request.verb {
+            // The selectors are in the query.
+            Verb::DeleteCollection => has_placeholder(path),
+            _ => request
+                .name
+                .into_iter()
+                .chain(request.namespace)
+                .any(has_placeholder),
+        };
+        if is_target_unknown && may_affect_existing(method, path) {
+            self.add_unknown_target(template, intents);
+            intents.add_permission(&Request {
+                namespace: request
+                    .namespace
+                    .filter(|namespace| !has_placeholder(namespace)),
+                ..request
+            });
+        } else {
+            intents.add_http(
+                method,
+                &workflow_sampling::without_unknown_namespace(method, path),
+            );
+        }
+    }
+
+    fn add_unknown_target(&self, template: &Template, intents: &mut Intents) {
+        intents.add_failure(format!(
+            "{}: the objects that step `{}` changes depend on the server's responses",
+            self.location, template.series
+        ));
+    }
+}
+
+fn may_affect_existing(method: &str, path: &str) -> bool {
+    let mut intents = Intents::default();
+    intents.add_http(method, path);
+    intents.may_affect_existing()
+}
