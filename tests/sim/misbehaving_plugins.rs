@@ -174,7 +174,7 @@ fn interface_version_mismatch_reports_both_versions() {
         kperf
             .run(command)
             .assert_exit_code(5)
-            .assert_stderr_contains(&["later.wasm", "kperf:workload/generator@0.9.0", "0.1.0"]);
+            .assert_stderr_contains(&["later.wasm", "kperf:workload/generator@0.9.0", "0.1.1"]);
     }
 }
 

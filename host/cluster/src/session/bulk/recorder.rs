@@ -184,6 +184,8 @@ impl Recorder {
                 raw: None,
                 watch_delivery: TimeHistogram::default(),
                 users: Vec::new(),
+                workflows: Vec::new(),
+                generator_counters: BTreeMap::new(),
                 is_replay: false,
                 end_reason: ended,
             },

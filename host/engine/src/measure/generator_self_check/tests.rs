@@ -45,6 +45,8 @@ fn result(counters: &[(&'static str, u64)], cpu: Duration, lag: Duration) -> Pha
         raw: None,
         watch_delivery: TimeHistogram::default(),
         users: Vec::new(),
+        workflows: Vec::new(),
+        generator_counters: Default::default(),
         is_replay: false,
         end_reason: EndReason::Completed,
     }

@@ -5,7 +5,7 @@ use crate::phase_result::{MAX_ERROR_KEYS, OTHER_ERRORS};
 fn excess_error_keys_are_counted_as_other() {
     let mut record = SeriesRecord::default();
     for i in 0..200 {
-        record.record_failure(&Failure::unknown(format!("e{i}")));
+        record.record_failure(format!("unknown/e{i}"));
     }
     let mut series = Series::empty("x");
     record.drain_into(&mut series);
@@ -17,7 +17,7 @@ fn excess_error_keys_are_counted_as_other() {
 #[test]
 fn failures_are_excluded_from_latency_histograms() {
     let mut record = SeriesRecord::default();
-    record.record_failure(&Failure::http(429));
+    record.record_failure("http/429".to_owned());
     record.record_success(2_000, Some(1_000));
     let mut series = Series::empty("x");
     record.drain_into(&mut series);
