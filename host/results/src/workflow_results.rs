@@ -125,9 +125,9 @@ pub(crate) fn error_ratio(workflow: &Workflow) -> Option<Metric> {
 pub(crate) fn sum_distributions<'a>(
     parts: impl IntoIterator<Item = &'a Distribution>,
 ) -> Vec<Distribution> {
-    let mut sums: OrderedMap<&report::Labels, (HistogramSum, u64)> = OrderedMap::default();
+    let mut sums: OrderedMap<report::Labels, (HistogramSum, u64)> = OrderedMap::default();
     for part in parts {
-        if let Some((times, missing)) = sums.entry(&part.labels, usize::MAX) {
+        if let Some((times, missing)) = sums.entry(part.labels.clone(), usize::MAX) {
             times.add(&part.times, &DecodeCache::default());
             *missing = missing.saturating_add(part.missing);
         }
@@ -135,7 +135,7 @@ pub(crate) fn sum_distributions<'a>(
     let sums = sums.entries.into_iter();
     sums.map(|(labels, (times, missing))| Distribution {
         name: LATENCY.to_owned(),
-        labels: labels.clone(),
+        labels,
         times: times.finish(),
         missing,
     })

@@ -314,9 +314,14 @@ fn count(result: &PhaseResult, name: &str) -> u64 {
     result.counters.get(name).copied().unwrap_or_default()
 }
 
+/// The arrivals that were sent: a workflow counts once, however many steps it has.
+fn iterations(result: &PhaseResult) -> u64 {
+    count(result, counter::SENT).saturating_sub(count(result, counter::FOLLOW_UP_STEPS))
+}
+
 fn check_feed(result: &PhaseResult, findings: &mut Vec<Finding>) {
     let starved = count(result, counter::FEED_STARVED);
-    let share = ratio(starved, count(result, counter::SENT).max(starved));
+    let share = ratio(starved, iterations(result).max(starved));
     if let Some(severity) = severity_for(share, limit::STARVED_DEGRADED, limit::STARVED_SATURATED) {
         // A generator that provides its own arrival times is limited to one shard.
         let or_shards = if result.is_replay {
@@ -399,7 +404,7 @@ fn check_rate(result: &PhaseResult, phase: &PhaseConfig, findings: &mut Vec<Find
     }
     let expected = planned as f64;
     let total = phase.total.map_or(f64::INFINITY, |total| total as f64);
-    let sent = count(result, counter::SENT) as f64;
+    let sent = iterations(result) as f64;
     // With fewer than ten requests, a single missing request would trigger the finding.
     if expected.min(total) >= 10.0
         && sent < expected.min(total) * limit::MIN_RATE_RATIO
