@@ -22,6 +22,7 @@ mod prometheus;
 mod result_recorder;
 mod retry_report;
 mod run_context;
+mod run_namespace;
 mod server_version;
 mod virtual_nodes;
 
@@ -39,12 +40,11 @@ use kperf_results::{
 use kperf_runtime::Plugin;
 use serde_json::Value;
 
+use self::{host_state::Host, kperf_bench_output::Cores, result_recorder::RunInfo};
 pub use self::{
-    cleanup::print_cleanup_report,
     kperf_bench_output::KperfResult,
     virtual_nodes::{PoolPlacement, eks},
 };
-use self::{host_state::Host, kperf_bench_output::Cores, result_recorder::RunInfo};
 use crate::{
     load_driver::required_grants,
     output::{live_progress::LiveView, run_exporters},
@@ -132,6 +132,7 @@ pub fn run(
     let host = Arc::new(host);
     let benchmark = &host.benchmark;
     print_start(&run, benchmark, live);
+    host.apply_setup(&run, &runtime, live)?;
     let observer = start_observer(&run, benchmark);
     let cores = CoreCountScraper::discover(&run, benchmark, &runtime);
     let cores_before = cores.scrape(&runtime);

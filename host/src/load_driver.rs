@@ -7,4 +7,5 @@ pub mod phases;
 pub mod preflight;
 pub mod prepare_phases;
 pub mod required_grants;
+pub mod setup;
 pub mod workflow_sampling;

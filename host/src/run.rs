@@ -1,11 +1,13 @@
 //! The lifecycle of a run: start, then a load or a benchmark, then finish.
 //!
 //! ```text
-//! start: ID, target, outputs → load | benchmark → finish: thresholds, result, summary, outputs → exit code
+//! start: ID, target, outputs → set-up → load | benchmark → cleanup → finish: thresholds, result, summary, outputs → exit code
 //! ```
 //!
 //! Once the first request is sent, no measurement is lost: the report is built and exported even if a later step fails.
 
+mod applied_setup;
+pub mod cleanup;
 mod dry_run;
 mod finish;
 mod load_test;
@@ -16,6 +18,7 @@ mod threshold_evaluation;
 mod threshold_validation;
 
 pub use self::{
+    applied_setup::{AppliedSetup, apply_setup},
     dry_run::{preview_load, validate_load},
     finish::{FinishedRun, conclude_and_export, print_and_export},
     load_test::{GroupMember, run_load, run_load_with},

@@ -11,6 +11,12 @@ pub fn random_seed() -> u64 {
     (now.as_nanos() as u64 ^ u64::from(std::process::id()).rotate_left(32)) & ((1 << 53) - 1)
 }
 
+/// Generates the ID of a run that is being prepared.
+#[must_use]
+pub fn generate() -> String {
+    new(SystemTime::now(), random_seed())
+}
+
 /// Generates a unique run ID that sorts by time and is a valid label value.
 #[must_use]
 pub fn new(start: SystemTime, seed: u64) -> String {

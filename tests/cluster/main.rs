@@ -38,6 +38,7 @@ mod prometheus;
 mod pushgateway;
 mod runner_groups;
 mod shell_completion;
+mod tenant_namespace;
 mod webhook_apf_incidents;
 
 /// Returns the path of the admin kubeconfig, for use as a command-line argument.

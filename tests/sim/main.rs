@@ -39,6 +39,7 @@ mod kperf_scenarios;
 mod kube_burner;
 mod large_inputs;
 mod load_interruptions;
+mod load_setup;
 mod load_termination;
 mod many_request_types;
 mod markdown_output;

@@ -48,7 +48,7 @@ pub struct Session {
     gate: Arc<Gate>,
     /// Namespaces that the run has deleted but not yet seen disappear. Another user may reuse their names at any time.
     terminating: Mutex<BTreeSet<String>>,
-    objects: Mutex<RunObjects>,
+    objects: Arc<Mutex<RunObjects>>,
     timings: Arc<RequestTimings>,
     /// Whether the cluster's default policy rejects pods that the Pod Security level `baseline` allows. Determined on
     /// first use.
@@ -61,6 +61,7 @@ pub struct Session {
     action_memory: Arc<Semaphore>,
     /// Whether this session is for the host's own requests, which need no grants.
     is_unmanaged: bool,
+    checks_grants: bool,
 }
 
 impl Session {
@@ -81,7 +82,7 @@ impl Session {
             run,
             gate: Arc::new(gate),
             terminating: Mutex::default(),
-            objects: Mutex::new(RunObjects::with_timings(Arc::clone(&timings))),
+            objects: Arc::new(Mutex::new(RunObjects::with_timings(Arc::clone(&timings)))),
             timings,
             strict_default: OnceCell::new(),
             epoch,
@@ -90,6 +91,7 @@ impl Session {
             retries: RetryStats::default(),
             action_memory: Arc::new(Semaphore::new(ACTION_MEMORY_KIB as usize)),
             is_unmanaged: false,
+            checks_grants: true,
         }
     }
 
@@ -98,8 +100,32 @@ impl Session {
     pub fn unmanaged(cluster: Cluster, stop: StopSignal) -> Self {
         Self {
             is_unmanaged: true,
+            checks_grants: false,
             ..Self::new(cluster, RunId::none(), Vec::new(), Instant::now(), stop)
         }
+    }
+
+    /// Returns a session for requests that the user wrote, which need no grants. Its objects belong to the same run,
+    /// and the same cleanup deletes them.
+    #[must_use]
+    pub fn without_grant_checks(&self) -> Self {
+        let (cluster, run) = (self.cluster.clone(), self.run.clone());
+        Self {
+            gate: Arc::clone(&self.gate),
+            objects: Arc::clone(&self.objects),
+            timings: Arc::clone(&self.timings),
+            retry_policy: self.retry_policy,
+            checks_grants: false,
+            ..Self::new(cluster, run, Vec::new(), self.epoch, self.stop.clone())
+        }
+    }
+
+    /// Prepares the cleanup for loads that update the run's objects outside its own namespaces, which may remove the
+    /// run label, and that create labelled objects in `existing_namespace`.
+    pub fn expect_unlabelled_updates(&self, existing_namespace: Option<&str>) {
+        self.objects
+            .lock()
+            .expect_unlabelled_updates(existing_namespace);
     }
 
     #[must_use]
@@ -153,7 +179,7 @@ impl Session {
 
     /// Authorises a call that does not go through the session, such as a watch.
     pub fn authorize(&self, request: &Request<'_>) -> Result<(), ApiFailure> {
-        if self.is_unmanaged {
+        if !self.checks_grants {
             return Ok(());
         }
         self.gate.authorize(request).map_err(|denied| {

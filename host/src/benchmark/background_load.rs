@@ -118,6 +118,7 @@ impl LoadHost for Host {
         self.check_can_modify()?;
         let start = async {
             let request = self.parse_load_request(name, profile, runners.max(1))?;
+            self.provide_namespace(&request.profile).await?;
             match &self.benchmark.runners {
                 Some(placement) => self.start_group(placement, request).await,
                 None => self.start_thread(&request).await,
@@ -138,6 +139,7 @@ impl Host {
         let base_path = files.load_profile_path();
         let (mut profile, resolved) = parse_profile(&name, &text, &base_path)?;
         profile.files = Some(files.clone());
+        profile.scope = self.load_scope(&profile);
         if profile.specs.iter().any(|spec| spec.user.is_some()) {
             let checked = self.session.gate().check_impersonation();
             checked.map_err(|denial| failure("denied", denial.to_string()))?;
@@ -311,6 +313,12 @@ fn parse_profile(
         return Err(invalid_load(
             name,
             "a plugin's profile cannot contain thresholds, because they apply to the whole run; set them in the benchmark's configuration",
+        ));
+    }
+    if !parsed.profile.setup.is_empty() {
+        return Err(invalid_load(
+            name,
+            "a plugin's profile cannot contain `setup`; a benchmark creates objects with `create` or a bulk operation",
         ));
     }
     if !parsed.profile.grants.is_empty() {

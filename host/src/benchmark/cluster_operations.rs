@@ -44,6 +44,10 @@ fn parse_patch_type(text: &str) -> Result<PatchType, Failure> {
 #[async_trait]
 impl ClusterHost for Host {
     async fn create_namespace(&self, name: String, labels: Vec<Label>) -> Result<(), Failure> {
+        if self.is_existing_namespace(&name) {
+            return Ok(());
+        }
+        self.check_can_create_namespace(&name)?;
         self.check_can_perform(|| {
             Operation::for_object(OperationType::Create, "v1", "Namespace", "", &name)
         })?;
@@ -53,6 +57,9 @@ impl ClusterHost for Host {
     }
 
     async fn delete_namespace(&self, name: String) -> Result<(), Failure> {
+        if self.is_existing_namespace(&name) {
+            return Ok(());
+        }
         self.check_can_perform(|| {
             Operation::for_object(OperationType::Delete, "v1", "Namespace", "", &name)
         })?;
@@ -62,9 +69,10 @@ impl ClusterHost for Host {
 
     async fn wait_namespaces_gone(
         &self,
-        names: Vec<String>,
+        mut names: Vec<String>,
         timeout_ms: u64,
     ) -> Result<(), Failure> {
+        names.retain(|name| !self.is_existing_namespace(name));
         let timeout = Duration::from_millis(timeout_ms);
         let gone = self
             .session

@@ -123,6 +123,7 @@ pub(super) fn prepare(
             discover_kinds(specs, &target);
             intents.merge(&dry_run_preview::sample_intents(specs, Coverage::Writers));
         }
+        job.setup.print_plan();
         countdown::confirm(&target, &intents, stop)?;
     }
     Ok((target, None))
@@ -177,6 +178,8 @@ impl DryRun {
         let Declarations { mut intents, loads } = self
             .cluster_declarations
             .unwrap_or_else(|| host.take_declared());
+        host.setup.print_plan();
+        host.setup.add_intents(&mut intents);
         for (name, specs) in &loads {
             if let Some(cluster) = &self.cluster {
                 discover_kinds(specs, cluster);
@@ -235,6 +238,7 @@ fn silent_dry_run(
     let (access, load) = (job.access.clone(), job.load.clone());
     let job = Job {
         labels: job.labels.clone(),
+        setup: job.setup.clone(),
         ..Job::new(job.target.clone(), access, load, job.seed)
     };
     let (plugin, config) = (Arc::clone(&benchmark.plugin), benchmark.config.clone());

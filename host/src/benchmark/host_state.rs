@@ -33,6 +33,7 @@ use super::{
     virtual_nodes::AddedPools,
 };
 use crate::{
+    load_driver::setup::Setup,
     output::live_progress::LiveView,
     plugins::Plugins,
     process::{
@@ -46,6 +47,7 @@ use crate::{
 pub(super) struct Host {
     pub(super) benchmark: Benchmark,
     pub(super) session: Arc<Session>,
+    pub(super) setup: Setup,
     pub(super) recorder: Arc<Recorder>,
     pub(super) progress: Arc<ProgressDisplay>,
     pub(super) target: Target,
@@ -110,6 +112,7 @@ impl Host {
         Ok(Self {
             benchmark,
             session: Arc::new(session.with_access(access)),
+            setup: run.job.setup.clone(),
             recorder,
             progress: Arc::new(ProgressDisplay::new(live.is_plain())),
             target,

@@ -13,7 +13,7 @@ use kperf_runtime::{
     benchmark::{BenchmarkHost, RunContext, Verdict},
 };
 
-use super::host_state::Host;
+use super::{host_state::Host, run_namespace::NAMESPACE_LABEL};
 use crate::{load_driver::required_grants, run::Run};
 
 /// How long a plugin may take to return after the run is stopped.
@@ -45,12 +45,15 @@ pub(super) async fn run_plugin(host: &Arc<Host>, run: &Run, stop: &StopSignal) -
 
 pub(super) fn run_context(run: &Run, dry_run: bool) -> RunContext {
     let since_epoch = run.start.duration_since(UNIX_EPOCH).unwrap_or_default();
+    let mut labels = run.job.labels.clone();
+    let namespace = run.job.setup.existing_namespace();
+    labels.extend(namespace.map(|name| (NAMESPACE_LABEL.to_owned(), name.to_owned())));
     RunContext {
         run_id: run.id.clone(),
         seed: run.seed,
         start_unix_us: u64::try_from(since_epoch.as_micros()).unwrap_or(0),
         dry_run,
-        labels: run.job.labels.iter().cloned().map(Into::into).collect(),
+        labels: labels.into_iter().map(Into::into).collect(),
     }
 }
 

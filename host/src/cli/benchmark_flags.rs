@@ -10,7 +10,7 @@ use clap::Args;
 use kperf_runtime::Plugin;
 use serde_json::Value;
 
-use crate::{benchmark::Benchmark, plugins::file_access::FileAccess};
+use crate::{benchmark::Benchmark, plugins::file_access::FileAccess, run::cleanup::CleanupOptions};
 
 /// Benchmark flags.
 #[derive(Clone, Debug, Args)]
@@ -38,7 +38,7 @@ pub struct BenchmarkArgs {
     pub dry_run: bool,
     /// Maximum duration of the benchmark or load test.
     ///
-    /// After a timeout, partial results are reported and the benchmark's objects are still deleted.
+    /// After a timeout, partial results are reported and the run's objects are still deleted.
     #[arg(long, value_name = "TIME", value_parser = super::parse_seconds_or_duration)]
     pub timeout: Option<Duration>,
     /// Maximum time for deleting the objects that the run created.
@@ -55,9 +55,14 @@ pub struct BenchmarkArgs {
 impl BenchmarkArgs {
     /// Returns a flag that is set but does not apply to a load test, for error messages.
     pub(super) fn benchmark_only_flag(&self) -> Option<&'static str> {
-        [(self.keep, "--keep"), (!self.allow.is_empty(), "--allow")]
-            .into_iter()
-            .find_map(|(is_set, flag)| is_set.then_some(flag))
+        (!self.allow.is_empty()).then_some("--allow")
+    }
+
+    pub(super) fn cleanup_options(&self) -> CleanupOptions {
+        CleanupOptions {
+            keep: self.keep,
+            timeout: self.cleanup_timeout,
+        }
     }
 
     /// Builds the [`Benchmark`]. Without `--files`, a built-in plugin may read the directory of its configuration file,

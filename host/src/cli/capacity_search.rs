@@ -18,6 +18,7 @@ use crate::{
         EngineArgs, LoadArgs, TargetArgs,
         grant_flags::GrantArgs,
         misplaced_arguments,
+        namespace_flag::NamespaceArgs,
         output_flags::{self, OutputArgs},
         plugin_config::{
             HostKeys, apply_sets, benchmark_access, generator_defaults, parse_labels,
@@ -30,7 +31,7 @@ use crate::{
         profile::{self, Profile},
         units::{parse_percent, parse_rate},
     },
-    load_driver::{kind_discovery, phases::PreparedPhase},
+    load_driver::{kind_discovery, phases::PreparedPhase, setup::Setup},
     output::live_progress::LiveView,
     plugins::{Plugins, file_access::FileAccess, suggest_only},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
@@ -38,13 +39,14 @@ use crate::{
         PlannedLoad,
         prepared_run::{self, Job},
     },
+    run_id,
 };
 
 pub fn run(args: &SearchArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
     let search = plugins.load("search").or_exit(Exit::Plugin)?;
     args.check_load_flags().or_exit(Exit::Usage)?;
-    let config = args.search_config(&mut plugins, live)?;
+    let (config, setup) = args.search_config(&mut plugins, live)?;
     let config = search.resolve_config(Some(config)).or_exit(Exit::Usage)?;
     let runners = args.runners_at.placement(&args.target)?;
     if args.runners > 1 && runners.is_none() {
@@ -63,6 +65,7 @@ pub fn run(args: &SearchArgs, live: &LiveView) -> Result<Exit, ExitError> {
     };
     let job = Job {
         labels: parse_labels(&args.labels)?,
+        setup,
         server: args.server.scrape_schedule()?,
         timeout: args.timeout.map(|timeout| timeout + max_step_duration),
         outputs,
@@ -201,6 +204,8 @@ pub struct SearchArgs {
     #[command(flatten)]
     pub target: TargetArgs,
     #[command(flatten)]
+    pub scope: NamespaceArgs,
+    #[command(flatten)]
     pub output: OutputArgs,
     /// Label to record in the report. Repeatable.
     #[arg(long = "label", value_name = "KEY=VALUE", help_heading = "Results")]
@@ -228,8 +233,8 @@ pub struct SearchArgs {
 
 /// The workload that a search runs at increasing rates.
 enum SearchWorkload {
-    /// A load profile as JSON.
-    Requests(Value),
+    /// A load profile as JSON, without its set-up, which the host applies once before the search.
+    Requests(Value, Setup),
     /// A pod manifest.
     Pods(Value),
 }
@@ -257,8 +262,12 @@ impl SearchArgs {
         Ok(())
     }
 
-    /// Builds the configuration of the `search` plugin.
-    fn search_config(&self, plugins: &mut Plugins, live: &LiveView) -> Result<Value, ExitError> {
+    /// Builds the configuration of the `search` plugin, and the set-up of its load.
+    fn search_config(
+        &self,
+        plugins: &mut Plugins,
+        live: &LiveView,
+    ) -> Result<(Value, Setup), ExitError> {
         // Report invalid thresholds before loading any file or plugin.
         parse_thresholds("--threshold", &self.thresholds)?;
         let (workload, mut expressions) = if self.file.is_none() && self.plugin.is_none() {
@@ -278,8 +287,12 @@ impl SearchArgs {
             "stepSeconds": self.step.as_secs().max(1), "runners": self.runners, "clients": self.load.client,
             "connections": self.load.conns, "timeoutSeconds": self.timeout.map(|timeout| timeout.as_secs()),
         });
+        let mut setup = Setup::in_namespace(self.scope.namespace.clone());
         match workload {
-            Some(SearchWorkload::Requests(profile)) => config["profile"] = profile,
+            Some(SearchWorkload::Requests(profile, profile_setup)) => {
+                config["profile"] = profile;
+                setup = profile_setup;
+            }
             Some(SearchWorkload::Pods(_)) if self.grow.is_some() => {
                 bail_usage!(
                     "with --grow, FILE must be a load profile, not a pod manifest: FILE is the load that runs at each step"
@@ -291,7 +304,7 @@ impl SearchArgs {
         if let Some(grow) = &self.grow {
             config["grow"] = self.grow_config(grow)?;
         }
-        Ok(config)
+        Ok((config, setup))
     }
 
     /// Builds the plugin's `grow` configuration.
@@ -358,7 +371,9 @@ impl SearchArgs {
                 Some(path) => read_config(path)?,
                 None => generator_defaults(&plugin, &self.sets),
             };
-            Profile::for_plugin(name, Some(apply_sets(base, &self.sets)?))
+            let schema = &plugin.info().config_schema;
+            let sets = self.scope.generator_sets(schema, &self.sets);
+            Profile::for_plugin(name, Some(apply_sets(base, &sets)?))
         } else {
             let path = self.file.as_deref().unwrap_or_else(|| "".as_ref());
             misplaced_arguments::check_file(path, "search")?;
@@ -381,17 +396,21 @@ impl SearchArgs {
                 "{location}: a search sets the rate and the duration of each step itself; remove `stages`, or run the ramp with `kperf-host run`"
             );
         }
+        profile.scope.run = Some(run_id::generate());
+        profile.scope.namespace.clone_from(&self.scope.namespace);
         // Validate the profile here, because errors from the plugin cannot include line numbers.
         let (_, phases) = prepared_run::check_profile(&profile, plugins)?;
         self.check_thresholds(&profile, &phases)?;
+        let setup = Setup::from_profile(&profile)?;
         if !self.dry_run {
             let target = self.target.choice().or_exit(Exit::Usage)?;
-            kind_discovery::check(&phases, &target, &[])?;
+            kind_discovery::check(&phases, &target, setup.defined_kinds())?;
         }
         profile.flags = self.load.to_spec();
         let resolved = profile.resolve().or_exit(Exit::Usage)?;
+        profile.setup.clear();
         let text = profile.to_yaml(&resolved).or_exit(Exit::Failure)?;
         let value = profile::yaml_to_json(&text).or_exit(Exit::Failure)?;
-        Ok((SearchWorkload::Requests(value), profile.thresholds))
+        Ok((SearchWorkload::Requests(value, setup), profile.thresholds))
     }
 }

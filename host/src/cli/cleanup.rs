@@ -7,13 +7,12 @@ use kperf_cluster::{
     RunId,
     api::{ApiFailure, Cluster, Code},
     provisioning::nodepool::{self, ClaimedPool, PoolEvent, PoolOptions},
-    session::cleanup,
+    session::cleanup::{self, RunObjects},
 };
 use kperf_engine::StopSignal;
 use kperf_pods::runner_group::delete_namespace;
 
 use crate::{
-    benchmark::print_cleanup_report,
     cli::{
         TargetArgs,
         cluster_connection::{ClusterConnection, connect},
@@ -25,6 +24,7 @@ use crate::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _},
     },
+    run::cleanup::print_cleanup_report,
 };
 
 mod list;
@@ -42,11 +42,19 @@ pub fn run(args: &CleanupArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let Some(id) = id else {
         return runtime.block_on(list::run(cluster, args.timeout, args.output, live));
     };
+    let scope = args.namespace.as_deref().map(RunObjects::in_namespace);
     // Delete runner groups first, because they generate load, and node pools last, because pods run on them.
-    let groups = runtime.block_on(delete_groups(cluster, &id, args.timeout, live));
-    let report = runtime.block_on(cleanup::clean_up(cluster, &id, None, args.timeout, |_| {}));
+    let groups = match scope {
+        Some(_) => DeletionOutcome::default(),
+        None => runtime.block_on(delete_groups(cluster, &id, args.timeout, live)),
+    };
+    let deletion = cleanup::clean_up(cluster, &id, scope.as_ref(), args.timeout, |_| {});
+    let report = runtime.block_on(deletion);
     print_cleanup_report(&report, &id, live);
-    let pools = runtime.block_on(delete_pools(cluster, &id, args.timeout, live));
+    let pools = match scope {
+        Some(_) => DeletionOutcome::default(),
+        None => runtime.block_on(delete_pools(cluster, &id, args.timeout, live)),
+    };
     if !report.is_complete() || groups.has_leftovers || pools.has_leftovers {
         return Ok(Exit::Leftovers);
     }
@@ -69,6 +77,9 @@ pub struct CleanupArgs {
     /// and node pools are deleted too.
     #[arg(long, value_name = "ID", required_unless_present = "list")]
     pub run: Option<String>,
+    /// Delete only the run's objects in this namespace, which needs no permission outside it.
+    #[arg(long, value_name = "NAME", conflicts_with = "list", value_parser = super::namespace_flag::parse_namespace)]
+    pub namespace: Option<String>,
     /// List the runs that have leftover objects, without deleting anything.
     ///
     /// Each line shows the run ID, the age, and the leftovers: namespaces, other objects (`objects/RESOURCE=COUNT`),

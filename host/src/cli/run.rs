@@ -13,6 +13,7 @@ use crate::{
         benchmark_flags::BenchmarkArgs,
         grant_flags::GrantArgs,
         misplaced_arguments,
+        namespace_flag::NamespaceArgs,
         output_flags::OutputArgs,
         plugin_config::{apply_sets, generator_defaults, read_config},
         prometheus_flags::PrometheusArgs,
@@ -210,6 +211,8 @@ pub struct RunArgs {
     pub load: LoadArgs,
     #[command(flatten)]
     pub target: TargetArgs,
+    #[command(flatten)]
+    pub scope: NamespaceArgs,
     /// Pass/fail threshold, such as 'response p99 < 1s'.
     ///
     /// Thresholds determine the exit code. The syntax is METRIC [QUANTILE] OP LIMIT, for example `errors ratio < 1%` or
@@ -298,9 +301,11 @@ impl RunArgs {
     fn generator_profile(&self, name: &str, generator: &Plugin) -> Result<Profile, ExitError> {
         let mut config = self.config.as_deref().map(read_config).transpose()?;
         let user_config = self.user_config();
-        if !self.sets.is_empty() || !user_config.is_empty() {
-            let base = config.unwrap_or_else(|| generator_defaults(generator, &self.sets));
-            config = Some(merge_config(apply_sets(base, &self.sets)?, user_config));
+        let schema = &generator.info().config_schema;
+        let sets = self.scope.generator_sets(schema, &self.sets);
+        if !sets.is_empty() || !user_config.is_empty() {
+            let base = config.unwrap_or_else(|| generator_defaults(generator, &sets));
+            config = Some(merge_config(apply_sets(base, &sets)?, user_config));
         }
         let mut profile = Profile::for_plugin(name, config);
         for entry in profile.specs.iter_mut().flat_map(|spec| &mut spec.entries) {

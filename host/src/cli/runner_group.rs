@@ -18,6 +18,7 @@ mod delete;
 mod lookup;
 mod results;
 mod run;
+mod setup;
 mod status;
 
 /// Maximum number of local processes per group.

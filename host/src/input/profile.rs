@@ -12,8 +12,10 @@ mod flags_and_defaults;
 mod parse;
 mod request_entry;
 mod request_kind;
+mod run_scope;
 mod runner_group_spec;
 mod serialize;
+mod setup_entry;
 mod source_map;
 mod stages;
 mod yaml_document;
@@ -34,10 +36,14 @@ use kperf_text::file::{self, Kind};
 pub use parse::{PROFILE_KEYS, SPEC_KEYS};
 pub use request_entry::{REQUEST_PLUGIN, WORKFLOW_KEYS, request_keys};
 pub use request_kind::{REQUEST_KINDS, RequestKind};
+pub use run_scope::RunScope;
 pub use runner_group_spec::{
     GROUP_KEYS, GroupFile, MAX_REPORT_PARTS, MAX_RUNNERS, parse_group, read_group,
 };
 use serde_json::Value;
+pub use setup_entry::{
+    MAX_SETUP_COUNT, MAX_SETUP_PAYLOAD_BYTES, ManifestSource, SETUP_KEYS, SetupEntry, SetupObjects,
+};
 pub use stages::{MAX_STAGES, STAGE_KEYS, arrivals_name};
 use yaml_document::Document;
 pub use yaml_document::{from_yaml, yaml_to_json};
@@ -101,6 +107,10 @@ pub struct Profile {
     /// How long to send the load of the first spec before measuring starts, to warm up connections, caches and flow
     /// control windows. Not part of kperf's format.
     pub warm_up: Option<Duration>,
+    /// The objects to create before the load. Not part of kperf's format.
+    pub setup: Vec<SetupEntry>,
+    /// The run ID and, if the run does not create it, the namespace. Set by the command that runs the profile.
+    pub scope: RunScope,
     /// Never empty.
     pub specs: Vec<LoadSpec>,
     /// Values from command-line flags. They override the spec, and are only allowed if there is a single spec.
@@ -285,6 +295,8 @@ impl Profile {
             thresholds: Vec::new(),
             grants: Vec::new(),
             warm_up: None,
+            setup: Vec::new(),
+            scope: RunScope::default(),
             specs: vec![LoadSpec {
                 entries: vec![entry],
                 ..LoadSpec::default()

@@ -14,7 +14,10 @@ use kperf_engine::{
 };
 use kperf_runtime::{DataFiles, Generator, OpenContext, Plugin, PluginError, SharedInstances};
 
-use crate::load_driver::{kind_discovery::EntryDiscovery, prepare_phases::EntryOrigin};
+use crate::{
+    input::profile::RunScope,
+    load_driver::{kind_discovery::EntryDiscovery, prepare_phases::EntryOrigin},
+};
 
 /// One entry of a request mix: a plugin, its configuration and its weight.
 #[derive(Clone, Debug)]
@@ -45,6 +48,8 @@ pub struct WeightedGenerator {
     pub origin: Option<Arc<EntryOrigin>>,
     /// The index of this runner and the number of runners. `None` outside of runner groups.
     pub runner: Option<(u32, u32)>,
+    /// The values of `$run` and `$namespace`, which the generator receives as labels.
+    pub scope: RunScope,
 }
 
 impl WeightedGenerator {
@@ -55,6 +60,12 @@ impl WeightedGenerator {
         mut context: OpenContext,
         instances: &mut SharedInstances,
     ) -> Result<Generator, PluginError> {
+        let RunScope { run, namespace } = self.scope.clone();
+        for (key, value) in [("owner-run", run), ("namespace", namespace)] {
+            context
+                .labels
+                .extend(value.map(|value| (key, value).into()));
+        }
         context.discovery = Some(Arc::clone(&self.discovery) as _);
         if let Some((index, count)) = self.runner {
             context.labels.push(("runner", index.to_string()).into());

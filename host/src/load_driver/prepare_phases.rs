@@ -35,6 +35,7 @@ pub fn prepare_phases(
     resolved: &ResolvedProfile,
     plugins: &mut Plugins,
 ) -> Result<Vec<PreparedPhase>, ExitError> {
+    let profile = &*profile.with_variables();
     let mut phases = Vec::with_capacity(resolved.phases.len());
     let mut instances = SharedInstances::default();
     let files = profile.files();
@@ -165,6 +166,7 @@ fn load_generator(
         discovery: Arc::new(EntryDiscovery::new(Arc::clone(kinds))),
         origin: None,
         runner: None,
+        scope: profile.scope.clone(),
     };
     generator.impersonates = open_once(profile, entry, &generator, instances)?;
     Ok(generator)

@@ -70,9 +70,13 @@ pub fn check_grants(phases: &[PreparedPhase], access: &Access) -> Result<(), Exi
         locations.join(", ")
     );
     if !missing.grants.is_empty() {
+        let mut flags = format_flags(&missing.grants);
+        // The next run has another namespace, so a grant cannot name it.
+        if let Some(entry) = phases.iter().flat_map(|phase| &phase.generators).next() {
+            flags = flags.replace(&format!("@{}'", entry.scope.default_namespace()), "'");
+        }
         message.push_str(&format!(
-            " To allow the requests found by sampling the plugin, add {}",
-            format_flags(&missing.grants)
+            " To allow the requests found by sampling the plugin, add {flags}"
         ));
     }
     if !missing.paths.is_empty() {

@@ -42,7 +42,9 @@ pub fn preview_load(job: &Job, phases: &[PreparedPhase]) -> Result<(), ExitError
     if let Some(cluster) = cluster.as_ref().filter(|_| kind_discovery::is_used(phases)) {
         check_kinds(job, phases, cluster)?;
     }
-    let intents = dry_run_preview::print_plan("plan:", phases, cluster.is_some());
+    job.setup.print_plan();
+    let mut intents = dry_run_preview::print_plan("plan:", phases, cluster.is_some());
+    job.setup.add_intents(&mut intents);
     let preview = cluster.map(|cluster| Preview::query(&cluster, &intents, &StopSignal::new()));
     dry_run_preview::print_dry_run(preview.transpose()?.as_ref(), &intents);
     Ok(())
@@ -50,7 +52,8 @@ pub fn preview_load(job: &Job, phases: &[PreparedPhase]) -> Result<(), ExitError
 
 /// Resolves the kinds of the load, and checks the grants that depend on them.
 fn check_kinds(job: &Job, phases: &[PreparedPhase], cluster: &RunTarget) -> Result<(), ExitError> {
-    let checked = kind_discovery::connect(phases, &cluster.server, &[], UnknownKind::Reject)
+    let defined = job.setup.defined_kinds();
+    let checked = kind_discovery::connect(phases, &cluster.server, defined, UnknownKind::Reject)
         .and_then(|()| required_grants::check_grants(phases, &job.access));
     match (checked, &job.target) {
         // The result of a dry run must not depend on a context that the user did not select explicitly.

@@ -12,11 +12,11 @@ use kperf_cluster::access::authorization_gate::Gate;
 use kperf_engine::{StopSignal, config::PhaseConfig, phase_result::Interval};
 use kperf_report as report;
 use kperf_results::{
-    overall_result::{ConclusionInputs, TIMED_OUT},
+    overall_result::TIMED_OUT,
     report_builder::{self, ExtraResults, MeasuredPhase, RunMetadata},
 };
 
-use super::Run;
+use super::{AppliedSetup, Run};
 use crate::{
     load_driver::{
         dry_run_preview::countdown,
@@ -72,15 +72,18 @@ pub fn run_load_with(
     let setup = signals::SetupGuard::start();
     let gate = build_gate(&job, phases, ready.is_some())?;
     let target = target::resolve(&job.target)?;
-    kind_discovery::connect(phases, &target.server, &[], UnknownKind::Reject)?;
+    let defined = job.setup.defined_kinds();
+    kind_discovery::connect(phases, &target.server, defined, UnknownKind::Reject)?;
     if kind_discovery::is_used(phases) {
         // The grants of these generators could not be checked while their paths were guesses.
         build_gate(&job, phases, ready.is_some())?;
     }
     if ready.is_none() && countdown::is_required(&job.target) {
+        job.setup.print_plan();
         countdown::confirm_load(&target, phases, stop)?;
     }
     let mut run = Run::start(job, target, run_id, &live)?;
+    let applied = AppliedSetup::apply(&run.job.setup, &run.target, run.job.cleanup, stop, &live)?;
     // Skip the preflight in runner groups: every runner would repeat the same requests.
     if ready.is_none() {
         preflight::check(phases, &run.target, stop, &live)?;
@@ -150,21 +153,15 @@ pub fn run_load_with(
     let plugins = phases.iter().flat_map(|spec| &spec.generators);
     let facts = run.facts(plugins.map(|entry| &*entry.plugin), environment);
     let access_finding = required_grants::simulator_access_finding(&gate.missing_grants());
-    let report = build_report(
+    let mut report = build_report(
         &facts,
         &measured_phases,
         server,
         access_finding,
         timed_out_after,
     );
-    let finished = run.finish(
-        report,
-        (start, end),
-        &ConclusionInputs::default(),
-        stop,
-        &live,
-    );
-    Ok(finished.exit)
+    let inputs = applied.finish(&run, &mut report, &live);
+    Ok(run.finish(report, (start, end), &inputs, stop, &live).exit)
 }
 
 fn build_gate(

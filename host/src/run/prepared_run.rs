@@ -12,10 +12,13 @@ use crate::{
     load_driver::{
         phases::{PreparedPhase, check_instances, choose_shards},
         prepare_phases::prepare_phases,
+        setup::Setup,
     },
     output::{live_progress::LiveView, run_exporters::ExportTarget},
     plugins::Plugins,
     process::exit_code::{Exit, ExitError, OrExit as _},
+    run::cleanup::CleanupOptions,
+    run_id,
     server_metrics::{ServerMetrics, prometheus::PrometheusSource},
     target::TargetChoice,
 };
@@ -30,6 +33,10 @@ pub struct Job {
     /// Below 2^53. `None` selects a random seed.
     pub seed: Option<u64>,
     pub load: EngineConfig,
+    /// The run's namespace, and the objects to create first.
+    pub setup: Setup,
+    /// The cleanup of a load. A benchmark has its own settings.
+    pub cleanup: CleanupOptions,
     pub server: ServerMetrics,
     /// Prometheus queries about the run.
     pub prometheus: Option<PrometheusSource>,
@@ -58,6 +65,8 @@ impl Job {
             access,
             seed,
             load,
+            setup: Setup::default(),
+            cleanup: CleanupOptions::default(),
             server: ServerMetrics::Off,
             prometheus: None,
             timeout: None,
@@ -85,6 +94,10 @@ pub fn from_profile(
     plugins: &mut Plugins,
     live: &LiveView,
 ) -> Result<(Job, Vec<PreparedPhase>), ExitError> {
+    let mut profile = profile.clone();
+    profile.scope.run.get_or_insert_with(run_id::generate);
+    let profile = &profile;
+    let setup = Setup::from_profile(profile)?;
     let resolved = profile.resolve().or_exit(Exit::Usage)?;
     live.warn_all(&resolved.warnings);
     let phases = prepare_phases(profile, &resolved, plugins)?;
@@ -92,6 +105,7 @@ pub fn from_profile(
     let access = Access::for_user_profile(profile.grants.clone());
     let job = Job {
         description: profile.description.clone(),
+        setup,
         thresholds: parse_thresholds(profile)?,
         ..Job::new(target, access, config, seed)
     };
@@ -114,6 +128,7 @@ pub fn check_profile(
     plugins: &mut Plugins,
 ) -> Result<(ResolvedProfile, Vec<PreparedPhase>), ExitError> {
     let resolved = profile.resolve().or_exit(Exit::Usage)?;
+    Setup::from_profile(profile)?;
     let phases = prepare_phases(profile, &resolved, plugins)?;
     parse_thresholds(profile)?;
     let (shards, _) = choose_shards(None, resolved.conns, &phases, false);

@@ -49,6 +49,11 @@ impl Drop for SetupGuard {
     }
 }
 
+/// Ends the effect of a [`SetupGuard`] early, because the run is about to create objects.
+pub fn disable_early_exit() {
+    IS_IN_SETUP.store(false, Ordering::Relaxed);
+}
+
 /// Held during cleanup. If a signal ends the process meanwhile, a message warns of leftover objects.
 #[derive(Debug)]
 pub struct CleanupGuard(());

@@ -38,6 +38,7 @@ impl Run {
     ) -> Result<Self, ExitError> {
         let start = SystemTime::now();
         let seed = job.seed.unwrap_or_else(run_id::random_seed);
+        let id = id.or_else(|| job.setup.run_id().map(str::to_owned));
         let id = id.unwrap_or_else(|| run_id::new(start, seed));
         let granted = required_grants::format_grants(&job.access.policy.grants);
         // Respect `disable-compression` in the kubeconfig.

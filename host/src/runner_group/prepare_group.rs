@@ -24,6 +24,7 @@ use crate::{
         phases::PreparedPhase,
         prepare_phases::prepare_phases,
         required_grants,
+        setup::Setup,
     },
     plugins::{self, Plugins},
     process::exit_code::{Exit, ExitError, OrExit as _},
@@ -77,10 +78,10 @@ pub enum KindSource {
 }
 
 impl KindSource {
-    fn connect(&self, phases: &[PreparedPhase]) -> Result<(), ExitError> {
+    fn connect(&self, phases: &[PreparedPhase], setup: &Setup) -> Result<(), ExitError> {
         match self {
             Self::None => Ok(()),
-            Self::Flags(choice) => kind_discovery::check(phases, choice, &[]),
+            Self::Flags(choice) => kind_discovery::check(phases, choice, setup.defined_kinds()),
             Self::Benchmark(server) => {
                 kind_discovery::connect(phases, server, &[], UnknownKind::Wait)
             }
@@ -97,6 +98,8 @@ pub struct Group {
     pub grants: Vec<Grant>,
     /// Warnings for the user. They do not prevent the group from starting.
     pub warnings: Vec<String>,
+    /// The launcher must apply the set-up before it starts the runners.
+    pub setup: Setup,
     phases: Vec<PreparedPhase>,
     run: RunId,
     file: GroupFile,
@@ -124,10 +127,13 @@ pub fn prepare(
             .with_context(|| format!("{}: {text}", file.profile.location("thresholds")))
             .or_exit(Exit::Usage)?;
     }
+    file.profile.scope.run.get_or_insert_with(run_id::generate);
+    let setup = Setup::from_profile(&file.profile)?;
     // Check the cheap settings first: opening thousands of generators takes long.
     let mut profile = file.profile.clone();
     let mut components = collect_components(&mut profile, plugins)?;
-    // Thresholds and grants are for the whole group, not for each runner.
+    // The set-up, thresholds and grants are for the whole group, not for each runner.
+    profile.setup.clear();
     profile.thresholds.clear();
     profile.grants.clear();
     let profile = profile
@@ -140,7 +146,7 @@ pub fn prepare(
     let files = file.profile.files().for_launcher();
     file.profile.files = Some(files.clone());
     let phases = prepare_phases(&file.profile, &resolved, plugins)?;
-    options.kinds.connect(&phases)?;
+    options.kinds.connect(&phases, &setup)?;
     let access = options.access.clone().unwrap_or_else(|| Access {
         targets_simulator: options.is_simulator,
         ..Access::for_user_profile(user_grants(&file, &options))
@@ -169,6 +175,8 @@ pub fn prepare(
         plan.data_files.insert(path, file.clone());
         components.push(Component { file, bytes });
     }
+    plan.owner_run = setup.run_id().map(str::to_owned);
+    plan.namespace = setup.namespace().map(str::to_owned);
     plan.raw_data = options.raw_data;
     plan.report_parts = file.report_parts.unwrap_or(if options.raw_data {
         DEFAULT_REPORT_PARTS.1
@@ -186,6 +194,7 @@ pub fn prepare(
         grants,
         warnings,
         phases,
+        setup,
         run,
         file,
         options,

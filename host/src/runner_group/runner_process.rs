@@ -21,7 +21,7 @@ use serde_json::{Value, json};
 
 use super::local_processes::TEMP_DIR_PREFIX;
 use crate::{
-    load_driver::phases::PreparedPhase,
+    load_driver::{phases::PreparedPhase, setup::Setup},
     output::{live_progress::LiveView, run_exporters::ExportTarget, sink::Destination},
     plugins::{Plugins, file_access::FileAccess},
     process::{
@@ -209,6 +209,8 @@ fn build_job(
         .iter()
         .map(|(path, file)| (path.clone(), runner.work_dir.join(file)));
     profile.files = Some(FileAccess::for_runner(copies.collect()));
+    profile.scope.run.clone_from(&plan.owner_run);
+    profile.scope.namespace.clone_from(&plan.namespace);
     let mut load = runner.load.clone();
     load.user_agent = HeaderValue::from_str(&runner.name)
         .with_context(|| format!("invalid runner name {:?}", runner.name))
@@ -231,6 +233,8 @@ fn build_job(
         is_builtin: true,
     }];
     job.access = plan.access.clone();
+    // The launcher applies the set-up and cleans up.
+    job.setup = Setup::default();
     if let StoreLocation::Cluster { namespace, .. } = &runner.store {
         // The runners' service account can write every runner's report and the start signal. Plugins must not be able
         // to.

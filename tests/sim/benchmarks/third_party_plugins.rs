@@ -231,9 +231,9 @@ fn rejects_mixing_load_and_benchmark_flags() {
         .assert_exit_code(2)
         .assert_stderr_contains(&["--rate", "benchmark"]);
     kperf
-        .run(&["run", "--plugin", "quorum_list", "--sim", "--keep"])
+        .run(&["run", "--plugin", "quorum_list", "--sim", "--allow", "sh"])
         .assert_exit_code(2)
-        .assert_stderr_contains(&["--keep", "benchmarks"]);
+        .assert_stderr_contains(&["--allow", "benchmarks"]);
     kperf
         .run(&[
             "run",

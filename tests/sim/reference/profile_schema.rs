@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 
 use kperf_host::input::profile::{
     ContentType, GROUP_KEYS, MAX_AUTO_CLIENTS, MAX_CLIENTS, MAX_CONNS, MAX_REPORT_PARTS,
-    MAX_RUNNERS, MAX_STAGES, PROFILE_KEYS, REQUEST_KINDS, RequestKind, SPEC_KEYS, STAGE_KEYS,
-    request_keys,
+    MAX_RUNNERS, MAX_SETUP_COUNT, MAX_SETUP_PAYLOAD_BYTES, MAX_STAGES, PROFILE_KEYS, REQUEST_KINDS,
+    RequestKind, SETUP_KEYS, SPEC_KEYS, STAGE_KEYS, request_keys,
 };
 use serde_json::{Map, Value, json};
 
@@ -63,6 +63,10 @@ pub(super) fn profile() -> Value {
             "type": ["number", "string"], "pattern": DURATION, "minimum": 0, "default": 0,
             "description": "How long to send the first spec before the measurement starts, in seconds or with a unit (`30s`).",
         },
+        "setup": {
+            "type": "array", "items": setup_entry(),
+            "description": "Objects that are created in order before the load, and deleted after it.",
+        },
         "specs": {
             "type": "array", "items": reference("spec"), "minItems": 1,
             "description": "The phases, which run in order. Required, unless the profile has `spec`.",
@@ -90,6 +94,33 @@ fn stage() -> Value {
         },
     });
     mapping(STAGE_KEYS, STAGE_KEYS, properties)
+}
+
+fn setup_entry() -> Value {
+    let properties = json!({
+        "file": {"type": "string", "description": "A YAML or JSON file with one or more manifests, relative to the profile."},
+        "manifest": {"type": "object", "description": "A manifest. Without `metadata.namespace`, a namespaced object is created in the run's namespace."},
+        "count": {
+            "type": "integer", "minimum": 0, "maximum": MAX_SETUP_COUNT, "default": 1,
+            "description": "Number of copies of each manifest. Use `$index` to give each copy its own name.",
+        },
+        "payload": {
+            "type": "integer", "minimum": 0, "maximum": MAX_SETUP_PAYLOAD_BYTES, "default": 0,
+            "description": "Length in bytes of the text that replaces `$payload`.",
+        },
+        "rate": {
+            "type": ["number", "string"], "pattern": RATE, "minimum": 0, "default": 0,
+            "description": "Objects created per second. 0 means no rate limit.",
+        },
+        "wait": {
+            "type": ["number", "string"], "pattern": DURATION, "minimum": 0,
+            "description": "Instead of `file` or `manifest`: how long to wait, for example until an admission policy takes effect.",
+        },
+    });
+    let mut schema = mapping(SETUP_KEYS, &[], properties);
+    schema["oneOf"] =
+        json!([{"required": ["file"]}, {"required": ["manifest"]}, {"required": ["wait"]}]);
+    schema
 }
 
 pub(super) fn spec() -> Value {

@@ -99,7 +99,7 @@ pub struct ApiFailure {
 
 impl ApiFailure {
     /// Creates a client-side failure, which has no HTTP status.
-    pub(crate) fn new(code: Code, message: impl Into<String>) -> Self {
+    pub fn new(code: Code, message: impl Into<String>) -> Self {
         Self {
             code,
             status: 0,

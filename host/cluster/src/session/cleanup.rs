@@ -4,10 +4,14 @@
 //! record is available, the label is not enough: outside the run's namespaces, an object is deleted only if its UID
 //! shows that the run created it.
 //!
+//! Loads bypass the record. If the run has a set-up or uses an existing namespace, an object with a recorded UID is
+//! therefore deleted even if an update has removed its label, and the label is enough in the existing namespace.
+//!
 //! Finalizers are respected, and reported if they block a deletion. An unreachable server is retried until the
 //! deadline. A final pass lists the run's kinds again, to catch objects that the server was still creating.
 
 mod delete_loop;
+mod existing_namespace;
 mod find_runner_groups;
 mod find_runs;
 mod label_search;
@@ -84,6 +88,13 @@ pub async fn clean_up(
     mut progress: impl FnMut(&CleanupProgress),
 ) -> CleanupReport {
     let deadline = tokio::time::Instant::now() + timeout;
+    let mut recorded = recorded.cloned();
+    let search = match &mut recorded {
+        Some(objects) => {
+            existing_namespace::add_labelled_kinds(cluster, run, objects, deadline).await
+        }
+        None => Ok(Vec::new()),
+    };
     let mut sweep = delete_loop::Sweep::new(cluster, run, recorded, deadline);
     let targets = match sweep.targets().await {
         Ok(targets) => targets,
@@ -97,5 +108,12 @@ pub async fn clean_up(
         }
     };
     sweep.run(targets, &mut progress).await;
-    sweep.into_report()
+    let mut report = sweep.into_report();
+    match search {
+        Ok(notes) => report.notes.extend(notes),
+        Err(failure) => report.errors.push(format!(
+            "cannot search the namespace for objects of the run: {failure}"
+        )),
+    }
+    report
 }

@@ -19,6 +19,10 @@ pub struct RunObjects {
     pending_creations: BTreeMap<CreationKey, u32>,
     /// Objects that the server has created. If `None`, the run owns every object with its label.
     created: Option<Arc<RequestTimings>>,
+    /// A namespace that the run uses but did not create. In it, the run also owns the labelled objects of its loads.
+    existing_namespace: Option<String>,
+    /// Whether an update by a load may have removed the run label from an object in `created`.
+    may_lose_label: bool,
 }
 
 /// Resource, namespace and name of a requested object. The name is empty if the server generates it.
@@ -44,6 +48,28 @@ impl RunObjects {
             kinds: kinds.into_iter().collect(),
             ..Self::default()
         }
+    }
+
+    /// For a run without a record: the objects with the run label in one namespace.
+    pub fn in_namespace(namespace: &str) -> Self {
+        Self {
+            existing_namespace: Some(namespace.to_owned()),
+            may_lose_label: true,
+            ..Self::with_timings(Arc::default())
+        }
+    }
+
+    pub(crate) fn expect_unlabelled_updates(&mut self, existing_namespace: Option<&str>) {
+        self.existing_namespace = existing_namespace.map(str::to_owned);
+        self.may_lose_label = true;
+    }
+
+    pub fn existing_namespace(&self) -> Option<&str> {
+        self.existing_namespace.as_deref()
+    }
+
+    pub(crate) fn may_lose_label(&self) -> bool {
+        self.may_lose_label
     }
 
     /// Treats every object with the run label as owned, regardless of its UID; for runs without a plugin. The
@@ -106,7 +132,16 @@ impl RunObjects {
     }
 
     pub fn is_empty(&self) -> bool {
-        self.kinds.is_empty()
+        self.kinds.is_empty() && self.existing_namespace.is_none()
+    }
+
+    /// Returns false if the server rejected every object that the session requested.
+    pub fn may_exist(&self) -> bool {
+        let has_created = self
+            .created
+            .as_ref()
+            .is_none_or(|created| !created.is_empty());
+        has_created || self.has_pending_creations()
     }
 
     pub fn kinds(&self) -> impl Iterator<Item = (&Arc<Resource>, &BTreeSet<String>)> {
@@ -142,14 +177,19 @@ impl RunObjects {
         self.created.is_none() || self.created_namespace(namespace)
     }
 
+    /// Returns whether the server created the object with this UID for the session.
+    pub(crate) fn has_created(&self, resource: &Resource, metadata: &Value) -> bool {
+        let text = |key: &str| metadata[key].as_str().unwrap_or_default();
+        self.created.as_ref().is_some_and(|created| {
+            let timing = created.get(resource, text("namespace"), text("name"), text("uid"));
+            timing.is_some()
+        })
+    }
+
     /// Returns whether the run created an object that has the run label.
     pub(crate) fn owns(&self, resource: &Resource, metadata: &Value) -> bool {
         let text = |key: &str| metadata[key].as_str().unwrap_or_default();
         let (namespace, name) = (text("namespace"), text("name"));
-        let is_created = self.created.as_ref().is_some_and(|created| {
-            let timing = created.get(resource, namespace, name, text("uid"));
-            timing.is_some()
-        });
         let is_pending = |name: &str| {
             self.has_pending_creations()
                 && self
@@ -157,7 +197,8 @@ impl RunObjects {
                     .contains_key(&creation_key(resource, namespace, name))
         };
         self.owns_all_in(namespace)
-            || is_created
+            || self.existing_namespace() == Some(namespace)
+            || self.has_created(resource, metadata)
             || is_pending(name)
             || (!text("generateName").is_empty() && is_pending(""))
     }

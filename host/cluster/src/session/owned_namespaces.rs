@@ -17,6 +17,11 @@ impl Session {
         self.gate.owns_namespace(namespace)
     }
 
+    /// Returns the alphabetically first namespace that the run owns.
+    pub fn first_owned_namespace(&self) -> Option<String> {
+        self.gate.access().policy.ownership?.namespaces.pop_first()
+    }
+
     /// Records a namespace that the server has created for the run.
     pub(crate) fn add_owned_namespace(&self, name: &str, uid: &str) {
         if !name.is_empty() {

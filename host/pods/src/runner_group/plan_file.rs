@@ -32,6 +32,12 @@ pub struct Plan {
     pub ready_timeout_ms: u64,
     /// The requests that plugins may send to the API server. Each runner checks every request against this.
     pub access: Access,
+    /// The value of `$run`: the run that applied the set-up.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub owner_run: Option<String>,
+    /// The value of `$namespace`. The launcher has created the namespace.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub namespace: Option<String>,
     pub(crate) profile_sha256: String,
     /// Plugin components that are not built in, and data files.
     pub components: Vec<PackedComponent>,
@@ -87,6 +93,8 @@ impl Plan {
             report_parts: 1,
             access: Access::default(),
             ready_timeout_ms: 60_000,
+            owner_run: None,
+            namespace: None,
             profile_sha256: String::new(),
             components: Vec::new(),
             data_files: BTreeMap::new(),

@@ -36,13 +36,13 @@ use super::{
 use crate::{
     benchmark::{
         host_state::{Host, to_plugin_failure},
-        print_cleanup_report,
         progress::ProgressDisplay,
         result_recorder::{LoadInfo, Recorder, RunnerGroupInfo},
     },
     input::profile::{self, ResolvedProfile},
     output::live_progress::LiveView,
     process::exit_code::{Exit, ExitError},
+    run::cleanup::print_cleanup_report,
     runner_group::{
         Group, GroupOptions, GroupResult, KindSource, Placement, prepare, to_name_prefix,
     },
@@ -140,6 +140,7 @@ impl Host {
         let file = profile::parse_group(&file.to_string(), &request.base_path, false);
         let mut file = file.map_err(|error| invalid(&error))?;
         file.profile.files.clone_from(&request.profile.files);
+        file.profile.scope = request.profile.resolved_scope();
         let group_name = group_name(name, run, index);
         let plugins = Arc::clone(&self.loads.plugins);
         // Blocking: this compiles plugins and may run them.

@@ -155,6 +155,7 @@ fn generator_grants(plugin: &Arc<Plugin>, is_builtin: bool) -> Option<Vec<Grant>
         discovery: Arc::default(),
         origin: None,
         runner: None,
+        scope: Default::default(),
     };
     let missing = required_grants::missing_grants(&generator, &Access::default()).ok()?;
     Some(missing.grants.into_iter().collect())

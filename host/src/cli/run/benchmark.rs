@@ -11,6 +11,7 @@ use crate::{
         output_flags,
         plugin_config::{benchmark_access, benchmark_config, parse_labels, parse_thresholds},
     },
+    load_driver::setup::Setup,
     output::live_progress::LiveView,
     plugins::Plugins,
     process::exit_code::{Exit, ExitError, bail_usage},
@@ -48,6 +49,7 @@ pub(super) fn run(
     let flag_thresholds = parse_thresholds("--threshold", &args.thresholds)?;
     let job = Job {
         labels,
+        setup: Setup::in_namespace(args.scope.namespace.clone()),
         server: args.server.scrape_schedule()?,
         prometheus: args.prometheus.source()?,
         timeout: args.benchmark.timeout,

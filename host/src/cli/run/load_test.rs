@@ -45,6 +45,7 @@ pub(super) fn run(
         register_credentials(&args);
     }
     profile.flags = args.load.to_spec();
+    profile.scope.namespace.clone_from(&args.scope.namespace);
     if is_replay {
         if args.load.rate.is_some() {
             return Err(rate_not_supported_error(&args, &mut plugins)).or_exit(Exit::Usage);
@@ -79,6 +80,8 @@ pub(super) fn run(
     job.outputs = outputs;
     job.load.raw = args.output.raw_data;
     job.timeout = args.benchmark.timeout;
+    job.cleanup = args.benchmark.cleanup_options();
+    warn_about_unused_namespace(&profile, &specs, &live);
     if args.benchmark.dry_run {
         // Without `--sim`, the load is intended for a real cluster, so its grants must be checked.
         job.access.targets_simulator = args.target.sim.is_some();
@@ -90,6 +93,17 @@ pub(super) fn run(
         return Ok(Exit::Success);
     }
     run::run_load(job, &specs, live)
+}
+
+fn warn_about_unused_namespace(profile: &Profile, phases: &[PreparedPhase], live: &LiveView) {
+    // A third-party generator may read the label `namespace`.
+    let mut generators = phases.iter().flat_map(|phase| &phase.generators);
+    if profile.scope.namespace.is_some()
+        && !profile.uses_namespace()
+        && generators.all(|generator| generator.is_builtin)
+    {
+        live.warn("--namespace does not affect the requests of this load; write `$namespace` where they name a namespace");
+    }
 }
 
 /// Builds the error for `--rate` on a generator that schedules its own requests, with a hint on how to change its pace.

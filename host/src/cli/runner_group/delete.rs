@@ -7,10 +7,10 @@ use super::{
     lookup::{connect, find_groups, join_ordered},
 };
 use crate::{
-    benchmark::print_cleanup_report,
     cli::cluster_connection::ClusterConnection,
     output::live_progress::LiveView,
     process::exit_code::{Exit, ExitError, OrExit as _},
+    run::cleanup::print_cleanup_report,
 };
 
 pub(super) fn run(args: &DeleteArgs, live: &LiveView) -> Result<Exit, ExitError> {

@@ -4,12 +4,14 @@ use std::time::Duration;
 
 use anyhow::{Context as _, anyhow, bail};
 use kperf_cluster::access::grant::Grant;
+use kperf_engine::StopSignal;
 use kperf_pods::runner_group::check_permissions;
 
 use super::{
     MAX_LOCAL_RUNNERS, RunArgs,
     lookup::{connect, join_ordered},
     results::{self, PendingGroups},
+    setup::with_setup,
 };
 use crate::{
     cli::{cluster_connection::ClusterConnection, node_affinity_flags, plugin_config::parse_each},
@@ -23,8 +25,8 @@ use crate::{
     },
     run::{PlannedLoad, prepared_run, signals},
     runner_group::{
-        Group, GroupOptions, KindSource, RunningGroup, SpecUri, prepare, start_in_cluster,
-        start_locally,
+        Group, GroupOptions, KindSource, LocalTarget, RunningGroup, SpecUri, prepare,
+        start_in_cluster, start_locally,
     },
     server_metrics::Observer,
     target,
@@ -46,12 +48,23 @@ pub(super) fn run(args: &RunArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let names: Vec<&str> = groups.iter().map(|group| group.name.as_str()).collect();
     results::check_outputs(&args.output, &names, &mut plugins)?;
     confirm(args, &groups, connection.as_ref())?;
-    match connection {
-        Some(connection) if args.local.is_none() => {
-            run_in_cluster(args, &groups, &connection, plugins, live)
-        }
-        _ => run_locally(args, &groups, plugins, live),
+    if let Some(connection) = connection.filter(|_| args.local.is_none()) {
+        check_cluster(args, &groups, &connection)?;
+        let stop = signals::new_stop();
+        let target = || Ok(connection.resolved.clone());
+        return with_setup(&groups, target, &stop, live, || {
+            run_in_cluster(args, &groups, &connection, plugins, &stop, live)
+        });
     }
+    let local = args.place.target.for_local_runners()?;
+    let stop = signals::new_stop();
+    with_setup(
+        &groups,
+        || target::resolve(local.choice()),
+        &stop,
+        live,
+        || run_locally(args, &groups, &local, plugins, &stop, live),
+    )
 }
 
 /// Prints the target and the confirmation countdown on behalf of the runners, which have no terminal.
@@ -68,6 +81,7 @@ fn confirm(
         Some(connection) => connection.resolved.clone(),
         None => target::resolve(&choice)?,
     };
+    groups.iter().for_each(|group| group.setup.print_plan());
     let phases: Vec<_> = groups.iter().flat_map(Group::phases).cloned().collect();
     countdown::confirm_load(&target, &phases, &signals::new_stop())
 }
@@ -98,6 +112,12 @@ fn prepare_groups(
                 .or_exit(Exit::Usage)?;
             // An untrusted file must not be able to send local files to the cluster.
             file.profile.files = Some(FileAccess::none());
+        }
+        if file.profile.needs_namespace() && !args.wait && args.local.is_none() {
+            bail_usage!(
+                "{}: a load with `setup`, `$namespace` or a manifest requires --wait or --local: this process must keep running to delete the run's namespace",
+                file.location("loadProfile")
+            );
         }
         let options = GroupOptions {
             affinity: affinity.clone(),
@@ -155,18 +175,18 @@ fn runner_count(args: &RunArgs, file: &GroupFile) -> Result<u32, ExitError> {
 fn run_locally(
     args: &RunArgs,
     groups: &[Group],
+    target: &LocalTarget,
     plugins: Plugins,
+    stop: &StopSignal,
     live: &LiveView,
 ) -> Result<Exit, ExitError> {
-    let target = args.place.target.for_local_runners()?;
-    let stop = signals::new_stop();
     let mut observer = target.observe(args.server.scrape_schedule()?)?;
     if let Some(observer) = &mut observer {
         observer.wait_until_ready();
     }
     let mut running = Vec::with_capacity(groups.len());
     for group in groups {
-        running.push((group.name.clone(), start_locally(group, &target)?));
+        running.push((group.name.clone(), start_locally(group, target)?));
     }
     let pending = PendingGroups {
         running,
@@ -174,7 +194,25 @@ fn run_locally(
         observer,
     };
     let runtime = BlockingRuntime::new().or_exit(Exit::Failure)?;
-    results::wait(pending, &args.output, plugins, &runtime, &stop, live)
+    results::wait(pending, &args.output, plugins, &runtime, stop, live)
+}
+
+/// Validates all groups and the user's permissions before anything is created.
+fn check_cluster(
+    args: &RunArgs,
+    groups: &[Group],
+    connection: &ClusterConnection,
+) -> Result<(), ExitError> {
+    let namespace = &args.place.namespace;
+    for group in groups {
+        group.in_namespace(namespace)?;
+    }
+    let is_cluster_wide = groups
+        .iter()
+        .flat_map(|group| &group.grants)
+        .any(|grant| grant.namespace().is_none());
+    let check = check_permissions(&connection.cluster, namespace, is_cluster_wide);
+    Ok(connection.runtime.block_on(check)?)
 }
 
 fn run_in_cluster(
@@ -182,6 +220,7 @@ fn run_in_cluster(
     groups: &[Group],
     connection: &ClusterConnection,
     plugins: Plugins,
+    stop: &StopSignal,
     live: &LiveView,
 ) -> Result<Exit, ExitError> {
     let namespace = &args.place.namespace;
@@ -190,16 +229,6 @@ fn run_in_cluster(
         cluster,
         resolved,
     } = connection;
-    // Validate all groups before creating any.
-    for group in groups {
-        group.in_namespace(namespace)?;
-    }
-    let is_cluster_wide = groups
-        .iter()
-        .flat_map(|group| &group.grants)
-        .any(|grant| grant.namespace().is_none());
-    runtime.block_on(check_permissions(cluster, namespace, is_cluster_wide))?;
-    let stop = signals::new_stop();
     let mut observer = if args.wait {
         Observer::start(&resolved.server, false, args.server.scrape_schedule()?)
     } else {
@@ -222,7 +251,7 @@ fn run_in_cluster(
         timeout: wait_timeout(args),
         observer,
     };
-    results::wait(pending, &args.output, plugins, runtime, &stop, live)
+    results::wait(pending, &args.output, plugins, runtime, stop, live)
 }
 
 /// Prints the groups that were created. Fails if any group could not be created.
@@ -264,12 +293,18 @@ required_grants::format_grants(&group.grants).unwrap_or_else(|| "none".to_owned(
 }
 
 /// Checks a group file from a ConfigMap, which is untrusted because others may have written it. Its grants and image
-/// must be confirmed by flags, and it must not set a service account.
+/// must be confirmed by flags, and it must not set a service account or a set-up.
 fn check_untrusted_file(file: &GroupFile, args: &RunArgs) -> anyhow::Result<()> {
     if let Some(account) = &file.service_account {
         bail!(
             "the runner group file in the ConfigMap requests service account {account}; to allow this, save the file locally \
              and pass its path to --runnergroup"
+        );
+    }
+    if !file.profile.setup.is_empty() {
+        bail!(
+            "the runner group file in the ConfigMap has a `setup`, which would be applied with your credentials; to allow \
+             this, save the file locally and pass its path to --runnergroup"
         );
     }
     let granted = &args.grants.grants;

@@ -7,7 +7,7 @@ use jiff::SignedDuration;
 use serde_yaml::{Mapping, Value as Yaml};
 
 use super::{
-    ContentType, LoadSpec, ParsedProfile, Profile,
+    ContentType, LoadSpec, ParsedProfile, Profile, RunScope,
     diagnostic::ProfileError,
     source_map,
     yaml_document::Document,
@@ -21,6 +21,7 @@ pub const PROFILE_KEYS: &[&str] = &[
     "thresholds",
     "grants",
     "warmUp",
+    "setup",
     "specs",
     "spec",
 ];
@@ -54,6 +55,7 @@ pub(super) fn from_document(
         ),
         _ => Default::default(),
     };
+    let setup = reader.setup(&document.value);
     let FieldReader {
         problems, warnings, ..
     } = reader;
@@ -66,6 +68,8 @@ pub(super) fn from_document(
             thresholds,
             grants,
             warm_up,
+            setup,
+            scope: RunScope::default(),
             specs,
             flags: LoadSpec::default(),
             files: None,

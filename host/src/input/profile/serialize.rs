@@ -5,7 +5,9 @@ use std::time::Duration;
 use kperf_engine::config::{Growth, Pacing, PhaseConfig};
 use serde_yaml::{Mapping, Value as Yaml};
 
-use super::{EntryForm, LoadSpec, Profile, RequestSpec, ResolvedProfile, arrivals_name};
+use super::{
+    EntryForm, LoadSpec, Profile, RequestSpec, ResolvedProfile, SetupEntry, arrivals_name,
+};
 use crate::input::status_pattern::StatusPattern;
 
 impl Profile {
@@ -27,6 +29,10 @@ impl Profile {
         }
         if let Some(warm_up) = self.warm_up {
             top.insert("warmUp".into(), write_duration(warm_up));
+        }
+        if !self.setup.is_empty() {
+            let entries: Vec<_> = self.setup.iter().map(SetupEntry::to_json).collect();
+            top.insert("setup".into(), serde_yaml::to_value(entries)?);
         }
         let specs = self
             .specs

@@ -16,9 +16,16 @@ const POD_PATH: &str = "pod.yaml";
 /// Value of the label that selects the workload's pods.
 const GROUP: &str = "pod-startup-latency";
 
+/// A namespace that the run shares with other pods.
+#[derive(Clone, Copy, Debug)]
+pub struct ExistingNamespace<'a> {
+    pub name: &'a str,
+    pub run_id: &'a str,
+}
+
 /// Returns the files of a test config that creates this workload. They are written as JSON, which is valid YAML.
-pub fn files(workload: &Workload) -> Arc<ReadFile> {
-    let config = escape_template(&test_config(workload).to_string());
+pub fn files(workload: &Workload, existing: Option<ExistingNamespace<'_>>) -> Arc<ReadFile> {
+    let config = escape_template(&test_config(workload, existing).to_string());
     let pod = escape_template(&pod_template(workload).to_string());
     Arc::new(move |path| match path {
         CONFIG_PATH => Ok(config.clone()),
@@ -32,7 +39,7 @@ fn escape_template(text: &str) -> String {
     text.replace("{{", "{{`{{`}}")
 }
 
-fn test_config(workload: &Workload) -> Value {
+fn test_config(workload: &Workload, existing: Option<ExistingNamespace<'_>>) -> Value {
     let Workload {
         pods, namespaces, ..
     } = workload;
@@ -46,15 +53,30 @@ fn test_config(workload: &Workload) -> Value {
     .into_iter()
     .filter(|(min, max, _)| min <= max)
     .map(|(min, max, replicas)| {
+        let (key, namespaces, basename) = match existing {
+            Some(ExistingNamespace { name, run_id }) => {
+                ("namespaceList", json!([name]), format!("pod-{run_id}"))
+            }
+            None => (
+                "namespaceRange",
+                json!({"min": min, "max": max}),
+                "pod".to_owned(),
+            ),
+        };
         json!({
-            "namespaceRange": {"min": min, "max": max},
+            key: namespaces,
             "replicasPerNamespace": replicas,
             "tuningSet": "rate",
-            "objectBundle": [{"basename": "pod", "objectTemplatePath": POD_PATH}],
+            "objectBundle": [{"basename": basename, "objectTemplatePath": POD_PATH}],
         })
     })
     .collect();
-    let selector = format!("group={GROUP}");
+    let selector = match existing {
+        Some(ExistingNamespace { run_id, .. }) => {
+            format!("group={GROUP},kperf-host.io/run={run_id}")
+        }
+        None => format!("group={GROUP}"),
+    };
     json!({
         "name": "pod-startup-latency",
         "namespace": {"number": namespaces},

@@ -56,6 +56,7 @@ use kperf_sdk::benchmark::prelude::*;
 use kperf_sdk::random::{Random, digest};
 use workload::{file_paths::parent_directory, unused_variables_warning};
 
+use builtin_workload::ExistingNamespace;
 use config::Config;
 use test_config::file_loader::Sources;
 use test_config::resolved::Test;
@@ -150,10 +151,7 @@ fn warn_about_stale_namespaces() {
 fn load_test(context: &RunContext, config: &Config) -> Result<Test, Failure> {
     let prefix = default_prefix(&context.run_id);
     let Some(path) = &config.test_config else {
-        let workload = config.workload.clone().unwrap_or_default();
-        let files = builtin_workload::files(&workload);
-        let sources = Sources::new(files, "", context.seed, Default::default());
-        return Test::load(&sources, builtin_workload::CONFIG_PATH, &prefix);
+        return load_builtin_workload(context, config, &prefix);
     };
     let read_file: Arc<ReadFile> =
         Arc::new(|path: &str| run::read_file(path).map_err(|failure| failure.message));
@@ -172,6 +170,30 @@ fn load_test(context: &RunContext, config: &Config) -> Result<Test, Failure> {
         unused_variables_warning(config.overrides.keys(), &sources.used_variables())
     {
         findings::info("unused-variables", &message);
+    }
+    Ok(test)
+}
+
+fn load_builtin_workload(
+    context: &RunContext,
+    config: &Config,
+    prefix: &str,
+) -> Result<Test, Failure> {
+    let existing = workload::namespaces::existing(context).map(|name| ExistingNamespace {
+        name,
+        run_id: &context.run_id,
+    });
+    let workload = config.workload.clone().unwrap_or_default();
+    if existing.is_some() && workload.namespaces > 1 {
+        let message = "workload.namespaces must be 1 with --namespace";
+        return Err(Failure::invalid_config("workload.namespaces", message));
+    }
+    let files = builtin_workload::files(&workload, existing);
+    let sources = Sources::new(files, "", context.seed, Default::default());
+    let mut test = Test::load(&sources, builtin_workload::CONFIG_PATH, prefix)?;
+    if existing.is_some() {
+        // A test config cannot ask for zero namespaces.
+        test.namespaces = 0;
     }
     Ok(test)
 }

@@ -115,8 +115,9 @@ impl Config {
 pub(crate) struct Incident {
     pub(crate) title: String,
     pub(crate) periods: Periods,
-    /// The namespace that is created for the run.
     pub(crate) namespace: String,
+    /// False for the namespace of `--namespace`, which may contain the user's objects.
+    pub(crate) is_new_namespace: bool,
     pub(crate) objects: Vec<Objects>,
     pub(crate) quiet: Vec<QuietLoad>,
     pub(crate) disruptions: Vec<Disruption>,
@@ -188,6 +189,7 @@ impl Incident {
             )?),
             periods,
             namespace: namespace(context),
+            is_new_namespace: workload::namespaces::existing(context).is_none(),
             objects: objects
                 .into_iter()
                 .zip(&config.objects)
@@ -297,7 +299,7 @@ impl Incident {
 }
 
 fn namespace(context: &RunContext) -> String {
-    context.name("incident")
+    workload::namespaces::for_run(context, "incident")
 }
 
 impl Periods {

@@ -23,8 +23,8 @@ pub(crate) fn declare(incident: &Incident) {
                 operations.push(Operation::create(&objects.manifest));
                 // The incident ends with deletions by name, which would also delete pre-existing objects. The
                 // incident's own namespace is new, so one deletion there is enough to check the permission.
-                let is_in_own_namespace =
-                    objects.manifest["metadata"]["namespace"] == *incident.namespace;
+                let is_in_own_namespace = incident.is_new_namespace
+                    && objects.manifest["metadata"]["namespace"] == *incident.namespace;
                 let max = if is_in_own_namespace {
                     1
                 } else {

@@ -42,7 +42,9 @@ pub(crate) fn deletion(objects: &Objects, index: u64) -> Operation {
 pub(crate) fn probe_kind(manifest: &Value) -> Result<(), Failure> {
     let text = |key: &str| manifest[key].as_str().unwrap_or_default();
     let kind = Kind::new(text("apiVersion"), text("kind"));
-    let empty_scope = Scope::everywhere().labels("kperf-host.io/run=none");
+    let namespace = manifest["metadata"]["namespace"].as_str();
+    let empty_scope =
+        Scope::namespace(namespace.unwrap_or_default()).labels("kperf-host.io/run=none");
     cluster::list(&kind, &empty_scope).map(drop)
 }
 

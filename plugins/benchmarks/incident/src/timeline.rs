@@ -189,8 +189,8 @@ fn start_incident<'a>(
                 let created = provision_objects::create(name, objects, count)?;
                 // Outside the incident's namespace, a failed create may mean that the user owns an object of that name,
                 // so do not delete by name. The final cleanup deletes the objects of the run.
-                let is_in_own_namespace =
-                    objects.manifest["metadata"]["namespace"] == *incident.namespace;
+                let is_in_own_namespace = incident.is_new_namespace
+                    && objects.manifest["metadata"]["namespace"] == *incident.namespace;
                 if created.failed == 0 || is_in_own_namespace {
                     running.push(ActiveDisruption::Objects(disruption, count));
                 }

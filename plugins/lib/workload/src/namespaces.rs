@@ -4,6 +4,19 @@ use kperf_sdk::benchmark::prelude::*;
 
 use crate::{Problems, ms};
 
+/// The label of the run context that names the namespace of `--namespace`.
+const EXISTING_NAMESPACE_LABEL: &str = "kperf-host.io/namespace";
+
+/// Returns the namespace of `--namespace`. It may contain objects of other users. Creating or deleting it does nothing.
+pub fn existing(context: &RunContext) -> Option<&str> {
+    context.label(EXISTING_NAMESPACE_LABEL)
+}
+
+/// Returns the namespace of `--namespace`, or else `<prefix>-<run ID>`.
+pub fn for_run(context: &RunContext, prefix: &str) -> String {
+    existing(context).map_or_else(|| context.name(prefix), str::to_owned)
+}
+
 /// Creates a namespace that the run then owns. `name_setting` tells the user where to choose a different name.
 pub fn create(name: &str, labels: &[Label], name_setting: &str) -> Result<(), Failure> {
     cluster::create_namespace(name, labels).map_err(|failure| {

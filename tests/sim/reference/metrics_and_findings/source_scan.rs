@@ -80,7 +80,7 @@ const FORWARDED: &[(&str, &str)] = &[
     ("host/results/src/merge/metrics.rs", "&name"),
     ("host/src/benchmark/background_load/runner_groups.rs", "&finding.code"),
     ("host/src/benchmark/background_load/runner_groups.rs", "metric.name"),
-    ("host/src/benchmark/cleanup.rs", "code"),
+    ("host/src/benchmark/cleanup.rs", "&finding.code"),
     ("host/src/benchmark/impact_and_diagnosis.rs", "&finding.code"),
     ("host/src/benchmark/plugin_execution.rs", "code"),
     ("host/src/server_metrics/prometheus/evaluate.rs", "query.name.clone()"),

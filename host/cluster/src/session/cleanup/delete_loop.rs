@@ -74,13 +74,13 @@ impl<'a> Sweep<'a> {
     pub(super) fn new(
         cluster: &'a Cluster,
         run: &'a RunId,
-        recorded: Option<&'a RunObjects>,
+        recorded: Option<RunObjects>,
         deadline: Instant,
     ) -> Self {
         Self {
             cluster,
             run,
-            recorded: recorded.cloned().map(Arc::new),
+            recorded: recorded.map(Arc::new),
             deadline,
             states: BTreeMap::new(),
         }

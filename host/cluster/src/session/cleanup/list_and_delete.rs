@@ -104,6 +104,13 @@ impl Cleaner {
     /// run recorded or, for the kind Namespace, fetches them by their recorded names.
     async fn list(&self, target: &CleanupTarget) -> Result<LabelledObjects, ApiFailure> {
         let resource = &target.resource;
+        if let Some(recorded) = &self.recorded
+            && recorded.may_lose_label()
+            && !resource.is("", "namespaces")
+            && !target.is_only_in_run_namespaces(recorded)
+        {
+            return self.list_with_unlabelled(target, recorded).await;
+        }
         let forbidden = match self.list_in(resource, "").await {
             Err(failure) if failure.code == Code::Forbidden => failure,
             result => return result,
@@ -135,6 +142,35 @@ impl Cleaner {
         Ok(objects)
     }
 
+    /// Lists in the recorded namespaces only. Outside the run's own namespaces, also finds the objects that the run
+    /// created and that have lost the run label.
+    async fn list_with_unlabelled(
+        &self,
+        target: &CleanupTarget,
+        recorded: &RunObjects,
+    ) -> Result<LabelledObjects, ApiFailure> {
+        let resource = &target.resource;
+        let mut objects = LabelledObjects::default();
+        for namespace in &target.namespaces {
+            let listed = if recorded.created_namespace(namespace) {
+                self.list_in(resource, namespace).await?
+            } else {
+                let add = |objects: &mut LabelledObjects, metadata: &Value| {
+                    if recorded.has_created(resource, metadata) {
+                        objects.owned.push(ListedObject::new(metadata));
+                    } else {
+                        self.classify(resource, metadata, objects);
+                    }
+                };
+                let scope = Scope::namespace(namespace);
+                fold_metadata(&self.cluster, resource, &scope, self.deadline, add).await?
+            };
+            objects.owned.extend(listed.owned);
+            objects.foreign.extend(listed.foreign);
+        }
+        Ok(objects)
+    }
+
     async fn list_in(
         &self,
         resource: &Resource,
@@ -151,8 +187,8 @@ impl Cleaner {
         Scope::namespace(namespace).labels(self.run.selector())
     }
 
-    /// Classifies an object as owned or foreign. Checks the label again although the server selected by it, because an
-    /// object without the label must never be deleted.
+    /// Classifies an object as owned or foreign. Checks the label again although the server selected by it, because a
+    /// server that ignores the selector must not cause a deletion.
     fn classify(&self, resource: &Resource, metadata: &Value, objects: &mut LabelledObjects) {
         if !self.run.owns(metadata) {
             return;

@@ -9,7 +9,6 @@ use kperf_text::flag;
 
 use super::with_target_context;
 use crate::{
-    benchmark::print_cleanup_report,
     cli::net::result_output::RunReporter,
     network_benchmark::PreparedMeasurement,
     output::live_progress::LiveView,
@@ -17,6 +16,7 @@ use crate::{
         atomic_file::write_private,
         exit_code::{Exit, ExitError, OrExit as _},
     },
+    run::cleanup::print_cleanup_report,
 };
 
 /// Formats a launch event as a progress line.

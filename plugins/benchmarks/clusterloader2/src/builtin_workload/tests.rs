@@ -3,7 +3,7 @@ use crate::test_config::file_loader::Sources;
 use crate::test_config::resolved::{StepWork, Test};
 
 fn load(workload: &Workload) -> Test {
-    let sources = Sources::new(files(workload), "", 1, serde_json::Map::new());
+    let sources = Sources::new(files(workload, None), "", 1, serde_json::Map::new());
     Test::load(&sources, CONFIG_PATH, "test-abcdef").unwrap()
 }
 

@@ -1,0 +1,175 @@
+//! `$namespace` and `$run` in a profile.
+//!
+//! The `request` generator substitutes its own variables. In the configurations of other generators, the host replaces
+//! only these two, and leaves every other dollar sign unchanged, because kperf's profiles have no escape for it.
+
+use std::borrow::Cow;
+
+use serde_json::Value;
+
+use super::{PluginRef, Profile, REQUEST_PLUGIN, RequestSpec};
+
+/// Keys whose free text may contain `$namespace` or `$run` literally. They do not enable substitution.
+const FREE_TEXT_KEYS: [&str; 2] = ["body", "placeholder"];
+
+/// The values of `$run` and `$namespace`.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct RunScope {
+    /// The run whose label the objects of the load get. `None` while a profile is only validated.
+    pub run: Option<String>,
+    pub namespace: Option<String>,
+}
+
+impl RunScope {
+    /// The value of `$run`.
+    pub fn run(&self) -> &str {
+        self.run.as_deref().unwrap_or("preview")
+    }
+
+    /// The name of the namespace that is created if the load needs one and was not given one.
+    pub fn default_namespace(&self) -> String {
+        format!("kperf-{}", self.run())
+    }
+}
+
+impl Profile {
+    /// Returns whether the load cannot run without a namespace.
+    pub fn needs_namespace(&self) -> bool {
+        !self.setup.is_empty() || self.entries().any(RequestSpec::needs_namespace)
+    }
+
+    /// Returns whether a namespace affects the requests of the built-in generators.
+    pub fn uses_namespace(&self) -> bool {
+        self.needs_namespace() || self.entries().any(RequestSpec::has_own_variables)
+    }
+
+    /// Returns [`Profile::scope`], with the default namespace if the load needs one.
+    pub fn resolved_scope(&self) -> RunScope {
+        let mut scope = self.scope.clone();
+        if scope.namespace.is_none() && self.needs_namespace() {
+            scope.namespace = Some(scope.default_namespace());
+        }
+        scope
+    }
+
+    /// Returns the profile with its scope resolved, and with `$namespace` and `$run` substituted.
+    pub fn with_variables(&self) -> Cow<'_, Self> {
+        let scope = self.resolved_scope();
+        if scope.namespace.is_none() && !self.entries().any(|entry| entry.refers_to("run")) {
+            return Cow::Borrowed(self);
+        }
+        let mut variables = vec![("run", scope.run())];
+        variables.extend(scope.namespace.as_deref().map(|name| ("namespace", name)));
+        let mut profile = self.clone();
+        let entries = profile.specs.iter_mut().flat_map(|spec| &mut spec.entries);
+        for entry in entries.filter(|entry| !entry.has_own_variables()) {
+            if let Some(config) = &mut entry.config {
+                substitute_in(config, &variables);
+            }
+        }
+        profile.scope = scope;
+        Cow::Owned(profile)
+    }
+
+    fn entries(&self) -> impl Iterator<Item = &RequestSpec> {
+        self.specs.iter().flat_map(|spec| &spec.entries)
+    }
+}
+
+impl RequestSpec {
+    fn has_own_variables(&self) -> bool {
+        matches!(&self.plugin, PluginRef::Builtin(name) if name == REQUEST_PLUGIN)
+    }
+
+    fn needs_namespace(&self) -> bool {
+        // A manifest without a namespace belongs in the run's namespace, and a file may contain `$namespace`.
+        let has_manifest =
+            |request: &Value| !request["manifest"].is_null() || !request["file"].is_null();
+        let sends_manifest = self.config.as_ref().is_some_and(|config| {
+            let mut steps = config["steps"].as_array().into_iter().flatten();
+            has_manifest(config) || steps.any(has_manifest)
+        });
+        self.refers_to("namespace") || self.has_own_variables() && sends_manifest
+    }
+
+    fn refers_to(&self, variable: &str) -> bool {
+        let fields = self.config.as_ref().and_then(Value::as_object);
+        fields.into_iter().flatten().any(|(key, value)| {
+            let is_free_text = !self.has_own_variables() && FREE_TEXT_KEYS.contains(&key.as_str());
+            !is_free_text && contains_variable(value, variable)
+        })
+    }
+}
+
+fn contains_variable(value: &Value, variable: &str) -> bool {
+    let contains = |value| contains_variable(value, variable);
+    match value {
+        Value::String(text) => text
+            .split('$')
+            .skip(1)
+            .any(|after| strip_variable(after, variable).is_some()),
+        Value::Array(items) => items.iter().any(contains),
+        Value::Object(fields) => fields.values().any(contains),
+        _ => false,
+    }
+}
+
+/// If the text after a dollar sign starts with `NAME` or `{NAME}`, returns the remaining text.
+fn strip_variable<'a>(text: &'a str, name: &str) -> Option<&'a str> {
+    match text.strip_prefix('{') {
+        Some(braced) => braced.strip_prefix(name)?.strip_prefix('}'),
+        None => text
+            .strip_prefix(name)
+            .filter(|rest| !rest.starts_with(|c: char| c.is_ascii_alphanumeric() || c == '_')),
+    }
+}
+
+fn substitute_in(value: &mut Value, variables: &[(&str, &str)]) {
+    let substitute_item = |item: &mut Value| substitute_in(item, variables);
+    match value {
+        Value::String(text) => *text = substitute(text, variables),
+        Value::Array(items) => items.iter_mut().for_each(substitute_item),
+        Value::Object(fields) => fields.values_mut().for_each(substitute_item),
+        _ => {}
+    }
+}
+
+/// `$$NAME` yields the literal text `$NAME`.
+fn substitute(text: &str, variables: &[(&str, &str)]) -> String {
+    let mut result = String::with_capacity(text.len());
+    let mut rest = text;
+    while let Some((before, after)) = rest.split_once('$') {
+        result.push_str(before);
+        let unescaped = after.strip_prefix('$');
+        let variable = variables.iter().find_map(|(name, value)| {
+            Some((*value, strip_variable(unescaped.unwrap_or(after), name)?))
+        });
+        let (replacement, remaining) = match (variable, unescaped) {
+            (Some(_), Some(unescaped)) => ("$", unescaped),
+            (Some(variable), None) => variable,
+            (None, _) => ("$", after),
+        };
+        result.push_str(replacement);
+        rest = remaining;
+    }
+    result + rest
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn substitutes_only_whole_known_variables() {
+        for (text, expected) in [
+            ("$namespace/${run}x-$run", "ns/r1x-r1"),
+            ("$$namespace $${run}", "$namespace ${run}"),
+            ("$patch $runner $$ 5$ ${run", "$patch $runner $$ 5$ ${run"),
+        ] {
+            assert_eq!(
+                substitute(text, &[("namespace", "ns"), ("run", "r1")]),
+                expected
+            );
+        }
+    }
+}

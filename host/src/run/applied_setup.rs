@@ -1,0 +1,115 @@
+//! Applies the set-up of a run, and ensures its cleanup however the run ends.
+
+use std::{sync::Arc, time::Instant};
+
+use kperf_cluster::{RunId, Session, api::RetryPolicy};
+use kperf_engine::StopSignal;
+use kperf_report::Report;
+use kperf_results::overall_result::ConclusionInputs;
+
+use super::{
+    Run,
+    cleanup::{CleanupOptions, CleanupOutcome, delete_objects},
+    signals::{self, CleanupGuard},
+};
+use crate::{
+    load_driver::setup::Setup,
+    output::live_progress::LiveView,
+    process::{
+        blocking_runtime::BlockingRuntime,
+        exit_code::{Exit, ExitError, OrExit as _},
+    },
+    target::RunTarget,
+};
+
+/// Applies a set-up in a session. After an error, deletes the objects that were already created.
+pub fn apply_setup(
+    setup: &Setup,
+    session: &Session,
+    (target, runtime): (&RunTarget, &BlockingRuntime),
+    options: CleanupOptions,
+    live: &LiveView,
+) -> Result<(), ExitError> {
+    if setup.namespace().is_none() {
+        return Ok(());
+    }
+    signals::disable_early_exit();
+    let _guard = CleanupGuard::for_run(session.run().as_str());
+    // The user wrote the set-up, so it needs no grants.
+    let session = Arc::new(session.without_grant_checks());
+    session.expect_unlabelled_updates(setup.existing_namespace());
+    let progress = live.step_progress();
+    let applied = runtime.block_on(setup.apply(&session, target.is_simulator, &progress));
+    drop(progress);
+    if applied.is_err() && session.objects().may_exist() {
+        delete_objects(&session, options, runtime, live).print(live);
+    }
+    applied
+}
+
+/// The applied set-up of a load. Dropping it deletes the run's objects.
+#[derive(Default)]
+pub struct AppliedSetup(Option<PendingCleanup>);
+
+struct PendingCleanup {
+    session: Session,
+    runtime: BlockingRuntime,
+    options: CleanupOptions,
+    /// An in-process simulator loses its objects when the process exits.
+    _guard: Option<CleanupGuard>,
+}
+
+impl AppliedSetup {
+    pub fn apply(
+        setup: &Setup,
+        target: &RunTarget,
+        options: CleanupOptions,
+        stop: &StopSignal,
+        live: &LiveView,
+    ) -> Result<Self, ExitError> {
+        let Some((run, namespace)) = setup.run_id().zip(setup.namespace()) else {
+            return Ok(Self::default());
+        };
+        live.print_message(&format!("run {run}: using namespace {namespace}"));
+        let id: RunId = run.parse().or_exit(Exit::Failure)?;
+        let runtime = BlockingRuntime::with_threads(2).or_exit(Exit::Failure)?;
+        let cluster = target.cluster(&runtime).or_exit(Exit::Target)?;
+        let session = Session::new(cluster, id, Vec::new(), Instant::now(), stop.clone())
+            .with_retry_policy(RetryPolicy::for_benchmarks());
+        apply_setup(setup, &session, (target, &runtime), options, live)?;
+        Ok(Self(Some(PendingCleanup {
+            session,
+            runtime,
+            options,
+            _guard: (!target.in_process_server()).then(|| CleanupGuard::for_run(run)),
+        })))
+    }
+
+    pub fn clean_up(&mut self, live: &LiveView) -> CleanupOutcome {
+        self.0.take().map_or_else(Default::default, |pending| {
+            delete_objects(&pending.session, pending.options, &pending.runtime, live)
+        })
+    }
+
+    /// Saves the report, because the cleanup may take minutes, then cleans up and adds the findings to the report.
+    pub fn finish(mut self, run: &Run, report: &mut Report, live: &LiveView) -> ConclusionInputs {
+        if self.0.is_some() && !run.target.in_process_server() {
+            run.checkpoint(report, "the cleanup");
+        }
+        let outcome = self.clean_up(live);
+        report.findings.extend(outcome.findings);
+        ConclusionInputs {
+            has_leftovers: outcome.has_leftovers,
+            ..ConclusionInputs::default()
+        }
+    }
+}
+
+impl Drop for AppliedSetup {
+    fn drop(&mut self) {
+        if self.0.is_some() {
+            let live = LiveView::new(true);
+            self.clean_up(&live).print(&live);
+        }
+    }
+}

@@ -1,0 +1,118 @@
+//! Deletes the objects that a load or a benchmark created, and reports leftovers.
+
+use std::time::Duration;
+
+use kperf_cluster::{
+    RunId, Session,
+    session::cleanup::{self, CleanupReport},
+};
+use kperf_report::Finding;
+
+use crate::{output::live_progress::LiveView, process::blocking_runtime::BlockingRuntime};
+
+#[derive(Clone, Copy, Debug)]
+pub struct CleanupOptions {
+    /// Whether to skip the cleanup and keep the objects that the run created.
+    pub keep: bool,
+    pub timeout: Duration,
+}
+
+impl Default for CleanupOptions {
+    fn default() -> Self {
+        Self {
+            keep: false,
+            timeout: Duration::from_secs(300),
+        }
+    }
+}
+
+#[derive(Debug, Default)]
+pub struct CleanupOutcome {
+    pub findings: Vec<Finding>,
+    /// Whether objects remain that the user did not choose to keep.
+    pub has_leftovers: bool,
+}
+
+impl CleanupOutcome {
+    /// Prints the next steps, for a run without a report.
+    pub fn print(&self, live: &LiveView) {
+        for finding in &self.findings {
+            if matches!(&*finding.code, "cleanup/kept" | "cleanup/left") {
+                live.print_message(&finding.message);
+            }
+        }
+    }
+}
+
+pub fn delete_objects(
+    session: &Session,
+    options: CleanupOptions,
+    runtime: &BlockingRuntime,
+    live: &LiveView,
+) -> CleanupOutcome {
+    let objects = session.objects();
+    if objects.is_empty() {
+        return CleanupOutcome::default();
+    }
+    let run = session.run();
+    let mut flags = vec![kperf_text::flag("--run", run)];
+    let namespace = objects.existing_namespace();
+    flags.extend(namespace.map(|namespace| kperf_text::flag("--namespace", namespace)));
+    let cleanup_command = format!("`kperf-host cleanup {}`", flags.join(" "));
+    if options.keep {
+        let message = format!("cleanup skipped; run {cleanup_command} to delete the run's objects");
+        return CleanupOutcome {
+            findings: vec![Finding::info("cleanup/kept", message)],
+            has_leftovers: false,
+        };
+    }
+    let deletion = cleanup::clean_up(
+        session.cluster(),
+        run,
+        Some(&objects),
+        options.timeout,
+        |_| {},
+    );
+    let report = runtime.block_on(deletion);
+    print_cleanup_report(&report, run, live);
+    let mut findings = Vec::new();
+    for error in &report.errors {
+        findings.push(Finding::error("cleanup/error", error));
+    }
+    for note in &report.notes {
+        findings.push(Finding::info("cleanup/note", note));
+    }
+    if report.leftover_count > 0 {
+        let message = format!(
+            "cannot delete {} of the run within {:.0} s; run {cleanup_command} to retry",
+            kperf_text::count(report.leftover_count, "object"),
+            options.timeout.as_secs_f64()
+        );
+        findings.push(Finding::error("cleanup/left", message));
+    }
+    CleanupOutcome {
+        findings,
+        has_leftovers: !report.is_complete(),
+    }
+}
+
+pub fn print_cleanup_report(report: &CleanupReport, run: &RunId, live: &LiveView) {
+    let print = |text: String| live.print_message(&format!("run {run}: {text}"));
+    let deleted: Vec<String> = report
+        .deleted
+        .iter()
+        .map(|(resource, count)| kperf_cluster::api::count_objects(*count, resource))
+        .collect();
+    if !deleted.is_empty() {
+        print(format!("deleted {}", deleted.join(", ")));
+    }
+    report
+        .leftovers
+        .iter()
+        .for_each(|leftover| print(format!("leftover: {leftover}")));
+    report.errors.iter().for_each(|error| print(error.clone()));
+    report
+        .notes
+        .iter()
+        .for_each(|note| print(format!("note: {note}")));
+}

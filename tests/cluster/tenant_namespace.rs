@@ -1,0 +1,139 @@
+//! A tenant who has only a Role in one namespace runs a load, an incident and the pod start-up benchmark.
+
+use kperf_control_plane::Client;
+use kperf_tests::{ClusterCli, eventually, kperf};
+use serde_json::json;
+
+use crate::kwok_cluster;
+
+const NAMESPACE: &str = "/api/v1/namespaces/tenant";
+
+const PROFILE: &str = "version: 1
+setup: [{count: 3, manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: map-$index}}}]
+specs:
+  - total: 30
+    requests:
+      - {shares: 1, put: {version: v1, resource: configmaps, namespace: $namespace, name: map, keySpaceSize: 3, payloadSize: 20}}
+      - request: {verb: create, manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: new-$unique}}}
+";
+
+const INCIDENT: &str = "incident: more ConfigMaps
+times: {before: 2s, during: 2s, after: 2s}
+objects: [{manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: read, namespace: $namespace}}}]
+quiet:
+  - name: reads
+    rate: 5
+    requests: [{shares: 1, quorumGet: {version: v1, resource: configmaps, namespace: $namespace, name: read}}]
+happens:
+  - {name: writes, count: 3, manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: more-$index, namespace: $namespace}}}
+";
+
+fn create_tenant(admin: &Client) {
+    let rbac = "/apis/rbac.authorization.k8s.io/v1/namespaces/tenant";
+    let verbs = ["create", "get", "list", "watch", "update", "delete"];
+    for (path, object) in [
+        (
+            "/api/v1/namespaces".to_owned(),
+            json!({"metadata": {"name": "tenant"}}),
+        ),
+        (
+            format!("{NAMESPACE}/configmaps"),
+            json!({"metadata": {"name": "mine"}}),
+        ),
+        (
+            format!("{rbac}/roles"),
+            json!({"metadata": {"name": "tenant"}, "rules": [
+                {"apiGroups": [""], "resources": ["configmaps", "pods"], "verbs": verbs},
+                {"apiGroups": [""], "resources": ["events"], "verbs": ["list", "watch"]},
+            ]}),
+        ),
+        (
+            format!("{rbac}/rolebindings"),
+            json!({
+                "metadata": {"name": "tenant"},
+                "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "Role", "name": "tenant"},
+                "subjects": [{"kind": "User", "name": "tenant"}],
+            }),
+        ),
+    ] {
+        admin
+            .post(&path, &object)
+            .unwrap()
+            .error_for_status()
+            .unwrap();
+    }
+    eventually("the namespace has a service account", || {
+        let account = admin.get(&format!("{NAMESPACE}/serviceaccounts/default"));
+        account
+            .unwrap()
+            .error_for_status()
+            .map(drop)
+            .map_err(|error| error.to_string())
+    });
+}
+
+#[test]
+fn tenant_runs_in_an_existing_namespace_and_leaves_only_its_other_objects() {
+    // Exclusive, because other tests assert that the cluster has no objects of a run.
+    let Some(plane) = kwok_cluster::lock_exclusive() else {
+        return;
+    };
+    let admin = plane.client().unwrap();
+    create_tenant(&admin);
+    let kperf = kperf!();
+    kperf.write("profile.yaml", PROFILE);
+    kperf.write("incident.yaml", INCIDENT);
+    let kubeconfig = plane.kubeconfig_for_user("tenant", &[]).unwrap();
+    let tenant = ClusterCli {
+        kperf: &kperf,
+        kubeconfig: kubeconfig.to_str().unwrap(),
+    };
+
+    tenant
+        .run("run profile.yaml")
+        .assert_exit_code(4)
+        .assert_stderr_contains(&["--namespace NAME"]);
+    let report = tenant.run_json("run profile.yaml --namespace tenant");
+    assert_eq!(report["overall"]["succeeded"], 30);
+    let kept = tenant
+        .run("run profile.yaml --namespace tenant --keep")
+        .assert_exit_code(0)
+        .run_id();
+    // `cleanup` has no record of UIDs, so it cannot find the objects whose label `put` has removed.
+    let _ = tenant
+        .run(&format!("cleanup --run {kept} --namespace tenant"))
+        .assert_exit_code(0);
+    for index in 0..3 {
+        admin
+            .delete(&format!("{NAMESPACE}/configmaps/map-{index}"))
+            .unwrap();
+    }
+
+    // On a busy machine, the result of the incident may be inconclusive.
+    tenant
+        .run("run incident.yaml --namespace tenant --output json=incident.json")
+        .assert_stderr_contains(&["deleted 1 configmap\n"]);
+    let overall = &kperf.json("incident.json")["overall"];
+    assert_eq!(overall["failed"], 0);
+    assert!(overall["succeeded"].as_u64() > Some(0), "{overall}");
+
+    let pods = "run --plugin pod_startup_latency --set workload.pods=2 --set workload.kwok=true --namespace tenant";
+    tenant
+        .run(&format!("{pods} --set threshold=10m"))
+        .assert_exit_code(0)
+        .assert_stderr_contains(&["deleted 2 pods\n"]);
+
+    let names = |resource: &str| {
+        let list = admin
+            .get(&format!("{NAMESPACE}/{resource}"))
+            .unwrap()
+            .json();
+        let items = list["items"].as_array().unwrap().iter();
+        let names = items.map(|item| item["metadata"]["name"].as_str().unwrap().to_owned());
+        names
+            .filter(|name| name != "kube-root-ca.crt")
+            .collect::<Vec<_>>()
+    };
+    assert_eq!(names("configmaps"), ["mine"]);
+    assert_eq!(names("pods"), Vec::<String>::new());
+}

@@ -1,0 +1,347 @@
+//! The set-up of a load, `$namespace`, `--namespace` and the cleanup.
+
+use kperf_control_plane::Client;
+use kperf_tests::{ClusterCli, Kperf, SimServer, kperf};
+use serde_json::{Value, json};
+
+/// The pattern shows that the schemas of a CRD are not substituted.
+const CRD: &str = "apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {name: widgets.example.com}
+spec:
+  group: example.com
+  scope: Namespaced
+  names: {plural: widgets, kind: Widget}
+  versions:
+    - name: v1
+      served: true
+      storage: true
+      schema: {openAPIV3Schema: {type: object, properties: {size: {type: string, pattern: '^[a-z]+$'}}}}
+";
+const OBJECTS: &str = "{apiVersion: example.com/v1, kind: Widget, metadata: {name: w-$index}}
+---
+{apiVersion: v1, kind: ConfigMap, metadata: {name: map-$index}, data: {run: $run, text: $payload}}
+";
+const SETUP: &str = "[{file: crd.yaml}, {count: 3, payload: 5, file: objects.yaml}, {wait: 10ms}]";
+const GET_WIDGET: &str = "{shares: 1, quorumGet: {group: example.com, version: v1, resource: widgets, namespace: $namespace, name: w-2}}";
+const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+const MAPS: &str = "/api/v1/namespaces/default/configmaps";
+
+struct Fixture {
+    kperf: Kperf,
+    server: SimServer,
+    client: Client,
+}
+
+impl Fixture {
+    fn start() -> Self {
+        let kperf = kperf!();
+        kperf.write("crd.yaml", CRD);
+        kperf.write("objects.yaml", OBJECTS);
+        let server = kperf.start_sim(&[]);
+        let client = Client::from_kubeconfig(&server.kubeconfig).unwrap();
+        Self {
+            kperf,
+            server,
+            client,
+        }
+    }
+
+    fn cli(&self) -> ClusterCli<'_> {
+        ClusterCli {
+            kperf: &self.kperf,
+            kubeconfig: self.server.kubeconfig(),
+        }
+    }
+
+    fn write_profile(&self, setup: &str, spec: &str, entry: &str) {
+        let profile =
+            format!("version: 1\nsetup: {setup}\nspecs: [{{{spec}, requests: [{entry}]}}]\n");
+        self.kperf.write("profile.yaml", &profile);
+    }
+
+    fn get(&self, path: &str) -> Value {
+        self.client
+            .get(path)
+            .unwrap()
+            .error_for_status()
+            .unwrap()
+            .json()
+    }
+
+    fn names(&self, path: &str) -> Vec<String> {
+        let list = self.get(path);
+        let items = list["items"].as_array().into_iter().flatten();
+        items
+            .map(|item| item["metadata"]["name"].as_str().unwrap().to_owned())
+            .collect()
+    }
+
+    fn create_map(&self, name: &str) {
+        let map = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}});
+        self.client
+            .post(MAPS, &map)
+            .unwrap()
+            .error_for_status()
+            .unwrap();
+    }
+
+    #[track_caller]
+    fn assert_no_leftovers(&self) {
+        self.kperf
+            .assert_no_leftovers(self.server.kubeconfig(), None);
+    }
+}
+
+#[test]
+fn applies_the_setup_before_the_load_and_deletes_it_afterwards() {
+    let fixture = Fixture::start();
+    fixture.write_profile(SETUP, "total: 7", GET_WIDGET);
+    fixture
+        .cli()
+        .run("run profile.yaml --output json=report.json")
+        .assert_exit_code(0)
+        .assert_stderr_contains(&[
+            "deleted 3 configmaps",
+            "1 namespace",
+            "3 widgets.example.com",
+        ]);
+    let report = fixture.kperf.json("report.json");
+    assert_eq!(report["overall"]["sent"], 7);
+    assert_eq!(report["overall"]["succeeded"], 7);
+    assert_eq!(fixture.names(CRDS), Vec::<String>::new());
+    fixture.assert_no_leftovers();
+}
+
+#[test]
+fn keeps_objects_on_request_and_reuses_an_existing_crd() {
+    let fixture = Fixture::start();
+    fixture.write_profile(SETUP, "total: 1", GET_WIDGET);
+    let run = fixture
+        .cli()
+        .run("run profile.yaml --keep")
+        .assert_exit_code(0)
+        .run_id();
+    let map = fixture.get(&format!("/api/v1/namespaces/kperf-{run}/configmaps/map-1"));
+    assert_eq!(map["data"], json!({"run": run, "text": "xxxxx"}));
+
+    fixture
+        .cli()
+        .run("run profile.yaml")
+        .assert_exit_code(0)
+        .assert_stderr_contains(&["widgets.example.com already exists"]);
+    assert_eq!(fixture.names(CRDS), ["widgets.example.com"]);
+    let _ = fixture
+        .cli()
+        .run(&format!("cleanup --run {run}"))
+        .assert_exit_code(0);
+    fixture.assert_no_leftovers();
+}
+
+#[test]
+fn existing_object_fails_the_setup_and_is_not_deleted() {
+    let fixture = Fixture::start();
+    fixture.create_map("mine-1");
+    let before = fixture.get(MAPS)["items"].clone();
+    let setup = "[{count: 3, manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: mine-$index, namespace: default}}}]";
+    fixture.write_profile(setup, "total: 1", GET_WIDGET);
+    fixture
+        .cli()
+        .run("run profile.yaml")
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["profile.yaml:2:", "setup[0].manifest", "already exists"]);
+    assert_eq!(fixture.get(MAPS)["items"], before);
+    fixture.assert_no_leftovers();
+}
+
+#[test]
+fn cleans_up_after_an_interrupt_in_the_setup_or_in_the_load() {
+    let fixture = Fixture::start();
+    let arguments = [
+        "run",
+        "profile.yaml",
+        "--kubeconfig",
+        fixture.server.kubeconfig(),
+    ];
+    fixture.write_profile("[{file: crd.yaml}, {wait: 10m}]", "total: 1", GET_WIDGET);
+    let mut run = fixture.kperf.start(&arguments);
+    kperf_tests::eventually("the CRD exists", || {
+        fixture.names(CRDS).pop().ok_or_else(String::new)
+    });
+    run.interrupt();
+    let _ = run.wait().assert_exit_code(130);
+    fixture.assert_no_leftovers();
+
+    fixture.write_profile(SETUP, "rate: 5, duration: 10m", GET_WIDGET);
+    let mut run = fixture.kperf.start_load(&arguments);
+    run.interrupt();
+    let _ = run.wait().assert_exit_code(130);
+    fixture.assert_no_leftovers();
+}
+
+#[test]
+fn deletes_only_its_own_objects_in_an_existing_namespace() {
+    let fixture = Fixture::start();
+    fixture.create_map("mine");
+    let before = fixture.names(MAPS);
+    let secrets = fixture.names("/api/v1/namespaces/default/secrets");
+    let setup =
+        "[{count: 2, manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: map-$index}}}]";
+    // The first entry removes the run label of the set-up's objects.
+    let entries = "{request: {verb: update, manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: 'map-$random(2)'}}}}, \
+        {request: {verb: update, manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: mine}}}}, \
+        {request: {verb: create, manifest: {apiVersion: v1, kind: Secret, metadata: {name: s-$unique}}}}";
+    fixture.write_profile(setup, "total: 60", entries);
+    let report = fixture
+        .cli()
+        .run_json("run profile.yaml --namespace default");
+    assert_eq!(report["overall"]["succeeded"], 60);
+    assert_eq!(fixture.names(MAPS), before);
+    assert_eq!(fixture.names("/api/v1/namespaces/default/secrets"), secrets);
+
+    fixture
+        .cli()
+        .run("run profile.yaml --namespace missing")
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["--namespace missing", "not found"]);
+}
+
+#[test]
+fn pod_startup_benchmark_runs_in_an_existing_namespace() {
+    let fixture = Fixture::start();
+    let (pods, namespaces) = ("/api/v1/namespaces/default/pods", "/api/v1/namespaces");
+    let before = (fixture.names(pods), fixture.names(namespaces));
+    fixture
+        .cli()
+        .run("run --plugin pod_startup_latency --set workload.pods=2 --namespace default")
+        .assert_exit_code(0)
+        .assert_stderr_contains(&["deleted 2 pods\n"]);
+    assert_eq!((fixture.names(pods), fixture.names(namespaces)), before);
+}
+
+#[test]
+fn dollar_signs_keep_their_meaning_without_a_namespace() {
+    let fixture = Fixture::start();
+    fixture.create_map("script-0");
+    let script = "echo $namespace $run $$ $patch";
+    let body = json!({"data": {"script": script}});
+    let patch = format!(
+        "{{shares: 1, patch: {{version: v1, resource: configmaps, namespace: default, name: script, keySpaceSize: 1, patchType: merge, body: '{body}'}}}}"
+    );
+    fixture.write_profile("[]", "total: 1", &patch);
+    let output = fixture.cli().run("run profile.yaml").assert_exit_code(0);
+    assert!(
+        !output.stderr.contains("using namespace"),
+        "{}",
+        output.stderr
+    );
+    assert_eq!(
+        fixture.get(&format!("{MAPS}/script-0"))["data"]["script"],
+        script
+    );
+}
+
+#[test]
+fn launcher_applies_the_setup_once_for_all_runners() {
+    let fixture = Fixture::start();
+    let group = format!(
+        "count: 2\nloadProfile: {{version: 1, setup: {SETUP}, specs: [{{total: 4, requests: [{GET_WIDGET}]}}]}}\n"
+    );
+    fixture.kperf.write("group.yaml", &group);
+    let report = fixture
+        .cli()
+        .run_json("rg run --local --runnergroup group.yaml");
+    assert_eq!(report["overall"]["succeeded"], 8);
+    fixture
+        .cli()
+        .run("rg run --runner-image image --runnergroup group.yaml")
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["requires --wait or --local"]);
+    fixture.assert_no_leftovers();
+}
+
+#[test]
+fn search_applies_the_setup_once() {
+    let fixture = Fixture::start();
+    fixture.write_profile(SETUP, "rate: 1", GET_WIDGET);
+    let output = fixture.cli().run(
+        "search profile.yaml --from 5 --to 10 --step 1s --threshold errors<1 --output json=report.json",
+    );
+    output.assert_stderr_contains(&["3 widgets.example.com"]);
+    let overall = &fixture.kperf.json("report.json")["overall"];
+    assert_eq!(overall["failed"], 0);
+    assert!(overall["succeeded"].as_u64() > Some(0), "{overall}");
+    fixture.assert_no_leftovers();
+}
+
+#[test]
+fn dry_run_shows_the_setup_and_creates_nothing() {
+    let fixture = Fixture::start();
+    fixture.write_profile(SETUP, "total: 1", GET_WIDGET);
+    fixture
+        .cli()
+        .run("run profile.yaml --dry-run")
+        .assert_exit_code(0)
+        .assert_stderr_contains(&[
+            "create namespace kperf-r",
+            "create CustomResourceDefinition widgets.example.com",
+            "create 3 × Widget (w-0, …)",
+        ]);
+    fixture.assert_no_leftovers();
+}
+
+#[test]
+fn rejects_an_invalid_setup_before_creating_anything() {
+    let fixture = Fixture::start();
+    let map = |name: &str| {
+        format!("manifest: {{apiVersion: v1, kind: ConfigMap, metadata: {{name: {name}}}}}")
+    };
+    for (entry, key, message) in [
+        ("file: missing.yaml".to_owned(), ".file", "missing.yaml"),
+        (
+            "manifest: {apiVersion: v1, metadata: {name: a}}".to_owned(),
+            ".manifest",
+            "no kind",
+        ),
+        (map("a-$typo"), ".manifest", "undefined variable `typo`"),
+        (
+            format!("count: 2, {}", map("a")),
+            ".manifest",
+            "put `$index` into",
+        ),
+        (
+            "file: crd.yaml".to_owned(),
+            ".file",
+            "duplicate CustomResourceDefinition",
+        ),
+        (
+            format!("count: 1000001, {}", map("a")),
+            ".count",
+            "between 0 and 1000000",
+        ),
+        (format!("wait: 1s, {}", map("a")), ":", "exactly one of"),
+    ] {
+        fixture.write_profile(
+            &format!("[{{file: crd.yaml}}, {{{entry}}}]"),
+            "total: 1",
+            GET_WIDGET,
+        );
+        fixture
+            .kperf
+            .run(&["validate", "profile.yaml"])
+            .assert_exit_code(2)
+            .assert_stderr_contains(&["profile.yaml:2:", &format!("setup[1]{key}"), message]);
+    }
+    fixture.write_profile(
+        "[{file: objects.yaml}, {file: crd.yaml}]",
+        "total: 1",
+        GET_WIDGET,
+    );
+    let output = fixture.cli().run("run profile.yaml").assert_exit_code(2);
+    output.assert_stderr_contains(&[
+        "setup[0].file: objects.yaml, document 1",
+        "unknown kind \"Widget\"",
+    ]);
+    assert!(!output.stderr.contains("deleted"), "{}", output.stderr);
+    fixture.assert_no_leftovers();
+}
