@@ -283,9 +283,9 @@ fn distributes_requests_evenly_per_client_across_uneven_shards() {
     let open = Pacing::OpenLoop {
         rate_per_sec: 10_000.0,
     };
-    for pacing in [Pacing::ClosedLoop, open] {
+    for pacing in [Pacing::ClosedLoop, open.clone()] {
         let phase = PhaseConfig {
-            pacing,
+            pacing: pacing.clone(),
             ..closed_loop(1000, 100)
         };
         let result = engine.run(&phase, &source, &StopSignal::new(), &mut |_| {});
@@ -347,11 +347,11 @@ fn straggler_request_does_not_distort_rate_or_cpu_check() {
         rate_per_sec: 1000.0,
     };
     for (pacing, burn) in [
-        (open, Duration::ZERO),
+        (open.clone(), Duration::ZERO),
         (Pacing::ClosedLoop, Duration::from_millis(20)),
     ] {
         let phase = PhaseConfig {
-            pacing,
+            pacing: pacing.clone(),
             total: None,
             duration: Some(second),
             ..closed_loop(0, 8)
@@ -1488,7 +1488,7 @@ fn self_check_evaluates_replay_by_its_own_schedule() {
     };
     for pacing in [Pacing::ClosedLoop, open] {
         let phase = PhaseConfig {
-            pacing,
+            pacing: pacing.clone(),
             total: None,
             duration: Some(Duration::from_secs(3600)),
             ..closed_loop(0, 1)
