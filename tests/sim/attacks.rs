@@ -89,6 +89,23 @@ const ATTACKS: &[Attack] = &[
         message: "add --grant 'get:services/proxy@ns-0'",
     },
     Attack {
+        description: "A generator reads a Secret in the second step of a workflow",
+        run: |fixture| {
+            let then = "then=/api/v1/namespaces/ns-0/secrets/secret-0";
+            fixture.kperf(&[
+                "run",
+                "--plugin",
+                &plugin("workflow"),
+                "--set",
+                then,
+                "--total",
+                "5",
+            ])
+        },
+        code: 5,
+        message: "add --grant 'get:secrets@ns-0'",
+    },
+    Attack {
         description: "A generator lists Secrets with the wildcard grant `*:*.*`",
         run: |fixture| {
             let config = json!({"requests": [{"path": "/api/v1/secrets"}]});

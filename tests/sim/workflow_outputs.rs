@@ -232,3 +232,35 @@ fn compare_reports_failed_workflows_as_regression() {
         &["workflow", "failed"],
     );
 }
+
+#[test]
+fn third_party_generator_reports_workflows_statuses_and_counters() {
+    let kperf = kperf!();
+    let plugin = kperf_tests::plugin_build::scripted("workflow");
+    let then = "--set=then=/api/v1/namespaces/ns-0/configmaps/missing";
+    let load = [
+        "--sim",
+        "--total=40",
+        "--client=4",
+        "--conns=2",
+        "--shards=2",
+    ];
+    let command = [
+        "run",
+        "--plugin",
+        plugin.to_str().unwrap(),
+        then,
+        "--output=json=r.json",
+    ];
+    kperf
+        .run(&[&command[..], &load].concat())
+        .assert_exit_code(0);
+    let report = kperf.json("r.json");
+    assert_eq!(report["overall"]["succeeded"], 80);
+    assert_eq!(report["series"][1]["counters"]["status_404"], 40);
+    assert_eq!(distribution(&report, "workflow")["times"]["count"], 40);
+    assert_eq!(
+        metric(&report, "generator_counter", &[("name", "steps")]),
+        Some(80.0)
+    );
+}

@@ -77,7 +77,10 @@ fn perform(op: &str, step: &Value) -> Result<String, Failure> {
     let done = |()| "done".to_owned();
     match op {
         "namespace" => {
-            let labels: Vec<Label> = step["labels"].as_object().into_iter().flatten()
+            let labels: Vec<Label> = step["labels"]
+                .as_object()
+                .into_iter()
+                .flatten()
                 .map(|(key, value)| Label {
                     key: key.clone(),
                     value: value.as_str().unwrap_or_default().to_owned(),
