@@ -56,6 +56,7 @@ mod plugins;
 mod preflight;
 mod reference;
 mod report_command;
+mod request_entries;
 mod result_consistency;
 mod runner_groups;
 mod safeguards;
