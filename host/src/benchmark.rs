@@ -27,6 +27,7 @@ mod server_version;
 mod virtual_nodes;
 
 use std::{
+    path::PathBuf,
     sync::Arc,
     time::{Duration, Instant, SystemTime},
 };
@@ -68,6 +69,8 @@ pub struct Benchmark {
     pub plugin: Arc<Plugin>,
     /// Already validated by [`Plugin::resolve_config`].
     pub config: Value,
+    /// The file that `config` was read from, for the locations of errors.
+    pub config_file: Option<PathBuf>,
     /// Files that the plugin may read.
     pub files: FileAccess,
     /// Whether the plugin is built in. A built-in plugin creates only the pods that the user's configuration describes,
@@ -77,6 +80,8 @@ pub struct Benchmark {
     pub keep: bool,
     /// Names of local programs that the plugin may run.
     pub allowed_programs: Vec<String>,
+    /// URLs that a third-party plugin may get.
+    pub allowed_urls: Vec<String>,
     pub dry_run: bool,
     /// Whether the dry run only validates, without printing a preview.
     pub validate_only: bool,
@@ -95,10 +100,12 @@ impl Benchmark {
         Self {
             plugin,
             config,
+            config_file: None,
             files,
             is_builtin,
             keep: false,
             allowed_programs: Vec::new(),
+            allowed_urls: Vec::new(),
             dry_run: false,
             validate_only: false,
             cleanup_timeout: Duration::from_secs(300),

@@ -3,6 +3,7 @@
 pub(super) mod background_call;
 mod bulk_operation;
 mod dry_run_bulk;
+mod url_fetch;
 pub(super) mod webhook;
 
 use std::{sync::Arc, time::Duration};
@@ -20,7 +21,7 @@ use kperf_runtime::{
 };
 use serde_json::Value;
 
-use self::dry_run_bulk::DryRunBulk;
+use self::{background_call::CallRequest, dry_run_bulk::DryRunBulk, url_fetch::UrlFetch};
 use super::host_state::{Host, to_plugin_failure};
 
 fn to_json_string(object: Result<Value, ApiFailure>) -> Result<String, Failure> {
@@ -167,7 +168,12 @@ impl ClusterHost for Host {
     }
 
     async fn fetch(&self, path: String, times: CallTimes) -> Result<OpenCall, Failure> {
-        background_call::start(self, RawRequest::Get(path), times)
+        background_call::start(self, CallRequest::ApiServer(RawRequest::Get(path)), times)
+    }
+
+    async fn fetch_url(&self, url: String, times: CallTimes) -> Result<OpenCall, Failure> {
+        let fetch = UrlFetch::new(&url, &self.benchmark)?;
+        background_call::start(self, CallRequest::Url(Box::new(fetch)), times)
     }
 
     async fn exec(
@@ -185,6 +191,10 @@ impl ClusterHost for Host {
             container,
             argv,
         };
-        background_call::start(self, RawRequest::Exec(command), times)
+        background_call::start(
+            self,
+            CallRequest::ApiServer(RawRequest::Exec(command)),
+            times,
+        )
     }
 }

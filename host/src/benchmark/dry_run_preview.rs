@@ -245,6 +245,7 @@ fn silent_dry_run(
     let dry_run_benchmark = Benchmark {
         dry_run: true,
         allowed_programs: benchmark.allowed_programs.clone(),
+        allowed_urls: benchmark.allowed_urls.clone(),
         runners: benchmark.runners.clone(),
         ..Benchmark::new(
             plugin,

@@ -18,8 +18,8 @@ use kperf_report::{self as report, Severity};
 use kperf_runtime::{
     Failure, Label, async_trait,
     benchmark::{
-        Latency, MilestoneCount, Stamp, Tracked, TrackerCounts, TrackerHandle, TrackerOptions,
-        TrackingHost,
+        Latency, MilestoneCount, ObjectWrites, Stamp, Tracked, TrackerCounts, TrackerHandle,
+        TrackerOptions, TrackingHost, WriteTiming,
     },
     failure,
 };
@@ -145,6 +145,11 @@ impl NamedTracker {
         })
     }
 
+    fn page(&self, offset: u64) -> Vec<ObjectRecord> {
+        let first = usize::try_from(offset).unwrap_or(usize::MAX);
+        self.tracker.objects(first..first.saturating_add(PAGE_SIZE))
+    }
+
     /// Calls `visit` for every object, one page at a time.
     fn for_each(&self, mut visit: impl FnMut(&ObjectRecord)) {
         for first in (0..).step_by(PAGE_SIZE) {
@@ -264,9 +269,7 @@ impl TrackerHandle for PluginTracker {
     }
 
     fn objects(&self, offset: u64) -> Vec<Tracked> {
-        let first = usize::try_from(offset).unwrap_or(usize::MAX);
-        let page = first..first.saturating_add(PAGE_SIZE);
-        let objects = self.named.tracker.objects(page);
+        let objects = self.named.page(offset);
         let tracked = objects.iter().map(|object| {
             let created = self.creation_timestamps(object);
             let captures = object.captures.iter();
@@ -288,6 +291,20 @@ impl TrackerHandle for PluginTracker {
             }
         });
         tracked.collect()
+    }
+
+    fn writes(&self, offset: u64) -> Vec<ObjectWrites> {
+        let timings = self.session.timings();
+        let objects = self.named.page(offset).into_iter();
+        objects
+            .map(|object| {
+                timings.writes(&self.resource, &object.namespace, &object.name, &object.uid)
+            })
+            .map(|writes| ObjectWrites {
+                updated: writes.updated.map(to_plugin_write),
+                deleted: writes.deleted.map(to_plugin_write),
+            })
+            .collect()
     }
 
     fn report_latency(
@@ -345,6 +362,15 @@ impl TrackerHandle for PluginTracker {
     fn stop(&self) {
         self.named.tracker.request_stop();
         self.progress.remove_tracker(&self.named);
+    }
+}
+
+fn to_plugin_write(write: kperf_cluster::Write) -> WriteTiming {
+    WriteTiming {
+        sent_ns: write.timing.sent_ns,
+        answered_ns: write.timing.response_ns,
+        // The interface promises integers that a double represents exactly.
+        generation: write.generation.min((1 << 53) - 1),
     }
 }
 

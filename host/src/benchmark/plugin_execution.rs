@@ -12,8 +12,9 @@ use kperf_runtime::{
     PluginError,
     benchmark::{BenchmarkHost, RunContext, Verdict},
 };
+use kperf_text::file::{self, Kind};
 
-use super::{host_state::Host, run_namespace::NAMESPACE_LABEL};
+use super::{Benchmark, host_state::Host, run_namespace::NAMESPACE_LABEL};
 use crate::{load_driver::required_grants, run::Run};
 
 /// How long a plugin may take to return after the run is stopped.
@@ -94,6 +95,23 @@ async fn wait_for_plugin(
     outcome
 }
 
+/// Returns `FILE:LINE:COLUMN` of the configuration key that an error names.
+fn config_location(error: &PluginError, benchmark: &Benchmark) -> Option<String> {
+    let key = error
+        .details()
+        .config_key
+        .as_deref()
+        .filter(|key| !key.is_empty())?;
+    // A pipe cannot be read twice.
+    let path = benchmark
+        .config_file
+        .as_deref()
+        .filter(|path| path.is_file())?;
+    let text = file::read(path, Kind::CONFIGURATION).ok()?;
+    let (line, column) = yaml::locate(&text, key)?;
+    Some(format!("{}:{line}:{column}", path.display()))
+}
+
 impl PluginOutcome {
     pub(super) fn is_pass(&self) -> bool {
         matches!(self, Self::Returned(verdict) if verdict.passed)
@@ -131,7 +149,10 @@ impl PluginOutcome {
                 EndReason::Completed
             }
             Self::Failed(error) => {
-                let message = error.to_string();
+                let message = match config_location(error, &host.benchmark) {
+                    Some(location) => format!("{location}: {error}"),
+                    None => error.to_string(),
+                };
                 let details = error.details();
                 let code = format!("plugin/{}", details.code);
                 add_finding(Severity::Error, &code, message.clone());

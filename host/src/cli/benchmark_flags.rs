@@ -26,6 +26,9 @@ pub struct BenchmarkArgs {
     /// Local program that the benchmark may run (kube-burner hooks), named as in the benchmark's files. Repeatable.
     #[arg(long, value_name = "PROGRAM", hide_short_help = true)]
     pub allow: Vec<String>,
+    /// URL that a third-party benchmark may get, without credentials. Repeatable.
+    #[arg(long, value_name = "URL", hide_short_help = true)]
+    pub allow_url: Vec<String>,
     /// Keep the objects that the run created.
     ///
     /// Delete the objects later with `cleanup --run ID`.
@@ -55,7 +58,12 @@ pub struct BenchmarkArgs {
 impl BenchmarkArgs {
     /// Returns a flag that is set but does not apply to a load test, for error messages.
     pub(super) fn benchmark_only_flag(&self) -> Option<&'static str> {
-        (!self.allow.is_empty()).then_some("--allow")
+        [
+            (!self.allow.is_empty(), "--allow"),
+            (!self.allow_url.is_empty(), "--allow-url"),
+        ]
+        .into_iter()
+        .find_map(|(is_set, flag)| is_set.then_some(flag))
     }
 
     pub(super) fn cleanup_options(&self) -> CleanupOptions {
@@ -79,6 +87,8 @@ impl BenchmarkArgs {
         Benchmark {
             keep: self.keep,
             allowed_programs: self.allow.clone(),
+            allowed_urls: self.allow_url.clone(),
+            config_file: file.map(Path::to_owned),
             dry_run: self.dry_run,
             cleanup_timeout: self.cleanup_timeout,
             ..Benchmark::new(plugin, config, files, is_builtin)

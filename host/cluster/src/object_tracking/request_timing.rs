@@ -1,4 +1,4 @@
-//! The request and response times of the objects that a run created.
+//! The request and response times of the objects that a run created, and of its later writes to them.
 
 use std::{
     borrow::Cow,
@@ -10,13 +10,30 @@ use parking_lot::Mutex;
 
 use crate::api::Resource;
 
-/// The timing of a create request, in nanoseconds since the start of the run.
+/// The timing of a request, in nanoseconds since the start of the run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RequestTiming {
     /// The time at which the first attempt was sent.
     pub sent_ns: u64,
     /// The time at which the response was fully read.
     pub response_ns: u64,
+}
+
+/// A successful request that changed an existing object.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Write {
+    pub timing: RequestTiming,
+    /// `metadata.generation` in the response; 0 if there is none.
+    pub generation: u64,
+}
+
+/// The requests that changed an object after its creation.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Writes {
+    /// The latest update, patch or apply.
+    pub updated: Option<Write>,
+    /// The first deletion.
+    pub deleted: Option<Write>,
 }
 
 /// The request timings of all objects that a run created, keyed by resource, namespace, name and UID. An object that is
@@ -28,6 +45,8 @@ pub struct RequestTiming {
 pub struct RequestTimings {
     hashers: [RandomState; 2],
     timings: Mutex<HashMap<u128, RequestTiming>>,
+    /// Separate from `timings`, because most objects are never changed.
+    writes: Mutex<HashMap<u128, Writes>>,
 }
 
 impl RequestTimings {
@@ -54,6 +73,27 @@ impl RequestTimings {
     ) {
         let key = self.key(resource, namespace, name, uid);
         self.timings.lock().entry(key).or_insert(timing);
+    }
+
+    /// Returns the writes to an object. The arguments are those of [`Self::get`].
+    pub fn writes(&self, resource: &Resource, namespace: &str, name: &str, uid: &str) -> Writes {
+        let key = self.key(resource, namespace, name, uid);
+        self.writes.lock().get(&key).copied().unwrap_or_default()
+    }
+
+    /// Changes the writes to an object, if the run created it.
+    pub(crate) fn record_write(
+        &self,
+        resource: &Resource,
+        namespace: &str,
+        name: &str,
+        uid: &str,
+        record: impl FnOnce(&mut Writes),
+    ) {
+        let key = self.key(resource, namespace, name, uid);
+        if self.timings.lock().contains_key(&key) {
+            record(self.writes.lock().entry(key).or_default());
+        }
     }
 
     pub fn len(&self) -> usize {

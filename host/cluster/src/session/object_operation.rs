@@ -18,7 +18,7 @@ use crate::{
         ApiFailure, Code, PatchType, PreparedRequest, Resource,
         retry::{Idempotent, RetryOutcome, with_retries},
     },
-    object_tracking::request_timing::RequestTiming,
+    object_tracking::request_timing::{RequestTiming, Write},
     session::Session,
 };
 
@@ -124,6 +124,13 @@ struct StoredObject<'a> {
     metadata: StoredMetadata<'a>,
 }
 
+/// The response to a deletion that took effect immediately.
+#[derive(Default, Deserialize)]
+struct DeletionStatus<'a> {
+    #[serde(borrow, default)]
+    details: StoredMetadata<'a>,
+}
+
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct StoredMetadata<'a> {
@@ -131,6 +138,7 @@ struct StoredMetadata<'a> {
     name: Cow<'a, str>,
     #[serde(borrow)]
     uid: Cow<'a, str>,
+    generation: u64,
 }
 
 /// An operation that has been authorised and validated.
@@ -228,9 +236,17 @@ impl Session {
             Err(failure) => !may_have_executed && !failure.may_have_executed,
         };
         if let Ok(body) = &result
-            && is_recorded
+            && !self.is_unmanaged
         {
-            self.record_created(prepared, body, sent_at, completed_at);
+            let timing = RequestTiming {
+                sent_ns: self.ns_since_start(sent_at),
+                response_ns: self.ns_since_start(completed_at),
+            };
+            // In this order, an apply that creates the object does not also count as its update.
+            self.record_write(prepared, body, timing);
+            if is_recorded {
+                self.record_created(prepared, body, timing);
+            }
         }
         if is_recorded && is_outcome_known {
             let (resource, namespace) = (&prepared.resource, &prepared.namespace);
@@ -303,13 +319,35 @@ impl Session {
         outcome
     }
 
-    fn record_created(
-        &self,
-        prepared: &PreparedOperation,
-        body: &[u8],
-        sent_at: Instant,
-        completed_at: Instant,
-    ) {
+    fn record_write(&self, prepared: &PreparedOperation, body: &[u8], timing: RequestTiming) {
+        let is_deletion = match prepared.op_type {
+            OperationType::Create | OperationType::Get => return,
+            OperationType::Delete => true,
+            OperationType::Apply | OperationType::Update | OperationType::Patch(_) => false,
+        };
+        let StoredObject { metadata } = serde_json::from_slice(body).unwrap_or_default();
+        let write = Write {
+            timing,
+            generation: metadata.generation,
+        };
+        let uid = if metadata.uid.is_empty() {
+            let DeletionStatus { details } = serde_json::from_slice(body).unwrap_or_default();
+            details.uid
+        } else {
+            metadata.uid
+        };
+        let (resource, namespace) = (&prepared.resource, &prepared.namespace);
+        self.timings()
+            .record_write(resource, namespace, &prepared.name, &uid, |writes| {
+                if is_deletion {
+                    writes.deleted.get_or_insert(write);
+                } else {
+                    writes.updated = Some(write);
+                }
+            });
+    }
+
+    fn record_created(&self, prepared: &PreparedOperation, body: &[u8], timing: RequestTiming) {
         let StoredObject { metadata } = serde_json::from_slice(body).unwrap_or_default();
         // A generated name is only available in the response.
         let name = match prepared.name.as_str() {
@@ -319,10 +357,6 @@ impl Session {
         if prepared.resource.is("", "namespaces") {
             self.add_owned_namespace(name, &metadata.uid);
         }
-        let timing = RequestTiming {
-            sent_ns: self.ns_since_start(sent_at),
-            response_ns: self.ns_since_start(completed_at),
-        };
         let (resource, namespace) = (&prepared.resource, &prepared.namespace);
         self.timings()
             .record(resource, namespace, name, &metadata.uid, timing);

@@ -32,6 +32,7 @@ host_functions! {
         bulk(options: BulkOptions) -> Result<Box<dyn BulkHandle>, Failure>;
         webhook(address: String) -> Result<Box<dyn WebhookHandle>, Failure>;
         fetch(path: String, times: CallTimes) -> Result<OpenCall, Failure>;
+        fetch_url(url: String, times: CallTimes) -> Result<OpenCall, Failure>;
         exec(
             namespace: String, pod: String, container: String, command: Vec<String>, times: CallTimes,
         ) -> Result<OpenCall, Failure>;
@@ -138,6 +139,15 @@ impl cluster::HostCall for Guest {
         times: CallTimes,
     ) -> wasmtime::Result<Result<Resource<OpenCall>, Failure>> {
         let call = self.host()?.fetch(path, times).await;
+        self.register_resource(call)
+    }
+
+    async fn fetch_url(
+        &mut self,
+        url: String,
+        times: CallTimes,
+    ) -> wasmtime::Result<Result<Resource<OpenCall>, Failure>> {
+        let call = self.host()?.fetch_url(url, times).await;
         self.register_resource(call)
     }
 

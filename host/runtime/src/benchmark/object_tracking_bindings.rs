@@ -4,7 +4,8 @@ use wasmtime::component::Resource;
 use wasmtime_wasi::async_trait;
 
 pub use crate::bindings_v0_1::kperf::benchmark::tracking::{
-    Check, Latency, Milestone, MilestoneCount, Stamp, Tracked, TrackerCounts, TrackerOptions,
+    Check, Latency, Milestone, MilestoneCount, ObjectWrites, Stamp, Tracked, TrackerCounts,
+    TrackerOptions, WriteTiming,
 };
 use crate::{
     Label, bindings_v0_1::kperf::benchmark::tracking, host_call_failure::Failure,
@@ -24,6 +25,7 @@ pub trait TrackerHandle: Send + Sync {
     fn counts(&self) -> TrackerCounts;
     async fn wait(&self, milestone: String, count: u64, timeout_ms: u64) -> Result<(), Failure>;
     fn objects(&self, offset: u64) -> Vec<Tracked>;
+    fn writes(&self, offset: u64) -> Vec<ObjectWrites>;
     fn report_latency(
         &self,
         name: String,
@@ -68,6 +70,14 @@ impl tracking::HostTracker for Guest {
         offset: u64,
     ) -> wasmtime::Result<Vec<Tracked>> {
         Ok(self.resource_mut(&tracker)?.objects(offset))
+    }
+
+    async fn writes(
+        &mut self,
+        tracker: Resource<OpenTracker>,
+        offset: u64,
+    ) -> wasmtime::Result<Vec<ObjectWrites>> {
+        Ok(self.resource_mut(&tracker)?.writes(offset))
     }
 
     async fn report_latency(

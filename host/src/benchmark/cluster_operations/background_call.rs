@@ -5,6 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use bytes::Bytes;
 use kperf_cluster::{RawRequest, Session};
 use kperf_runtime::{
     Failure, async_trait,
@@ -16,6 +17,7 @@ use tokio::{
     task::JoinHandle,
 };
 
+use super::url_fetch::UrlFetch;
 use crate::benchmark::{
     api_server_monitoring::acquire_handle_permit,
     host_state::{Host, to_plugin_failure, unless_stopped},
@@ -57,12 +59,22 @@ struct Call {
     _permit: OwnedSemaphorePermit,
 }
 
-pub(super) fn start(
-    host: &Host,
-    request: RawRequest,
-    times: CallTimes,
-) -> Result<Box<dyn CallHandle>, Failure> {
-    if request_size(&request) > MAX_REQUEST_BYTES {
+pub(super) enum CallRequest {
+    ApiServer(RawRequest),
+    Url(Box<UrlFetch>),
+}
+
+impl CallRequest {
+    async fn send(&self, session: &Session) -> Result<Bytes, Failure> {
+        match self {
+            Self::ApiServer(request) => session.send_raw(request).await.map_err(to_plugin_failure),
+            Self::Url(fetch) => fetch.send().await,
+        }
+    }
+}
+
+fn check_api_request(host: &Host, request: &RawRequest) -> Result<(), Failure> {
+    if request_size(request) > MAX_REQUEST_BYTES {
         let message = format!(
             "the {} exceeds the limit of {} KiB",
             match request {
@@ -74,8 +86,18 @@ pub(super) fn start(
         return Err(failure("invalid", message));
     }
     host.session
-        .authorize_raw(&request)
-        .map_err(to_plugin_failure)?;
+        .authorize_raw(request)
+        .map_err(to_plugin_failure)
+}
+
+pub(super) fn start(
+    host: &Host,
+    request: CallRequest,
+    times: CallTimes,
+) -> Result<Box<dyn CallHandle>, Failure> {
+    if let CallRequest::ApiServer(request) = &request {
+        check_api_request(host, request)?;
+    }
     if (1..MIN_INTERVAL_MS).contains(&times.every_ms) {
         let message =
             format!("the interval of a repeated call must be at least {MIN_INTERVAL_MS} ms");
@@ -92,7 +114,7 @@ pub(super) fn start(
             tokio::time::sleep(delay).await;
             let _in_flight_permit = in_flight.acquire().await.ok()?;
             let started = Instant::now();
-            let body = session.send_raw(&request).await.map_err(to_plugin_failure);
+            let body = request.send(&session).await;
             let reply = body.map(|body| Reply {
                 begin_ns: session.ns_since_start(started),
                 end_ns: session.ns_since_start(Instant::now()),
