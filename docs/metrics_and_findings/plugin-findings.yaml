@@ -54,6 +54,17 @@
       meaning: "A command in `happens` was still running at the end of the incident, and was terminated."
       fix: "Raise `times.during` if the command must finish."
 
+- title: Operator benchmarks
+  by: [plugins]
+  findings:
+    - code: objects-missing
+      severity: [error]
+      meaning: "Objects have no latency: a request failed, the controller did not reconcile them before the timeout, or the update did not change their generation."
+      fix: "See [missing objects](../guides/operators.md#missing-objects)."
+    - code: controller-metrics
+      severity: [warning]
+      meaning: "The controller's metrics are incomplete: the endpoint lacks a metric, a scrape failed, the controller restarted, or several replicas responded."
+
 - title: ClusterLoader2
   by: [clusterloader2]
   notes: "The plugin `pod_startup_latency` reports these codes. See also the [differences from ClusterLoader2](../migrating/clusterloader2.md)."

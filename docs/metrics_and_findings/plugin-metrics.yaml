@@ -31,6 +31,30 @@
     - {name: impact_longest_gap, unit: seconds, labels: [load, phase], meaning: "Longest time of a period without a successful response."}
     - {name: incident_recovery, unit: seconds, labels: [load], meaning: "Recovery time of a `quiet` load. Absent if it is unknown."}
 
+- title: Operator benchmarks
+  reported_in: "operator files, with `run` or `search`"
+  example: update_to_reconciled p99 < 1s
+  by: [operator-workload]
+  labels: [part]
+  notes: >-
+    In a search, the label `part` is the name of the step. The `controller_` metrics need
+    [the controller's metrics endpoint](../guides/operators.md#add-the-controllers-metrics), and are absent if it lacks
+    their source.
+  metrics:
+    - {name: create_to_ready, in: [distributions], meaning: "Time from the create request of an object until a watch observes that it is ready."}
+    - {name: update_to_reconciled, in: [distributions], meaning: "Time from the update request of an object until a watch observes the new `observedGeneration`."}
+    - {name: delete_to_gone, in: [distributions], meaning: "Time from the delete request of an object until a watch observes its removal."}
+    - {name: reconcile_throughput, unit: objects-per-second, labels: [operation], meaning: "Reconciled objects, divided by the time from the first request to the last watch event. `operation` is `create`, `update` or `delete`. Absent if objects timed out."}
+    - {name: controller_cpu, unit: seconds, meaning: "CPU time of the controller's process."}
+    - {name: controller_cpu_per_object, unit: seconds, meaning: "`controller_cpu` per created object."}
+    - {name: controller_peak_memory, unit: bytes, meaning: "Highest resident memory in any scrape."}
+    - {name: controller_peak_queue_depth, unit: count, meaning: "Highest work queue depth in any scrape."}
+    - {name: controller_queue_wait, unit: seconds, meaning: "Mean time that an item waited in the work queue."}
+    - {name: controller_queue_retries, unit: count, meaning: "Items that were requeued with a delay, for example after an error."}
+    - {name: controller_reconciles, unit: count, meaning: "Reconciles of a controller-runtime controller."}
+    - {name: controller_reconcile_errors, unit: count, meaning: "Reconciles that returned an error."}
+    - {name: controller_requests_per_object, unit: requests, meaning: "API requests of the controller's process per created object."}
+
 - title: ClusterLoader2
   reported_in: "`pod_startup_latency`"
   example: pod_startup p99 <= 5s

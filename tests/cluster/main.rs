@@ -33,6 +33,7 @@ mod network_benchmarks;
 mod network_launch;
 mod node_pools;
 mod oci_registry;
+mod operator_benchmark;
 mod pod_exec_measurements;
 mod prometheus;
 mod pushgateway;

@@ -49,6 +49,7 @@ mod network_benchmarks;
 mod network_tool_parsers;
 mod node_pools;
 mod oci_registry_credentials;
+mod operator_benchmark;
 mod output_url_redaction;
 mod plugin_diagnostics;
 mod plugin_lock;

@@ -19,6 +19,7 @@ pub mod public_interface;
 pub mod report_assertions;
 pub mod runner_group_fixtures;
 pub mod tenant_isolation_checks;
+pub mod widget_controller;
 
 use std::{
     path::{Path, PathBuf},

@@ -3,12 +3,13 @@
 
 use std::{
     path::{Path, PathBuf},
+    sync::Arc,
     time::Duration,
 };
 
 use anyhow::{Context as _, ensure};
 use clap::Args;
-use kperf_runtime::World;
+use kperf_runtime::{Plugin, World};
 use kperf_text::file::{self, Kind};
 use serde_json::{Value, json};
 
@@ -21,8 +22,8 @@ use crate::{
         namespace_flag::NamespaceArgs,
         output_flags::{self, OutputArgs},
         plugin_config::{
-            HostKeys, apply_sets, benchmark_access, generator_defaults, parse_labels,
-            parse_thresholds, read_config,
+            HostKeys, apply_sets, benchmark_access, benchmark_config, generator_defaults,
+            parse_labels, parse_thresholds, read_config,
         },
         runner_placement_flags::{self, RunnersArgs},
         server_metrics_flags::ServerArgs,
@@ -46,13 +47,18 @@ pub fn run(args: &SearchArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
     let search = plugins.load("search").or_exit(Exit::Plugin)?;
     args.check_load_flags().or_exit(Exit::Usage)?;
-    let (config, setup) = args.search_config(&mut plugins, live)?;
+    let operator = args.read_operator_file(&mut plugins)?;
+    let (config, setup) = args.search_config(operator.as_ref(), &mut plugins, live)?;
     let config = search.resolve_config(Some(config)).or_exit(Exit::Usage)?;
     let runners = args.runners_at.placement(&args.target)?;
     if args.runners > 1 && runners.is_none() {
         bail_usage!("--runners requires --local or --runner-image");
     }
-    let access = benchmark_access(&search, true, &HostKeys::default(), &args.grants.grants)?;
+    let grants = &args.grants.grants;
+    let access = match &operator {
+        Some(file) => benchmark_access(&file.plugin, true, &file.keys, grants)?,
+        None => benchmark_access(&search, true, &HostKeys::default(), grants)?,
+    };
     let outputs = output_flags::prepare(&args.output, &mut plugins)?;
     let target = runner_placement_flags::target(runners.as_ref(), &args.target, args.dry_run)?;
     let load = args
@@ -73,6 +79,7 @@ pub fn run(args: &SearchArgs, live: &LiveView) -> Result<Exit, ExitError> {
     };
     let files = FileAccess::new(None, args.file.as_deref().or(args.config.as_deref()), true);
     let benchmark = Benchmark {
+        config_file: operator.and(args.file.clone()),
         dry_run: args.dry_run,
         runners,
         ..Benchmark::new(search, config, files, true)
@@ -116,22 +123,22 @@ Examples:
   kperf-host search --grow examples/search/pod.yaml --condition Ready
   kperf-host search examples/search/lists.yaml --rate 50 --grow nodes")]
 pub struct SearchArgs {
-    /// Load profile or pod manifest that defines the load.
+    /// Load profile, pod manifest or operator file that defines the load.
     ///
-    /// A load profile with one spec, whose rate is overridden, or a pod manifest, to search for the highest pod
-    /// creation rate.
+    /// A load profile with one spec, whose rate is overridden. With a pod manifest or an operator file, the search
+    /// finds the highest creation rate.
     #[arg(value_name = "FILE", required_unless_present_any = ["plugin", "grow"])]
     pub file: Option<PathBuf>,
     /// Threshold that each step must pass, as for `run`.
     ///
     /// Applies in addition to the profile's thresholds [default: `response p99 < 1s` and `errors ratio < 0.1%`; with
-    /// `steps`, also `workflow_error_ratio < 0.1%`; for
-    /// pods, `pod_startup p99 < 5s`]. Repeatable.
+    /// `steps`, also `workflow_error_ratio < 0.1%`; for pods, `pod_startup p99 < 5s`; for operators,
+    /// `create_to_ready p99 < 5s`]. Repeatable.
     #[arg(long = "threshold", value_name = "EXPRESSION", help_heading = "Search")]
     pub thresholds: Vec<String>,
     /// Starting rate or count.
     ///
-    /// The rate is in requests or pods per second; with --grow, this is the starting count.
+    /// The rate is in requests or objects per second; with --grow, this is the starting count.
     #[arg(long, value_name = "PER_SECOND", default_value_t = 100.0, value_parser = parse_rate, help_heading = "Search")]
     pub from: f64,
     /// Highest rate or count to try.
@@ -188,13 +195,8 @@ pub struct SearchArgs {
         help_heading = "Input"
     )]
     pub plugin: Option<String>,
-    /// Set a key of the plugin's configuration. Repeatable.
-    #[arg(
-        long = "set",
-        value_name = "KEY=VALUE",
-        requires = "plugin",
-        help_heading = "Input"
-    )]
+    /// Set a key of the plugin's configuration or of an operator file. Repeatable.
+    #[arg(long = "set", value_name = "KEY=VALUE", help_heading = "Input")]
     pub sets: Vec<String>,
     /// Plugin configuration file (YAML or JSON); --set overrides it.
     #[arg(long, value_name = "FILE", requires = "plugin", help_heading = "Input")]
@@ -237,6 +239,15 @@ enum SearchWorkload {
     Requests(Value, Setup),
     /// A pod manifest.
     Pods(Value),
+    /// The content of an operator file.
+    Operator(Value),
+}
+
+/// An operator file. Its steps need the grants of the `operator` plugin, which also has the file's schema.
+struct OperatorFile {
+    plugin: Arc<Plugin>,
+    config: Value,
+    keys: HostKeys,
 }
 
 impl SearchArgs {
@@ -262,15 +273,54 @@ impl SearchArgs {
         Ok(())
     }
 
+    /// Returns `None` if FILE is not an operator file.
+    fn read_operator_file(&self, plugins: &mut Plugins) -> Result<Option<OperatorFile>, ExitError> {
+        // A pipe can be read only once.
+        let is_operator_file = |path: &&Path| {
+            path.is_file() && read_config(path).is_ok_and(|file| file.get("operator").is_some())
+        };
+        let Some(path) = self.file.as_deref().filter(is_operator_file) else {
+            if self.plugin.is_none() && !self.sets.is_empty() {
+                bail_usage!("--set requires --plugin or an operator file");
+            }
+            return Ok(None);
+        };
+        let unsupported = [
+            self.load.first_set_flag(),
+            self.grow.as_ref().map(|_| "--grow"),
+            (self.runners > 1).then_some("--runners"),
+        ];
+        if let Some(flag) = unsupported.into_iter().flatten().next() {
+            bail_usage!(
+                "{flag} does not apply to an operator file: the search varies the rate at which this process creates the objects"
+            );
+        }
+        let plugin = plugins.load("operator").or_exit(Exit::Plugin)?;
+        let (config, keys) = benchmark_config(&plugin, Some(path), &self.sets, |config| config)?;
+        Ok(Some(OperatorFile {
+            plugin,
+            config,
+            keys,
+        }))
+    }
+
     /// Builds the configuration of the `search` plugin, and the set-up of its load.
     fn search_config(
         &self,
+        operator: Option<&OperatorFile>,
         plugins: &mut Plugins,
         live: &LiveView,
     ) -> Result<(Value, Setup), ExitError> {
         // Report invalid thresholds before loading any file or plugin.
         parse_thresholds("--threshold", &self.thresholds)?;
-        let (workload, mut expressions) = if self.file.is_none() && self.plugin.is_none() {
+        let (workload, mut expressions) = if let Some(file) = operator {
+            let thresholds = file.keys.thresholds.iter();
+            let expressions = thresholds.map(|threshold| threshold.expression().to_owned());
+            (
+                Some(SearchWorkload::Operator(file.config.clone())),
+                expressions.collect(),
+            )
+        } else if self.file.is_none() && self.plugin.is_none() {
             if let Some(flag) = self.load.first_set_flag() {
                 bail_usage!(
                     "{flag} requires a load: specify a load profile, or a generator with --plugin"
@@ -299,6 +349,7 @@ impl SearchArgs {
                 );
             }
             Some(SearchWorkload::Pods(pod)) => config["pod"] = pod,
+            Some(SearchWorkload::Operator(file)) => config["operator"] = file,
             None => {}
         }
         if let Some(grow) = &self.grow {

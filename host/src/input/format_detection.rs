@@ -20,11 +20,12 @@ use crate::{input::profile, plugins::Plugins};
 
 /// The built-in plugins whose schema has the keyword `recognises`; a test verifies this list. Detection loads no other
 /// plugins.
-const FORMAT_PLUGINS: [&str; 5] = [
+const FORMAT_PLUGINS: [&str; 6] = [
     "kube_burner",
     "pod_startup_latency",
     "kubevirt_density",
     "incident",
+    "operator",
     "replay",
 ];
 /// Maximum number of bytes that detection reads. A log can be arbitrarily long.

@@ -14,7 +14,7 @@ use serde_json::Value;
 
 use super::{
     builtin_plugins::PLUGINS,
-    incident_schema,
+    file_schemas, incident_schema,
     markdown::{code, escape, heading_link},
     profile_schema,
     schema_to_markdown::{input_keys, input_keys_in_order, output_fields},
@@ -76,6 +76,25 @@ fn incident_page_is_current() {
         ("webhook", input_keys(&definitions["webhook"])),
     ];
     assert_sections_current("docs/reference/incident.md", &sections);
+}
+
+#[test]
+fn operator_page_is_current() {
+    let order = [
+        "operator",
+        "manifest",
+        "file",
+        "count",
+        "rate",
+        "ready",
+        "update",
+        "observedGeneration",
+        "timeout",
+        "metrics",
+        "setup",
+    ];
+    let keys = input_keys_in_order(&file_schemas::operator(), &order);
+    assert_sections_current("docs/reference/operator.md", &[("keys", keys)]);
 }
 
 #[test]

@@ -5,14 +5,15 @@ use kperf_sdk::config::schema;
 use kperf_tests::generated_file_checks::{COMMAND, assert_current};
 use serde_json::{Value, json};
 
-use super::{incident_schema, profile_schema};
+use super::{builtin_plugins::PLUGINS, incident_schema, profile_schema};
 
 /// Returns each format's name and schema.
-pub(super) fn all() -> [(&'static str, Value); 5] {
+pub(super) fn all() -> [(&'static str, Value); 6] {
     let schemas = [
         ("load-profile", load_profile()),
         ("runner-group", runner_group()),
         ("incident", incident()),
+        ("operator", operator()),
         ("queries", schema::<QueriesFile>(None)),
         ("network-measurement", schema::<Measurement>(None)),
     ];
@@ -61,6 +62,18 @@ fn incident() -> Value {
         incident_schema::or_variable(&mut schema["properties"][key]);
     }
     schema["definitions"] = definitions.into();
+    schema
+}
+
+/// The schema of the `operator` plugin, with the keys that the host reads from any benchmark's configuration.
+pub(super) fn operator() -> Value {
+    let mut schema = PLUGINS["operator"].schema.clone();
+    schema.as_object_mut().unwrap().remove("recognises");
+    let properties = &mut schema["properties"];
+    properties["thresholds"] = profile_schema::strings(
+        "Thresholds, like `--threshold`. A search applies them to each step.",
+    );
+    properties["grants"] = profile_schema::grants();
     schema
 }
 

@@ -64,6 +64,7 @@ fn detect_format(text: &str) -> Option<&'static str> {
         ("loadProfile:", "runner-group"),
         ("version:", "load-profile"),
         ("incident:", "incident"),
+        ("operator:", "operator"),
         ("queries:", "queries"),
         ("benchmark:", "network-measurement"),
     ];

@@ -36,10 +36,14 @@ pub enum Measure {
     ErrorRatio,
     /// Throughput of a closed-loop load in requests per second, which the server determines. Higher is better.
     Rate,
-    /// CPU time of the server per request, in seconds.
+    /// CPU time of the server per request, or of a controller per object, in seconds.
     Cpu,
-    /// Peak memory of the server, in bytes.
+    /// Peak memory of the server or of a controller, in bytes.
     Memory,
+    /// Objects that a controller reconciles per second. Higher is better.
+    Throughput,
+    /// API requests of a controller per object.
+    Requests,
 }
 
 /// Converts a relative change in latency to an equally important change in the error ratio: 0.1 percentage points more
@@ -55,7 +59,7 @@ const MIN_LAG_SAMPLES: u64 = 100;
 const NEGLIGIBLE_LAG_FRACTION: f64 = 0.05;
 
 impl Measure {
-    const ALL: [Self; 8] = [
+    const ALL: [Self; 10] = [
         Self::OverallLatency,
         Self::P50,
         Self::P99,
@@ -64,6 +68,8 @@ impl Measure {
         Self::Rate,
         Self::Cpu,
         Self::Memory,
+        Self::Throughput,
+        Self::Requests,
     ];
 
     fn name(self) -> &'static str {
@@ -76,6 +82,8 @@ impl Measure {
             Self::Rate => "rate",
             Self::Cpu => "cpu",
             Self::Memory => "memory",
+            Self::Throughput => "throughput",
+            Self::Requests => "requests",
         }
     }
 
@@ -85,6 +93,8 @@ impl Measure {
             Self::ErrorRatio => "ratio",
             Self::Rate => "requests-per-second",
             Self::Memory => "bytes",
+            Self::Throughput => "objects-per-second",
+            Self::Requests => "requests",
             _ => "seconds",
         }
     }
@@ -97,7 +107,7 @@ impl Measure {
     }
 
     fn is_higher_better(self) -> bool {
-        self == Self::Rate
+        matches!(self, Self::Rate | Self::Throughput)
     }
 
     /// The factor that makes a regression positive: -1 if higher is better, otherwise 1.
@@ -218,6 +228,7 @@ pub(super) fn observations(report: &Report) -> Vec<Observation> {
         collector.add_error_ratio(name, failed, sent, false);
     }
     collector.add_server_metrics(report);
+    collector.add_controller_metrics(report);
     collector.0
 }
 
@@ -340,6 +351,40 @@ impl Collector {
                 let name = format!("{name}: {}{labels}", series.name);
                 self.add_response_times(&name, series, lags, false);
             }
+        }
+    }
+
+    /// Adds the metrics with which a benchmark describes a controller. The peak queue depth is left out: it is often 0,
+    /// and the queue wait shows the same backlog.
+    fn add_controller_metrics(&mut self, report: &Report) {
+        // The steps of a search have different rates in each run.
+        for metric in report
+            .metrics
+            .iter()
+            .filter(|metric| metric.label("part").is_none())
+        {
+            let (name, measure) = match &*metric.name {
+                "reconcile_throughput" => (
+                    metric.label("operation").unwrap_or("all"),
+                    Measure::Throughput,
+                ),
+                "controller_cpu_per_object" => ("an object", Measure::Cpu),
+                "controller_requests_per_object" => ("an object", Measure::Requests),
+                "controller_peak_memory" => ("process", Measure::Memory),
+                "controller_queue_wait" => ("queue wait", Measure::Mean),
+                _ => continue,
+            };
+            self.add(&format!("controller: {name}"), measure, metric.value, false);
+        }
+        let count = |name| {
+            let mut metrics = report.metrics.iter();
+            let total = metrics.find(|metric| metric.name == name && metric.labels.is_empty());
+            total.map(|metric| metric.value as u64)
+        };
+        if let Some((failed, all)) =
+            count("controller_reconcile_errors").zip(count("controller_reconciles"))
+        {
+            self.add_error_ratio("controller: reconciles", failed.min(all), all, false);
         }
     }
 

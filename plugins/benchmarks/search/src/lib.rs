@@ -22,6 +22,8 @@
 //! | `objects_without_times` | objects | new objects of a step whose latency to their condition is unknown; omitted if 0 |
 
 mod bottleneck;
+mod creation_rate;
+mod operator_rate_step;
 mod pod_rate_step;
 mod rate_bisection;
 mod request_rate_step;
@@ -32,7 +34,7 @@ use kperf_sdk::benchmark::prelude::*;
 
 use rate_bisection::{RateSearch, StepOutcome};
 
-/// The configuration of a capacity search. Set either `profile` or `pod`.
+/// The configuration of a capacity search. Set one of `profile`, `pod` and `operator`.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct Config {
@@ -47,6 +49,8 @@ pub struct Config {
     connections: Option<u64>,
     /// A Pod manifest. The search finds how many such pods can be created per second.
     pod: Option<Value>,
+    /// The content of an operator file. The search finds how many of its objects the controller reconciles per second.
+    operator: Option<Value>,
     /// What to increase instead of the rate. `profile` is then optional, and runs at its own rate.
     grow: Option<scale_step::Grow>,
     /// Thresholds that must pass, in the syntax of --threshold.
@@ -78,6 +82,7 @@ impl Default for Config {
             clients: None,
             connections: None,
             pod: None,
+            operator: None,
             grow: None,
             limits: Vec::new(),
             from: 100.0,
@@ -138,6 +143,13 @@ const PODS: Dimension = Dimension {
     ),
     ..REQUESTS
 };
+const OBJECTS: Dimension = Dimension {
+    display_unit: "objects/s",
+    load_generator_hint: Some(
+        "the load generator cannot create objects any faster: run the search from another machine",
+    ),
+    ..PODS
+};
 
 /// Explanations for a search that ends although all thresholds pass.
 const RAISE_TO_HINT: &str = "which is the upper bound of the search; raise --to";
@@ -161,8 +173,9 @@ impl Benchmark for Search {
         if let Some(grow) = &config.grow {
             return search_growth(&context, grow, &config);
         }
-        match (&config.profile, &config.pod) {
-            (Some(profile), None) => {
+        match (&config.profile, &config.pod, &config.operator) {
+            (None, None, Some(file)) => search_operator(&context, file, &config),
+            (Some(profile), None, None) => {
                 let load = request_rate_step::RequestWorkload::new(profile, &config)?;
                 register_thresholds(load.thresholds())?;
                 load.validate(config.from)?;
@@ -182,7 +195,7 @@ impl Benchmark for Search {
                     |rate, name| load.run_step(rate, name),
                 )
             }
-            (None, Some(pod)) => {
+            (None, Some(pod), None) => {
                 let mut workload = pod_rate_step::PodWorkload::new(&context, pod, &config)?;
                 register_thresholds(workload.thresholds())?;
                 if context.dry_run {
@@ -212,7 +225,7 @@ impl Benchmark for Search {
             }
             _ => Err(Failure::invalid_config(
                 "profile",
-                "set either `profile` (to search for request throughput) or `pod` (to search for pod creation throughput)",
+                "set one of `profile` (to search for request throughput), `pod` (for pod creation throughput) and `operator` (for reconcile throughput)",
             )),
         }
     }
@@ -230,6 +243,32 @@ fn declare_objects(context: &RunContext, manifest: &Value) {
         "metadata": {"generateName": "copy-", "namespace": namespace},
     });
     cluster::create(&copy.to_string()).ok();
+}
+
+/// Searches for the highest rate at which a controller reconciles the objects of an operator file.
+fn search_operator(
+    context: &RunContext,
+    file: &Value,
+    config: &Config,
+) -> Result<Verdict, Failure> {
+    let steps = operator_rate_step::OperatorSteps::new(context, file, config)?;
+    register_thresholds(steps.thresholds())?;
+    if context.dry_run {
+        steps.preview(context);
+        return Ok(Verdict::passed("nothing was created"));
+    }
+    steps.set_up()?;
+    let max_rate = operator_rate_step::MAX_OBJECTS / config.step_seconds as f64;
+    let config = Config {
+        to: config.to.min(max_rate),
+        ..config.clone()
+    };
+    search(
+        &config,
+        OBJECTS,
+        |rate| steps.step_seconds(rate),
+        |rate, name| steps.run_step(rate, name),
+    )
 }
 
 /// Searches for the highest number of nodes, watchers or objects at which all thresholds pass.

@@ -1,7 +1,5 @@
 //! A search step that creates pods at a fixed rate and checks their startup latency.
 
-use std::cell::Cell;
-
 use kperf_formats::quantity;
 use kperf_sdk::benchmark::prelude::*;
 use thresholds::{evaluate, start_reading};
@@ -9,24 +7,15 @@ use thresholds::{evaluate, start_reading};
 use crate::{
     Config, StepResult,
     bottleneck::{Evidence, Symptom, checkpoint},
-    request_rate_step::Backlog,
+    creation_rate::{CreationRate, MIN_OBJECTS},
 };
 
 const STARTUP_METRIC: &str = "pod_startup";
-/// With fewer pods, percentiles are mostly noise.
-const MIN_PODS: f64 = 20.0;
 /// The number of pods passed to the host in one call.
 const CHUNK_SIZE: usize = 100;
 /// The concurrency limit for creates is this value, or the pods of [`IN_FLIGHT_SECONDS`] if that is more.
 const MIN_IN_FLIGHT_LIMIT: f64 = 200.0;
 const IN_FLIGHT_SECONDS: f64 = 0.5;
-/// A step fails if more than this fraction of the pods is created late.
-const MAX_LATE_RATIO: f64 = 0.05;
-/// A step also fails if creating the pods overruns the planned duration by more than this fraction, plus an allowance
-/// for the last pod. The allowance is a multiple of the baseline create latency plus a fixed margin.
-const MAX_OVERRUN_RATIO: f64 = 0.02;
-const LAST_POD_LATENCY_FACTOR: f64 = 1.5;
-const LAST_POD_MARGIN_SECONDS: f64 = 0.05;
 /// The fraction of the cluster's free pod capacity that is used, because unschedulable pods would distort the result.
 const USABLE_CAPACITY_RATIO: f64 = 0.8;
 /// The timeout for pods to start, and for deleted pods to disappear.
@@ -42,8 +31,7 @@ pub(crate) struct PodWorkload {
     min_step_seconds: f64,
     /// The maximum number of pods per step.
     capacity: f64,
-    /// The lowest median create latency of any step so far.
-    baseline_create_seconds: Cell<f64>,
+    creation_rate: CreationRate,
 }
 
 impl PodWorkload {
@@ -63,7 +51,7 @@ impl PodWorkload {
             },
             min_step_seconds: config.step_seconds as f64,
             capacity: f64::INFINITY,
-            baseline_create_seconds: Cell::new(f64::INFINITY),
+            creation_rate: CreationRate::new("pod"),
         })
     }
 
@@ -92,9 +80,9 @@ impl PodWorkload {
             }
             Err(failure) => return Err(failure),
         };
-        if self.capacity < MIN_PODS {
+        if self.capacity < MIN_OBJECTS {
             let message = format!(
-                "not enough free pod capacity in the cluster for a search (usable capacity: {:.0} pods, required: {MIN_PODS:.0}); add nodes",
+                "not enough free pod capacity in the cluster for a search (usable capacity: {:.0} pods, required: {MIN_OBJECTS:.0}); add nodes",
                 self.capacity
             );
             return Err(Failure::new("no-room", message));
@@ -109,7 +97,7 @@ impl PodWorkload {
 
     fn pod_count(&self, rate: f64) -> u64 {
         let pods = (rate * self.min_step_seconds)
-            .max(MIN_PODS)
+            .max(MIN_OBJECTS)
             .min(self.capacity);
         pods.ceil() as u64
     }
@@ -126,8 +114,7 @@ impl PodWorkload {
                 .milestone(Milestone::new("ready").when(Check::condition("Ready"))),
         )?;
         let created = self.create(rate, name, pods)?;
-        let (ready_after_creates, seconds) =
-            (ready_count(&tracker), created.length_ns as f64 / 1e9);
+        let pending = created.succeeded.saturating_sub(ready_count(&tracker));
         let all_started = match tracker.wait("ready", created.succeeded, WAIT_TIMEOUT_MS) {
             Err(failure) if failure.code == "timeout" => false,
             result => {
@@ -149,27 +136,8 @@ impl PodWorkload {
                 created.failed
             ));
         }
-        if created.late as f64 > MAX_LATE_RATIO * pods as f64 {
-            failures.push(format!(
-                "{} of {pods} pods were created later than scheduled",
-                created.late
-            ));
-        }
         let median = evaluation.values.first().copied().flatten();
-        let baseline = self
-            .baseline_create_seconds
-            .get()
-            .min(median.unwrap_or(0.0));
-        self.baseline_create_seconds.set(baseline);
-        let planned = pods as f64 / rate * (1.0 + MAX_OVERRUN_RATIO);
-        if created.late == 0
-            && seconds > planned + baseline * LAST_POD_LATENCY_FACTOR + LAST_POD_MARGIN_SECONDS
-        {
-            failures.push(format!(
-                "pod creation throughput was only {:.1} pods/s",
-                pods as f64 / seconds
-            ));
-        }
+        failures.extend(self.creation_rate.check(&created, rate, median));
         if !all_started {
             failures.push(format!(
                 "{} of {pods} pods did not start within {} s; check that the cluster has capacity for them",
@@ -185,19 +153,12 @@ impl PodWorkload {
                 .failed_thresholds
                 .iter()
                 .any(|threshold| threshold.contains(STARTUP_METRIC));
-        let backlog = Backlog {
-            pending: created.succeeded.saturating_sub(ready_after_creates) as f64,
-            unsent: 0.0,
-            // In a steady state, the pods created within one mean startup latency are still starting. With a steadily
-            // growing backlog there would be twice as many.
-            baseline: 1.5 * startup.mean_ns / 1e9 * rate,
-            rate,
-            step_seconds: seconds,
-        };
-        if failures.is_empty() && backlog.is_growing() {
-            failures.push(format!(
-                "the backlog of starting pods is growing ({:.2} s of added delay after {seconds:.0} s)",
-                backlog.seconds()
+        if failures.is_empty() {
+            failures.extend(self.creation_rate.check_backlog(
+                &created,
+                rate,
+                pending,
+                startup.mean_ns / 1e9,
             ));
         }
         tracker.stop();

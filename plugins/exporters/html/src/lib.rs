@@ -21,6 +21,7 @@ mod history;
 mod incident;
 mod intervals_by_load;
 mod network;
+mod operator;
 mod page;
 mod percentile_charts;
 mod ramp_charts;

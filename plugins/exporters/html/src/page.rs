@@ -10,7 +10,7 @@ use crate::{
     comparison::{self, Comparison},
     conclusion, history, incident,
     network::NetworkResults,
-    percentile_charts, ramp_charts, report_tables,
+    operator, percentile_charts, ramp_charts, report_tables,
     search::Search,
     tiles::{self, Tile},
     time_charts, user_table, workflow_tables,
@@ -66,6 +66,7 @@ fn run_content(report: &Report) -> Markup {
     let search = Search::from_report(report);
     let tiles = search.as_ref().map(Search::tiles);
     let tiles = tiles.or_else(|| incident::tiles(report));
+    let tiles = tiles.or_else(|| operator::tiles(report));
     let mut charts: Vec<Chart> = search.iter().map(Search::chart).collect();
     charts.extend(ramp_charts::latency_by_offered_rate(report));
     charts.extend(time_charts::of_run(report));

@@ -5,7 +5,6 @@ use maud::Markup;
 
 use crate::{
     chart::{Band, BandKind, Chart, Line, SECONDS, XAxis},
-    percentile_charts::main_distributions,
     report_tables::{percentile_cells, with_percentile_columns},
     stalls::Span,
     status::{FAIL, PASS, Verdict},
@@ -89,9 +88,13 @@ impl<'a> Search<'a> {
     /// Returns the name and the latencies of what a step measured: a load's requests, or else the objects it created.
     fn latency(&self, step: &Step<'_>) -> Option<(&'a str, &'a Histogram)> {
         let phase = self.phase(step);
-        let objects = main_distributions(self.report)
-            .into_iter()
-            .find(|distribution| distribution.label("part") == Some(step.name))
+        let objects = self
+            .report
+            .distributions
+            .iter()
+            .find(|distribution| {
+                distribution.label("part") == Some(step.name) && distribution.times.count > 0
+            })
             .filter(|_| phase.is_none_or(|phase| phase.is_bulk() || phase.overall.succeeded == 0))
             .map(|distribution| (&*distribution.name, &distribution.times));
         objects.or(phase.map(|phase| ("response", &phase.overall.response_time)))

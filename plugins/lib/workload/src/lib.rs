@@ -11,6 +11,7 @@ pub mod bulk_operations;
 pub mod dry_run_preview;
 mod duration;
 mod exec_and_http;
+pub mod exposition_parser;
 pub mod file_paths;
 pub mod finding_subjects;
 pub mod manifest;

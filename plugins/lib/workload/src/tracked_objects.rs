@@ -1,12 +1,21 @@
 //! Reads the objects that a tracker has recorded.
 
-use kperf_sdk::benchmark::prelude::*;
+use kperf_sdk::benchmark::{prelude::*, tracking::ObjectWrites};
 
 /// Returns all objects, including deleted ones, in the order in which they were first seen.
 pub fn objects(tracker: &Tracker) -> impl Iterator<Item = Tracked> {
+    all_pages(|offset| tracker.objects(offset))
+}
+
+/// Returns the run's writes to each object, in the order of [`objects`].
+pub fn writes(tracker: &Tracker) -> impl Iterator<Item = ObjectWrites> {
+    all_pages(|offset| tracker.writes(offset))
+}
+
+fn all_pages<T>(read_page: impl Fn(u64) -> Vec<T>) -> impl Iterator<Item = T> {
     let mut offset = 0;
     let pages = std::iter::from_fn(move || {
-        let page = tracker.objects(offset);
+        let page = read_page(offset);
         offset += page.len() as u64;
         (!page.is_empty()).then_some(page)
     });

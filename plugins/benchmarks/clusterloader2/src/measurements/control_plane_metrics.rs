@@ -1,15 +1,15 @@
 //! `MetricsForE2E` and `SchedulingMetrics`, the parts of `TestMetrics` that scrape the control plane through the API
 //! server.
 
-mod exposition_parser;
-
 use std::collections::BTreeMap;
 
 use kperf_formats::go_json;
 use kperf_sdk::benchmark::prelude::*;
-use workload::label;
+use workload::{
+    exposition_parser::{self, Metrics, Sample},
+    label,
+};
 
-use self::exposition_parser::{Metrics, Sample};
 use super::Selector;
 use super::api_responsiveness::histograms::quantile_ns;
 use super::prometheus::scheduler_latency::{self, ALGORITHM, E2E, EXTENSION_POINT, PREEMPTION};

@@ -7,20 +7,20 @@ use serde_json::json;
 
 /// Lines grouped by metric name. Each line is parsed only when it is serialised, because an API server exposes 100,000
 /// or more.
-pub(super) type Metrics<'a> = BTreeMap<&'a str, Vec<Line<'a>>>;
+pub type Metrics<'a> = BTreeMap<&'a str, Vec<Line<'a>>>;
 
-pub(super) struct Line<'a> {
+pub struct Line<'a> {
     name: &'a str,
     rest: &'a str,
 }
 
-pub(super) struct Sample<'a> {
+pub struct Sample<'a> {
     /// Labels, with the name as `__name__`.
-    pub(super) metric: BTreeMap<&'a str, String>,
-    pub(super) value: f64,
+    pub metric: BTreeMap<&'a str, String>,
+    pub value: f64,
 }
 
-pub(super) fn group_by_name(text: &str) -> Metrics<'_> {
+pub fn group_by_name(text: &str) -> Metrics<'_> {
     let mut metrics = Metrics::new();
     for line in text.lines().filter(|line| !line.starts_with('#')) {
         if let Some(end) = line.find(['{', ' ']) {
@@ -33,7 +33,7 @@ pub(super) fn group_by_name(text: &str) -> Metrics<'_> {
 
 impl<'a> Line<'a> {
     /// Parses the line. Returns `None` if it is malformed.
-    pub(super) fn sample(&self) -> Option<Sample<'a>> {
+    pub fn sample(&self) -> Option<Sample<'a>> {
         let mut metric = BTreeMap::from([("__name__", self.name.to_owned())]);
         let mut rest = self.rest;
         while let Some(labels) = rest.strip_prefix(['{', ',']) {

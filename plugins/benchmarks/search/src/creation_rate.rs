@@ -1,0 +1,92 @@
+//! The checks that steps which create objects share: whether the creates kept their rate, and whether the objects did.
+
+use std::cell::Cell;
+
+use kperf_sdk::benchmark::prelude::*;
+
+use crate::request_rate_step::Backlog;
+
+/// With fewer objects, percentiles are mostly noise.
+pub(crate) const MIN_OBJECTS: f64 = 20.0;
+/// A step fails if more than this fraction of the objects is created late.
+const MAX_LATE_RATIO: f64 = 0.05;
+/// A step also fails if creating the objects overruns the planned duration by more than this fraction, plus an
+/// allowance for the last object. The allowance is a multiple of the baseline create latency plus a fixed margin.
+const MAX_OVERRUN_RATIO: f64 = 0.02;
+const LAST_OBJECT_LATENCY_FACTOR: f64 = 1.5;
+const LAST_OBJECT_MARGIN_SECONDS: f64 = 0.05;
+
+pub(crate) struct CreationRate {
+    /// `pod` or `object`.
+    noun: &'static str,
+    /// The lowest median create latency of any step so far.
+    baseline_seconds: Cell<f64>,
+}
+
+impl CreationRate {
+    pub(crate) fn new(noun: &'static str) -> Self {
+        Self {
+            noun,
+            baseline_seconds: Cell::new(f64::INFINITY),
+        }
+    }
+
+    /// Returns a failure if the creates did not keep `rate`. `median_seconds` is their median latency.
+    pub(crate) fn check(
+        &self,
+        created: &BulkOutcome,
+        rate: f64,
+        median_seconds: Option<f64>,
+    ) -> Option<String> {
+        let (noun, count) = (self.noun, created.actions);
+        let baseline = self
+            .baseline_seconds
+            .get()
+            .min(median_seconds.unwrap_or(0.0));
+        self.baseline_seconds.set(baseline);
+        if created.late as f64 > MAX_LATE_RATIO * count as f64 {
+            return Some(format!(
+                "{} of {count} {noun}s were created later than scheduled",
+                created.late
+            ));
+        }
+        let seconds = created.length_ns as f64 / 1e9;
+        let planned = count as f64 / rate * (1.0 + MAX_OVERRUN_RATIO);
+        let is_overrun =
+            seconds > planned + baseline * LAST_OBJECT_LATENCY_FACTOR + LAST_OBJECT_MARGIN_SECONDS;
+        (created.late == 0 && is_overrun).then(|| {
+            format!(
+                "{noun} creation throughput was only {:.1} {noun}s/s",
+                count as f64 / seconds
+            )
+        })
+    }
+
+    /// Returns a failure if the backlog grows. `pending` objects were not ready when the last create completed, and
+    /// `ready_seconds` is the time to readiness if there is no backlog.
+    pub(crate) fn check_backlog(
+        &self,
+        created: &BulkOutcome,
+        rate: f64,
+        pending: u64,
+        ready_seconds: f64,
+    ) -> Option<String> {
+        let seconds = created.length_ns as f64 / 1e9;
+        let backlog = Backlog {
+            pending: pending as f64,
+            unsent: 0.0,
+            // In a steady state, the objects created within one mean time to readiness are still starting. With a
+            // steadily growing backlog there would be twice as many.
+            baseline: 1.5 * ready_seconds * rate,
+            rate,
+            step_seconds: seconds,
+        };
+        backlog.is_growing().then(|| {
+            format!(
+                "the backlog of starting {}s is growing ({:.2} s of added delay after {seconds:.0} s)",
+                self.noun,
+                backlog.seconds()
+            )
+        })
+    }
+}

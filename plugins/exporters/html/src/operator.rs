@@ -1,0 +1,61 @@
+//! The summary tiles of an operator benchmark.
+
+use kperf_sdk::report::Report;
+
+use crate::{
+    tiles::Tile,
+    units::{format_count, format_nanos, format_value},
+};
+
+const DISTRIBUTIONS: [(&str, &str); 3] = [
+    ("create_to_ready", "Create to ready"),
+    ("update_to_reconciled", "Update to reconciled"),
+    ("delete_to_gone", "Delete to gone"),
+];
+
+/// The metrics that get a tile, each with its title and detail.
+const METRICS: [(&str, &str, &str); 3] = [
+    ("reconcile_throughput", "Reconcile throughput", "of creates"),
+    ("controller_cpu_per_object", "Controller CPU", "per object"),
+    ("controller_peak_memory", "Controller memory", "peak"),
+];
+
+/// Returns `None` if the report is not that of an operator benchmark.
+pub(crate) fn tiles(report: &Report) -> Option<Vec<Tile>> {
+    let latencies = DISTRIBUTIONS.into_iter().filter_map(|(name, title)| {
+        let mut distributions = report.distributions.iter();
+        let distribution = distributions.find(|distribution| distribution.name == name)?;
+        let detail = match distribution.missing {
+            0 => format!(
+                "p99; p50 {}",
+                format_nanos(distribution.times.quantile_ns(0.5))
+            ),
+            missing => format!("p99; {} missing", format_count(missing)),
+        };
+        Some(Tile::new(
+            title,
+            format_nanos(distribution.times.quantile_ns(0.99)),
+            detail,
+        ))
+    });
+    let mut tiles: Vec<Tile> = latencies.collect();
+    if tiles.is_empty()
+        || !report
+            .plugins
+            .iter()
+            .any(|plugin| plugin.name == "operator")
+    {
+        return None;
+    }
+    tiles.extend(METRICS.into_iter().filter_map(|(name, title, detail)| {
+        let metric = report.metrics.iter().find(|metric| {
+            metric.name == name && matches!(metric.label("operation"), None | Some("create"))
+        })?;
+        Some(Tile::new(
+            title,
+            format_value(metric.value, &metric.unit),
+            detail,
+        ))
+    }));
+    Some(tiles)
+}

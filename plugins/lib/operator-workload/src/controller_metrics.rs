@@ -1,0 +1,190 @@
+//! Scrapes the controller's metrics endpoint during a measurement, and reports what the measurement cost it.
+//!
+//! A metric that the endpoint does not expose is absent from the report, and a warning names it.
+
+mod endpoint;
+mod totals;
+
+use kperf_sdk::benchmark::{cluster::Call, prelude::*};
+use workload::{IMMEDIATELY, wait_for_reply};
+
+pub(crate) use endpoint::Endpoint;
+use totals::{Totals, source};
+
+/// A controller counts a request or a reconcile only after the write that ends the measurement.
+const SETTLE_MS: u64 = 200;
+const MAX_LISTED_NAMES: usize = 20;
+
+pub(crate) struct Scraper<'a> {
+    endpoint: &'a Endpoint,
+    periodic: Call,
+    totals: Totals,
+    /// The messages of the scrapes that failed.
+    failures: Vec<String>,
+}
+
+impl<'a> Scraper<'a> {
+    /// Scrapes the baseline, and continues to scrape in the background.
+    pub(crate) fn start(endpoint: &'a Endpoint) -> Result<Self, Failure> {
+        let baseline = wait_for_reply(&endpoint.call(IMMEDIATELY)?).map_err(|failure| {
+            let message = format!(
+                "cannot scrape the controller's metrics from {endpoint}: {}",
+                failure.message
+            );
+            Failure::new(failure.code, message)
+        })?;
+        let mut totals = Totals::new(endpoint.controller.clone());
+        totals.add_scrape(&String::from_utf8_lossy(&baseline.body));
+        let times = cluster::CallTimes {
+            after_ms: endpoint.interval_ms,
+            every_ms: endpoint.interval_ms,
+        };
+        Ok(Self {
+            endpoint,
+            periodic: endpoint.call(times)?,
+            totals,
+            failures: Vec::new(),
+        })
+    }
+
+    /// Processes the scrapes that have completed.
+    pub(crate) fn process_replies(&mut self) -> Result<(), Failure> {
+        while let Some(reply) = self.periodic.next(0).transpose() {
+            self.add_reply(reply)?;
+        }
+        Ok(())
+    }
+
+    /// Returns whether the scrape succeeded.
+    fn add_reply(&mut self, reply: Result<cluster::Reply, Failure>) -> Result<bool, Failure> {
+        match reply {
+            Ok(reply) => {
+                self.totals
+                    .add_scrape(&String::from_utf8_lossy(&reply.body));
+                Ok(true)
+            }
+            Err(failure) if matches!(&*failure.code, "interrupted" | "closed") => Err(failure),
+            Err(failure) => {
+                self.failures.push(failure.message);
+                Ok(false)
+            }
+        }
+    }
+
+    /// Scrapes once more, and reports the metrics of a measurement with this many objects.
+    pub(crate) fn finish(mut self, objects: u64, labels: &[Label]) -> Result<(), Failure> {
+        run::sleep(SETTLE_MS)?;
+        self.process_replies()?;
+        let is_complete = self.add_reply(wait_for_reply(&self.endpoint.call(IMMEDIATELY)?))?;
+        let warn = |message: &str| findings::warning("controller-metrics", message);
+        if let Some(reason) = self.failures.last() {
+            let failed = kperf_text::count(self.failures.len(), "scrape");
+            let effect = if is_complete {
+                "peaks may be too low"
+            } else {
+                "the metrics are omitted"
+            };
+            warn(&format!(
+                "{failed} of the controller's metrics failed, so {effect}: {reason}"
+            ));
+        }
+        if self.totals.has_several_processes {
+            warn(
+                "the metrics endpoint alternates between several processes, so the controller's metrics are omitted; scrape the leader with `metrics.pod`",
+            );
+        } else if is_complete {
+            if self.totals.has_reset {
+                warn(
+                    "the controller restarted during the measurement; its counters lack the time between the last scrape and the restart",
+                );
+            }
+            self.report(objects as f64, labels);
+            self.describe_missing()
+                .iter()
+                .for_each(|message| warn(message));
+        }
+        Ok(())
+    }
+
+    fn report(&self, objects: f64, labels: &[Label]) {
+        let increase = |name| self.totals.increase(name);
+        let per_object = |name| increase(name).map(|total| total / objects);
+        let queue_wait = increase(source::QUEUE_WAIT_SUM).zip(increase(source::QUEUE_WAIT_COUNT));
+        for (name, value, unit) in [
+            ("controller_cpu", increase(source::CPU), "seconds"),
+            (
+                "controller_cpu_per_object",
+                per_object(source::CPU),
+                "seconds",
+            ),
+            (
+                "controller_peak_memory",
+                self.totals.peak(source::MEMORY),
+                "bytes",
+            ),
+            (
+                "controller_peak_queue_depth",
+                self.totals.peak(source::QUEUE_DEPTH),
+                "count",
+            ),
+            (
+                "controller_queue_wait",
+                queue_wait.map(|(sum, count)| sum / count),
+                "seconds",
+            ),
+            (
+                "controller_queue_retries",
+                increase(source::QUEUE_RETRIES),
+                "count",
+            ),
+            (
+                "controller_reconciles",
+                increase(source::RECONCILES),
+                "count",
+            ),
+            (
+                "controller_reconcile_errors",
+                increase(source::RECONCILE_ERRORS),
+                "count",
+            ),
+            (
+                "controller_requests_per_object",
+                per_object(source::REQUESTS),
+                "requests",
+            ),
+        ] {
+            if let Some(value) = value.filter(|value| value.is_finite()) {
+                run::report_metric(name, value, unit, labels);
+            }
+        }
+    }
+
+    fn describe_missing(&self) -> Option<String> {
+        let missing = self.totals.missing();
+        if missing.is_empty() {
+            return None;
+        }
+        let mut message = format!(
+            "the controller's metrics endpoint lacks {}, so the metrics that are based on them are absent",
+            missing.join(", ")
+        );
+        let names = &self.totals.controller_names;
+        if let Some(controller) = self
+            .endpoint
+            .controller
+            .as_ref()
+            .filter(|name| !names.contains(*name))
+        {
+            let names: Vec<&str> = names
+                .iter()
+                .take(MAX_LISTED_NAMES)
+                .map(String::as_str)
+                .collect();
+            message.push_str(&format!(
+                "; it has no controller named `{controller}` (its names include: {})",
+                names.join(", ")
+            ));
+        }
+        Some(message)
+    }
+}

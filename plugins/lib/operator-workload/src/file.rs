@@ -1,0 +1,227 @@
+//! The operator file, as written.
+
+use std::fmt;
+
+use kperf_formats::go_duration;
+use kperf_sdk::benchmark::prelude::*;
+use serde_json::Map;
+
+/// The plugin keeps a few hundred bytes per object.
+const MAX_COUNT: u64 = 100_000;
+
+/// Objects that an operator reconciles, and the rate at which they are created, updated and deleted.
+#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[schemars(extend("recognises" = [
+    {"name": "operator benchmark", "keys": ["operator"], "variables": "variables"},
+]))]
+pub struct OperatorFile {
+    /// A short description of the benchmark.
+    pub operator: String,
+    /// Variables for the manifests and for `update`. Override a value with `--set NAME=VALUE`.
+    #[serde(default)]
+    pub(crate) variables: Map<String, Value>,
+    /// Objects to create before the measurement, such as a CRD. They are deleted after the run.
+    #[serde(default)]
+    pub(crate) setup: Vec<SetupEntry>,
+    /// The manifest of the objects to measure. Its `metadata.name` must contain `$index`. Set either `manifest` or
+    /// `file`.
+    pub(crate) manifest: Option<Map<String, Value>>,
+    /// A file with the manifest, relative to the operator file.
+    pub(crate) file: Option<String>,
+    /// Number of objects.
+    #[serde(default = "default_count")]
+    #[schemars(range(min = 1, max = MAX_COUNT))]
+    pub count: u64,
+    /// Creates, updates or deletes per second. With 0, there is no rate limit.
+    #[serde(default = "default_rate")]
+    #[schemars(range(min = 0))]
+    pub rate: f64,
+    /// When an object is ready.
+    pub(crate) ready: Ready,
+    /// A JSON merge patch that changes the spec of each object. Without it, updates are not measured.
+    pub(crate) update: Option<Map<String, Value>>,
+    /// JSON pointer to the generation that the controller has reconciled. Defaults to `/status/observedGeneration` or,
+    /// if the objects lack that field, to `observedGeneration` of the `ready` condition.
+    observed_generation: Option<String>,
+    /// How long to wait for the controller after the last create, the last update and the last delete.
+    #[serde(default = "default_timeout")]
+    pub(crate) timeout: String,
+    /// The controller's Prometheus metrics endpoint.
+    pub(crate) metrics: Option<Metrics>,
+}
+
+fn default_count() -> u64 {
+    100
+}
+
+fn default_rate() -> f64 {
+    10.0
+}
+
+fn default_timeout() -> String {
+    "2m".to_owned()
+}
+
+fn default_interval() -> String {
+    "1s".to_owned()
+}
+
+/// Objects to create, or a pause. Set one of `manifest`, `file` and `wait`.
+#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct SetupEntry {
+    /// A Kubernetes manifest.
+    pub(crate) manifest: Option<Map<String, Value>>,
+    /// A file with one or more manifests, relative to the operator file.
+    pub(crate) file: Option<String>,
+    /// Number of copies. Use `$index` to give each copy its own name. Defaults to 1.
+    #[schemars(range(min = 1, max = MAX_COUNT))]
+    pub(crate) count: Option<u64>,
+    /// A pause before the next entry or the measurement, such as `5s`.
+    pub(crate) wait: Option<String>,
+}
+
+/// Set either `condition` or `field`.
+#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Ready {
+    /// The type of a status condition that must be `True`, such as `Ready`.
+    condition: Option<String>,
+    /// JSON pointer to a field, such as `/status/phase`. `[key=value]` selects an element of a list.
+    field: Option<String>,
+    /// The value that `field` must have. Without it, the field must exist.
+    equals: Option<Value>,
+}
+
+/// Set one of `url`, `service` and `pod`.
+#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Metrics {
+    /// The URL of the endpoint. The requests have no credentials.
+    pub(crate) url: Option<String>,
+    /// A Service, as `NAMESPACE/[https:]NAME:PORT`, which is scraped through the API server's proxy.
+    pub(crate) service: Option<String>,
+    /// A pod, as `NAMESPACE/[https:]NAME:PORT`, which is scraped through the API server's proxy.
+    pub(crate) pod: Option<String>,
+    /// The path at the Service or pod. Defaults to `/metrics`.
+    pub(crate) path: Option<String>,
+    /// Counts only the work queue and the reconciles of the controller with this name. By default, all are summed.
+    pub(crate) controller: Option<String>,
+    /// Time between scrapes; at least 100ms.
+    #[serde(default = "default_interval")]
+    pub(crate) interval: String,
+}
+
+/// The resolved form of [`Ready`].
+#[derive(Clone, Debug)]
+pub(crate) enum Readiness {
+    Condition(String),
+    Field { path: String, value: Option<Value> },
+}
+
+impl OperatorFile {
+    pub(crate) fn observed_generation_path(&self) -> Result<Option<String>, Failure> {
+        let Some(path) = &self.observed_generation else {
+            return Ok(None);
+        };
+        if self.update.is_none() {
+            return Err(Failure::invalid_config(
+                "observedGeneration",
+                "requires `update`",
+            ));
+        }
+        check_pointer("observedGeneration", path)?;
+        Ok(Some(path.clone()))
+    }
+}
+
+impl Ready {
+    pub(crate) fn resolve(&self) -> Result<Readiness, Failure> {
+        match (&self.condition, &self.field, &self.equals) {
+            (Some(condition), None, None)
+                if condition.is_empty() || condition.contains([']', '=']) =>
+            {
+                let message = "expected the type of a condition, such as Ready";
+                Err(Failure::invalid_config("ready.condition", message))
+            }
+            (Some(condition), None, None) => Ok(Readiness::Condition(condition.clone())),
+            (None, Some(path), value) => {
+                check_pointer("ready.field", path)?;
+                Ok(Readiness::Field {
+                    path: path.clone(),
+                    value: value.clone(),
+                })
+            }
+            _ => {
+                let message =
+                    "expected either {condition: Ready} or {field: /status/phase, equals: Running}";
+                Err(Failure::invalid_config("ready", message))
+            }
+        }
+    }
+}
+
+impl Readiness {
+    pub(crate) fn check(&self) -> Check {
+        match self {
+            Self::Condition(condition) => Check::condition(condition),
+            Self::Field { path, value: None } => Check::exists(path),
+            Self::Field {
+                path,
+                value: Some(value),
+            } => Check::equals(path, value.clone()),
+        }
+    }
+
+    /// Returns the path of a field of the condition, or `None` if readiness is not a condition.
+    pub(crate) fn condition_field(&self, field: &str) -> Option<String> {
+        match self {
+            Self::Condition(condition) => {
+                Some(format!("/status/conditions/[type={condition}]/{field}"))
+            }
+            Self::Field { .. } => None,
+        }
+    }
+}
+
+impl fmt::Display for Readiness {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Condition(condition) => write!(f, "the condition {condition} is True"),
+            Self::Field { path, value: None } => write!(f, "{path} exists"),
+            Self::Field {
+                path,
+                value: Some(value),
+            } => write!(f, "{path} is {value}"),
+        }
+    }
+}
+
+/// The host parses a path only when a tracker starts, which is after the setup.
+fn check_pointer(key: &str, path: &str) -> Result<(), Failure> {
+    let has_valid_escapes = path
+        .split('~')
+        .skip(1)
+        .all(|rest| rest.starts_with(['0', '1']));
+    let has_valid_selectors = path.split("/[").skip(1).all(|rest| {
+        let selector = rest.split_once("]/").map(|(selector, _)| selector);
+        let selector = selector.or(rest.strip_suffix(']'));
+        selector.is_some_and(|selector| selector.find('=') > Some(0))
+    });
+    if path.starts_with('/') && has_valid_escapes && has_valid_selectors {
+        return Ok(());
+    }
+    let message =
+        "expected a JSON pointer, such as /status/phase or /status/conditions/[type=Synced]/status";
+    Err(Failure::invalid_config(key, message))
+}
+
+/// Parses a positive duration into nanoseconds.
+pub(crate) fn parse_duration(key: &str, text: &str) -> Result<u64, Failure> {
+    let ns = go_duration::parse(text)
+        .ok()
+        .and_then(|ns| u64::try_from(ns).ok());
+    ns.filter(|ns| *ns > 0)
+        .ok_or_else(|| Failure::invalid_config(key, "expected a positive duration, such as 30s"))
+}

@@ -1,0 +1,162 @@
+//! Measures how fast a controller reconciles the objects of an operator file. Used by `operator` and `search`.
+//!
+//! ```text
+//! file → template, setup (validated) → lifecycle (create, update, delete; each is a stage) → report
+//!                                      controller_metrics (scraped meanwhile) ─────────────┘
+//! ```
+//!
+//! Each latency starts when the object's own request is sent, and ends when the watch event arrives.
+//!
+//! | result | meaning |
+//! | --- | --- |
+//! | `create_to_ready`, `update_to_reconciled`, `delete_to_gone` | the latency distribution of each stage |
+//! | `reconcile_throughput` | objects per second, from the first request of a stage to its last event; label `operation` |
+//! | `controller_…` | the controller's own metrics; see [`controller_metrics`] |
+
+mod controller_metrics;
+mod file;
+mod lifecycle;
+mod setup;
+mod stage;
+mod template;
+
+use std::cell::Cell;
+
+use kperf_sdk::benchmark::prelude::*;
+use kperf_variables::Variables;
+use workload::{dry_run_preview, namespaces};
+
+use controller_metrics::Endpoint;
+pub use file::OperatorFile;
+use file::Readiness;
+pub use lifecycle::Measurement;
+use setup::Setup;
+pub use stage::{CREATE_TO_READY, StageResult};
+use template::{Renderer, Template};
+
+/// A validated operator file.
+pub struct OperatorWorkload {
+    namespace: String,
+    run_id: String,
+    setup: Setup,
+    objects: Template,
+    readiness: Readiness,
+    update: Option<Template>,
+    observed_generation_path: Option<String>,
+    timeout_ns: u64,
+    endpoint: Option<Endpoint>,
+    /// The `$index` of the next object. Each measurement has new names, because objects of an earlier one may remain.
+    next_index: Cell<u64>,
+}
+
+impl OperatorWorkload {
+    /// Validates the file. Changes nothing in the cluster.
+    pub fn new(context: &RunContext, file: &OperatorFile) -> Result<Self, Failure> {
+        let namespace = namespaces::for_run(context, "operator");
+        let renderer = Renderer {
+            variables: Variables::new(file.variables.clone(), &namespace, &context.run_id),
+            seed: context.seed,
+        };
+        let objects = Template::load_one(file.manifest.as_ref(), file.file.as_deref(), &renderer)?;
+        let setup = Setup::new(&file.setup, &renderer)?;
+        let update = file.update.clone();
+        let update = update
+            .map(|patch| Template::new("update", patch.into(), &renderer))
+            .transpose()?;
+        let templates = setup.templates().chain([&objects]).chain(&update);
+        template::check_variables_are_used(&file.variables, templates)?;
+        let mut workload = Self {
+            namespace,
+            run_id: context.run_id.clone(),
+            setup,
+            objects,
+            readiness: file.ready.resolve()?,
+            update,
+            observed_generation_path: file.observed_generation_path()?,
+            timeout_ns: file::parse_duration("timeout", &file.timeout)?,
+            endpoint: file.metrics.as_ref().map(Endpoint::new).transpose()?,
+            next_index: Cell::new(0),
+        };
+        workload.setup.resolve_kinds(
+            &mut workload.objects,
+            &workload.namespace,
+            context.dry_run,
+        )?;
+        Ok(workload)
+    }
+
+    /// Describes and declares the changes of a run, for a dry run. `amount` says how many objects the run creates.
+    pub fn preview(&self, context: &RunContext, amount: &str) {
+        let kind = self.objects.kind();
+        let mut lines = self.setup.describe();
+        lines.push(format!(
+            "{}: creates {amount}, and waits until {}",
+            kind.kind, self.readiness
+        ));
+        if self.update.is_some() {
+            lines.push(format!(
+                "{}: updates each object, and waits for its observedGeneration",
+                kind.kind
+            ));
+        }
+        lines.push(format!(
+            "{}: deletes each object, and waits until it is gone",
+            kind.kind
+        ));
+        lines.extend(
+            self.endpoint
+                .iter()
+                .map(|endpoint| format!("scrapes the controller's metrics from {endpoint}")),
+        );
+        for line in lines {
+            findings::info("dry-run", &line);
+        }
+
+        // The host denies these calls, and records them for its preview.
+        cluster::create_namespace(&self.namespace, &[]).ok();
+        let templates = self.setup.templates().chain([&self.objects]);
+        let manifests = templates.filter_map(|template| template.render(0).ok());
+        let mut operations: Vec<_> = manifests
+            .map(|manifest| Operation::create(&manifest))
+            .collect();
+        // The run changes only objects that it created, so a placeholder name declares the permissions.
+        let (namespace, name) = (
+            self.objects.namespace().unwrap_or_default(),
+            context.name("object"),
+        );
+        if self.update.is_some() {
+            operations.push(Operation::merge_patch(
+                kind.clone(),
+                &namespace,
+                &name,
+                &json!({}),
+            ));
+        }
+        operations.push(Operation::delete(kind.clone(), &namespace, &name));
+        dry_run_preview::declare(context, operations);
+        let scope =
+            Scope::namespace(namespace).labels(format!("{}={}", lifecycle::RUN_LABEL, self.run_id));
+        Tracker::start(
+            &TrackerOptions::new("dry run", kind, scope).milestone(Milestone::new("seen")),
+        )
+        .ok();
+    }
+
+    /// Creates the namespace and the `setup` objects.
+    pub fn set_up(&self) -> Result<(), Failure> {
+        namespaces::create(&self.namespace, &[], "--namespace")?;
+        self.setup.apply(&self.objects, &self.namespace)
+    }
+
+    /// Takes `count` new objects through their lifecycle at `rate` objects per second (0 for no limit), and reports the
+    /// results. A search passes the name of its step as `part`.
+    pub fn measure(
+        &self,
+        count: u64,
+        rate: f64,
+        part: Option<&str>,
+    ) -> Result<Measurement, Failure> {
+        let first_index = self.next_index.replace(self.next_index.get() + count);
+        lifecycle::run(self, first_index..first_index + count, rate, part)
+    }
+}

@@ -1,0 +1,224 @@
+//! Takes a batch of objects through the stages create, update and delete.
+
+use std::{collections::BTreeMap, ops::Range};
+
+use kperf_sdk::benchmark::prelude::*;
+use workload::{manifest, tracked_objects::capture};
+
+use crate::{
+    OperatorWorkload,
+    controller_metrics::Scraper,
+    file::Readiness,
+    stage::{Stage, StageResult, Stages, Write, WrittenObject},
+    template::{Template, identity},
+};
+
+pub(crate) const RUN_LABEL: &str = "kperf-host.io/run";
+/// Distinguishes the objects of a measurement from the setup and from earlier measurements.
+const BATCH_LABEL: &str = "kperf-host-batch";
+/// Set by the update. Before the update, `observedGeneration` equals `generation` too.
+const UPDATED_LABEL: &str = "kperf-host-updated";
+const GENERATION: &str = "/metadata/generation";
+const STATUS_OBSERVED_GENERATION: &str = "/status/observedGeneration";
+
+/// The result of one lifecycle. The latencies and metrics are in the report.
+#[derive(Clone, Debug)]
+pub struct Measurement {
+    pub create: StageResult,
+    /// One sentence for each reason why objects are missing. Empty if the controller reconciled every change.
+    pub problems: Vec<String>,
+}
+
+/// The `$index` of each object, by namespace and name.
+type Indices = BTreeMap<(String, String), u64>;
+
+pub(crate) fn run(
+    workload: &OperatorWorkload,
+    indices: Range<u64>,
+    rate: f64,
+    part: Option<&str>,
+) -> Result<Measurement, Failure> {
+    let batch = indices.start.to_string();
+    let selector = format!("{RUN_LABEL}={},{BATCH_LABEL}={batch}", workload.run_id);
+    let mut stages = Stages {
+        kind: workload.objects.kind(),
+        scope: Scope::namespace(workload.objects.namespace().unwrap_or_default()).labels(selector),
+        count: indices.end - indices.start,
+        rate,
+        timeout_ns: workload.timeout_ns,
+        part,
+        scraper: workload.endpoint.as_ref().map(Scraper::start).transpose()?,
+        problems: Vec::new(),
+    };
+
+    let generation_paths = observed_generation_paths(workload);
+    let stage = create_stage(&workload.readiness, &generation_paths);
+    let mut index_by_name = Indices::new();
+    let creates = indices.map(|index| {
+        let mut object = workload.objects.render(index)?;
+        manifest::add_labels(&mut object, [(BATCH_LABEL, batch.as_str())]);
+        index_by_name.insert(identity(&object), index);
+        Ok(Operation::create(&object))
+    });
+    let created = stages.observe(&stage, creates)?;
+    let create = stages.report(&stage, &created);
+
+    if let Some(patch) = &workload.update {
+        let ready = created
+            .objects
+            .iter()
+            .filter(|object| object.stamp().is_some());
+        update(
+            &mut stages,
+            patch,
+            &ready.collect::<Vec<_>>(),
+            &index_by_name,
+            &generation_paths,
+        )?;
+    }
+    delete(&mut stages, &created.objects)?;
+
+    let labels = stages.labels();
+    if let Some(scraper) = stages.scraper {
+        scraper.finish(create.requests.succeeded, &labels)?;
+    }
+    Ok(Measurement {
+        create,
+        problems: stages.problems,
+    })
+}
+
+/// Returns the fields in which the controller may record the generation, in order of preference.
+fn observed_generation_paths(workload: &OperatorWorkload) -> Vec<String> {
+    if let Some(path) = &workload.observed_generation_path {
+        return vec![path.clone()];
+    }
+    let in_condition = workload.readiness.condition_field("observedGeneration");
+    let paths = [STATUS_OBSERVED_GENERATION.to_owned()].into_iter();
+    paths.chain(in_condition).collect()
+}
+
+/// The captures are the generation, followed by `generation_paths`.
+fn create_stage(readiness: &Readiness, generation_paths: &[String]) -> Stage {
+    let check = readiness.check();
+    let name = match readiness {
+        Readiness::Condition(condition) => format!("condition {condition}"),
+        Readiness::Field { path, .. } => path.clone(),
+    };
+    let details = ["reason", "message"].into_iter();
+    let details =
+        details.filter_map(|field| Some((field.to_owned(), readiness.condition_field(field)?)));
+    Stage {
+        write: Write::Create,
+        state_fields: [(name, check.path.clone())]
+            .into_iter()
+            .chain(details)
+            .collect(),
+        milestone: Write::Create.milestone().when(check),
+        captures: [&[GENERATION.to_owned()], generation_paths].concat(),
+    }
+}
+
+fn update(
+    stages: &mut Stages<'_>,
+    patch: &Template,
+    ready: &[&WrittenObject],
+    indices: &Indices,
+    generation_paths: &[String],
+) -> Result<(), Failure> {
+    let is_set = |index: usize| {
+        ready
+            .iter()
+            .any(|object| capture(&object.tracked, index + 1).is_number())
+    };
+    let Some((_, path)) = generation_paths
+        .iter()
+        .enumerate()
+        .find(|(index, _)| is_set(*index))
+    else {
+        if !ready.is_empty() {
+            stages.problems.push(format!(
+                "updates were not measured, because the ready objects have no number at {}; set `observedGeneration` to the field that the controller writes, or remove `update`",
+                generation_paths.join(" or ")
+            ));
+        }
+        stages.report_latencies(Write::Update, &[]);
+        return Ok(());
+    };
+    let stage = Stage {
+        write: Write::Update,
+        milestone: Write::Update
+            .milestone()
+            .when(Check::exists(format!("/metadata/labels/{UPDATED_LABEL}")))
+            .when(Check::at_least_field(path, GENERATION)),
+        state_fields: vec![
+            ("observedGeneration".to_owned(), path.clone()),
+            ("generation".to_owned(), GENERATION.to_owned()),
+        ],
+        captures: Vec::new(),
+    };
+    let kind = stages.kind.clone();
+    let patches = ready.iter().map(|object| {
+        let (namespace, name) = (
+            object.tracked.namespace.clone(),
+            object.tracked.name.clone(),
+        );
+        let key = (namespace, name);
+        let mut patch = patch.render(indices.get(&key).copied().unwrap_or_default())?;
+        manifest::add_labels(&mut patch, [(UPDATED_LABEL, "true")]);
+        Ok(Operation::merge_patch(kind.clone(), key.0, key.1, &patch))
+    });
+    let mut updated = stages.observe(&stage, patches)?;
+
+    // An update that leaves the generation unchanged reaches the milestone at once, without the controller.
+    let old_generations: BTreeMap<&str, u64> = ready
+        .iter()
+        .filter_map(|object| Some((&*object.tracked.uid, capture(&object.tracked, 0).as_u64()?)))
+        .collect();
+    let written = updated.objects.len();
+    updated.objects.retain(|object| {
+        let old_generation = old_generations
+            .get(&*object.tracked.uid)
+            .copied()
+            .unwrap_or_default();
+        object
+            .writes
+            .updated
+            .is_some_and(|write| write.generation > old_generation)
+    });
+    if updated.objects.len() < written {
+        stages.problems.push(format!(
+            "the update did not change metadata.generation of {} of {} objects, so the controller had nothing to reconcile; change a field of the spec in `update`",
+            written - updated.objects.len(),
+            stages.count
+        ));
+    }
+    stages.report(&stage, &updated);
+    Ok(())
+}
+
+fn delete(stages: &mut Stages<'_>, objects: &[WrittenObject]) -> Result<(), Failure> {
+    if objects.is_empty() {
+        stages.report_latencies(Write::Delete, &[]);
+        return Ok(());
+    }
+    let stage = Stage {
+        write: Write::Delete,
+        milestone: Write::Delete.milestone(),
+        state_fields: vec![(
+            "the finalizers".to_owned(),
+            "/metadata/finalizers".to_owned(),
+        )],
+        captures: Vec::new(),
+    };
+    let kind = stages.kind.clone();
+    let deletes = objects.iter().map(|object| {
+        let Tracked {
+            namespace, name, ..
+        } = &object.tracked;
+        Ok(Operation::delete(kind.clone(), namespace, name))
+    });
+    let deleted = stages.observe(&stage, deletes)?;
+    stages.report(&stage, &deleted);
+    Ok(())
+}

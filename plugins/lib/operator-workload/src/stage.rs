@@ -1,0 +1,349 @@
+//! One stage of the lifecycle: a write to each object, and the wait for the controller's reaction.
+
+use std::collections::BTreeMap;
+
+use kperf_sdk::benchmark::{prelude::*, tracking::ObjectWrites};
+use workload::{bulk_operations, label, ms, tracked_objects};
+
+use crate::controller_metrics::Scraper;
+
+pub const CREATE_TO_READY: &str = "create_to_ready";
+const UPDATE_TO_RECONCILED: &str = "update_to_reconciled";
+const DELETE_TO_GONE: &str = "delete_to_gone";
+
+/// The maximum number of operations, and of their bytes, passed to the host in one call.
+const MAX_CHUNK_OPERATIONS: usize = 100;
+const MAX_CHUNK_BYTES: usize = 4 << 20;
+/// The concurrency without a rate limit.
+const UNPACED_IN_FLIGHT: u32 = 50;
+/// With a rate, the concurrency limit is that of this many seconds, within these bounds.
+const IN_FLIGHT_SECONDS: f64 = 0.5;
+const IN_FLIGHT_BOUNDS: (f64, f64) = (200.0, 5000.0);
+/// How often a wait is interrupted to process the scrapes, which the host buffers.
+const WAIT_SLICE_MS: u64 = 1000;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Write {
+    Create,
+    Update,
+    Delete,
+}
+
+impl Write {
+    pub(crate) fn verb(self) -> &'static str {
+        match self {
+            Self::Create => "create",
+            Self::Update => "update",
+            Self::Delete => "delete",
+        }
+    }
+
+    /// The state that the controller should bring about.
+    fn goal(self) -> &'static str {
+        match self {
+            Self::Create => "ready",
+            Self::Update => "reconciled",
+            Self::Delete => "gone",
+        }
+    }
+
+    /// The milestone without its checks. The host reserves the name `gone`.
+    pub(crate) fn milestone(self) -> Milestone {
+        match self {
+            Self::Delete => Milestone::new("deleted").on_deletion(),
+            _ => Milestone::new(self.goal()),
+        }
+    }
+
+    fn sent_ns(self, object: &Tracked, writes: &ObjectWrites) -> Option<u64> {
+        match self {
+            Self::Create => (object.sent_ns > 0).then_some(object.sent_ns),
+            Self::Update => writes.updated.map(|write| write.sent_ns),
+            Self::Delete => writes.deleted.map(|write| write.sent_ns),
+        }
+    }
+}
+
+/// The settings that the stages of one measurement share.
+pub(crate) struct Stages<'a> {
+    pub(crate) kind: Kind,
+    pub(crate) scope: Scope,
+    /// The number of objects of the measurement. Each that has no latency in a stage is missing.
+    pub(crate) count: u64,
+    pub(crate) rate: f64,
+    pub(crate) timeout_ns: u64,
+    pub(crate) part: Option<&'a str>,
+    pub(crate) scraper: Option<Scraper<'a>>,
+    /// One sentence for each reason why objects are missing.
+    pub(crate) problems: Vec<String>,
+}
+
+pub(crate) struct Stage {
+    pub(crate) write: Write,
+    /// A tracker has only this milestone, because the host may give several milestones of an object one timestamp.
+    pub(crate) milestone: Milestone,
+    /// Fields that explain why an object did not reach the milestone: a name for messages, and the path.
+    pub(crate) state_fields: Vec<(String, String)>,
+    /// Further paths to capture. They precede `state_fields` in the captures of an object.
+    pub(crate) captures: Vec<String>,
+}
+
+/// An object whose write succeeded.
+pub(crate) struct WrittenObject {
+    pub(crate) tracked: Tracked,
+    pub(crate) writes: ObjectWrites,
+    sent_ns: u64,
+}
+
+impl WrittenObject {
+    /// Returns when the object reached the milestone.
+    pub(crate) fn stamp(&self) -> Option<&Stamp> {
+        self.tracked
+            .stamps
+            .first()
+            .filter(|stamp| stamp.received_ns > 0)
+    }
+}
+
+/// The writes of a stage, and what the watch observed.
+pub(crate) struct Observed {
+    requests: BulkOutcome,
+    pending: u64,
+    pub(crate) objects: Vec<WrittenObject>,
+}
+
+#[derive(Clone, Debug)]
+pub struct StageResult {
+    pub requests: BulkOutcome,
+    /// Objects that had not reached the milestone when the last response arrived.
+    pub pending: u64,
+    /// `None` if no object has a latency.
+    pub mean_seconds: Option<f64>,
+}
+
+impl Stages<'_> {
+    pub(crate) fn labels(&self) -> Vec<Label> {
+        self.part.iter().map(|part| label("part", *part)).collect()
+    }
+
+    /// Sends the operations, and waits until their objects have reached the milestone or the timeout has passed.
+    pub(crate) fn observe(
+        &mut self,
+        stage: &Stage,
+        operations: impl Iterator<Item = Result<Operation, Failure>>,
+    ) -> Result<Observed, Failure> {
+        let mut options =
+            TrackerOptions::new(&self.kind.kind, self.kind.clone(), self.scope.clone())
+                .milestone(stage.milestone.clone());
+        let state_paths = stage.state_fields.iter().map(|(_, path)| path);
+        options.capture = stage.captures.iter().chain(state_paths).cloned().collect();
+        let tracker = Tracker::start(&options)?;
+        let requests = self.send(stage.write, operations)?;
+        let reached = tracker
+            .counts()
+            .milestones
+            .first()
+            .map_or(0, |count| count.reached);
+        self.wait(&tracker, &stage.milestone.name, requests.succeeded)?;
+        tracker.stop();
+        let objects = tracked_objects::objects(&tracker).zip(tracked_objects::writes(&tracker));
+        let objects = objects.filter_map(|(tracked, writes)| {
+            let sent_ns = stage.write.sent_ns(&tracked, &writes)?;
+            Some(WrittenObject {
+                tracked,
+                writes,
+                sent_ns,
+            })
+        });
+        let objects: Vec<_> = objects.collect();
+
+        let verb = stage.write.verb();
+        self.problems
+            .extend(bulk_operations::failure_message(verb, &requests));
+        let unseen = requests.succeeded.saturating_sub(objects.len() as u64);
+        if unseen > 0 {
+            self.problems.push(format!(
+                "{verb}: the watch did not observe the write to {unseen} of {} objects; check whether something else deletes them or removes their labels",
+                self.count
+            ));
+        }
+        Ok(Observed {
+            pending: requests.succeeded.saturating_sub(reached),
+            requests,
+            objects,
+        })
+    }
+
+    fn send(
+        &mut self,
+        write: Write,
+        operations: impl Iterator<Item = Result<Operation, Failure>>,
+    ) -> Result<BulkOutcome, Failure> {
+        // The requests of a search step are those with its name.
+        let name = match (self.part, write) {
+            (None, _) => write.verb().to_owned(),
+            (Some(part), Write::Create) => part.to_owned(),
+            (Some(part), _) => format!("{part}: {}", write.verb()),
+        };
+        let options = if self.rate > 0.0 {
+            let (min, max) = IN_FLIGHT_BOUNDS;
+            let in_flight = (self.rate * IN_FLIGHT_SECONDS).clamp(min, max);
+            BulkOptions::rate(&name, self.rate).in_flight(in_flight as u32)
+        } else {
+            BulkOptions::unpaced(&name, UNPACED_IN_FLIGHT)
+        };
+        let bulk = Bulk::new(&options);
+        let (mut chunk, mut chunk_bytes, mut pushed) = (Vec::new(), 0, 0);
+        let mut operations = operations.peekable();
+        while let Some(operation) = operations.next().transpose()? {
+            chunk_bytes += operation.body.len();
+            chunk.push(Action::of(operation));
+            if chunk.len() == MAX_CHUNK_OPERATIONS
+                || chunk_bytes > MAX_CHUNK_BYTES
+                || operations.peek().is_none()
+            {
+                bulk.push(&chunk)?;
+                pushed += chunk.len() as u64;
+                (chunk, chunk_bytes) = (Vec::new(), 0);
+                run::progress(&name, pushed, self.count);
+                self.process_scrapes()?;
+            }
+        }
+        bulk.finish()
+    }
+
+    fn wait(&mut self, tracker: &Tracker, milestone: &str, count: u64) -> Result<(), Failure> {
+        let deadline_ns = run::now_ns().saturating_add(self.timeout_ns);
+        loop {
+            self.process_scrapes()?;
+            let remaining_ms = ms(deadline_ns.saturating_sub(run::now_ns()));
+            match tracker.wait(milestone, count, remaining_ms.min(WAIT_SLICE_MS)) {
+                Err(failure) if failure.code == "timeout" && remaining_ms > WAIT_SLICE_MS => {}
+                Err(failure) if failure.code == "timeout" => return Ok(()),
+                result => return result,
+            }
+        }
+    }
+
+    fn process_scrapes(&mut self) -> Result<(), Failure> {
+        self.scraper
+            .as_mut()
+            .map_or(Ok(()), Scraper::process_replies)
+    }
+
+    /// Reports the latencies and the throughput of a stage, and adds a problem for the objects that timed out.
+    pub(crate) fn report(&mut self, stage: &Stage, observed: &Observed) -> StageResult {
+        let (verb, goal) = (stage.write.verb(), stage.write.goal());
+        let (reached, late): (Vec<_>, Vec<_>) = observed
+            .objects
+            .iter()
+            .partition(|object| object.stamp().is_some());
+        if !late.is_empty() {
+            self.problems.push(format!(
+                "{} of {} objects were not {goal} {} after the last {verb}: {}",
+                late.len(),
+                self.count,
+                kperf_text::time(self.timeout_ns),
+                most_frequent_state(stage, &late)
+            ));
+        }
+        let latencies_ns: Vec<u64> = reached
+            .iter()
+            .filter_map(|object| {
+                object
+                    .stamp()
+                    .filter(|stamp| stamp.exact)?
+                    .received_ns
+                    .checked_sub(object.sent_ns)
+            })
+            .collect();
+        if latencies_ns.len() < reached.len() {
+            let message = format!(
+                "{} of {} objects were {goal}, but have no latency because the watch was interrupted",
+                reached.len() - latencies_ns.len(),
+                self.count
+            );
+            if latencies_ns.is_empty() {
+                self.problems.push(message);
+            } else {
+                findings::warning("not-measured", &message);
+            }
+        }
+        self.report_latencies(stage.write, &latencies_ns);
+
+        let first_ns = observed.objects.iter().map(|object| object.sent_ns).min();
+        let last_ns = reached
+            .iter()
+            .filter_map(|object| Some(object.stamp()?.received_ns))
+            .max();
+        // With objects that timed out, the last event does not mark the end of the controller's work.
+        if let Some((first_ns, last_ns)) = first_ns
+            .zip(last_ns)
+            .filter(|(first, last)| first < last && late.is_empty())
+        {
+            let throughput = reached.len() as f64 * 1e9 / (last_ns - first_ns) as f64;
+            let labels = [self.labels(), vec![label("operation", verb)]].concat();
+            run::report_metric(
+                "reconcile_throughput",
+                throughput,
+                "objects-per-second",
+                &labels,
+            );
+        }
+        let total_seconds: f64 = latencies_ns.iter().map(|ns| *ns as f64 / 1e9).sum();
+        StageResult {
+            requests: observed.requests.clone(),
+            pending: observed.pending,
+            mean_seconds: (!latencies_ns.is_empty())
+                .then(|| total_seconds / latencies_ns.len() as f64),
+        }
+    }
+
+    pub(crate) fn report_latencies(&self, write: Write, latencies_ns: &[u64]) {
+        let labels = self.labels();
+        let missing = (self.count as usize).saturating_sub(latencies_ns.len());
+        match write {
+            Write::Create => {
+                workload::report_latencies(CREATE_TO_READY, &labels, latencies_ns, missing)
+            }
+            Write::Update => {
+                workload::report_latencies(UPDATE_TO_RECONCILED, &labels, latencies_ns, missing)
+            }
+            Write::Delete => {
+                workload::report_latencies(DELETE_TO_GONE, &labels, latencies_ns, missing)
+            }
+        }
+    }
+}
+
+/// Describes the state in which most of the objects are, with the name of one of them.
+fn most_frequent_state(stage: &Stage, objects: &[&WrittenObject]) -> String {
+    let mut by_state: BTreeMap<String, Vec<&str>> = BTreeMap::new();
+    for object in objects {
+        let values = object.tracked.captures.iter().skip(stage.captures.len());
+        let fields = stage
+            .state_fields
+            .iter()
+            .zip(values)
+            .filter(|(_, value)| !value.is_empty());
+        let fields: Vec<String> = fields
+            .map(|((name, _), value)| format!("{name} {value}"))
+            .collect();
+        by_state
+            .entry(fields.join(", "))
+            .or_default()
+            .push(&object.tracked.name);
+    }
+    let (state, names) = by_state
+        .into_iter()
+        .max_by_key(|(_, names)| names.len())
+        .unwrap_or_default();
+    let name = names.first().copied().unwrap_or_default();
+    match (stage.state_fields.first(), state.is_empty()) {
+        (Some((field, _)), true) if stage.write != Write::Delete => format!(
+            "{name} has no {field}; check that the controller is running and watches the objects' namespace"
+        ),
+        (_, true) => format!("{name} still exists"),
+        (_, false) => format!("{name} has {}", kperf_text::one_line(&state, 400)),
+    }
+}

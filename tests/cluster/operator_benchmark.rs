@@ -1,0 +1,132 @@
+//! The operator benchmark against the Deployment controller of kube-controller-manager.
+
+use std::{fs, time::SystemTime};
+
+use kperf_control_plane::{Component, ControlPlane, Options};
+use kperf_tests::{kperf, repo_root, report_assertions::distribution};
+use serde_json::Value;
+
+const POLICY: &str = "
+apiVersion: audit.k8s.io/v1
+kind: Policy
+omitStages: [RequestReceived]
+rules:
+- level: RequestResponse
+  verbs: [create, update, patch, delete]
+  resources: [{group: apps, resources: [deployments, deployments/status]}]
+";
+const COUNT: u32 = 10;
+/// The mean time that the audit log does not cover: the way to the server, and the delivery of the watch event. It is
+/// below the 0.9 s that measuring from the first request instead of each object's own would add.
+const MAX_UNLOGGED_SECONDS: f64 = 0.5;
+
+fn timestamp(event: &Value, key: &str) -> SystemTime {
+    humantime::parse_rfc3339(event[key].as_str().unwrap()).unwrap()
+}
+
+/// Returns the mean time from the request with this verb to the start, and to the end, of the first request whose
+/// response satisfies `is_done`.
+fn audited_seconds(events: &[Value], verb: &str, is_done: impl Fn(&Value) -> bool) -> [f64; 2] {
+    let mut means = [0.0; 2];
+    for index in 0..COUNT {
+        let name = format!("web-{index}");
+        let mut events = events.iter().filter(|event| {
+            event["objectRef"]["name"] == *name
+                && event["responseStatus"]["code"].as_u64() < Some(300)
+        });
+        let write = events.clone().find(|event| event["verb"] == verb).unwrap();
+        let done = events
+            .find(|event| is_done(&event["responseObject"]))
+            .unwrap();
+        let start = timestamp(write, "requestReceivedTimestamp");
+        for (mean, key) in means
+            .iter_mut()
+            .zip(["requestReceivedTimestamp", "stageTimestamp"])
+        {
+            let elapsed = timestamp(done, key)
+                .duration_since(start)
+                .unwrap_or_default();
+            *mean += elapsed.as_secs_f64() / f64::from(COUNT);
+        }
+    }
+    means
+}
+
+#[test]
+fn deployment_latencies_agree_with_the_audit_log() {
+    let kperf = kperf!();
+    let (policy, log) = (kperf.write("policy.yaml", POLICY), kperf.path("audit.log"));
+    let options = Options::api_server()
+        .with(Component::ControllerManager)
+        .api_server_flag(format!("--audit-policy-file={}", policy.display()))
+        .api_server_flag(format!("--audit-log-path={}", log.display()));
+    let Some(plane) = ControlPlane::start_or_skip(options).unwrap() else {
+        return;
+    };
+    let example =
+        fs::read_to_string(repo_root().join("examples/operators/deployment.yaml")).unwrap();
+    // The example's thresholds would assert speed.
+    kperf.write(
+        "operator.yaml",
+        example.split_once("thresholds:").unwrap().0,
+    );
+    let (kubeconfig, count) = (super::admin_kubeconfig(&plane), format!("count={COUNT}"));
+    let run = [
+        "run",
+        "operator.yaml",
+        "--kubeconfig",
+        &kubeconfig,
+        "--namespace",
+        "default",
+    ];
+    let flags = [
+        "--set",
+        &count,
+        "--set",
+        "rate=5",
+        "--output",
+        "json=r.json",
+    ];
+    kperf.run(&[run, flags].concat()).assert_exit_code(0);
+
+    let report = kperf.json("r.json");
+    let log = fs::read_to_string(log).unwrap();
+    let mut events: Vec<Value> = log
+        .lines()
+        .filter_map(|line| serde_json::from_str(line).ok())
+        .collect();
+    events.sort_by_key(|event| timestamp(event, "requestReceivedTimestamp"));
+    let is_available = |object: &Value| {
+        let mut conditions = object["status"]["conditions"]
+            .as_array()
+            .into_iter()
+            .flatten();
+        conditions
+            .any(|condition| condition["type"] == "Available" && condition["status"] == "True")
+    };
+    let is_reconciled = |object: &Value| object["status"]["observedGeneration"] == 2;
+    let is_gone = |object: &Value| object["kind"] == "Status";
+    for (name, [earliest, latest]) in [
+        (
+            "create_to_ready",
+            audited_seconds(&events, "create", is_available),
+        ),
+        (
+            "update_to_reconciled",
+            audited_seconds(&events, "patch", is_reconciled),
+        ),
+        (
+            "delete_to_gone",
+            audited_seconds(&events, "delete", is_gone),
+        ),
+    ] {
+        let times = &distribution(&report, name)["times"];
+        assert_eq!(times["count"], COUNT, "{name}");
+        let measured = times["mean_ns"].as_f64().unwrap() / 1e9;
+        eprintln!("{name}: measured {measured:.4} s, audit log {earliest:.4} s to {latest:.4} s");
+        assert!(
+            (earliest..latest + MAX_UNLOGGED_SECONDS).contains(&measured),
+            "{name}"
+        );
+    }
+}

@@ -1,0 +1,383 @@
+//! Operator benchmarks against a controller with known delays and metrics.
+
+use std::fs;
+
+use kperf_control_plane::Client;
+use kperf_tests::{
+    Kperf, ProcessOutput, SimServer, kperf, repo_root,
+    report_assertions::{assert_matches_schema, distribution, finding, metric},
+    widget_controller::{self as planted, Behaviour, WidgetController},
+};
+use serde_json::{Value, json};
+
+const COUNT: u64 = 6;
+const DISTRIBUTIONS: [&str; 3] = ["create_to_ready", "update_to_reconciled", "delete_to_gone"];
+
+fn example() -> Value {
+    let text = fs::read_to_string(repo_root().join("examples/operators/custom-resource.yaml"));
+    let mut file = yaml::documents(&text.unwrap()).unwrap().remove(0);
+    (file["count"], file["rate"]) = (json!(COUNT), json!(50));
+    // Thresholds on latencies would assert speed.
+    file["thresholds"] = json!([]);
+    file
+}
+
+/// A simulator with the Widget CRD, and the example file without its setup and metrics.
+struct Testbed {
+    kperf: Kperf,
+    sim: SimServer,
+    file: Value,
+}
+
+impl Testbed {
+    fn new() -> Self {
+        let kperf = kperf!();
+        let sim = kperf.start_sim(&["--audit-log", "audit.log"]);
+        let mut file = example();
+        let setup = file.as_object_mut().unwrap().remove("setup").unwrap();
+        file.as_object_mut().unwrap().remove("metrics");
+        let client = Client::from_kubeconfig(&sim.kubeconfig).unwrap();
+        let path = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+        let created = client.post(path, &setup[0]["manifest"]).unwrap();
+        created.error_for_status().unwrap();
+        Self { kperf, sim, file }
+    }
+
+    fn start_controller(&self, behaviour: Behaviour) -> WidgetController {
+        WidgetController::start(&self.sim.kubeconfig, behaviour)
+    }
+
+    #[track_caller]
+    fn run(&self, command: &str, flags: &[&str], exit_code: i32) -> (ProcessOutput, Value) {
+        self.kperf.write("operator.yaml", &self.file.to_string());
+        let args = [
+            command,
+            "operator.yaml",
+            "--kubeconfig",
+            self.sim.kubeconfig(),
+            "--output",
+            "json=r.json",
+        ];
+        let output = self.kperf.run(&[&args[..], flags].concat());
+        (
+            output.assert_exit_code(exit_code),
+            self.kperf.json("r.json"),
+        )
+    }
+}
+
+#[track_caller]
+fn assert_all_delayed(report: &Value, count: u64) {
+    for name in DISTRIBUTIONS {
+        let distribution = distribution(report, name);
+        assert_eq!(distribution["times"]["count"], count, "{distribution}");
+        let min_ns = distribution["times"]["min_ns"].as_u64().unwrap();
+        assert!(
+            u128::from(min_ns) >= planted::DELAY.as_nanos(),
+            "{distribution}"
+        );
+    }
+}
+
+#[track_caller]
+fn assert_all_missing(report: &Value, name: &str, reasons: &[&str]) {
+    let distribution = distribution(report, name);
+    assert_eq!(distribution["missing"], COUNT, "{distribution}");
+    assert_eq!(distribution["times"]["count"], 0, "{distribution}");
+    let findings = report["findings"].as_array().unwrap().iter();
+    let problems = findings.filter(|finding| finding["code"] == "objects-missing");
+    let messages: Vec<&str> = problems
+        .filter_map(|finding| finding["message"].as_str())
+        .collect();
+    let has_reasons = |message: &&str| reasons.iter().all(|reason| message.contains(reason));
+    assert!(messages.iter().any(has_reasons), "{messages:?}");
+}
+
+#[test]
+fn example_measures_the_planted_delay_and_metrics() {
+    let kperf = kperf!();
+    let sim = kperf.start_sim(&[]);
+    let mut testbed = Testbed {
+        kperf,
+        sim,
+        file: example(),
+    };
+    let controller = testbed.start_controller(Behaviour::GenerationInStatus);
+    testbed.file["metrics"]["url"] = json!(controller.metrics_url());
+    testbed.file["metrics"]["interval"] = json!("100ms");
+    testbed.file["thresholds"] = json!([
+        "create_to_ready min >= 50ms",
+        "controller_peak_memory < 512MiB"
+    ]);
+    let (output, report) = testbed.run("run", &["--output", "html=r.html"], 0);
+
+    assert_matches_schema(&report);
+    assert_all_delayed(&report, COUNT);
+    let reconciles = 3.0 * COUNT as f64;
+    for (name, expected) in [
+        (
+            "controller_cpu",
+            reconciles * planted::CPU_SECONDS_PER_RECONCILE,
+        ),
+        (
+            "controller_cpu_per_object",
+            3.0 * planted::CPU_SECONDS_PER_RECONCILE,
+        ),
+        ("controller_peak_memory", planted::PEAK_MEMORY_BYTES as f64),
+        (
+            "controller_peak_queue_depth",
+            planted::PEAK_QUEUE_DEPTH as f64,
+        ),
+        (
+            "controller_queue_wait",
+            planted::QUEUE_SECONDS_PER_RECONCILE,
+        ),
+        ("controller_reconciles", reconciles),
+        ("controller_reconcile_errors", COUNT as f64),
+        (
+            "controller_requests_per_object",
+            3.0 * planted::REQUESTS_PER_RECONCILE as f64,
+        ),
+    ] {
+        assert_eq!(metric(&report, name, &[]), Some(expected), "{name}");
+    }
+    assert_eq!(metric(&report, "controller_queue_retries", &[]), None);
+    let warning = finding(&report, "controller-metrics").unwrap();
+    assert!(warning.contains("workqueue_retries_total"), "{warning}");
+    for operation in ["create", "update", "delete"] {
+        let throughput = metric(&report, "reconcile_throughput", &[("operation", operation)]);
+        let max = COUNT as f64 / planted::DELAY.as_secs_f64();
+        assert!(
+            throughput > Some(0.0) && throughput <= Some(max),
+            "{operation}: {throughput:?}"
+        );
+    }
+
+    let headers = controller.scrapes().concat().join("\n").to_lowercase();
+    assert!(
+        headers.contains("user-agent") && !headers.contains("authorization"),
+        "{headers}"
+    );
+    for name in ["update_to_reconciled", "controller_requests_per_object"] {
+        assert!(output.stdout.contains(name), "{}", output.stdout);
+    }
+    let html = fs::read_to_string(testbed.kperf.path("r.html")).unwrap();
+    assert!(html.contains("Update to reconciled") && html.contains("Controller memory"));
+    testbed
+        .kperf
+        .assert_no_leftovers(testbed.sim.kubeconfig(), report["run_id"].as_str());
+}
+
+#[test]
+fn finds_observed_generation_in_a_condition_of_an_existing_namespace() {
+    let mut testbed = Testbed::new();
+    let _controller = testbed.start_controller(Behaviour::GenerationInCondition);
+    let manifest = testbed
+        .file
+        .as_object_mut()
+        .unwrap()
+        .remove("manifest")
+        .unwrap();
+    testbed.kperf.write("widget.yaml", &manifest.to_string());
+    testbed.file["file"] = json!("widget.yaml");
+    let (_, report) = testbed.run("run", &["--namespace", "default"], 0);
+    assert_all_delayed(&report, COUNT);
+    let log = fs::read_to_string(testbed.kperf.path("audit.log")).unwrap();
+    assert!(log.contains("/namespaces/default/widgets/widget-5"));
+}
+
+#[test]
+fn fails_without_a_controller() {
+    let testbed = Testbed::new();
+    let (_, report) = testbed.run("run", &["--set", "timeout=300ms"], 3);
+    assert_all_missing(
+        &report,
+        "create_to_ready",
+        &["6 of 6 objects were not ready", "has no condition Ready"],
+    );
+    assert_eq!(
+        distribution(&report, "update_to_reconciled")["missing"],
+        COUNT
+    );
+    assert_eq!(
+        metric(&report, "reconcile_throughput", &[("operation", "create")]),
+        None
+    );
+}
+
+#[test]
+fn timeout_names_the_reason_of_the_condition() {
+    let testbed = Testbed::new();
+    let _controller = testbed.start_controller(Behaviour::NeverReady);
+    let (_, report) = testbed.run("run", &["--set", "timeout=4s"], 3);
+    assert_all_missing(&report, "create_to_ready", &["NoCapacity"]);
+}
+
+#[test]
+fn timeout_names_stale_generations_and_finalizers() {
+    let testbed = Testbed::new();
+    let _controller = testbed.start_controller(Behaviour::OnlyCreates);
+    let (_, report) = testbed.run("run", &["--set", "timeout=4s", "--keep"], 3);
+    assert_all_missing(
+        &report,
+        "update_to_reconciled",
+        &["observedGeneration 1, generation 2"],
+    );
+    assert_all_missing(&report, "delete_to_gone", &[planted::FINALIZER]);
+}
+
+#[test]
+fn update_without_a_new_generation_has_no_latency() {
+    let mut testbed = Testbed::new();
+    let _controller = testbed.start_controller(Behaviour::GenerationInStatus);
+    testbed.file["ready"] = json!({"field": "/status/phase", "equals": "Running"});
+    testbed.file["update"] = json!({"spec": {"size": 1}});
+    let (_, report) = testbed.run("run", &[], 3);
+    assert_eq!(
+        distribution(&report, "create_to_ready")["times"]["count"],
+        COUNT
+    );
+    assert_all_missing(
+        &report,
+        "update_to_reconciled",
+        &["metadata.generation of 6 of 6"],
+    );
+}
+
+#[test]
+fn scrapes_a_service_through_the_api_proxy_before_creating_objects() {
+    let mut testbed = Testbed::new();
+    testbed.file["metrics"] = json!({"service": "system/metrics:8080"});
+    // The simulator has no proxy.
+    let (output, _) = testbed.run("run", &[], 5);
+    assert!(output.text().contains("cannot scrape"), "{}", output.text());
+    let log = fs::read_to_string(testbed.kperf.path("audit.log")).unwrap();
+    assert!(log.contains("/api/v1/namespaces/system/services/metrics:8080/proxy/metrics"));
+    assert!(!log.contains("widget-0"));
+}
+
+#[test]
+fn search_evaluates_the_file_thresholds_in_each_step() {
+    let mut testbed = Testbed::new();
+    let _controller = testbed.start_controller(Behaviour::GenerationInStatus);
+    testbed.file["thresholds"] = json!(["update_to_reconciled p50 < 40ms"]);
+    // The first step runs whatever the timeout.
+    let (_, report) = testbed.run(
+        "search",
+        &["--from", "20", "--step", "1s", "--timeout", "1s"],
+        3,
+    );
+    assert_all_delayed(&report, 20);
+    let step = [("step", "20/s"), ("result", "fail")];
+    assert_eq!(metric(&report, "search_step", &step), Some(20.0));
+    let message = finding(&report, "benchmark/failed").unwrap();
+    assert!(
+        message.contains("`update_to_reconciled p50 < 40ms` failed"),
+        "{message}"
+    );
+}
+
+#[test]
+fn compare_knows_the_direction_of_each_metric() {
+    let mut testbed = Testbed::new();
+    let controller = testbed.start_controller(Behaviour::GenerationInStatus);
+    testbed.file["metrics"] = json!({"url": controller.metrics_url(), "controller": "widget"});
+    let (_, report) = testbed.run("run", &[], 0);
+    for (side, factor) in [("before", 1.0), ("after", 2.0)] {
+        for run in 0..5 {
+            let mut report = report.clone();
+            report["run_id"] = json!(format!("{side}{run}"));
+            for metric in report["metrics"].as_array_mut().unwrap() {
+                let name = metric["name"].as_str().unwrap();
+                if name.starts_with("controller_") || name == "reconcile_throughput" {
+                    let noise = 1.0 + f64::from(run) / 1000.0;
+                    metric["value"] = json!(metric["value"].as_f64().unwrap() * factor * noise);
+                }
+            }
+            testbed
+                .kperf
+                .write(&format!("{side}/{run}.json"), &report.to_string());
+        }
+    }
+    let output = testbed.kperf.run(&["compare", "before", "--", "after"]);
+    let output = output.assert_exit_code(3);
+    for (row, verdict) in [
+        ("controller: update throughput", "improvement"),
+        ("controller: an object cpu", "regression"),
+        ("controller: an object requests", "regression"),
+        ("controller: process memory", "regression"),
+        ("controller: queue wait mean", "regression"),
+    ] {
+        let mut lines = output.stdout.lines();
+        let is_row = |line: &str| line.contains(row) && line.to_lowercase().contains(verdict);
+        assert!(lines.any(is_row), "{row}: {}", output.stdout);
+    }
+}
+
+#[test]
+fn invalid_files_are_rejected_with_line_and_key_before_any_write() {
+    const VALID: &str = "\
+operator: test
+manifest: {apiVersion: example.com/v1, kind: Widget, metadata: {name: w-$index}}
+ready: {condition: Ready}
+timeout: 1s
+update: {spec: {size: 2}}
+metrics: {service: system/metrics:8080}
+setup: [{wait: 1s}]
+";
+    let Testbed { kperf, sim, .. } = Testbed::new();
+    let run = ["run", "o.yaml", "--kubeconfig", sim.kubeconfig()];
+    for (correct, mistake, line, key) in [
+        ("w-$index", "w", 2, "manifest"),
+        ("kind: Widget", "kind: Gadget", 2, "manifest"),
+        (
+            "condition: Ready",
+            "field: '/status/[type]'",
+            3,
+            "ready.field",
+        ),
+        ("timeout: 1s", "timeout: soon", 4, "timeout"),
+        ("size: 2", "size: $size", 5, "update"),
+        (
+            "service: system/metrics:8080",
+            "url: 'ftp://127.0.0.1/'",
+            6,
+            "metrics.url",
+        ),
+        ("wait: 1s", "file: none.yaml", 7, "setup[0].file"),
+    ] {
+        kperf.write("o.yaml", &VALID.replace(correct, mistake));
+        let text = kperf.run(&run).assert_exit_code(2).text();
+        assert!(
+            text.contains(&format!("o.yaml:{line}:")) && text.contains(&format!("{key}: ")),
+            "{text}"
+        );
+    }
+    let text = kperf
+        .run(&["validate", "o.yaml"])
+        .assert_exit_code(2)
+        .text();
+    assert!(text.contains("o.yaml:7:"), "{text}");
+
+    kperf.write("o.yaml", VALID);
+    let preview = kperf
+        .run(&[&run[..], &["--dry-run"]].concat())
+        .assert_exit_code(0);
+    assert!(
+        preview
+            .text()
+            .contains("creates 100 objects at 10 per second"),
+        "{}",
+        preview.text()
+    );
+    let log = fs::read_to_string(kperf.path("audit.log")).unwrap();
+    let is_write =
+        |line: &&str| line.contains(r#""verb":"create""#) && !line.contains("accessreviews");
+    // The only write is the test's own CRD.
+    assert!(
+        log.lines()
+            .filter(is_write)
+            .all(|line| line.contains("customresourcedefinitions")),
+        "{log}"
+    );
+}

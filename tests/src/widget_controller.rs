@@ -1,0 +1,210 @@
+//! A controller for the Widget of `examples/operators/custom-resource.yaml`, with known delays and metrics. It shares no
+//! code with kperf-host.
+
+use std::{
+    collections::HashSet,
+    io::{self, BufRead as _, BufReader, Write as _},
+    net::TcpStream,
+    path::Path,
+    sync::{
+        Arc, Mutex, Weak,
+        atomic::{AtomicU64, Ordering::SeqCst},
+    },
+    thread,
+    time::Duration,
+};
+
+use kperf_control_plane::Client;
+use serde_json::{Value, json};
+
+use crate::fault_injection::tcp_server::TcpServer;
+
+/// How long the controller waits before it reacts to a create, an update or a delete.
+pub const DELAY: Duration = Duration::from_millis(50);
+/// What each reconcile adds to the counters. A create also counts as one error.
+pub const CPU_SECONDS_PER_RECONCILE: f64 = 0.25;
+pub const QUEUE_SECONDS_PER_RECONCILE: f64 = 0.125;
+pub const REQUESTS_PER_RECONCILE: u64 = 2;
+/// The gauges have these values in the second scrape, and lower values in all others.
+pub const PEAK_MEMORY_BYTES: u64 = 96 << 20;
+pub const PEAK_QUEUE_DEPTH: u64 = 7;
+pub const FINALIZER: &str = "example.com/cleanup";
+
+const API: &str = "/apis/example.com/v1";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Behaviour {
+    /// Writes `observedGeneration` into the status.
+    GenerationInStatus,
+    /// Writes `observedGeneration` into the condition `Ready`.
+    GenerationInCondition,
+    /// Sets `Ready` to `False`, with the reason `NoCapacity`.
+    NeverReady,
+    /// Makes objects ready, but reacts neither to updates nor to deletes.
+    OnlyCreates,
+}
+
+/// Reconciles all Widgets until it is dropped. The CRD may be created later.
+pub struct WidgetController {
+    state: Arc<State>,
+    metrics_server: TcpServer,
+}
+
+struct State {
+    client: Client,
+    behaviour: Behaviour,
+    reconciles: AtomicU64,
+    creates: AtomicU64,
+    /// The header lines of each scrape.
+    scrapes: Mutex<Vec<Vec<String>>>,
+}
+
+impl WidgetController {
+    #[must_use]
+    pub fn start(kubeconfig: &Path, behaviour: Behaviour) -> Self {
+        let state = Arc::new(State {
+            client: Client::from_kubeconfig(kubeconfig).unwrap(),
+            behaviour,
+            reconciles: AtomicU64::new(0),
+            creates: AtomicU64::new(0),
+            scrapes: Mutex::default(),
+        });
+        let weak = Arc::downgrade(&state);
+        thread::spawn(move || watch(&weak));
+        let served = Arc::clone(&state);
+        let metrics_server =
+            TcpServer::start(move |stream, _| served.serve_metrics(&stream)).unwrap();
+        Self {
+            state,
+            metrics_server,
+        }
+    }
+
+    #[must_use]
+    pub fn metrics_url(&self) -> String {
+        format!("http://127.0.0.1:{}/metrics", self.metrics_server.port())
+    }
+
+    /// Returns the header lines of each scrape so far.
+    #[must_use]
+    pub fn scrapes(&self) -> Vec<Vec<String>> {
+        self.state.scrapes.lock().unwrap().clone()
+    }
+}
+
+fn watch(state: &Weak<State>) {
+    let mut handled = HashSet::new();
+    let path = format!("{API}/widgets?watch=true");
+    while let Some(response) = state.upgrade().map(|state| {
+        state
+            .client
+            .open("GET", &path, &[], None, Duration::from_secs(300))
+    }) {
+        let Some(response) = response.ok().filter(|response| response.status == 200) else {
+            thread::sleep(DELAY);
+            continue;
+        };
+        for line in BufReader::new(response.body).lines().map_while(Result::ok) {
+            let event: Value = serde_json::from_str(&line).unwrap_or_default();
+            let metadata = event["object"]["metadata"].clone();
+            let change = json!([
+                metadata["uid"],
+                metadata["generation"],
+                metadata["deletionTimestamp"]
+            ]);
+            if (event["type"] == "ADDED" || event["type"] == "MODIFIED")
+                && handled.insert(change.to_string())
+                && let Some(state) = state.upgrade()
+            {
+                thread::spawn(move || state.reconcile(&metadata));
+            }
+        }
+    }
+}
+
+impl State {
+    fn reconcile(&self, metadata: &Value) -> anyhow::Result<()> {
+        let text = |key: &str| metadata[key].as_str().unwrap_or_default();
+        let path = format!(
+            "{API}/namespaces/{}/widgets/{}",
+            text("namespace"),
+            text("name")
+        );
+        let is_deleted = metadata["deletionTimestamp"].is_string();
+        let is_new = metadata["generation"] == 1 && !is_deleted;
+        if self.behaviour == Behaviour::OnlyCreates && !is_new {
+            return Ok(());
+        }
+        thread::sleep(DELAY);
+        self.reconciles.fetch_add(1, SeqCst);
+        self.creates.fetch_add(u64::from(is_new), SeqCst);
+        if is_deleted {
+            self.client
+                .merge_patch(&path, &json!({"metadata": {"finalizers": null}}))?;
+            return Ok(());
+        }
+        if is_new {
+            self.client
+                .merge_patch(&path, &json!({"metadata": {"finalizers": [FINALIZER]}}))?;
+        }
+        let generation = &metadata["generation"];
+        let status = match self.behaviour {
+            Behaviour::NeverReady => {
+                json!({"conditions": [{"type": "Ready", "status": "False", "reason": "NoCapacity"}]})
+            }
+            Behaviour::GenerationInCondition => {
+                json!({"conditions": [{"type": "Ready", "status": "True", "observedGeneration": generation}]})
+            }
+            Behaviour::GenerationInStatus | Behaviour::OnlyCreates => json!({
+                "phase": "Running",
+                "observedGeneration": generation,
+                "conditions": [{"type": "Ready", "status": "True"}],
+            }),
+        };
+        self.client
+            .merge_patch(&format!("{path}/status"), &json!({"status": status}))?;
+        Ok(())
+    }
+
+    /// No counter starts at 0, and a controller named `other` has series too.
+    fn serve_metrics(&self, mut stream: &TcpStream) -> io::Result<()> {
+        let lines = BufReader::new(stream).lines().map_while(Result::ok);
+        let head: Vec<String> = lines.take_while(|line| !line.is_empty()).collect();
+        let mut scrapes = self.scrapes.lock().unwrap();
+        scrapes.push(head);
+        let (memory, depth) = match scrapes.len() {
+            2 => (PEAK_MEMORY_BYTES, PEAK_QUEUE_DEPTH),
+            _ => (1 << 20, 0),
+        };
+        let reconciles = 1000 + self.reconciles.load(SeqCst);
+        let errors = 10 + self.creates.load(SeqCst);
+        let cpu = reconciles as f64 * CPU_SECONDS_PER_RECONCILE;
+        let wait = reconciles as f64 * QUEUE_SECONDS_PER_RECONCILE;
+        let (successes, other_requests) = (
+            reconciles - errors,
+            reconciles * (REQUESTS_PER_RECONCILE - 1),
+        );
+        let body = format!(
+            r#"# TYPE process_cpu_seconds_total counter
+process_cpu_seconds_total {cpu}
+process_resident_memory_bytes {memory}
+process_start_time_seconds 1.7e+09
+workqueue_depth{{controller="widget",name="widget"}} {depth}
+workqueue_depth{{controller="other",name="other"}} 500
+workqueue_queue_duration_seconds_sum{{controller="widget",name="widget"}} {wait}
+workqueue_queue_duration_seconds_count{{controller="widget",name="widget"}} {reconciles}
+controller_runtime_reconcile_total{{controller="widget",result="success"}} {successes}
+controller_runtime_reconcile_total{{controller="widget",result="error"}} {errors}
+controller_runtime_reconcile_errors_total{{controller="widget"}} {errors}
+controller_runtime_reconcile_errors_total{{controller="other"}} {reconciles}
+rest_client_requests_total{{code="200",method="GET"}} {reconciles}
+rest_client_requests_total{{code="200",method="PATCH"}} {other_requests}
+"#
+        );
+        let length = body.len();
+        write!(
+            stream,
+            "HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: {length}\r\n\r\n{body}"
+        )
+    }
+}
