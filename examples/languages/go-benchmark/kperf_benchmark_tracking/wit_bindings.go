@@ -2,7 +2,7 @@
 //
 // This code was generated from the following packages:
 //     kperf:core@0.1.0
-//     kperf:benchmark@0.1.4
+//     kperf:benchmark@0.1.5
 //     kperf:workload@0.1.1
 //     kperf:report@0.1.0
 //     kperf:tool@0.1.0
@@ -117,7 +117,25 @@ type Tracked struct {
 	Captures []string
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.4 [resource-drop]tracker
+// A successful request that changed an object. Since 0.1.5.
+type WriteTiming struct {
+	// When the first attempt was sent, in nanoseconds from the start of the run.
+	SentNs uint64
+	// When the response arrived, on the same clock.
+	AnsweredNs uint64
+	// `metadata.generation` in the response; 0 = none.
+	Generation uint64
+}
+
+// The requests that changed an object after the run created it. Since 0.1.5.
+type ObjectWrites struct {
+	// The latest update, patch or apply.
+	Updated witTypes.Option[WriteTiming]
+	// The first deletion by name.
+	Deleted witTypes.Option[WriteTiming]
+}
+
+//go:wasmimport kperf:benchmark/tracking@0.1.5 [resource-drop]tracker
 func resourceDropTracker(handle int32)
 
 // A watch that recovers from expiry, broken connections and server restarts.
@@ -183,7 +201,7 @@ type Latency struct {
 	MeanNs float64
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.4 [static]tracker.start
+//go:wasmimport kperf:benchmark/tracking@0.1.5 [static]tracker.start
 func wasm_import_static_tracker_start(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32, arg6 uintptr, arg7 uint32, arg8 uintptr, arg9 uint32, arg10 uintptr, arg11 uint32, arg12 uintptr, arg13 uint32, arg14 uintptr, arg15 uint32, arg16 uintptr)
 
 func TrackerStart(options TrackerOptions) witTypes.Result[*Tracker, kperf_core_vocabulary.Failure] {
@@ -287,7 +305,7 @@ func TrackerStart(options TrackerOptions) witTypes.Result[*Tracker, kperf_core_v
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.4 [method]tracker.counts
+//go:wasmimport kperf:benchmark/tracking@0.1.5 [method]tracker.counts
 func wasm_import_method_tracker_counts(arg0 int32, arg1 uintptr)
 
 func (self *Tracker) Counts() TrackerCounts {
@@ -309,7 +327,7 @@ func (self *Tracker) Counts() TrackerCounts {
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.4 [method]tracker.wait
+//go:wasmimport kperf:benchmark/tracking@0.1.5 [method]tracker.wait
 func wasm_import_method_tracker_wait(arg0 int32, arg1 uintptr, arg2 uint32, arg3 int64, arg4 int64, arg5 uintptr)
 
 func (self *Tracker) Wait(milestone string, count uint64, timeoutMs uint64) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -346,7 +364,7 @@ func (self *Tracker) Wait(milestone string, count uint64, timeoutMs uint64) witT
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.4 [method]tracker.objects
+//go:wasmimport kperf:benchmark/tracking@0.1.5 [method]tracker.objects
 func wasm_import_method_tracker_objects(arg0 int32, arg1 int64, arg2 uintptr)
 
 func (self *Tracker) Objects(offset uint64) []Tracked {
@@ -384,7 +402,50 @@ func (self *Tracker) Objects(offset uint64) []Tracked {
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.4 [method]tracker.report-latency
+//go:wasmimport kperf:benchmark/tracking@0.1.5 [method]tracker.writes
+func wasm_import_method_tracker_writes(arg0 int32, arg1 int64, arg2 uintptr)
+
+func (self *Tracker) Writes(offset uint64) []ObjectWrites {
+	pinner := &runtime.Pinner{}
+	defer pinner.Unpin()
+
+	returnArea := uintptr(witRuntime.Allocate(pinner, (2 * 4), 4))
+	wasm_import_method_tracker_writes((self).Handle(), int64(offset), returnArea)
+	result := make([]ObjectWrites, 0, *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 4)))
+	for index := 0; index < int(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 4))); index++ {
+		base := unsafe.Add(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 0)))), index*64)
+		var option witTypes.Option[WriteTiming]
+		switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0))) {
+		case 0:
+
+			option = witTypes.None[WriteTiming]()
+		case 1:
+
+			option = witTypes.Some[WriteTiming](WriteTiming{SentNs: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(base), 8))), AnsweredNs: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(base), 16))), Generation: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(base), 24)))})
+		default:
+			panic("unreachable")
+		}
+		var option0 witTypes.Option[WriteTiming]
+		switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 32))) {
+		case 0:
+
+			option0 = witTypes.None[WriteTiming]()
+		case 1:
+
+			option0 = witTypes.Some[WriteTiming](WriteTiming{SentNs: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(base), 40))), AnsweredNs: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(base), 48))), Generation: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(base), 56)))})
+		default:
+			panic("unreachable")
+		}
+
+		result = append(result, ObjectWrites{Updated: option, Deleted: option0})
+	}
+
+	result1 := result
+	return result1
+
+}
+
+//go:wasmimport kperf:benchmark/tracking@0.1.5 [method]tracker.report-latency
 func wasm_import_method_tracker_report_latency(arg0 int32, arg1 uintptr, arg2 uint32, arg3 uintptr, arg4 uint32, arg5 uintptr, arg6 uint32, arg7 uintptr, arg8 uint32, arg9 uintptr, arg10 uint32, arg11 uintptr)
 
 func (self *Tracker) ReportLatency(name string, labels []kperf_core_vocabulary.Label, from string, to string, clock string) witTypes.Result[Latency, kperf_core_vocabulary.Failure] {
@@ -443,7 +504,7 @@ func (self *Tracker) ReportLatency(name string, labels []kperf_core_vocabulary.L
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.4 [method]tracker.report-objects
+//go:wasmimport kperf:benchmark/tracking@0.1.5 [method]tracker.report-objects
 func wasm_import_method_tracker_report_objects(arg0 int32)
 
 func (self *Tracker) ReportObjects() {
@@ -452,7 +513,7 @@ func (self *Tracker) ReportObjects() {
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.4 [method]tracker.stop
+//go:wasmimport kperf:benchmark/tracking@0.1.5 [method]tracker.stop
 func wasm_import_method_tracker_stop(arg0 int32)
 
 func (self *Tracker) Stop() {
