@@ -44,6 +44,11 @@ fn load_profile_page_is_current() {
             "request",
             input_keys_in_order(&profile_schema::request(), &request_keys()),
         ),
+        (
+            "single-request",
+            input_keys(&profile_schema::single_request()),
+        ),
+        ("step", input_keys(&profile_schema::step())),
         ("kinds", kinds.collect()),
         ("watch", input_keys(&PLUGINS["watch"].schema)),
         ("kubelets", input_keys(&PLUGINS["kubelets"].schema)),

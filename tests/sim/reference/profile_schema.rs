@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use kperf_host::input::profile::{
     ContentType, GROUP_KEYS, MAX_AUTO_CLIENTS, MAX_CLIENTS, MAX_CONNS, MAX_REPORT_PARTS,
     MAX_RUNNERS, MAX_SETUP_COUNT, MAX_SETUP_PAYLOAD_BYTES, MAX_STAGES, PROFILE_KEYS, REQUEST_KINDS,
-    RequestKind, SETUP_KEYS, SPEC_KEYS, STAGE_KEYS, request_keys,
+    REQUEST_PLUGIN, RequestKind, SETUP_KEYS, SPEC_KEYS, STAGE_KEYS, WORKFLOW_KEYS, request_keys,
 };
 use serde_json::{Map, Value, json};
 
@@ -22,7 +22,7 @@ pub(super) fn reference(definition: &str) -> Value {
 
 /// Returns whether the load profile's page has a heading for the definition.
 pub(super) fn defines(name: &str) -> bool {
-    ["profile", "spec", "request"].contains(&name)
+    ["profile", "spec", "request", "single-request", "step"].contains(&name)
         || REQUEST_KINDS.iter().any(|kind| kind.key == name)
 }
 
@@ -182,10 +182,29 @@ pub(super) fn request() -> Value {
     let generators: Vec<&str> = builtin_plugins::of_kind("generator")
         .map(|plugin| plugin.name)
         .collect();
+    let status = json!({
+        "type": ["integer", "string"], "minimum": 200, "maximum": 599, "pattern": "^[2-5]([0-9]{2}|[xX]{2})$",
+    });
     let mut properties = json!({
         "shares": {
-            "type": "integer", "minimum": 0, "default": 0,
-            "description": "Relative weight in the mix. An entry with 0 shares is never sent.",
+            "type": "integer", "minimum": 0,
+            "description": "Relative weight in the mix. Defaults to 1 with `request` or `steps`, and otherwise to 0. An entry with 0 shares is never sent.",
+        },
+        "name": {
+            "type": "string", "minLength": 1,
+            "description": "Name of the series, or of the workflow, in the report and in thresholds. A generator with several series reports them as `NAME/SERIES`.",
+        },
+        "expect": {
+            "anyOf": [status, {"type": "array", "items": status, "minItems": 1}],
+            "description": "The HTTP statuses that count as successes, such as `404` or `[2xx, 409]`. Defaults to `2xx`. With `steps`, it applies to the steps that have no `expect`.",
+        },
+        "request": {
+            "$ref": "#/definitions/single-request",
+            "description": "Any request: a method and a path, or a verb and a manifest.",
+        },
+        "steps": {
+            "type": "array", "items": reference("step"), "minItems": 1,
+            "description": "A workflow: requests that one client sends in order. Rate and `total` count whole workflows.",
         },
         "plugin": {
             "type": "string", "examples": generators,
@@ -201,10 +220,16 @@ pub(super) fn request() -> Value {
         properties[kind.key] = reference(kind.key);
         properties[kind.key]["description"] = json!(PLUGINS[kind.plugin].summary);
     }
+    for key in WORKFLOW_KEYS {
+        properties[key] = PLUGINS[REQUEST_PLUGIN].schema["properties"][key].clone();
+    }
     let mut schema = mapping(&request_keys(), &[], properties);
-    let selectors = REQUEST_KINDS.iter().map(|kind| kind.key).chain(["plugin"]);
+    let selectors = REQUEST_KINDS
+        .iter()
+        .map(|kind| kind.key)
+        .chain(["request", "steps", "plugin"]);
     schema["oneOf"] = selectors.map(|key| json!({"required": [key]})).collect();
-    schema["dependencies"] = json!({"config": ["plugin"], "sha256": ["plugin"]});
+    schema["dependencies"] = json!({"config": ["plugin"], "sha256": ["plugin"], "variables": ["steps"], "payload": ["steps"]});
     let config_rule = |name: &&str| {
         json!({
             "if": {"required": ["plugin"], "properties": {"plugin": {"const": name}}},
@@ -260,6 +285,21 @@ pub(super) fn request_kind(kind: &RequestKind) -> Value {
     schema
 }
 
+/// The value of an entry's `request`.
+pub(super) fn single_request() -> Value {
+    let mut schema = plugin_config(REQUEST_PLUGIN);
+    schema["properties"]
+        .as_object_mut()
+        .unwrap()
+        .remove("steps");
+    schema
+}
+
+/// An item of an entry's `steps`.
+pub(super) fn step() -> Value {
+    PLUGINS[REQUEST_PLUGIN].schema["properties"]["steps"]["items"].clone()
+}
+
 /// The definitions to which a spec refers, directly or indirectly.
 pub(super) fn request_definitions() -> Map<String, Value> {
     let kinds = REQUEST_KINDS
@@ -273,7 +313,11 @@ pub(super) fn request_definitions() -> Map<String, Value> {
     });
     kinds
         .chain(generators)
-        .chain([("request".to_owned(), request())])
+        .chain([
+            ("request".to_owned(), request()),
+            ("single-request".to_owned(), single_request()),
+            ("step".to_owned(), step()),
+        ])
         .collect()
 }
 

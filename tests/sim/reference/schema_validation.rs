@@ -134,6 +134,11 @@ specs:
       - {shares: 1, staleList: {version: v1, resource: pods, seletor: a=b}}
       - {shares: 2, plugin: watch, config: {version: v1, resource: nodes, holdSeconds: 2s}}
       - {shares: 1, postDel: {version: v1, resource: pods, namespace: a, deleteRatio: 10%}}
+      - {shares: 1, name: missing, expect: [404, 2xx], plugin: stale_get}
+      - request: {name: version, method: GET, path: /version, expect: 200}
+      - name: poll
+        variables: {probe: readyz}
+        steps: [{name: first, path: /$probe}, {think: 10ms}, {name: second, path: /livez}]
 ";
 
 const RUNNER_GROUP: &str = "\
@@ -207,6 +212,9 @@ fn profile_schema_and_parser_reject_the_same_mistakes() {
         ("seletor", "labelSelektor"),
         ("resource: pods, s", "s"),
         ("holdSeconds", "holdSecond"),
+        ("2xx", "7xx"),
+        ("method:", "methd:"),
+        ("think:", "thinks:"),
         ("shares: 1,", "shares: 1, plugin: watch,"),
         ("shares: 1,", "shares: 1, config: {},"),
     ];
