@@ -144,7 +144,9 @@ impl LiveView {
             dashboard.draw();
             return;
         }
-        let mut text = format!("{rate:>9.0}/s");
+        // The planned rate counts iterations, so this rate does too.
+        let iteration_rate = started as f64 / interval.length.as_secs_f64().max(1e-9);
+        let mut text = format!("{iteration_rate:>9.0}/s");
         if let Pacing::Staged(stages) = &phase.pacing {
             let planned =
                 stages.count_by(self.elapsed) - stages.count_by(self.elapsed - interval.length);
@@ -169,7 +171,7 @@ impl LiveView {
         if !interval.workflows.is_empty() {
             let sum = |count: fn(&Series) -> u64| interval.workflows.iter().map(count).sum::<u64>();
             text.push_str(&format!(
-                "  workflows: {} ok",
+                "  {rate:.0} req/s  workflows: {} ok",
                 sum(|workflow| workflow.succeeded)
             ));
             if let failed @ 1.. = sum(|workflow| workflow.failed) {

@@ -26,6 +26,7 @@ fn dashboard_shows_progress_errors_and_messages() {
             start: SystemTime::UNIX_EPOCH,
             length: Duration::from_secs(1),
             series: vec![series.clone()],
+            workflows: Vec::new(),
             counters: Counters::new(),
             in_flight: 0,
         };
