@@ -1,0 +1,70 @@
+//! Conditions on captured variables.
+
+use kperf_sdk::generator::prelude::*;
+
+use crate::{
+    body::compile_json,
+    config::{CheckConfig, invalid, nest},
+    json_slices::{children, to_text},
+    pattern::{Iteration, Pattern},
+    scope::Scope,
+};
+
+pub(crate) struct Check {
+    pub(crate) slot: usize,
+    condition: Condition,
+}
+
+enum Condition {
+    Exists(bool),
+    Equals(Pattern),
+    NotEquals(Pattern),
+    Contains(Pattern),
+}
+
+impl Check {
+    /// Compiles the conditions on the variable `name`. The key of a failure is relative to `config`.
+    pub(crate) fn compile(name: &str, config: &CheckConfig, scope: &Scope) -> Result<Vec<Self>, Failure> {
+        let slot = scope.slot(name).ok_or_else(|| {
+            invalid("", format!("`{name}` is not in the `capture` of this step or of an earlier step"))
+        })?;
+        let operand = |key: &str, value: &Option<Value>| {
+            let pattern = value.as_ref().map(|value| compile_json(value, scope));
+            pattern.transpose().map_err(|failure| nest(key, &failure))
+        };
+        let conditions = [
+            config.exists.map(Condition::Exists),
+            operand("equals", &config.equals)?.map(Condition::Equals),
+            operand("notEquals", &config.not_equals)?.map(Condition::NotEquals),
+            operand("contains", &config.contains)?.map(Condition::Contains),
+        ];
+        let checks: Vec<Self> = conditions.into_iter().flatten().map(|condition| Self { slot, condition }).collect();
+        if checks.is_empty() {
+            return Err(invalid("", "expected `equals`, `notEquals`, `contains` or `exists` with a value"));
+        }
+        Ok(checks)
+    }
+
+    /// A condition does not hold if its operand uses a missing variable.
+    pub(crate) fn holds(&self, iteration: &Iteration<'_>, buffer: &mut Vec<u8>) -> bool {
+        let actual = iteration.get(self.slot).ok();
+        let operand = match &self.condition {
+            Condition::Exists(expected) => return actual.is_some() == *expected,
+            Condition::Equals(operand) | Condition::NotEquals(operand) | Condition::Contains(operand) => operand,
+        };
+        buffer.clear();
+        if operand.render(iteration, buffer).is_err() {
+            return false;
+        }
+        let expected = to_text(buffer);
+        let equals = |json: &[u8]| to_text(json) == expected;
+        match (&self.condition, actual) {
+            (Condition::NotEquals(_), actual) => !actual.is_some_and(equals),
+            (Condition::Contains(_), Some(list @ [b'[', ..])) => children(list).any(equals),
+            (Condition::Contains(_), Some(json)) => {
+                expected.is_empty() || to_text(json).windows(expected.len()).any(|window| *window == *expected)
+            }
+            (_, actual) => actual.is_some_and(equals),
+        }
+    }
+}

@@ -1,0 +1,121 @@
+//! The key `set`: changes fields while a captured object is copied into a request.
+
+use serde_json::Value;
+
+use crate::{
+    json_slices::{children, to_text},
+    pattern::{CaptureError, Iteration, Pattern},
+};
+
+/// Limits the recursion.
+const MAX_DEPTH: usize = 64;
+
+/// The change of one JSON value.
+pub(crate) enum Edit {
+    Replace(Pattern),
+    /// Changes members of an object, which is created if necessary, or elements of an array.
+    Children(Vec<ChildEdit>),
+}
+
+pub(crate) struct ChildEdit {
+    /// A key, an index, or `-` for a new last element.
+    token: String,
+    /// The token as a JSON string.
+    key: String,
+    index: Option<usize>,
+    edit: Edit,
+}
+
+/// Splits an RFC 6901 pointer into its unescaped tokens.
+pub(crate) fn parse_pointer(pointer: &str) -> Option<Vec<String>> {
+    let mut escapes = pointer.split('~').skip(1);
+    let is_valid = (pointer.is_empty() || pointer.starts_with('/'))
+        && escapes.all(|rest| rest.starts_with(['0', '1']));
+    let tokens = pointer.split('/').skip(1);
+    is_valid.then(|| tokens.map(|token| token.replace("~1", "/").replace("~0", "~")).collect())
+}
+
+impl Edit {
+    pub(crate) fn insert(&mut self, tokens: &[String], value: Pattern) -> Result<(), &'static str> {
+        if tokens.len() > MAX_DEPTH {
+            return Err("the pointer has more than 64 segments");
+        }
+        match (&mut *self, tokens.split_first()) {
+            (Self::Children(edits), None) if edits.is_empty() => {
+                *self = Self::Replace(value);
+                Ok(())
+            }
+            (Self::Children(edits), Some((token, rest))) => {
+                if let Some(child) = edits.iter_mut().find(|child| child.token == *token) {
+                    return child.edit.insert(rest, value);
+                }
+                let mut edit = Self::Children(Vec::new());
+                edit.insert(rest, value)?;
+                edits.push(ChildEdit {
+                    token: token.clone(),
+                    key: Value::from(token.as_str()).to_string(),
+                    index: token.parse().ok(),
+                    edit,
+                });
+                Ok(())
+            }
+            _ => Err("another pointer in `set` refers to a parent or child of this field"),
+        }
+    }
+
+    /// Appends the changed `json`, which is a part of the captured variable in `slot`.
+    pub(crate) fn render(
+        &self,
+        json: &[u8],
+        slot: usize,
+        iteration: &Iteration<'_>,
+        out: &mut Vec<u8>,
+    ) -> Result<(), CaptureError> {
+        let edits = match self {
+            Self::Replace(value) => return value.render(iteration, out),
+            Self::Children(edits) => edits,
+        };
+        let is_array = match json {
+            [b'[', ..] => true,
+            [b'{', ..] => false,
+            b"null" => edits.iter().any(|child| child.token == "-"),
+            _ => return Err(CaptureError::Invalid(slot)),
+        };
+        let json = if json == b"null" { &[] } else { json };
+        let mut pending: Vec<&ChildEdit> = edits.iter().collect();
+        let mut children = children(json);
+        let mut length = 0;
+        out.push(if is_array { b'[' } else { b'{' });
+        while let Some(mut value) = children.next() {
+            let position = if is_array {
+                pending.iter().position(|child| child.index == Some(length))
+            } else {
+                let key = value;
+                out.extend_from_slice(key);
+                out.push(b':');
+                value = children.next().unwrap_or_default();
+                let key = to_text(key);
+                pending.iter().position(|child| *child.token.as_bytes() == *key)
+            };
+            match position.map(|position| pending.remove(position)) {
+                Some(child) => child.edit.render(value, slot, iteration, out)?,
+                None => out.extend_from_slice(value),
+            }
+            out.push(b',');
+            length += 1;
+        }
+        for child in pending {
+            if !is_array {
+                out.extend_from_slice(child.key.as_bytes());
+                out.push(b':');
+            } else if child.token != "-" {
+                return Err(CaptureError::Invalid(slot));
+            }
+            child.edit.render(b"null", slot, iteration, out)?;
+            out.push(b',');
+        }
+        out.pop_if(|last| *last == b',');
+        out.push(if is_array { b']' } else { b'}' });
+        Ok(())
+    }
+}

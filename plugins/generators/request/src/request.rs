@@ -1,0 +1,202 @@
+//! Compiles one request to a template and patterns, and renders it.
+
+use std::collections::BTreeMap;
+
+use kperf_sdk::generator::prelude::*;
+
+use crate::{
+    body::{Body, Document},
+    config::{PatchType, RequestConfig, Verb, invalid, validate_name},
+    endpoint::Endpoint,
+    headers::{Headers, scalar_text},
+    pattern::{CaptureError, Iteration, Pattern},
+    scope::Scope,
+    statuses,
+};
+
+/// Leaves room for the name of a workflow within the host's limit for the name of a series.
+const MAX_DEFAULT_NAME_BYTES: usize = 800;
+
+/// The parts of a request that differ between iterations. All other parts are in its template.
+pub(crate) struct Request {
+    pub(crate) template: TemplateId,
+    path: Option<Pattern>,
+    body: Option<Body>,
+    headers: Vec<(String, Pattern)>,
+    /// See [`Endpoint::object`].
+    pub(crate) object: Option<Value>,
+}
+
+/// Reused for every request. A request is rendered here first, so that it is never added to a batch in part.
+#[derive(Default)]
+pub(crate) struct Buffers {
+    pub(crate) text: Vec<u8>,
+    /// The end of each header value in `text`.
+    header_ends: Vec<usize>,
+}
+
+impl Request {
+    /// `set` is that of a step. `declare` completes the template and adds it.
+    pub(crate) fn compile(
+        config: &RequestConfig,
+        set: Option<&BTreeMap<String, Value>>,
+        scope: &Scope,
+        declare: impl FnOnce(Template) -> TemplateId,
+    ) -> Result<Self, Failure> {
+        let mut headers = Headers::compile(&config.headers, scope)?;
+        let content_type = headers.constant.get("content-type");
+        let is_json = content_type.is_none_or(|content_type| content_type.contains("json"));
+        let mut endpoint = Endpoint::resolve(config, is_json, scope)?;
+        validate_options(config, &endpoint)?;
+        push_query(config, &mut endpoint)?;
+        let Endpoint { method, url, body, object } = endpoint;
+        if body.is_some() {
+            let content_type = headers.constant.entry("content-type".to_owned());
+            content_type.or_insert_with(|| default_content_type(config, &method).to_owned());
+        }
+        let body = compile_body(body, set, &method, is_json, scope)?;
+        let (path, display_path) = url.finish()?;
+        let name = match &config.name {
+            Some(name) => validate_name(name).map(|()| name.clone())?,
+            None if display_path.len() + method.len() > MAX_DEFAULT_NAME_BYTES => {
+                return Err(invalid("", "the path is too long to name the request; set `name`"));
+            }
+            None => format!("{method} {display_path}"),
+        };
+        let mut template = Template::new(name, method, path.to_placeholder_text());
+        for (name, value) in headers.constant {
+            template = template.header(name, value);
+        }
+        if let Some(body) = body.as_ref().and_then(Body::as_constant) {
+            template = template.body(body);
+        }
+        if let Some(expect) = &config.expect {
+            template = template.expect(statuses::parse_expect(expect)?);
+        }
+        Ok(Self {
+            template: declare(template),
+            path: Some(path).filter(|path| path.as_constant().is_none()),
+            body: body.filter(|body| body.as_constant().is_none()),
+            headers: headers.variable,
+            object,
+        })
+    }
+
+    pub(crate) fn is_constant(&self) -> bool {
+        self.path.is_none() && self.body.is_none() && self.headers.is_empty()
+    }
+
+    /// Adds the request of an iteration to `batch`. On an error, `batch` is unchanged.
+    pub(crate) fn add_to(
+        &self,
+        batch: &mut Batch,
+        tag: u64,
+        iteration: &Iteration<'_>,
+        buffers: &mut Buffers,
+    ) -> Result<(), CaptureError> {
+        let Buffers { text, header_ends } = buffers;
+        text.clear();
+        header_ends.clear();
+        if let Some(path) = &self.path {
+            path.render(iteration, text)?;
+        }
+        let path_end = text.len();
+        if let Some(body) = &self.body {
+            body.render(iteration, text)?;
+        }
+        let mut start = text.len();
+        for (_, value) in &self.headers {
+            value.render(iteration, text)?;
+            header_ends.push(text.len());
+        }
+        let part = |start: usize, end: usize| text.get(start..end).unwrap_or_default();
+        let request = batch.request(self.template).tag(tag);
+        let mut request = request.path(part(0, path_end)).body(part(path_end, start));
+        for ((name, _), &end) in self.headers.iter().zip(header_ends.iter()) {
+            request = request.header(name, part(start, end));
+            start = end;
+        }
+        Ok(())
+    }
+}
+
+/// Rejects keys that would have no effect on this request.
+fn validate_options(config: &RequestConfig, endpoint: &Endpoint<'_>) -> Result<(), Failure> {
+    let method = endpoint.method.as_str();
+    let is_apply = config.verb == Some(Verb::Apply);
+    let is_write = matches!(method, "POST" | "PUT" | "PATCH");
+    if config.patch_type.is_some() && (method != "PATCH" || is_apply) {
+        return Err(invalid("patchType", "requires `verb: patch` or `method: PATCH`"));
+    }
+    if config.force && !is_apply {
+        return Err(invalid("force", "requires `verb: apply`"));
+    }
+    if config.field_manager.is_some() && !is_write {
+        return Err(invalid("fieldManager", "requires a request that creates or changes an object"));
+    }
+    if config.dry_run && method == "DELETE" && endpoint.body.is_some() {
+        let message = "the API server ignores the query of a deletion that has a body; set `dryRun: [All]` in `body`";
+        return Err(invalid("dryRun", message));
+    }
+    if config.dry_run && !is_write && method != "DELETE" {
+        return Err(invalid("dryRun", "requires a request that creates, changes or deletes an object"));
+    }
+    Ok(())
+}
+
+fn push_query(config: &RequestConfig, endpoint: &mut Endpoint<'_>) -> Result<(), Failure> {
+    for (name, value) in &config.query {
+        let key = format!("query.{name}");
+        let pushed = endpoint.url.push_parameter(name, &scalar_text(&key, value)?);
+        pushed.map_err(|message| invalid(&key, message))?;
+    }
+    let needs_manager = config.verb == Some(Verb::Apply) && !config.query.contains_key("fieldManager");
+    let options = [
+        ("dryRun", config.dry_run.then_some("All")),
+        ("fieldManager", config.field_manager.as_deref().or(needs_manager.then_some("kperf-host"))),
+        ("force", config.force.then_some("true")),
+    ];
+    for (name, value) in options {
+        let Some(value) = value else { continue };
+        if config.query.contains_key(name) {
+            return Err(invalid(name, "is also set in `query`; remove one of them"));
+        }
+        endpoint.url.push_parameter(name, value).map_err(|message| invalid(name, message))?;
+    }
+    Ok(())
+}
+
+fn default_content_type(config: &RequestConfig, method: &str) -> &'static str {
+    match config.patch_type {
+        _ if config.verb == Some(Verb::Apply) => "application/apply-patch+yaml",
+        _ if method != "PATCH" => "application/json",
+        None | Some(PatchType::Merge) => "application/merge-patch+json",
+        Some(PatchType::Json) => "application/json-patch+json",
+        Some(PatchType::StrategicMerge) => "application/strategic-merge-patch+json",
+    }
+}
+
+fn compile_body(
+    document: Option<Document>,
+    set: Option<&BTreeMap<String, Value>>,
+    method: &str,
+    is_json: bool,
+    scope: &Scope,
+) -> Result<Option<Body>, Failure> {
+    if let Some(set) = set.filter(|set| !set.is_empty()) {
+        let slot = document.and_then(|document| scope.single_capture(&document.value));
+        let message = "requires a captured object as `manifest` or `body`, such as `manifest: $object`";
+        return Body::edited(slot.ok_or_else(|| invalid("set", message))?, set, scope).map(Some);
+    }
+    let Some(mut document) = document else {
+        return Ok(None);
+    };
+    if is_json {
+        document.parse_json_text();
+    }
+    // Labelling an update or an apply could adopt an existing object, which cleanup would then delete.
+    if method == "POST" {
+        document.add_run_label();
+    }
+    Body::compile(&document, is_json, scope).map(Some)
+}

@@ -1,0 +1,211 @@
+//! Resolves the variables in a string.
+
+use kperf_sdk::generator::prelude::*;
+use kperf_variables::{
+    BuiltIn, MAX_PADDING_BYTES, Reference, Token, derive_seed, to_text, tokens, undefined,
+};
+use serde_json::Map;
+
+use crate::{config::invalid, pattern::Generated};
+
+/// The variables that a request can use.
+pub(crate) struct Scope {
+    variables: Map<String, Value>,
+    /// The variables that the steps so far capture. The index of a variable is its slot in an iteration.
+    pub(crate) captured: Vec<CapturedVariable>,
+    pub(crate) run: String,
+    pub(crate) namespace: Option<String>,
+    payload_bytes: usize,
+}
+
+pub(crate) struct CapturedVariable {
+    pub(crate) name: String,
+    /// If the variable is the whole response of a `verb`: the manifest that identifies the object.
+    pub(crate) manifest: Option<Value>,
+}
+
+/// A part of a string whose variables are resolved.
+pub(crate) enum Piece {
+    /// Text as the user wrote it.
+    Literal(String),
+    /// The value of a variable that never changes.
+    Constant(String),
+    Generated(Generated),
+    /// The slot of a captured variable.
+    Captured(usize),
+}
+
+/// Where a string is written: `None` in a request, or in the value of the variable with this name.
+pub(crate) type Origin<'a> = Option<&'a str>;
+
+impl Scope {
+    pub(crate) fn new(
+        context: &OpenContext,
+        variables: Map<String, Value>,
+        payload: u64,
+    ) -> Result<Self, Failure> {
+        if payload > MAX_PADDING_BYTES as u64 {
+            let message = format!("must be at most {MAX_PADDING_BYTES} bytes (3 MiB)");
+            return Err(invalid("payload", message));
+        }
+        let run = context.label("owner-run").or(context.label("run-id"));
+        // The run's namespace may be unknown until the run starts.
+        let placeholder = context.label("preflight").map(|_| "default");
+        let scope = Self {
+            variables,
+            captured: Vec::new(),
+            run: run.unwrap_or("run").to_owned(),
+            namespace: context.label("namespace").or(placeholder).map(str::to_owned),
+            payload_bytes: payload as usize,
+        };
+        for (name, value) in &scope.variables {
+            validate_variable_name(name)
+                .and_then(|()| scope.resolve(&to_text(value.clone()), Some(name)))
+                .map_err(|message| invalid(&format!("variables.{name}"), message))?;
+        }
+        Ok(scope)
+    }
+
+    /// Defines a captured variable, or redefines one of an earlier step, and returns its slot.
+    pub(crate) fn capture(&mut self, name: &str, manifest: Option<Value>) -> Result<usize, String> {
+        validate_variable_name(name)?;
+        if self.variables.contains_key(name) {
+            return Err(format!("`{name}` is already defined in `variables`; choose another name"));
+        }
+        let slot = self.slot(name).unwrap_or(self.captured.len());
+        match self.captured.get_mut(slot) {
+            Some(variable) => variable.manifest = manifest,
+            None => self.captured.push(CapturedVariable {
+                name: name.to_owned(),
+                manifest,
+            }),
+        }
+        Ok(slot)
+    }
+
+    pub(crate) fn slot(&self, name: &str) -> Option<usize> {
+        self.captured.iter().position(|variable| variable.name == name)
+    }
+
+    pub(crate) fn tokens<'a>(&self, text: &'a str) -> Vec<Token<'a>> {
+        tokens(text, |name| self.variables.contains_key(name) || self.slot(name).is_some())
+    }
+
+    /// Returns the variable of which `text` consists.
+    pub(crate) fn single_reference<'a>(&self, text: &'a str) -> Option<Reference<'a>> {
+        match self.tokens(text).as_slice() {
+            [Token::Variable(reference)] => Some(*reference),
+            _ => None,
+        }
+    }
+
+    /// Returns the slot of the captured variable of which `value` consists.
+    pub(crate) fn single_capture(&self, value: &Value) -> Option<usize> {
+        self.slot(self.single_reference(value.as_str()?)?.name)
+    }
+
+    /// Returns the value of one of the user's `variables`.
+    pub(crate) fn variable(&self, name: &str) -> Option<&Value> {
+        self.variables.get(name)
+    }
+
+    pub(crate) fn resolve(&self, text: &str, origin: Origin<'_>) -> Result<Vec<Piece>, String> {
+        self.resolve_with(text, origin, Err)
+    }
+
+    /// Keys such as `$patch` have a meaning in Kubernetes, so an undefined name in a key is literal text.
+    pub(crate) fn resolve_key(&self, key: &str, origin: Origin<'_>) -> Vec<Piece> {
+        self.resolve_with(key, origin, |_| Ok(())).unwrap_or_default()
+    }
+
+    fn resolve_with(
+        &self,
+        text: &str,
+        origin: Origin<'_>,
+        on_error: impl Fn(String) -> Result<(), String>,
+    ) -> Result<Vec<Piece>, String> {
+        let mut pieces = Vec::new();
+        // Equal strings have equal random values, so that a name in a path matches the name in a body.
+        let mut position = derive_seed(derive_seed(0, origin.unwrap_or_default()), text);
+        for token in self.tokens(text) {
+            position = position.wrapping_add(1);
+            match token {
+                Token::Text(text) if origin.is_some() => pieces.push(Piece::Constant(text.into())),
+                Token::Text(text) => pieces.push(Piece::Literal(text.into())),
+                Token::Variable(reference) => match self.lookup(&reference, origin, position) {
+                    Ok(resolved) => pieces.extend(resolved),
+                    Err(message) => {
+                        on_error(message)?;
+                        pieces.push(Piece::Literal(reference.source.into()));
+                    }
+                },
+            }
+        }
+        Ok(pieces)
+    }
+
+    fn lookup(
+        &self,
+        reference: &Reference<'_>,
+        origin: Origin<'_>,
+        position: u64,
+    ) -> Result<Vec<Piece>, String> {
+        let name = reference.name;
+        if let Some(slot) = self.slot(name).filter(|_| origin.is_none()) {
+            return Ok(vec![Piece::Captured(slot)]);
+        }
+        let piece = match BuiltIn::parse(reference, &self.variables)? {
+            Some(BuiltIn::Index) => Piece::Generated(Generated::Index),
+            Some(BuiltIn::Unique) => Piece::Generated(Generated::Unique),
+            Some(BuiltIn::Random { min, count }) => Piece::Generated(Generated::Random {
+                min,
+                count,
+                position,
+            }),
+            Some(BuiltIn::Payload) => Piece::Constant("x".repeat(self.payload_bytes)),
+            Some(BuiltIn::Padding(bytes)) => Piece::Constant("x".repeat(bytes)),
+            None if name == "run" => Piece::Constant(self.run.clone()),
+            None if name == "namespace" => Piece::Constant(self.namespace.clone().ok_or(
+                "`$namespace` has no value, because this run has no namespace; pass `--namespace NAME`",
+            )?),
+            None if name.is_empty() => return Err(undefined(name)),
+            None if origin.is_some() => {
+                return Err(format!(
+                    "the value of a variable can use only built-in variables, and `{name}` is not one; \
+                     write `$$` for a dollar sign"
+                ));
+            }
+            None => {
+                let value = self.variables.get(name).ok_or_else(|| {
+                    format!(
+                        "undefined variable `{name}`; add it to `variables`, `capture` it in an earlier step, \
+                         or write `$$` for a dollar sign"
+                    )
+                })?;
+                return self.resolve(&to_text(value.clone()), Some(name));
+            }
+        };
+        Ok(vec![piece])
+    }
+
+    /// Formats `text` for the name of a series, with a placeholder such as `:index` for each variable.
+    pub(crate) fn with_placeholders(&self, text: &str) -> String {
+        let tokens = self.tokens(text).into_iter();
+        tokens
+            .map(|token| match token {
+                Token::Text(text) => text.replace(char::is_control, " "),
+                Token::Variable(reference) => format!(":{}", reference.name),
+            })
+            .collect()
+    }
+}
+
+fn validate_variable_name(name: &str) -> Result<(), String> {
+    if name.is_empty() || !name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_') {
+        return Err("the name of a variable consists of letters, digits and `_`".to_owned());
+    }
+    if matches!(name, "index" | "namespace" | "payload" | "run") {
+        return Err(format!("`${name}` is a built-in variable; choose another name"));
+    }
+    Ok(())
+}

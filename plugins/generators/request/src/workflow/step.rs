@@ -1,0 +1,159 @@
+//! Compiles one request of a workflow, with its captures, checks and retries.
+
+use std::{ops::RangeInclusive, time::Duration};
+
+use kperf_formats::go_duration;
+use kperf_sdk::generator::prelude::*;
+
+use crate::{
+    check::Check,
+    config::{RetryConfig, StepConfig, invalid, nest},
+    field_edits::parse_pointer,
+    headers::is_header_name,
+    request::Request,
+    scope::Scope,
+    statuses,
+};
+
+/// The host's limit per template.
+const MAX_CAPTURES: usize = 16;
+const MAX_PAUSE: Duration = Duration::from_secs(3600);
+
+pub(super) struct Step {
+    /// The name without that of the workflow.
+    pub(super) name: String,
+    pub(super) request: Request,
+    /// The slot of each value that the template captures.
+    pub(super) slots: Vec<usize>,
+    pub(super) checks: Vec<Check>,
+    pub(super) retry: Option<Retry>,
+    /// The pause before the following step.
+    pub(super) think: Duration,
+}
+
+pub(super) struct Retry {
+    statuses: Vec<RangeInclusive<u16>>,
+    pub(super) on_check: bool,
+    /// The index of the step at which to resume.
+    pub(super) from: usize,
+    pub(super) max: u32,
+    pub(super) delay: Duration,
+    /// The name of the generator's counter of these retries.
+    pub(super) counter: String,
+}
+
+impl Step {
+    /// Adds the step's captured variables to `scope`. The key of a failure is relative to the step.
+    pub(super) fn compile(
+        workflow: &str,
+        config: &StepConfig,
+        earlier: &[Step],
+        scope: &mut Scope,
+        templates: &mut Templates,
+    ) -> Result<Self, Failure> {
+        let selectors = parse_selectors(config)?;
+        let mut name = String::new();
+        let request = Request::compile(&config.request, Some(&config.set), scope, |mut template| {
+            name.clone_from(&template.series);
+            template.series = format!("{workflow}/{name}");
+            // Pointers cannot be looked up in the other formats that a profile's `contentType` can select.
+            let reads_body = selectors.iter().any(|selector| !selector.starts_with("header:"));
+            if reads_body && !template.headers.iter().any(|header| header.key == "accept") {
+                template = template.header("accept", "application/json");
+            }
+            template.capture = selectors;
+            templates.add(template.workflow(workflow))
+        })?;
+        if config.request.name.is_some() && earlier.iter().any(|step| step.name == name) {
+            return Err(invalid("name", format!("an earlier step is also named `{name}`")));
+        }
+        let mut slots = Vec::new();
+        for (variable, selector) in &config.capture {
+            let manifest = request.object.clone().filter(|_| selector.is_empty());
+            let slot = scope.capture(variable, manifest);
+            slots.push(slot.map_err(|message| invalid(&format!("capture.{variable}"), message))?);
+        }
+        let mut checks = Vec::new();
+        for (variable, check) in &config.check {
+            let compiled = Check::compile(variable, check, scope);
+            checks.extend(compiled.map_err(|failure| nest(&format!("check.{variable}"), &failure))?);
+        }
+        let retry = config.retry.as_ref().map(|retry| {
+            Retry::compile(retry, workflow, &name, earlier, !checks.is_empty())
+                .map_err(|failure| nest("retry", &failure))
+        });
+        Ok(Self {
+            retry: retry.transpose()?,
+            name,
+            request,
+            slots,
+            checks,
+            think: Duration::ZERO,
+        })
+    }
+}
+
+fn parse_selectors(config: &StepConfig) -> Result<Vec<String>, Failure> {
+    if config.capture.len() > MAX_CAPTURES {
+        return Err(invalid("capture", format!("a step can capture at most {MAX_CAPTURES} values")));
+    }
+    let parse = |(variable, selector): (&String, &String)| match selector.strip_prefix("header:") {
+        Some(name) if is_header_name(name) => Ok(selector.to_ascii_lowercase()),
+        None if parse_pointer(selector).is_some() => Ok(selector.clone()),
+        _ => Err(invalid(
+            &format!("capture.{variable}"),
+            "expected a JSON pointer such as `/metadata/name`, \"\" for the whole body, or `header:NAME`",
+        )),
+    };
+    config.capture.iter().map(parse).collect()
+}
+
+impl Retry {
+    fn compile(
+        config: &RetryConfig,
+        workflow: &str,
+        step: &str,
+        earlier: &[Step],
+        has_checks: bool,
+    ) -> Result<Self, Failure> {
+        let (mut statuses, mut on_check) = (Vec::new(), false);
+        for (key, item) in statuses::items("on", &config.on)? {
+            if item != "check" {
+                let message = "expected a status from 200 to 599, a class such as `5xx`, or `check`";
+                statuses.push(statuses::parse(item).ok_or_else(|| invalid(&key, message))?);
+            } else if has_checks {
+                on_check = true;
+            } else {
+                return Err(invalid(&key, "this step has no `check`"));
+            }
+        }
+        let names: Vec<&str> = earlier.iter().map(|step| step.name.as_str()).chain([step]).collect();
+        let from = config.from.as_deref().unwrap_or(step);
+        let from = names.iter().rposition(|name| *name == from).ok_or_else(|| {
+            let names = names.join("`, `");
+            invalid("from", format!("expected the name of this step or of an earlier step: `{names}`"))
+        })?;
+        if config.max == 0 {
+            return Err(invalid("max", "must be at least 1"));
+        }
+        let delay = config.delay.as_ref().map(|delay| parse_duration("delay", delay));
+        Ok(Self {
+            statuses,
+            on_check,
+            from,
+            max: config.max,
+            delay: delay.transpose()?.unwrap_or_default(),
+            counter: format!("{workflow}/{step} retries"),
+        })
+    }
+
+    pub(super) fn matches(&self, status: u32) -> bool {
+        u16::try_from(status).is_ok_and(|status| self.statuses.iter().any(|range| range.contains(&status)))
+    }
+}
+
+pub(super) fn parse_duration(key: &str, text: &str) -> Result<Duration, Failure> {
+    let nanoseconds = go_duration::parse(text).ok().and_then(|ns| u64::try_from(ns).ok());
+    let duration = nanoseconds.map(Duration::from_nanos).filter(|duration| *duration <= MAX_PAUSE);
+    duration.ok_or_else(|| invalid(key, "expected a duration of at most 1h, such as `100ms`"))
+}
