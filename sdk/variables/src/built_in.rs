@@ -72,12 +72,38 @@ impl BuiltIn {
             _ => return Ok(None),
         }))
     }
+
+    /// Formats a reference to this variable, in braces and with literal arguments.
+    pub(crate) fn to_reference(self, as_number: bool) -> String {
+        let name = match self {
+            Self::Index => "index".to_owned(),
+            Self::Unique => "unique".to_owned(),
+            Self::Random { min, count } => format!("random({min},{})", min + (count - 1)),
+            Self::Payload => "payload".to_owned(),
+            Self::Padding(bytes) => format!("padding({bytes})"),
+        };
+        let (open, close) = if as_number {
+            ("${{", "}}")
+        } else {
+            ("${", "}")
+        };
+        [open, &name, close].concat()
+    }
 }
 
 /// Derives an independent seed from `seed` and a name.
 pub fn derive_seed(seed: u64, name: &str) -> u64 {
     let mix = |state: u64, byte: u8| SplitMix64::new(state ^ u64::from(byte)).next_u64();
     name.bytes().fold(SplitMix64::new(seed).next_u64(), mix)
+}
+
+/// Returns the position from which the `$random` variables in `text` are numbered. `variable` is the name of the variable
+/// whose value `text` is, if any.
+///
+/// Equal strings therefore have equal values within an object or iteration: a selector matches its labels, and the name
+/// in a path matches the name in the body. Different variables are independent.
+pub fn first_position(variable: Option<&str>, text: &str) -> u64 {
+    derive_seed(derive_seed(0, variable.unwrap_or_default()), text)
 }
 
 /// Returns a number below `count` for the `$random` at `position` in the object or iteration `index`.

@@ -11,9 +11,10 @@
 //! [`Variables`] substitutes them in JSON values. A request generator compiles the [`tokens`] instead.
 
 mod built_in;
+mod generator_config;
 mod substitution;
 mod tokenizer;
 
-pub use built_in::{BuiltIn, MAX_PADDING_BYTES, derive_seed, random, unique};
+pub use built_in::{BuiltIn, MAX_PADDING_BYTES, derive_seed, first_position, random, unique};
 pub use substitution::{ObjectValues, Variables, to_text, undefined, used_in};
 pub use tokenizer::{Reference, Token, tokens};

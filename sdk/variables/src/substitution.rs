@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 
 use serde_json::{Map, Value};
 
-use crate::{BuiltIn, Reference, Token, derive_seed, random, tokens, unique};
+use crate::{BuiltIn, Reference, Token, derive_seed, first_position, random, tokens, unique};
 
 /// The user's variables, `$namespace` and `$run`.
 #[derive(Clone, Debug)]
 pub struct Variables {
-    values: Map<String, Value>,
+    pub(crate) values: Map<String, Value>,
     /// Makes `$unique` differ between runs with the same seed.
     run_seed: u64,
 }
@@ -26,10 +26,11 @@ pub struct ObjectValues {
 }
 
 /// One traversal of a value.
+#[derive(Clone)]
 struct Renderer<'a> {
     variables: &'a Variables,
     object: Option<ObjectValues>,
-    /// Counts the uses of `$random`, so that each use has its own value.
+    /// The position of the last `$random`; see [`first_position`].
     position: u64,
 }
 
@@ -55,7 +56,7 @@ impl Variables {
         renderer.render(value)
     }
 
-    fn tokens<'a>(&self, text: &'a str) -> Vec<Token<'a>> {
+    pub(crate) fn tokens<'a>(&self, text: &'a str) -> Vec<Token<'a>> {
         tokens(text, |name| self.values.contains_key(name))
     }
 }
@@ -63,13 +64,8 @@ impl Variables {
 impl Renderer<'_> {
     fn render(&mut self, value: &Value) -> Result<Value, String> {
         Ok(match value {
-            Value::String(text) => match self.variables.tokens(text).as_slice() {
-                [Token::Variable(reference)] => {
-                    let value = self.get(reference)?;
-                    let text = value.as_str().filter(|_| reference.as_number);
-                    let number = text.and_then(|text| text.parse::<u64>().ok());
-                    number.map_or(value, Value::from)
-                }
+            Value::String(text) => match self.start_string(text).as_slice() {
+                [Token::Variable(reference)] => reference.convert(self.get(reference)?),
                 tokens => join(tokens, |reference| self.get(reference))?.into(),
             },
             Value::Array(items) => items
@@ -81,7 +77,7 @@ impl Renderer<'_> {
                 .map(|(key, value)| {
                     // Keys such as `$patch` and `$ref` have a meaning in Kubernetes, so an undefined name in a key is
                     // not an error.
-                    let key = join(&self.variables.tokens(key), |reference| {
+                    let key = join(&self.start_string(key), |reference| {
                         Ok(self
                             .get(reference)
                             .unwrap_or_else(|_| reference.source.into()))
@@ -94,6 +90,11 @@ impl Renderer<'_> {
         })
     }
 
+    fn start_string<'a>(&mut self, text: &'a str) -> Vec<Token<'a>> {
+        self.position = first_position(None, text);
+        self.variables.tokens(text)
+    }
+
     fn get(&mut self, reference: &Reference<'_>) -> Result<Value, String> {
         let values = &self.variables.values;
         if let Some(built_in) = BuiltIn::parse(reference, values)? {
@@ -102,12 +103,7 @@ impl Renderer<'_> {
         }
         let name = reference.name;
         let value = values.get(name).ok_or_else(|| undefined(name))?;
-        // The position depends only on the name, so all uses of the variable in one object have the same value.
-        let mut renderer = Renderer {
-            position: derive_seed(0, name),
-            ..*self
-        };
-        Ok(renderer.expand(value))
+        Ok(self.clone().expand(name, value))
     }
 
     fn evaluate(&mut self, built_in: BuiltIn) -> Option<String> {
@@ -129,8 +125,9 @@ impl Renderer<'_> {
 
     /// The value of a variable may contain built-in variables, for example a name that is given with `--set`. Any other
     /// `$` in the value is literal.
-    fn expand(&mut self, value: &Value) -> Value {
+    fn expand(mut self, name: &str, value: &Value) -> Value {
         map_strings(value, &mut |text| {
+            self.position = first_position(Some(name), text);
             let variables = self.variables;
             let parts = variables.split_value(text).into_iter();
             parts
@@ -146,7 +143,7 @@ impl Renderer<'_> {
 impl Variables {
     /// Splits the value of a variable into literal text and built-in variables. Unlike elsewhere, `$$` is not an escape,
     /// and `$index` and `$payload` may be followed directly by a letter.
-    fn split_value<'a>(&self, text: &'a str) -> Vec<(&'a str, Option<BuiltIn>)> {
+    pub(crate) fn split_value<'a>(&self, text: &'a str) -> Vec<(&'a str, Option<BuiltIn>)> {
         let prefixes = [("$index", BuiltIn::Index), ("$payload", BuiltIn::Payload)];
         let mut parts = Vec::new();
         let mut rest = text;
@@ -171,7 +168,7 @@ impl Variables {
 }
 
 /// Applies `replace` to every string and key.
-fn map_strings(value: &Value, replace: &mut impl FnMut(&str) -> String) -> Value {
+pub(crate) fn map_strings(value: &Value, replace: &mut impl FnMut(&str) -> String) -> Value {
     match value {
         Value::String(text) => replace(text).into(),
         Value::Array(items) => items

@@ -1,5 +1,7 @@
 //! Splits a string into text and references to variables, in one pass, so that `$$` always yields a dollar sign.
 
+use serde_json::Value;
+
 /// A part of a string.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Token<'a> {
@@ -20,6 +22,15 @@ pub struct Reference<'a> {
     pub as_number: bool,
     /// The reference as written.
     pub source: &'a str,
+}
+
+impl Reference<'_> {
+    /// Returns the value of a string that consists of this reference, given the value of the variable.
+    pub(crate) fn convert(&self, value: Value) -> Value {
+        let text = value.as_str().filter(|_| self.as_number);
+        let number = text.and_then(|text| text.parse::<u64>().ok());
+        number.map_or(value, Value::from)
+    }
 }
 
 /// Splits `text`. Parentheses after `$random` and `$padding` are literal text if `is_defined` returns true for the name,

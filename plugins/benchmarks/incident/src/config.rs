@@ -6,6 +6,7 @@ use kperf_variables::Variables;
 use serde_json::Map;
 
 use crate::{
+    load_variables::substitute_entry,
     objects_config::{ObjectFields, Objects},
     slow_webhooks::WebhookConfig,
 };
@@ -171,7 +172,10 @@ impl Incident {
         let substitute_all = |key: &str, values: &[Value]| {
             let values = values.iter().enumerate().map(|(index, value)| {
                 let key = format!("{key}[{index}]");
-                substitute(&key, value).map(|value| (key, value))
+                match substitute_entry(&variables, value) {
+                    Ok(value) => Ok((key, value)),
+                    Err(message) => Err(Failure::invalid_config(key, message)),
+                }
             });
             values.collect::<Result<Vec<_>, _>>()
         };

@@ -21,6 +21,7 @@
 mod config;
 mod dry_run_preview;
 mod load_result;
+mod load_variables;
 mod objects_config;
 mod preflight;
 mod provision_objects;

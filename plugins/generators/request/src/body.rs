@@ -47,7 +47,8 @@ impl Document {
 
     /// Reads a YAML or JSON file or, without `is_structured`, a text file.
     pub(crate) fn read(name: &str, is_structured: bool) -> Result<Self, Failure> {
-        let file = kperf_sdk::data::File::open(name).map_err(|failure| invalid("file", failure.message))?;
+        let file = kperf_sdk::data::File::open(name)
+            .map_err(|failure| invalid("file", failure.message))?;
         let error = |message: String| invalid("file", format!("{name}: {message}"));
         let mut bytes = Vec::new();
         let read = file.take(MAX_BODY_BYTES as u64 + 1).read_to_end(&mut bytes);
@@ -100,7 +101,8 @@ impl Document {
     /// Treats text that is a JSON object or array and has variables like the same YAML value.
     pub(crate) fn parse_json_text(&mut self) {
         if let Some(text) = self.value.as_str().filter(|text| text.contains('$'))
-            && let Ok(value @ (Value::Object(_) | Value::Array(_))) = serde_json::from_str::<Value>(text)
+            && let Ok(value @ (Value::Object(_) | Value::Array(_))) =
+                serde_json::from_str::<Value>(text)
         {
             self.value = value;
         }
@@ -109,11 +111,19 @@ impl Document {
 
 impl Body {
     /// `is_json` determines how variables in a text body are escaped.
-    pub(crate) fn compile(document: &Document, is_json: bool, scope: &Scope) -> Result<Self, Failure> {
+    pub(crate) fn compile(
+        document: &Document,
+        is_json: bool,
+        scope: &Scope,
+    ) -> Result<Self, Failure> {
         let mut pattern = Pattern::default();
         let compiled = match &document.value {
             Value::String(text) if !is_json || scope.single_reference(text).is_none() => {
-                let encoding = if is_json { Encoding::JsonString } else { Encoding::Verbatim };
+                let encoding = if is_json {
+                    Encoding::JsonString
+                } else {
+                    Encoding::Verbatim
+                };
                 scope
                     .resolve(text, None)
                     .and_then(|pieces| pattern.push_pieces(&pieces, Encoding::Verbatim, encoding))
@@ -121,27 +131,42 @@ impl Body {
             }
             value => push_json(&mut pattern, value, scope, None),
         };
-        let is_secret = document.value.get("kind").is_some_and(|kind| kind == "Secret");
-        compiled.map_err(|failure| document.locate(&if is_secret { conceal(&failure) } else { failure }))?;
+        let is_secret = document
+            .value
+            .get("kind")
+            .is_some_and(|kind| kind == "Secret");
+        compiled.map_err(|failure| {
+            document.locate(&if is_secret {
+                conceal(&failure)
+            } else {
+                failure
+            })
+        })?;
         if pattern.constant_len() > MAX_BODY_BYTES {
             return Err(document.locate(&invalid("", TOO_LARGE)));
         }
         Ok(Self::Pattern(pattern))
     }
 
-    pub(crate) fn edited(slot: usize, set: &BTreeMap<String, Value>, scope: &Scope) -> Result<Self, Failure> {
+    pub(crate) fn edited(
+        slot: usize,
+        set: &BTreeMap<String, Value>,
+        scope: &Scope,
+    ) -> Result<Self, Failure> {
         let mut edit = Edit::Children(Vec::new());
         let mut bytes = 0;
         for (pointer, value) in set {
             let key = format!("set.{pointer}");
             let tokens = parse_pointer(pointer).filter(|tokens| !tokens.is_empty());
-            let tokens = tokens.ok_or_else(|| invalid(&key, "expected a JSON pointer such as `/spec/replicas`"))?;
+            let tokens = tokens
+                .ok_or_else(|| invalid(&key, "expected a JSON pointer such as `/spec/replicas`"))?;
             let pattern = compile_json(value, scope).map_err(|failure| nest(&key, &failure))?;
             bytes += pattern.constant_len();
             if bytes > MAX_BODY_BYTES {
                 return Err(invalid(&key, TOO_LARGE));
             }
-            edit.insert(&tokens, pattern).map_err(|message| invalid(&key, message))?;
+            edit.insert(&tokens, pattern)
+                .map_err(|message| invalid(&key, message))?;
         }
         Ok(Self::Edited(slot, edit))
     }
@@ -153,7 +178,11 @@ impl Body {
         }
     }
 
-    pub(crate) fn render(&self, iteration: &Iteration<'_>, out: &mut Vec<u8>) -> Result<(), CaptureError> {
+    pub(crate) fn render(
+        &self,
+        iteration: &Iteration<'_>,
+        out: &mut Vec<u8>,
+    ) -> Result<(), CaptureError> {
         match self {
             Self::Pattern(pattern) => pattern.render(iteration, out),
             Self::Edited(slot, edit) => edit.render(iteration.get(*slot)?, *slot, iteration, out),
@@ -168,14 +197,20 @@ pub(crate) fn compile_json(value: &Value, scope: &Scope) -> Result<Pattern, Fail
     Ok(pattern)
 }
 
-fn push_json(pattern: &mut Pattern, value: &Value, scope: &Scope, origin: Origin<'_>) -> Result<(), Failure> {
+fn push_json(
+    pattern: &mut Pattern,
+    value: &Value,
+    scope: &Scope,
+    origin: Origin<'_>,
+) -> Result<(), Failure> {
     match value {
         Value::String(text) => push_string(pattern, text, scope, origin)?,
         Value::Array(items) => {
             pattern.push_str("[");
             for (index, item) in items.iter().enumerate() {
                 pattern.push_str(if index == 0 { "" } else { "," });
-                push_json(pattern, item, scope, origin).map_err(|failure| nest(&format!("[{index}]"), &failure))?;
+                push_json(pattern, item, scope, origin)
+                    .map_err(|failure| nest(&format!("[{index}]"), &failure))?;
             }
             pattern.push_str("]");
         }
@@ -195,12 +230,22 @@ fn push_json(pattern: &mut Pattern, value: &Value, scope: &Scope, origin: Origin
 }
 
 /// A string that consists of a single variable takes the type of that variable's value.
-fn push_string(pattern: &mut Pattern, text: &str, scope: &Scope, origin: Origin<'_>) -> Result<(), Failure> {
-    let pieces = scope.resolve(text, origin).map_err(|message| invalid("", message))?;
+fn push_string(
+    pattern: &mut Pattern,
+    text: &str,
+    scope: &Scope,
+    origin: Origin<'_>,
+) -> Result<(), Failure> {
+    let pieces = scope
+        .resolve(text, origin)
+        .map_err(|message| invalid("", message))?;
     let Some(reference) = scope.single_reference(text) else {
         return push_quoted(pattern, &pieces);
     };
-    let is_integer = |text: &str| text.parse::<u64>().is_ok_and(|number| number.to_string() == text);
+    let is_integer = |text: &str| {
+        text.parse::<u64>()
+            .is_ok_and(|number| number.to_string() == text)
+    };
     let is_number = reference.as_number
         && match pieces.as_slice() {
             [Piece::Generated(generated)] => !matches!(generated, Generated::Unique),
@@ -208,7 +253,9 @@ fn push_string(pattern: &mut Pattern, text: &str, scope: &Scope, origin: Origin<
             _ => false,
         };
     match (pieces.as_slice(), scope.variable(reference.name)) {
-        ([Piece::Captured(slot)], _) if reference.as_number => pattern.push_captured(*slot, Format::Number),
+        ([Piece::Captured(slot)], _) if reference.as_number => {
+            pattern.push_captured(*slot, Format::Number)
+        }
         ([Piece::Captured(slot)], _) => pattern.push_captured(*slot, Format::Json),
         _ if is_number => pattern
             .push_pieces(&pieces, Encoding::Verbatim, Encoding::Verbatim)

@@ -24,9 +24,16 @@ enum Condition {
 
 impl Check {
     /// Compiles the conditions on the variable `name`. The key of a failure is relative to `config`.
-    pub(crate) fn compile(name: &str, config: &CheckConfig, scope: &Scope) -> Result<Vec<Self>, Failure> {
+    pub(crate) fn compile(
+        name: &str,
+        config: &CheckConfig,
+        scope: &Scope,
+    ) -> Result<Vec<Self>, Failure> {
         let slot = scope.slot(name).ok_or_else(|| {
-            invalid("", format!("`{name}` is not in the `capture` of this step or of an earlier step"))
+            invalid(
+                "",
+                format!("`{name}` is not in the `capture` of this step or of an earlier step"),
+            )
         })?;
         let operand = |key: &str, value: &Option<Value>| {
             let pattern = value.as_ref().map(|value| compile_json(value, scope));
@@ -38,9 +45,16 @@ impl Check {
             operand("notEquals", &config.not_equals)?.map(Condition::NotEquals),
             operand("contains", &config.contains)?.map(Condition::Contains),
         ];
-        let checks: Vec<Self> = conditions.into_iter().flatten().map(|condition| Self { slot, condition }).collect();
+        let checks: Vec<Self> = conditions
+            .into_iter()
+            .flatten()
+            .map(|condition| Self { slot, condition })
+            .collect();
         if checks.is_empty() {
-            return Err(invalid("", "expected `equals`, `notEquals`, `contains` or `exists` with a value"));
+            return Err(invalid(
+                "",
+                "expected `equals`, `notEquals`, `contains` or `exists` with a value",
+            ));
         }
         Ok(checks)
     }
@@ -50,7 +64,9 @@ impl Check {
         let actual = iteration.get(self.slot).ok();
         let operand = match &self.condition {
             Condition::Exists(expected) => return actual.is_some() == *expected,
-            Condition::Equals(operand) | Condition::NotEquals(operand) | Condition::Contains(operand) => operand,
+            Condition::Equals(operand)
+            | Condition::NotEquals(operand)
+            | Condition::Contains(operand) => operand,
         };
         buffer.clear();
         if operand.render(iteration, buffer).is_err() {
@@ -62,7 +78,10 @@ impl Check {
             (Condition::NotEquals(_), actual) => !actual.is_some_and(equals),
             (Condition::Contains(_), Some(list @ [b'[', ..])) => children(list).any(equals),
             (Condition::Contains(_), Some(json)) => {
-                expected.is_empty() || to_text(json).windows(expected.len()).any(|window| *window == *expected)
+                expected.is_empty()
+                    || to_text(json)
+                        .windows(expected.len())
+                        .any(|window| *window == *expected)
             }
             (_, actual) => actual.is_some_and(equals),
         }

@@ -178,7 +178,10 @@ pub(crate) fn conceal(failure: &Failure) -> Failure {
 /// Validates the name of a request, step or workflow.
 pub(crate) fn validate_name(name: &str) -> Result<(), Failure> {
     if name.trim().is_empty() || name.len() > 200 || name.chars().any(char::is_control) {
-        return Err(invalid("name", "must be 1 to 200 bytes of text on one line"));
+        return Err(invalid(
+            "name",
+            "must be 1 to 200 bytes of text on one line",
+        ));
     }
     Ok(())
 }

@@ -19,7 +19,9 @@ impl Encoding {
         match self {
             // The API server decodes `%2F` before it splits the path, so encoding a slash would not contain it.
             Self::PathSegment => !matches!(text, b"" | b"." | b"..") && !text.contains(&b'/'),
-            Self::HeaderValue => text.iter().all(|byte| *byte == b'\t' || !byte.is_ascii_control()),
+            Self::HeaderValue => text
+                .iter()
+                .all(|byte| *byte == b'\t' || !byte.is_ascii_control()),
             Self::Verbatim | Self::JsonString | Self::Url | Self::QueryComponent => true,
         }
     }
@@ -27,7 +29,9 @@ impl Encoding {
     /// The error message for text that is not accepted. It does not quote the text, which may be secret.
     pub(crate) fn requirement(self) -> &'static str {
         match self {
-            Self::PathSegment => "a name or variable in a path must not be empty, `.` or `..`, or contain `/`",
+            Self::PathSegment => {
+                "a name or variable in a path must not be empty, `.` or `..`, or contain `/`"
+            }
             _ => "must not contain line breaks or other control characters",
         }
     }
@@ -38,8 +42,11 @@ impl Encoding {
             Self::JsonString => write_json_escaped(text, out),
             Self::Url | Self::PathSegment | Self::QueryComponent => {
                 for (offset, &byte) in text.iter().enumerate() {
-                    let is_unreserved = byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'.' | b'~');
-                    if is_unreserved || self == Self::Url && is_url_syntax(byte, text.split_at(offset + 1).1) {
+                    let is_unreserved =
+                        byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'.' | b'~');
+                    if is_unreserved
+                        || self == Self::Url && is_url_syntax(byte, text.split_at(offset + 1).1)
+                    {
                         out.push(byte);
                     } else {
                         out.push(b'%');

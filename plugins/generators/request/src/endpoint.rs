@@ -1,6 +1,6 @@
 //! Determines the method, the path and the body of a request, from either `path` or `verb`.
 
-use kperf_sdk::generator::{discover, prelude::*};
+use kperf_sdk::generator::prelude::*;
 
 use crate::{
     body::Document,
@@ -19,27 +19,61 @@ pub(crate) struct Endpoint<'a> {
 
 impl<'a> Endpoint<'a> {
     /// `is_json` is false if the user has set a content type other than JSON.
-    pub(crate) fn resolve(config: &RequestConfig, is_json: bool, scope: &'a Scope) -> Result<Self, Failure> {
+    pub(crate) fn resolve(
+        config: &RequestConfig,
+        is_json: bool,
+        scope: &'a Scope,
+    ) -> Result<Self, Failure> {
         match (&config.path, config.verb) {
             (Some(path), None) => Self::from_path(path, config, is_json, scope),
             (None, Some(verb)) => Self::from_verb(verb, config, scope),
-            (Some(_), Some(_)) => Err(invalid("verb", "set either `verb` or `path`; with `path`, use `method`")),
-            (None, None) => Err(invalid("", "a request needs either `path`, or `verb` with `manifest` or `file`")),
+            (Some(_), Some(_)) => Err(invalid(
+                "verb",
+                "set either `verb` or `path`; with `path`, use `method`",
+            )),
+            (None, None) => Err(invalid(
+                "",
+                "a request needs either `path`, or `verb` with `manifest` or `file`",
+            )),
         }
     }
 
-    fn from_path(path: &str, config: &RequestConfig, is_json: bool, scope: &'a Scope) -> Result<Self, Failure> {
+    fn from_path(
+        path: &str,
+        config: &RequestConfig,
+        is_json: bool,
+        scope: &'a Scope,
+    ) -> Result<Self, Failure> {
         if config.manifest.is_some() {
-            return Err(invalid("manifest", "requires `verb`; with `path`, use `body`"));
+            return Err(invalid(
+                "manifest",
+                "requires `verb`; with `path`, use `body`",
+            ));
         }
         if config.subresource.is_some() {
-            return Err(invalid("subresource", "requires `verb`; append the subresource to `path` instead"));
+            return Err(invalid(
+                "subresource",
+                "requires `verb`; append the subresource to `path` instead",
+            ));
         }
-        let method = config.method.as_deref().unwrap_or("GET").to_ascii_uppercase();
-        if method.is_empty() || method == "CONNECT" || !method.bytes().all(|byte| byte.is_ascii_uppercase()) {
-            return Err(invalid("method", "expected an HTTP method such as GET, POST, PUT, PATCH or DELETE"));
+        let method = config
+            .method
+            .as_deref()
+            .unwrap_or("GET")
+            .to_ascii_uppercase();
+        if method.is_empty()
+            || method == "CONNECT"
+            || !method.bytes().all(|byte| byte.is_ascii_uppercase())
+        {
+            return Err(invalid(
+                "method",
+                "expected an HTTP method such as GET, POST, PUT, PATCH or DELETE",
+            ));
         }
-        if matches!(method.as_str(), "LIST" | "CREATE" | "UPDATE" | "APPLY" | "DELETECOLLECTION" | "WATCH") {
+        if matches!(
+            method.as_str(),
+            "LIST" | "CREATE" | "UPDATE" | "APPLY" | "DELETECOLLECTION" | "WATCH"
+        ) {
             let message = "this is a Kubernetes verb; expected an HTTP method such as GET, POST, PUT, PATCH or DELETE";
             return Err(invalid("method", message));
         }
@@ -50,7 +84,10 @@ impl<'a> Endpoint<'a> {
             (None, None) => None,
         };
         if body.is_some() && config.method.is_none() {
-            return Err(invalid("path", "a request with a body needs a `method`, such as POST"));
+            return Err(invalid(
+                "path",
+                "a request with a body needs a `method`, such as POST",
+            ));
         }
         Ok(Self {
             method,
@@ -62,7 +99,10 @@ impl<'a> Endpoint<'a> {
 
     fn from_verb(verb: Verb, config: &RequestConfig, scope: &'a Scope) -> Result<Self, Failure> {
         if config.method.is_some() {
-            return Err(invalid("method", "requires `path`; `verb` determines the method"));
+            return Err(invalid(
+                "method",
+                "requires `path`; `verb` determines the method",
+            ));
         }
         let manifest = match (&config.manifest, &config.file) {
             (Some(manifest), None) => Document::inline("manifest", manifest),
@@ -79,11 +119,17 @@ impl<'a> Endpoint<'a> {
         let object = identify(&manifest.value, scope).map_err(locate)?;
         let mut url = object_url(object, needs_name, scope).map_err(locate)?;
         if let Some(subresource) = &config.subresource {
-            url.push_name(subresource).map_err(|message| invalid("subresource", message))?;
+            url.push_name(subresource)
+                .map_err(|message| invalid("subresource", message))?;
         }
         let is_named = object.pointer("/metadata/name").is_some();
-        let object = (is_named && !on_collection && config.subresource.as_ref().is_none_or(|name| name == "status"))
-            .then(|| object.clone());
+        let object = (is_named
+            && !on_collection
+            && config
+                .subresource
+                .as_ref()
+                .is_none_or(|name| name == "status"))
+        .then(|| object.clone());
         let (method, sends_manifest) = match verb {
             Verb::Get | Verb::List => ("GET", false),
             Verb::Create => ("POST", true),
@@ -92,10 +138,15 @@ impl<'a> Endpoint<'a> {
             Verb::Delete | Verb::DeleteCollection => ("DELETE", false),
         };
         let body = match &config.body {
-            Some(_) if method == "GET" => return Err(invalid("body", "`get` and `list` have no body")),
+            Some(_) if method == "GET" => {
+                return Err(invalid("body", "`get` and `list` have no body"));
+            }
             Some(body) => Some(Document::inline("body", body)),
             None if config.patch_type == Some(PatchType::Json) => {
-                return Err(invalid("patchType", "a JSON patch requires `body`, a list of operations"));
+                return Err(invalid(
+                    "patchType",
+                    "a JSON patch requires `body`, a list of operations",
+                ));
             }
             None => sends_manifest.then_some(manifest),
         };
@@ -118,7 +169,10 @@ fn identify<'a>(manifest: &'a Value, scope: &'a Scope) -> Result<&'a Value, Fail
                        to read a file, use `file`";
         return Err(invalid("", message));
     };
-    let captured = scope.captured.get(slot).and_then(|variable| variable.manifest.as_ref());
+    let captured = scope
+        .captured
+        .get(slot)
+        .and_then(|variable| variable.manifest.as_ref());
     captured.ok_or_else(|| {
         let message = "the variable must be captured with the pointer \"\" by a `verb` on a named object; otherwise, \
                        identify the object in `manifest` and send the variable as `body`";
@@ -130,25 +184,41 @@ fn object_url<'a>(object: &Value, needs_name: bool, scope: &'a Scope) -> Result<
     let api_version = constant_field(object, "apiVersion", scope)?;
     let kind = constant_field(object, "kind", scope)?;
     let mut url = Url::new(scope);
-    let mut push = |key: &str, name: &str| url.push_name(name).map_err(|message| invalid(key, message));
+    let mut push =
+        |key: &str, name: &str| url.push_name(name).map_err(|message| invalid(key, message));
     let prefix = match api_version.split_once('/') {
         Some((group, version)) => vec!["apis", group, version],
         None => vec!["api", api_version.as_str()],
     };
     for segment in prefix {
-        push("apiVersion", segment)
-            .map_err(|_| invalid("apiVersion", "expected `VERSION` or `GROUP/VERSION`, such as `apps/v1`"))?;
+        push("apiVersion", segment).map_err(|_| {
+            invalid(
+                "apiVersion",
+                "expected `VERSION` or `GROUP/VERSION`, such as `apps/v1`",
+            )
+        })?;
     }
-    let resource = discover(&api_version, &kind).map_err(|failure| invalid("kind", failure.message))?;
-    let metadata = |field: &str| match object.get("metadata").and_then(|metadata| metadata.get(field)) {
+    let resource =
+        discover(&api_version, &kind).map_err(|failure| invalid("kind", failure.message))?;
+    let metadata = |field: &str| match object
+        .get("metadata")
+        .and_then(|metadata| metadata.get(field))
+    {
         None | Some(Value::Null) => Ok(None),
         Some(Value::String(text)) => Ok(Some(text.as_str()).filter(|text| !text.is_empty())),
         Some(_) => Err(invalid(&format!("metadata.{field}"), "expected a string")),
     };
     if resource.namespaced {
-        let default = if scope.namespace.is_some() { "$namespace" } else { "default" };
+        let default = if scope.namespace.is_some() {
+            "$namespace"
+        } else {
+            "default"
+        };
         push("kind", "namespaces")?;
-        push("metadata.namespace", metadata("namespace")?.unwrap_or(default))?;
+        push(
+            "metadata.namespace",
+            metadata("namespace")?.unwrap_or(default),
+        )?;
     }
     push("kind", &resource.plural)?;
     if needs_name {
@@ -159,14 +229,21 @@ fn object_url<'a>(object: &Value, needs_name: bool, scope: &'a Scope) -> Result<
 }
 
 fn constant_field(object: &Value, key: &str, scope: &Scope) -> Result<String, Failure> {
-    let text = object.get(key).and_then(Value::as_str).filter(|text| !text.is_empty());
+    let text = object
+        .get(key)
+        .and_then(Value::as_str)
+        .filter(|text| !text.is_empty());
     let text = text.ok_or_else(|| invalid("", format!("the manifest has no `{key}`")))?;
-    let pieces = scope.resolve(text, None).map_err(|message| invalid(key, message))?;
+    let pieces = scope
+        .resolve(text, None)
+        .map_err(|message| invalid(key, message))?;
     pieces
         .into_iter()
         .map(|piece| match piece {
             Piece::Literal(text) | Piece::Constant(text) => Ok(text),
-            Piece::Generated(_) | Piece::Captured(_) => Err(invalid(key, "must be the same in every request")),
+            Piece::Generated(_) | Piece::Captured(_) => {
+                Err(invalid(key, "must be the same in every request"))
+            }
         })
         .collect()
 }

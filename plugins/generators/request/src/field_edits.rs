@@ -32,7 +32,11 @@ pub(crate) fn parse_pointer(pointer: &str) -> Option<Vec<String>> {
     let is_valid = (pointer.is_empty() || pointer.starts_with('/'))
         && escapes.all(|rest| rest.starts_with(['0', '1']));
     let tokens = pointer.split('/').skip(1);
-    is_valid.then(|| tokens.map(|token| token.replace("~1", "/").replace("~0", "~")).collect())
+    is_valid.then(|| {
+        tokens
+            .map(|token| token.replace("~1", "/").replace("~0", "~"))
+            .collect()
+    })
 }
 
 impl Edit {
@@ -95,7 +99,9 @@ impl Edit {
                 out.push(b':');
                 value = children.next().unwrap_or_default();
                 let key = to_text(key);
-                pending.iter().position(|child| *child.token.as_bytes() == *key)
+                pending
+                    .iter()
+                    .position(|child| *child.token.as_bytes() == *key)
             };
             match position.map(|position| pending.remove(position)) {
                 Some(child) => child.edit.render(value, slot, iteration, out)?,

@@ -46,7 +46,10 @@ pub(crate) struct Headers {
 }
 
 impl Headers {
-    pub(crate) fn compile(config: &BTreeMap<String, Value>, scope: &Scope) -> Result<Self, Failure> {
+    pub(crate) fn compile(
+        config: &BTreeMap<String, Value>,
+        scope: &Scope,
+    ) -> Result<Self, Failure> {
         let mut headers = Self::default();
         for (name, value) in config {
             let key = format!("headers.{name}");
@@ -56,10 +59,19 @@ impl Headers {
             if !is_header_name(&name) {
                 return Err(error("not a valid header name"));
             }
-            if RESERVED.contains(&name.as_str()) || name.starts_with("impersonate-") && !is_constant_only {
-                return Err(error("this header is reserved for kperf-host; credentials come from the kubeconfig"));
+            if RESERVED.contains(&name.as_str())
+                || name.starts_with("impersonate-") && !is_constant_only
+            {
+                return Err(error(
+                    "this header is reserved for kperf-host; credentials come from the kubeconfig",
+                ));
             }
-            if config.keys().filter(|other| other.eq_ignore_ascii_case(&name)).count() > 1 {
+            if config
+                .keys()
+                .filter(|other| other.eq_ignore_ascii_case(&name))
+                .count()
+                > 1
+            {
                 return Err(error("duplicate header: names are case-insensitive"));
             }
             let pieces = scope.resolve(&scalar_text(&key, value)?, None);
@@ -69,9 +81,13 @@ impl Headers {
                 .push_pieces(&pieces, Encoding::HeaderValue, Encoding::HeaderValue)
                 .map_err(|message| error(&message))?;
             if let Some(value) = pattern.as_constant() {
-                headers.constant.insert(name, String::from_utf8_lossy(value).into_owned());
+                headers
+                    .constant
+                    .insert(name, String::from_utf8_lossy(value).into_owned());
             } else if is_constant_only {
-                return Err(error("this header must have the same value in every request"));
+                return Err(error(
+                    "this header must have the same value in every request",
+                ));
             } else {
                 headers.variable.push((name, pattern));
             }
@@ -82,7 +98,8 @@ impl Headers {
 
 /// RFC 9110, section 5.6.2.
 pub(crate) fn is_header_name(name: &str) -> bool {
-    let is_token_byte = |byte: u8| byte.is_ascii_alphanumeric() || b"!#$%&'*+-.^_`|~".contains(&byte);
+    let is_token_byte =
+        |byte: u8| byte.is_ascii_alphanumeric() || b"!#$%&'*+-.^_`|~".contains(&byte);
     !name.is_empty() && name.bytes().all(is_token_byte)
 }
 

@@ -78,9 +78,12 @@ impl Generator for RequestGenerator {
     ) -> Result<Self, Failure> {
         let mut scope = Scope::new(context, config.variables, config.payload)?;
         let work = match config.steps {
-            None => Work::Request(Request::compile(&config.request, None, &scope, |template| {
-                templates.add(template)
-            })?),
+            None => Work::Request(Request::compile(
+                &config.request,
+                None,
+                &scope,
+                |template| templates.add(template),
+            )?),
             Some(steps) => {
                 let mut request = config.request;
                 let name = request.name.take();

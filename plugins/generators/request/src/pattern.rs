@@ -180,14 +180,19 @@ impl Format {
             Self::Json => out.extend_from_slice(json),
             Self::Number => {
                 let text = json_slices::to_text(json);
-                match str::from_utf8(&text).ok().and_then(|text| text.parse::<u64>().ok()) {
+                match str::from_utf8(&text)
+                    .ok()
+                    .and_then(|text| text.parse::<u64>().ok())
+                {
                     Some(number) => number.write(out),
                     None => out.extend_from_slice(json),
                 }
             }
             Self::Text(encoding) => {
                 let text = json_slices::to_text(json);
-                encoding.accepts(&text).then(|| encoding.write(&text, out))?;
+                encoding
+                    .accepts(&text)
+                    .then(|| encoding.write(&text, out))?;
             }
         }
         Some(())

@@ -49,7 +49,12 @@ impl Request {
         let mut endpoint = Endpoint::resolve(config, is_json, scope)?;
         validate_options(config, &endpoint)?;
         push_query(config, &mut endpoint)?;
-        let Endpoint { method, url, body, object } = endpoint;
+        let Endpoint {
+            method,
+            url,
+            body,
+            object,
+        } = endpoint;
         if body.is_some() {
             let content_type = headers.constant.entry("content-type".to_owned());
             content_type.or_insert_with(|| default_content_type(config, &method).to_owned());
@@ -59,7 +64,10 @@ impl Request {
         let name = match &config.name {
             Some(name) => validate_name(name).map(|()| name.clone())?,
             None if display_path.len() + method.len() > MAX_DEFAULT_NAME_BYTES => {
-                return Err(invalid("", "the path is too long to name the request; set `name`"));
+                return Err(invalid(
+                    "",
+                    "the path is too long to name the request; set `name`",
+                ));
             }
             None => format!("{method} {display_path}"),
         };
@@ -126,20 +134,29 @@ fn validate_options(config: &RequestConfig, endpoint: &Endpoint<'_>) -> Result<(
     let is_apply = config.verb == Some(Verb::Apply);
     let is_write = matches!(method, "POST" | "PUT" | "PATCH");
     if config.patch_type.is_some() && (method != "PATCH" || is_apply) {
-        return Err(invalid("patchType", "requires `verb: patch` or `method: PATCH`"));
+        return Err(invalid(
+            "patchType",
+            "requires `verb: patch` or `method: PATCH`",
+        ));
     }
     if config.force && !is_apply {
         return Err(invalid("force", "requires `verb: apply`"));
     }
     if config.field_manager.is_some() && !is_write {
-        return Err(invalid("fieldManager", "requires a request that creates or changes an object"));
+        return Err(invalid(
+            "fieldManager",
+            "requires a request that creates or changes an object",
+        ));
     }
     if config.dry_run && method == "DELETE" && endpoint.body.is_some() {
         let message = "the API server ignores the query of a deletion that has a body; set `dryRun: [All]` in `body`";
         return Err(invalid("dryRun", message));
     }
     if config.dry_run && !is_write && method != "DELETE" {
-        return Err(invalid("dryRun", "requires a request that creates, changes or deletes an object"));
+        return Err(invalid(
+            "dryRun",
+            "requires a request that creates, changes or deletes an object",
+        ));
     }
     Ok(())
 }
@@ -147,13 +164,22 @@ fn validate_options(config: &RequestConfig, endpoint: &Endpoint<'_>) -> Result<(
 fn push_query(config: &RequestConfig, endpoint: &mut Endpoint<'_>) -> Result<(), Failure> {
     for (name, value) in &config.query {
         let key = format!("query.{name}");
-        let pushed = endpoint.url.push_parameter(name, &scalar_text(&key, value)?);
+        let pushed = endpoint
+            .url
+            .push_parameter(name, &scalar_text(&key, value)?);
         pushed.map_err(|message| invalid(&key, message))?;
     }
-    let needs_manager = config.verb == Some(Verb::Apply) && !config.query.contains_key("fieldManager");
+    let needs_manager =
+        config.verb == Some(Verb::Apply) && !config.query.contains_key("fieldManager");
     let options = [
         ("dryRun", config.dry_run.then_some("All")),
-        ("fieldManager", config.field_manager.as_deref().or(needs_manager.then_some("kperf-host"))),
+        (
+            "fieldManager",
+            config
+                .field_manager
+                .as_deref()
+                .or(needs_manager.then_some("kperf-host")),
+        ),
         ("force", config.force.then_some("true")),
     ];
     for (name, value) in options {
@@ -161,7 +187,10 @@ fn push_query(config: &RequestConfig, endpoint: &mut Endpoint<'_>) -> Result<(),
         if config.query.contains_key(name) {
             return Err(invalid(name, "is also set in `query`; remove one of them"));
         }
-        endpoint.url.push_parameter(name, value).map_err(|message| invalid(name, message))?;
+        endpoint
+            .url
+            .push_parameter(name, value)
+            .map_err(|message| invalid(name, message))?;
     }
     Ok(())
 }
@@ -185,7 +214,8 @@ fn compile_body(
 ) -> Result<Option<Body>, Failure> {
     if let Some(set) = set.filter(|set| !set.is_empty()) {
         let slot = document.and_then(|document| scope.single_capture(&document.value));
-        let message = "requires a captured object as `manifest` or `body`, such as `manifest: $object`";
+        let message =
+            "requires a captured object as `manifest` or `body`, such as `manifest: $object`";
         return Body::edited(slot.ok_or_else(|| invalid("set", message))?, set, scope).map(Some);
     }
     let Some(mut document) = document else {

@@ -2,7 +2,7 @@
 
 use kperf_sdk::generator::prelude::*;
 use kperf_variables::{
-    BuiltIn, MAX_PADDING_BYTES, Reference, Token, derive_seed, to_text, tokens, undefined,
+    BuiltIn, MAX_PADDING_BYTES, Reference, Token, first_position, to_text, tokens, undefined,
 };
 use serde_json::Map;
 
@@ -55,7 +55,10 @@ impl Scope {
             variables,
             captured: Vec::new(),
             run: run.unwrap_or("run").to_owned(),
-            namespace: context.label("namespace").or(placeholder).map(str::to_owned),
+            namespace: context
+                .label("namespace")
+                .or(placeholder)
+                .map(str::to_owned),
             payload_bytes: payload as usize,
         };
         for (name, value) in &scope.variables {
@@ -70,7 +73,9 @@ impl Scope {
     pub(crate) fn capture(&mut self, name: &str, manifest: Option<Value>) -> Result<usize, String> {
         validate_variable_name(name)?;
         if self.variables.contains_key(name) {
-            return Err(format!("`{name}` is already defined in `variables`; choose another name"));
+            return Err(format!(
+                "`{name}` is already defined in `variables`; choose another name"
+            ));
         }
         let slot = self.slot(name).unwrap_or(self.captured.len());
         match self.captured.get_mut(slot) {
@@ -84,11 +89,15 @@ impl Scope {
     }
 
     pub(crate) fn slot(&self, name: &str) -> Option<usize> {
-        self.captured.iter().position(|variable| variable.name == name)
+        self.captured
+            .iter()
+            .position(|variable| variable.name == name)
     }
 
     pub(crate) fn tokens<'a>(&self, text: &'a str) -> Vec<Token<'a>> {
-        tokens(text, |name| self.variables.contains_key(name) || self.slot(name).is_some())
+        tokens(text, |name| {
+            self.variables.contains_key(name) || self.slot(name).is_some()
+        })
     }
 
     /// Returns the variable of which `text` consists.
@@ -115,7 +124,8 @@ impl Scope {
 
     /// Keys such as `$patch` have a meaning in Kubernetes, so an undefined name in a key is literal text.
     pub(crate) fn resolve_key(&self, key: &str, origin: Origin<'_>) -> Vec<Piece> {
-        self.resolve_with(key, origin, |_| Ok(())).unwrap_or_default()
+        self.resolve_with(key, origin, |_| Ok(()))
+            .unwrap_or_default()
     }
 
     fn resolve_with(
@@ -125,8 +135,7 @@ impl Scope {
         on_error: impl Fn(String) -> Result<(), String>,
     ) -> Result<Vec<Piece>, String> {
         let mut pieces = Vec::new();
-        // Equal strings have equal random values, so that a name in a path matches the name in a body.
-        let mut position = derive_seed(derive_seed(0, origin.unwrap_or_default()), text);
+        let mut position = first_position(origin, text);
         for token in self.tokens(text) {
             position = position.wrapping_add(1);
             match token {
@@ -205,7 +214,9 @@ fn validate_variable_name(name: &str) -> Result<(), String> {
         return Err("the name of a variable consists of letters, digits and `_`".to_owned());
     }
     if matches!(name, "index" | "namespace" | "payload" | "run") {
-        return Err(format!("`${name}` is a built-in variable; choose another name"));
+        return Err(format!(
+            "`${name}` is a built-in variable; choose another name"
+        ));
     }
     Ok(())
 }

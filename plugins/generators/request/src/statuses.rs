@@ -12,7 +12,9 @@ pub(crate) fn items<'a>(key: &str, value: &'a Value) -> Result<Vec<(String, &'a 
         Value::Array(items) if items.is_empty() => Err(invalid(key, "must not be empty")),
         Value::Array(items) => {
             let items = items.iter().enumerate();
-            Ok(items.map(|(index, item)| (format!("{key}[{index}]"), item)).collect())
+            Ok(items
+                .map(|(index, item)| (format!("{key}[{index}]"), item))
+                .collect())
         }
         item => Ok(vec![(key.to_owned(), item)]),
     }

@@ -2,12 +2,7 @@
 
 use kperf_sdk::generator::prelude::*;
 
-use crate::{
-    config::invalid,
-    encoding::Encoding,
-    pattern::Pattern,
-    scope::Scope,
-};
+use crate::{config::invalid, encoding::Encoding, pattern::Pattern, scope::Scope};
 
 /// The HTTP client accepts 64 KiB. The remainder is for variables.
 const MAX_URL_BYTES: usize = 32 << 10;
@@ -34,7 +29,10 @@ impl<'a> Url<'a> {
     /// Parses a path with an optional query, as the user wrote it.
     pub(crate) fn parse(text: &str, scope: &'a Scope) -> Result<Self, String> {
         let Some(text) = text.strip_prefix('/') else {
-            return Err("must start with `/`, as in `/api/v1/pods`; the server is that of the kubeconfig".into());
+            return Err(
+                "must start with `/`, as in `/api/v1/pods`; the server is that of the kubeconfig"
+                    .into(),
+            );
         };
         let (path, query) = text.split_once('?').unwrap_or((text, ""));
         let mut url = Self::new(scope);
@@ -43,7 +41,12 @@ impl<'a> Url<'a> {
         }
         for parameter in query.split('&').filter(|parameter| !parameter.is_empty()) {
             let separator = url.query_separator();
-            url.push(separator, parameter, Encoding::Url, Encoding::QueryComponent)?;
+            url.push(
+                separator,
+                parameter,
+                Encoding::Url,
+                Encoding::QueryComponent,
+            )?;
         }
         Ok(url)
     }
@@ -65,12 +68,23 @@ impl<'a> Url<'a> {
     }
 
     fn query_separator(&mut self) -> &'static str {
-        if std::mem::replace(&mut self.has_query, true) { "&" } else { "?" }
+        if std::mem::replace(&mut self.has_query, true) {
+            "&"
+        } else {
+            "?"
+        }
     }
 
-    fn push(&mut self, separator: &str, text: &str, literal: Encoding, value: Encoding) -> Result<(), String> {
+    fn push(
+        &mut self,
+        separator: &str,
+        text: &str,
+        literal: Encoding,
+        value: Encoding,
+    ) -> Result<(), String> {
         self.pattern.push_str(separator);
-        self.pattern.push_pieces(&self.scope.resolve(text, None)?, literal, value)?;
+        self.pattern
+            .push_pieces(&self.scope.resolve(text, None)?, literal, value)?;
         self.display.push_str(separator);
         self.display.push_str(&self.scope.with_placeholders(text));
         Ok(())
@@ -79,7 +93,10 @@ impl<'a> Url<'a> {
     /// Returns the URL, and its text with placeholders.
     pub(crate) fn finish(self) -> Result<(Pattern, String), Failure> {
         if self.pattern.constant_len() > MAX_URL_BYTES {
-            return Err(invalid("path", "the path and query exceed the limit of 32 KiB"));
+            return Err(invalid(
+                "path",
+                "the path and query exceed the limit of 32 KiB",
+            ));
         }
         Ok((self.pattern, self.display))
     }

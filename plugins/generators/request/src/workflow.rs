@@ -4,7 +4,7 @@ mod step;
 
 use std::{collections::BTreeMap, time::Duration};
 
-use kperf_sdk::generator::{count, prelude::*};
+use kperf_sdk::generator::prelude::*;
 
 use crate::{
     config::{StepConfig, invalid, nest, validate_name},
@@ -40,7 +40,8 @@ impl Workflow {
         scope: &mut Scope,
         templates: &mut Templates,
     ) -> Result<Self, Failure> {
-        let name = name.ok_or_else(|| invalid("steps", "a workflow needs a `name`, next to `steps`"))?;
+        let name =
+            name.ok_or_else(|| invalid("steps", "a workflow needs a `name`, next to `steps`"))?;
         validate_name(&name)?;
         let mut steps: Vec<Step> = Vec::new();
         for (index, config) in configs.iter().enumerate() {
@@ -56,11 +57,15 @@ impl Workflow {
                 ..StepConfig::default()
             };
             if *config != only_think {
-                return Err(error("a pause is a step of its own, without other keys: `- think: 100ms`"));
+                return Err(error(
+                    "a pause is a step of its own, without other keys: `- think: 100ms`",
+                ));
             }
             let precedes_request = configs.iter().skip(index).any(|step| step.think.is_none());
             let Some(previous) = steps.last_mut().filter(|_| precedes_request) else {
-                return Err(error("a pause must be between two requests; to pace the iterations, set `rate`"));
+                return Err(error(
+                    "a pause must be between two requests; to pace the iterations, set `rate`",
+                ));
             };
             previous.think += parse_duration("think", think).map_err(locate)?;
         }
@@ -69,7 +74,11 @@ impl Workflow {
         }
         Ok(Self {
             steps,
-            variable_names: scope.captured.iter().map(|variable| variable.name.clone()).collect(),
+            variable_names: scope
+                .captured
+                .iter()
+                .map(|variable| variable.name.clone())
+                .collect(),
             running: BTreeMap::new(),
             spare: Vec::new(),
         })
@@ -89,7 +98,10 @@ impl Workflow {
         next: &mut Batch,
         buffers: &mut Buffers,
     ) -> Action {
-        let state = self.running.remove(&outcome.tag).or_else(|| self.spare.pop());
+        let state = self
+            .running
+            .remove(&outcome.tag)
+            .or_else(|| self.spare.pop());
         let mut state = state.unwrap_or_else(|| State {
             captured: vec![Vec::new(); self.variable_names.len()],
             retries: vec![0; self.steps.len()],
@@ -106,12 +118,16 @@ impl Workflow {
                 match step.request.add_to(next, outcome.tag, &iteration, buffers) {
                     Ok(()) if delay.is_zero() => Action::Send,
                     Ok(()) => Action::SendAfter(delay),
-                    Err(CaptureError::Missing(slot)) => {
-                        Action::Fail(format!("{}: no value for ${}", step.name, self.variable_name(slot)))
-                    }
-                    Err(CaptureError::Invalid(slot)) => {
-                        Action::Fail(format!("{}: invalid value of ${}", step.name, self.variable_name(slot)))
-                    }
+                    Err(CaptureError::Missing(slot)) => Action::Fail(format!(
+                        "{}: no value for ${}",
+                        step.name,
+                        self.variable_name(slot)
+                    )),
+                    Err(CaptureError::Invalid(slot)) => Action::Fail(format!(
+                        "{}: invalid value of ${}",
+                        step.name,
+                        self.variable_name(slot)
+                    )),
                 }
             }
         };
@@ -153,10 +169,19 @@ impl Workflow {
                 seeds,
                 captured: &state.captured,
             };
-            let Some(failed) = step.checks.iter().find(|check| !check.holds(&iteration, &mut buffers.text)) else {
+            let Some(failed) = step
+                .checks
+                .iter()
+                .find(|check| !check.holds(&iteration, &mut buffers.text))
+            else {
                 return Ok(self.steps.get(position + 1).map(|next| (next, step.think)));
             };
-            let reason = || format!("{name}: check of ${} failed", self.variable_name(failed.slot));
+            let reason = || {
+                format!(
+                    "{name}: check of ${} failed",
+                    self.variable_name(failed.slot)
+                )
+            };
             retry.filter(|retry| retry.on_check).ok_or_else(reason)?
         };
         match state.retries.get_mut(position) {
@@ -166,7 +191,7 @@ impl Workflow {
                 return Err(format!("{name}: {retries} exhausted"));
             }
         }
-        count(&retry.counter, 1);
+        count("retries", 1);
         Ok(self.steps.get(retry.from).map(|from| (from, retry.delay)))
     }
 

@@ -103,12 +103,16 @@ fn other_dollars_in_the_value_of_a_variable_are_literal() {
 }
 
 #[test]
-fn each_random_is_independent_unless_it_is_a_variable() {
-    let value = json!(["$random(1000000)", "$random(1000000)", "$id", "$id"]);
-    let object = |index| render(json!({"id": "$random(1000000)"}), value.clone(), index);
-    assert_ne!(object(0)[0], object(0)[1]);
-    assert_eq!(object(0)[2], object(0)[3]);
-    assert_ne!(object(0)[2], object(1)[2]);
+fn equal_strings_have_equal_random_values_within_an_object() {
+    let random = "$random(1000000)";
+    let value = json!([random, random, "$random(0,999999)", "$a", "x$a", "$b"]);
+    let object = |index| render(json!({"a": random, "b": random}), value.clone(), index);
+    let first = object(0);
+    assert_eq!(first[0], first[1]);
+    assert_ne!(first[0], first[2]);
+    assert_eq!(first[4], format!("x{}", first[3].as_str().unwrap()));
+    assert_ne!(first[3], first[5]);
+    assert_ne!(first[0], object(1)[0]);
 }
 
 #[test]

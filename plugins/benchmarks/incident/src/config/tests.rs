@@ -41,6 +41,33 @@ fn substitution_preserves_variable_types() {
 }
 
 #[test]
+fn loads_pass_per_request_variables_to_the_generator() {
+    let steps = |path: &str, max: Value| {
+        json!([
+            {"path": path, "capture": {"version": "/metadata/resourceVersion"}},
+            {"path": "/$version/$$", "retry": {"on": 409, "max": max}},
+        ])
+    };
+    let incident = parse_incident(json!({
+        "incident": "i",
+        "variables": {"n": 5},
+        "quiet": [{"name": "reads", "rate": "$n", "requests": [
+            {"shares": "$n", "request": {"path": "/$namespace/$index/$$"}},
+            {"name": "w", "steps": steps("/$random($n)", json!("$n"))},
+        ]}],
+    }))
+    .unwrap();
+    assert_eq!(incident.quiet[0].spec["rate"], 5);
+    assert_eq!(
+        incident.quiet[0].spec["requests"],
+        json!([
+            {"shares": 5, "request": {"path": "/incident-r1/$index/$$"}},
+            {"name": "w", "steps": steps("/${random(0,4)}", json!(5))},
+        ])
+    );
+}
+
+#[test]
 fn large_payloads_require_cluster_marked_as_disposable() {
     let file = |disposable: Value| {
         let large = json!({"name": "b", "count": 3000, "payload": 900_000, "manifest": {

@@ -38,8 +38,6 @@ pub(super) struct Retry {
     pub(super) from: usize,
     pub(super) max: u32,
     pub(super) delay: Duration,
-    /// The name of the generator's counter of these retries.
-    pub(super) counter: String,
 }
 
 impl Step {
@@ -53,19 +51,25 @@ impl Step {
     ) -> Result<Self, Failure> {
         let selectors = parse_selectors(config)?;
         let mut name = String::new();
-        let request = Request::compile(&config.request, Some(&config.set), scope, |mut template| {
-            name.clone_from(&template.series);
-            template.series = format!("{workflow}/{name}");
-            // Pointers cannot be looked up in the other formats that a profile's `contentType` can select.
-            let reads_body = selectors.iter().any(|selector| !selector.starts_with("header:"));
-            if reads_body && !template.headers.iter().any(|header| header.key == "accept") {
-                template = template.header("accept", "application/json");
-            }
-            template.capture = selectors;
-            templates.add(template.workflow(workflow))
-        })?;
+        let request =
+            Request::compile(&config.request, Some(&config.set), scope, |mut template| {
+                name.clone_from(&template.series);
+                template.series = format!("{workflow}/{name}");
+                // Pointers cannot be looked up in the other formats that a profile's `contentType` can select.
+                let reads_body = selectors
+                    .iter()
+                    .any(|selector| !selector.starts_with("header:"));
+                if reads_body && !template.headers.iter().any(|header| header.key == "accept") {
+                    template = template.header("accept", "application/json");
+                }
+                template.capture = selectors;
+                templates.add(template.workflow(workflow))
+            })?;
         if config.request.name.is_some() && earlier.iter().any(|step| step.name == name) {
-            return Err(invalid("name", format!("an earlier step is also named `{name}`")));
+            return Err(invalid(
+                "name",
+                format!("an earlier step is also named `{name}`"),
+            ));
         }
         let mut slots = Vec::new();
         for (variable, selector) in &config.capture {
@@ -76,10 +80,11 @@ impl Step {
         let mut checks = Vec::new();
         for (variable, check) in &config.check {
             let compiled = Check::compile(variable, check, scope);
-            checks.extend(compiled.map_err(|failure| nest(&format!("check.{variable}"), &failure))?);
+            checks
+                .extend(compiled.map_err(|failure| nest(&format!("check.{variable}"), &failure))?);
         }
         let retry = config.retry.as_ref().map(|retry| {
-            Retry::compile(retry, workflow, &name, earlier, !checks.is_empty())
+            Retry::compile(retry, &name, earlier, !checks.is_empty())
                 .map_err(|failure| nest("retry", &failure))
         });
         Ok(Self {
@@ -95,7 +100,10 @@ impl Step {
 
 fn parse_selectors(config: &StepConfig) -> Result<Vec<String>, Failure> {
     if config.capture.len() > MAX_CAPTURES {
-        return Err(invalid("capture", format!("a step can capture at most {MAX_CAPTURES} values")));
+        return Err(invalid(
+            "capture",
+            format!("a step can capture at most {MAX_CAPTURES} values"),
+        ));
     }
     let parse = |(variable, selector): (&String, &String)| match selector.strip_prefix("header:") {
         Some(name) if is_header_name(name) => Ok(selector.to_ascii_lowercase()),
@@ -111,7 +119,6 @@ fn parse_selectors(config: &StepConfig) -> Result<Vec<String>, Failure> {
 impl Retry {
     fn compile(
         config: &RetryConfig,
-        workflow: &str,
         step: &str,
         earlier: &[Step],
         has_checks: bool,
@@ -119,7 +126,8 @@ impl Retry {
         let (mut statuses, mut on_check) = (Vec::new(), false);
         for (key, item) in statuses::items("on", &config.on)? {
             if item != "check" {
-                let message = "expected a status from 200 to 599, a class such as `5xx`, or `check`";
+                let message =
+                    "expected a status from 200 to 599, a class such as `5xx`, or `check`";
                 statuses.push(statuses::parse(item).ok_or_else(|| invalid(&key, message))?);
             } else if has_checks {
                 on_check = true;
@@ -127,33 +135,50 @@ impl Retry {
                 return Err(invalid(&key, "this step has no `check`"));
             }
         }
-        let names: Vec<&str> = earlier.iter().map(|step| step.name.as_str()).chain([step]).collect();
+        let names: Vec<&str> = earlier
+            .iter()
+            .map(|step| step.name.as_str())
+            .chain([step])
+            .collect();
         let from = config.from.as_deref().unwrap_or(step);
-        let from = names.iter().rposition(|name| *name == from).ok_or_else(|| {
-            let names = names.join("`, `");
-            invalid("from", format!("expected the name of this step or of an earlier step: `{names}`"))
-        })?;
+        let from = names
+            .iter()
+            .rposition(|name| *name == from)
+            .ok_or_else(|| {
+                let names = names.join("`, `");
+                invalid(
+                    "from",
+                    format!("expected the name of this step or of an earlier step: `{names}`"),
+                )
+            })?;
         if config.max == 0 {
             return Err(invalid("max", "must be at least 1"));
         }
-        let delay = config.delay.as_ref().map(|delay| parse_duration("delay", delay));
+        let delay = config
+            .delay
+            .as_ref()
+            .map(|delay| parse_duration("delay", delay));
         Ok(Self {
             statuses,
             on_check,
             from,
             max: config.max,
             delay: delay.transpose()?.unwrap_or_default(),
-            counter: format!("{workflow}/{step} retries"),
         })
     }
 
     pub(super) fn matches(&self, status: u32) -> bool {
-        u16::try_from(status).is_ok_and(|status| self.statuses.iter().any(|range| range.contains(&status)))
+        u16::try_from(status)
+            .is_ok_and(|status| self.statuses.iter().any(|range| range.contains(&status)))
     }
 }
 
 pub(super) fn parse_duration(key: &str, text: &str) -> Result<Duration, Failure> {
-    let nanoseconds = go_duration::parse(text).ok().and_then(|ns| u64::try_from(ns).ok());
-    let duration = nanoseconds.map(Duration::from_nanos).filter(|duration| *duration <= MAX_PAUSE);
+    let nanoseconds = go_duration::parse(text)
+        .ok()
+        .and_then(|ns| u64::try_from(ns).ok());
+    let duration = nanoseconds
+        .map(Duration::from_nanos)
+        .filter(|duration| *duration <= MAX_PAUSE);
     duration.ok_or_else(|| invalid(key, "expected a duration of at most 1h, such as `100ms`"))
 }

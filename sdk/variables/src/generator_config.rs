@@ -1,0 +1,164 @@
+//! Substitutes the variables of a file in the configuration of a generator that has variables of its own.
+
+use serde_json::{Map, Value};
+
+use crate::{BuiltIn, Reference, Token, Variables, substitution::map_strings, to_text};
+
+/// One traversal of a configuration.
+struct Rewriter<'a> {
+    variables: &'a Variables,
+    /// The names that the configuration defines. They take precedence over the variables of the file.
+    local_names: Vec<&'a str>,
+    /// The variables of the file that the generator must evaluate, because they differ between iterations.
+    forwarded: Map<String, Value>,
+}
+
+impl Variables {
+    /// Substitutes variables in `config`, which is the value of `request`, or an entry with `steps`. The result still
+    /// has the syntax of variables: `$$`, built-in variables and undefined names are left for the generator.
+    pub fn substitute_for_generator(&self, config: &Value) -> Value {
+        let steps = config.get("steps").and_then(Value::as_array);
+        let captures = steps.into_iter().flatten().map(|step| step.get("capture"));
+        let definitions = captures.chain([config.get("variables")]).flatten();
+        let mut rewriter = Rewriter {
+            variables: self,
+            local_names: definitions
+                .filter_map(Value::as_object)
+                .flat_map(|map| map.keys().map(String::as_str))
+                .collect(),
+            forwarded: Map::new(),
+        };
+        let mut config = rewriter.rewrite(config);
+        if let Some(config) = config
+            .as_object_mut()
+            .filter(|_| !rewriter.forwarded.is_empty())
+            && let Value::Object(variables) = config.entry("variables").or_insert(Map::new().into())
+        {
+            variables.extend(rewriter.forwarded);
+        }
+        config
+    }
+}
+
+impl Rewriter<'_> {
+    fn rewrite(&mut self, value: &Value) -> Value {
+        match value {
+            Value::String(text) => match self.variables.tokens(text).as_slice() {
+                [Token::Variable(reference)] => match self.constant(reference) {
+                    Some(value) => reference.convert(value),
+                    None => self.rewrite_text(text).into(),
+                },
+                _ => self.rewrite_text(text).into(),
+            },
+            Value::Array(items) => items.iter().map(|item| self.rewrite(item)).collect(),
+            Value::Object(map) => map
+                .iter()
+                .map(|(key, value)| (self.rewrite_text(key), self.rewrite(value)))
+                .collect(),
+            other => other.clone(),
+        }
+    }
+
+    fn rewrite_text(&mut self, text: &str) -> String {
+        let mut rewritten = String::new();
+        // The offset of the last reference, if nothing follows it yet and it ends with its name.
+        let mut open_reference = None;
+        for token in self.variables.tokens(text) {
+            let previous = open_reference.take();
+            let reference = match token {
+                Token::Text(text) => {
+                    rewritten.push_str(&text.replace('$', "$$"));
+                    continue;
+                }
+                Token::Variable(reference) => reference,
+            };
+            if let Some(value) = self.constant(&reference) {
+                // Without braces, the value would become a part of the previous name.
+                if let Some(offset) = previous {
+                    rewritten.insert(offset + 1, '{');
+                    rewritten.push('}');
+                }
+                rewritten.push_str(&to_text(value));
+            } else if let Ok(Some(built_in @ (BuiltIn::Random { .. } | BuiltIn::Padding(_)))) =
+                BuiltIn::parse(&reference, &self.variables.values)
+                && !self.local_names.contains(&reference.name)
+            {
+                // The arguments may be variables of the file.
+                rewritten.push_str(&built_in.to_reference(reference.as_number));
+            } else {
+                let is_open =
+                    !reference.name.is_empty() && reference.source.ends_with(reference.name);
+                open_reference = is_open.then_some(rewritten.len());
+                rewritten.push_str(reference.source);
+            }
+        }
+        rewritten
+    }
+
+    /// Returns the escaped value of a variable of the file, unless the generator must evaluate the reference.
+    fn constant(&mut self, reference: &Reference<'_>) -> Option<Value> {
+        let (name, variables) = (reference.name, self.variables);
+        if self.local_names.contains(&name) || matches!(name, "index" | "payload") {
+            return None;
+        }
+        let mut is_constant = true;
+        let value = map_strings(variables.values.get(name)?, &mut |text| {
+            let parts = variables.split_value(text).into_iter();
+            parts
+                .map(|(source, built_in)| {
+                    is_constant &= built_in.is_none();
+                    built_in.map_or_else(
+                        || source.replace('$', "$$"),
+                        |built_in| built_in.to_reference(false),
+                    )
+                })
+                .collect()
+        });
+        if !is_constant {
+            self.forwarded.insert(name.to_owned(), value);
+            return None;
+        }
+        Some(value)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn substitute(config: Value) -> Value {
+        let values = json!({"n": 5, "price": "$5", "id": "w-$random($n)", "name": "outer"});
+        Variables::new(serde_json::from_value(values).unwrap(), "ns", "r1")
+            .substitute_for_generator(&config)
+    }
+
+    #[test]
+    fn substitutes_constants_and_leaves_the_rest_to_the_generator() {
+        for (text, expected) in [
+            ("$n", json!(5)),
+            ("/$namespace/$run", json!("/ns/r1")),
+            ("$$n $price", json!("$$n $$5")),
+            ("$index-$unique-$other $", json!("$index-$unique-$other $")),
+            ("$index$n", json!("${index}5")),
+            ("w-$random($n)", json!("w-${random(0,4)}")),
+        ] {
+            assert_eq!(substitute(json!({"body": text})), json!({"body": expected}));
+        }
+    }
+
+    #[test]
+    fn forwards_variables_that_differ_between_iterations() {
+        assert_eq!(
+            substitute(json!({"path": "/$id"})),
+            json!({"path": "/$id", "variables": {"id": "w-${random(0,4)}"}})
+        );
+    }
+
+    #[test]
+    fn captured_names_take_precedence() {
+        let config = json!({"steps": [{"capture": {"name": "/a"}}, {"body": {"$patch": "$name"}}]});
+        assert_eq!(substitute(config.clone()), config);
+    }
+}
