@@ -176,10 +176,12 @@ pub struct EngineArgs {
     /// Pacing granularity: arrivals within one tick are released together.
     #[arg(long, value_name = "TIME", default_value = "100us", value_parser = parse_duration, hide_short_help = true)]
     pub tick: Duration,
-    /// Maximum time to coalesce responses before reading them, 0 = off. Requires kernel timestamps. The wait is at most
-    /// an eighth of the latency of fast responses, and never delays a scheduled send. Unless this is 0, the only
-    /// outstanding response on a connection may be read up to 5 ms after it arrives; its latency is still taken from
-    /// the kernel timestamp.
+    /// Maximum time to coalesce responses before reading them, 0 = off.
+    ///
+    /// Requires kernel timestamps. The wait is at most an eighth of the latency of fast responses, and never delays a
+    /// scheduled send. In a closed loop, or while all clients are busy, the wait is shortened or suspended so that it
+    /// costs less than 3% of the throughput. Unless this is 0, the only outstanding response on a connection may be
+    /// read up to 5 ms after it arrives; its latency is still taken from the kernel timestamp.
     #[arg(long, value_name = "TIME", default_value = "200us", value_parser = parse_duration, hide_short_help = true)]
     pub pile_up: Duration,
     /// Timestamp responses when they are read instead of when the kernel receives them. Always the case on macOS.

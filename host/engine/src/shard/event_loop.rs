@@ -137,6 +137,7 @@ fn serve(shard: u32, commands: mpsc::UnboundedReceiver<Command>) {
     let runtime = runtime::Builder::new_current_thread()
         .enable_all()
         .on_thread_park(read_coalescing::before_park)
+        .on_thread_unpark(read_coalescing::after_unpark)
         .build_local(LocalOptions::default());
     match runtime {
         Ok(runtime) => runtime.block_on(command_loop(commands)),
@@ -377,12 +378,12 @@ async fn pacer(phase: Rc<RefCell<Phase>>, signals: Rc<Signals>) {
             yield_now().await;
             continue;
         }
-        read_coalescing::set_next_arrival(next);
+        read_coalescing::set_next_arrival(next, phase.borrow().awaits_arrival());
         tokio::select! {
             () = signals.pacer.notified() => {}
             () = timer.sleep_until(next.unwrap_or_else(Instant::now)), if next.is_some() => {}
         }
-        read_coalescing::set_next_arrival(None);
+        read_coalescing::set_next_arrival(None, false);
     }
 }
 

@@ -19,6 +19,7 @@ mod idle_sleep;
 mod record_outcome;
 mod request_state;
 mod settings;
+mod source_polling;
 mod stream_wait;
 mod termination;
 mod termination_state;
@@ -161,7 +162,7 @@ impl Phase {
             rate_limiter: workload.rate_limiter,
             feed: workload.feed,
             templates: workload.templates,
-            pacer: PacerState::new(start),
+            pacer: PacerState::default(),
             timers: ClientTimers::new(clients.len()),
             clients,
             signals: Rc::default(),

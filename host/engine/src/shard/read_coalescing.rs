@@ -8,8 +8,11 @@
 //! in a read is therefore overstated, by at most the length of the sleep, so the sleep is kept short relative to the
 //! latency of fast responses. A response that is alone on its connection has an exact timestamp, so [`slow_responses`]
 //! may sleep longer.
+//!
+//! In a closed loop, a late read also delays the next request. [`throughput_limit`] bounds that effect.
 
 mod slow_responses;
+mod throughput_limit;
 
 use std::{
     cell::RefCell,
@@ -17,7 +20,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use self::slow_responses::AdaptivePause;
+use self::{slow_responses::AdaptivePause, throughput_limit::ThroughputLimit};
 use crate::net::byte_stream::take_largest_read;
 
 /// Minimum average number of in-flight streams per connection for coalescing.
@@ -49,7 +52,12 @@ struct Coalescer {
     fast_latency_ns: u64,
     window: Duration,
     next_arrival: Option<Instant>,
+    /// False if the next request may be waiting for a response, as in a closed loop.
+    awaits_arrival: bool,
+    /// When the thread last stopped waiting for events.
+    woke_at: Option<Instant>,
     slow_responses: AdaptivePause,
+    throughput_limit: ThroughputLimit,
 }
 
 thread_local! {
@@ -69,17 +77,26 @@ impl Coalescer {
             fast_latency_ns: 0,
             window,
             next_arrival: None,
+            awaits_arrival: false,
+            woke_at: None,
             slow_responses: AdaptivePause::new(),
+            throughput_limit: ThroughputLimit::new(),
         }
     }
 
-    fn pause(&mut self) -> Option<Duration> {
+    fn on_response(&mut self, service_ns: u64) {
+        self.fast_latency_ns = update_fast_latency(self.fast_latency_ns, service_ns);
+        self.slow_responses.on_response();
+        self.throughput_limit.on_response(service_ns);
+    }
+
+    fn pause(&mut self, now: Instant) -> Option<Duration> {
         if self.window.is_zero() {
             return None;
         }
         let fast_latency = Duration::from_nanos(self.fast_latency_ns);
         let until_arrival =
-            (self.next_arrival).map(|arrival| arrival.saturating_duration_since(Instant::now()));
+            (self.next_arrival).map(|arrival| arrival.saturating_duration_since(now));
         let limit = if self.traffic.can_delay_reads {
             until_arrival.unwrap_or(Duration::MAX)
         } else {
@@ -95,13 +112,12 @@ impl Coalescer {
         let slow_response_pause =
             self.slow_responses
                 .next(take_largest_read(), fast_latency, limit);
-        slow_response_pause.or_else(|| {
-            coalescing_pause(
-                concurrency,
-                self.window.min(fast_latency / FAST_LATENCY_DIVISOR),
-                until_arrival,
-            )
-        })
+        let mut window = self.window.min(fast_latency / FAST_LATENCY_DIVISOR);
+        if !self.awaits_arrival {
+            let busy = now.saturating_duration_since(self.woke_at.unwrap_or(now));
+            window = window.min(self.throughput_limit.max_pause(busy));
+        }
+        slow_response_pause.or_else(|| coalescing_pause(concurrency, window, until_arrival))
     }
 }
 
@@ -115,10 +131,7 @@ pub(crate) fn set_traffic(traffic: Traffic) {
 }
 
 pub(crate) fn on_response(service_ns: u64) {
-    COALESCER.with_borrow_mut(|coalescer| {
-        coalescer.fast_latency_ns = update_fast_latency(coalescer.fast_latency_ns, service_ns);
-        coalescer.slow_responses.on_response();
-    });
+    COALESCER.with_borrow_mut(|coalescer| coalescer.on_response(service_ns));
 }
 
 /// Updates the estimated latency of fast responses. A faster response lowers the estimate by 1/16 and a slower response
@@ -134,16 +147,24 @@ fn update_fast_latency(estimate_ns: u64, service_ns: u64) -> u64 {
     }
 }
 
-/// Sets the time of the next arrival.
-pub(crate) fn set_next_arrival(instant: Option<Instant>) {
-    COALESCER.with_borrow_mut(|coalescer| coalescer.next_arrival = instant);
+/// Sets the time of the next arrival, and whether the next request waits only for that time.
+pub(crate) fn set_next_arrival(instant: Option<Instant>, awaits_arrival: bool) {
+    COALESCER.with_borrow_mut(|coalescer| {
+        coalescer.next_arrival = instant;
+        coalescer.awaits_arrival = awaits_arrival;
+    });
 }
 
 /// Called by the runtime before the thread waits for events.
 pub(crate) fn before_park() {
-    if let Some(pause) = COALESCER.with_borrow_mut(Coalescer::pause) {
+    if let Some(pause) = COALESCER.with_borrow_mut(|coalescer| coalescer.pause(Instant::now())) {
         thread::sleep(pause);
     }
+}
+
+/// Called by the runtime after the thread has waited for events.
+pub(crate) fn after_unpark() {
+    COALESCER.with_borrow_mut(|coalescer| coalescer.woke_at = Some(Instant::now()));
 }
 
 /// How many streams are in flight per connection.

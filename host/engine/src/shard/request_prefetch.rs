@@ -99,7 +99,7 @@ impl FetchedRequest {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum SourceState {
     Open,
-    /// The source had no requests. It is polled again after the next outcome, or after a millisecond.
+    /// The source had no requests. It is polled again after the next outcome, or after a delay.
     Pending,
     Done,
 }
@@ -207,15 +207,20 @@ impl Feed {
     }
 
     /// When to fetch the request for the first arrival that has none. A source that reacts to outcomes is called as
-    /// late as possible, but early enough for the largest burst: twice the time that the calls for such a burst would
-    /// take.
+    /// late as possible.
     pub(crate) fn fetch_by_ns(&self, replay: &Replay) -> Option<u64> {
         if !self.wants_outcomes || !self.has_capacity(MAX_PREFETCH) {
             return None;
         }
-        let lead = self.last_refill_time * (2 * MAX_PREFETCH as u32 / REACTIVE_BATCH_SIZE);
         let scheduled_ns = replay.stored_ns(self.ready.len())?;
-        Some(scheduled_ns.saturating_sub(as_ns(lead.min(MAX_LEAD_TIME))))
+        Some(scheduled_ns.saturating_sub(self.lead_ns()))
+    }
+
+    /// How long before an arrival its request is fetched. That is early enough for the largest burst: twice the time
+    /// that the calls for such a burst would take.
+    pub(crate) fn lead_ns(&self) -> u64 {
+        let lead = self.last_refill_time * (2 * MAX_PREFETCH as u32 / REACTIVE_BATCH_SIZE);
+        as_ns(lead.min(MAX_LEAD_TIME))
     }
 
     /// Fetches the requests of a burst at the very start of the phase. Returns the arrival times fetched so far.

@@ -7,6 +7,7 @@
     reason = "this crate contains only tests, but clippy exempts only functions marked as tests"
 )]
 
+mod idle_sources;
 mod low_rates;
 mod misbehaving_server;
 mod request_sources;

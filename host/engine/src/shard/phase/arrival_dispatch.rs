@@ -2,15 +2,16 @@
 
 use std::time::{Duration, Instant};
 
-use super::Phase;
+use super::{
+    Phase,
+    source_polling::{Demand, SourcePolling},
+};
 use crate::{
     rate_limiter::limiter::Arrival,
     request::SourceError,
     shard::request_prefetch::{FetchedRequest, MAX_PREFETCH},
 };
 
-/// Delay before a source without requests is polled again, unless an outcome arrives first.
-const SOURCE_POLL_INTERVAL: Duration = Duration::from_millis(1);
 /// A call to the source that takes at most this long does not make a request late.
 const MAX_TIMELY_REFILL: Duration = Duration::from_millis(1);
 
@@ -22,23 +23,13 @@ pub(super) struct ClaimedArrival {
 }
 
 /// Tracks whether the release of arrivals is waiting for an idle client or for requests from the source.
+#[derive(Default)]
 pub(super) struct PacerState {
     /// True if a ready arrival is waiting for an idle client.
     pub(super) needs_client: bool,
-    /// When the source was last polled for requests.
-    last_refill: Instant,
+    polling: SourcePolling,
     /// Since when requests have been ready. Arrivals scheduled before this time had to wait for the source.
     ready_since_ns: u64,
-}
-
-impl PacerState {
-    pub(super) fn new(start: Instant) -> Self {
-        Self {
-            needs_client: false,
-            last_refill: start,
-            ready_since_ns: 0,
-        }
-    }
 }
 
 impl Phase {
@@ -122,7 +113,10 @@ impl Phase {
             .filter(|_| !self.feed.is_empty())
             .map(|ns| self.clock.to_instant(ns));
         if self.feed.is_pending() {
-            let poll_at = self.pacer.last_refill + SOURCE_POLL_INTERVAL;
+            let demand = self.demand();
+            let poll_at = self
+                .clock
+                .to_instant(self.pacer.polling.next_poll_ns(demand));
             if now < poll_at {
                 return Some(next.map_or(poll_at, |next| next.min(poll_at)));
             }
@@ -146,6 +140,33 @@ impl Phase {
         Some(now)
     }
 
+    /// True if only the time of the next arrival keeps the next request from being sent. Otherwise, that request may be
+    /// waiting for a response.
+    pub(in crate::shard) fn awaits_arrival(&self) -> bool {
+        !self.pacer.needs_client
+            && !self.feed.is_empty()
+            && self.rate_limiter.next_release_ns().is_some()
+    }
+
+    /// When the next request that has not been prefetched is needed.
+    fn demand(&mut self) -> Demand {
+        let Some(replay) = self.rate_limiter.replay_mut() else {
+            let next_ns = self.rate_limiter.next_release_ns();
+            return next_ns
+                .filter(|_| !self.pacer.needs_client)
+                .map_or(Demand::Immediate, |due_ns| Demand::NextArrival { due_ns });
+        };
+        // Arrival times ascend, so a request without a time is not due before the last known time.
+        let position = self.feed.len().min(replay.len().saturating_sub(1));
+        let lead_ns = self.feed.lead_ns();
+        replay
+            .stored_ns(position)
+            .map_or(Demand::Immediate, |due_ns| Demand::Scheduled {
+                due_ns,
+                lead_ns,
+            })
+    }
+
     /// Passes outcomes to the source when the buffer is full, or when the source's next arrival time may depend on
     /// them.
     fn flush_outcomes(&mut self) -> Result<(), SourceError> {
@@ -165,7 +186,8 @@ impl Phase {
     /// Fetches more requests from the source, and more arrival times if the source provides them.
     fn refill(&mut self) {
         let was_empty = self.feed.is_empty();
-        self.pacer.last_refill = Instant::now();
+        let now_ns = self.clock.to_ns(Instant::now());
+        self.pacer.polling.on_poll(now_ns, self.feed.is_pending());
         let result = self.feed.refill();
         if was_empty && !self.feed.is_empty() {
             self.pacer.ready_since_ns = self.clock.to_ns(Instant::now());
