@@ -2,7 +2,8 @@
 //!
 //!     cargo build --release --workspace && target/release/compare cost
 //!
-//! Costs are CPU time (user + system). Wall time is not compared, because client and server share the machine.
+//! Costs are CPU time (user + system). Wall time is compared only between builds of kperf-host, because client and
+//! server share the machine.
 
 #![allow(
     clippy::print_stdout,
@@ -12,17 +13,21 @@
 use std::{fs, path::PathBuf};
 
 use anyhow::Context as _;
-use clap::{Parser, Subcommand};
+use clap::{Parser, Subcommand, ValueEnum};
 
+mod closed_loop_throughput;
 mod cpu_per_request;
 mod cpu_profile;
 mod cpu_vs_kperf;
 mod diagnosis_accuracy;
+mod idle_cpu;
 mod memory_usage;
 mod nginx_server;
+mod paired_ratio;
 mod pod_latency_accuracy;
 mod process_measurement;
 mod regression_accuracy;
+mod request_cost;
 mod runner_group_overhead;
 mod scalability;
 mod search_accuracy;
@@ -36,17 +41,29 @@ struct Cli {
     /// The binary to measure.
     #[arg(long, default_value = "target/release/kperf-host")]
     kperf: PathBuf,
-    /// An earlier build to compare with. `cost` and `kperf` interleave the runs of both builds.
+    /// An earlier build to compare with. `cost`, `throughput`, `idle` and `kperf` measure both builds.
     #[arg(long)]
     before: Option<PathBuf>,
     #[command(subcommand)]
     benchmark: Benchmark,
 }
 
+/// The comparisons of `cost`.
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum CostCases {
+    /// kperf-host against other tools.
+    Tools,
+    /// The profile entries `request` and `steps` against `staleGet`.
+    Entries,
+}
+
 #[derive(Subcommand)]
 enum Benchmark {
-    /// CPU time per request, compared with h2load, oha and a minimal hyper client.
+    /// CPU time per request, compared with h2load, oha and a minimal hyper client, and between profile entries.
     Cost {
+        /// Run only these comparisons.
+        #[arg(long)]
+        only: Option<CostCases>,
         /// Requests per run with small bodies. Runs with 64 KiB bodies send a fifth as many.
         #[arg(long, default_value_t = 200_000)]
         requests: u64,
@@ -56,8 +73,24 @@ enum Benchmark {
         #[arg(long, value_name = "PROGRAM")]
         hyper: Option<PathBuf>,
     },
+    /// Throughput and CPU time of a closed loop, with and without coalescing (`--pile-up`).
+    Throughput {
+        /// Requests per run with small bodies.
+        #[arg(long, default_value_t = 100_000)]
+        requests: u64,
+        #[arg(long, default_value_t = 15)]
+        rounds: usize,
+    },
+    /// CPU usage and wake-ups of a load that is almost always idle.
+    Idle {
+        #[arg(long, default_value_t = 20)]
+        seconds: u64,
+    },
     /// Resident memory during a run without a rate limit.
     Memory {
+        /// Run only the load of workflows.
+        #[arg(long)]
+        only_workflows: bool,
         #[arg(long, default_value_t = 60)]
         seconds: u64,
         /// Number of distinct URLs in the second run, which uses two threads.
@@ -162,17 +195,30 @@ fn main() -> anyhow::Result<()> {
     let builds = Vec::from_iter(before.into_iter().chain([("kperf-host", kperf.as_path())]));
     match cli.benchmark {
         Benchmark::Cost {
+            only,
             requests,
             rounds,
             hyper,
-        } => cpu_per_request::cost(
-            &builds,
-            hyper.as_deref(),
-            &Server::start()?,
-            requests,
-            rounds,
-        ),
-        Benchmark::Memory { seconds, urls } => {
+        } => {
+            let server = Server::start()?;
+            if only != Some(CostCases::Entries) {
+                cpu_per_request::cost(&builds, hyper.as_deref(), &server, requests, rounds)?;
+            }
+            if only != Some(CostCases::Tools) {
+                request_cost::request_cost(&kperf, &server, requests, rounds)?;
+            }
+            Ok(())
+        }
+        Benchmark::Throughput { requests, rounds } => {
+            closed_loop_throughput::throughput(&builds, &Server::start()?, requests, rounds)
+        }
+        Benchmark::Idle { seconds } => idle_cpu::idle(&builds, seconds),
+        Benchmark::Memory {
+            only_workflows: true,
+            seconds,
+            ..
+        } => memory_usage::workflow_memory(&kperf, &Server::start()?, seconds),
+        Benchmark::Memory { seconds, urls, .. } => {
             memory_usage::memory(&kperf, &Server::start()?, seconds, urls)
         }
         Benchmark::Start { rounds } => {

@@ -1,4 +1,5 @@
-//! Resident memory over time: for a run without a rate limit, and for a run with many distinct URLs (one series each).
+//! Resident memory over time: for a run without a rate limit, for a run with many distinct URLs (one series each), and
+//! for a run of workflows.
 
 use std::{
     fmt::Write as _,
@@ -8,13 +9,17 @@ use std::{
     time::Instant,
 };
 
-use anyhow::Context as _;
+use anyhow::{Context as _, bail, ensure};
 use kperf_tests::process_memory::resident_kib;
 
 use crate::{
     nginx_server::Server,
     process_measurement::{pinned, run_monitored},
+    request_cost::WORKFLOW,
 };
+
+/// The report grows by one interval per second and series. A leak of one allocation per workflow exceeds this limit.
+const MAX_GROWTH_KIB_PER_SECOND: f64 = 400.0;
 
 pub(crate) fn memory(kperf: &Path, server: &Server, seconds: u64, urls: u32) -> anyhow::Result<()> {
     let duration = format!("--duration={seconds}");
@@ -43,6 +48,24 @@ pub(crate) fn memory(kperf: &Path, server: &Server, seconds: u64, urls: u32) -> 
             .arg(&profile);
         print_memory(&format!("{urls} URLs, two threads{suffix}"), &mut command)?;
     }
+    workflow_memory(kperf, server, seconds)
+}
+
+/// Fails if memory grows with the number of workflows.
+pub(crate) fn workflow_memory(kperf: &Path, server: &Server, seconds: u64) -> anyhow::Result<()> {
+    let command = WORKFLOW.command(kperf, server, 100, &format!("duration: {seconds}"))?;
+    let samples = print_memory("workflows of two steps", &mut pinned(1, command))?;
+    // The first half includes the start-up, and the last sample may include the writing of the report.
+    let steady = samples.get(samples.len() / 2..samples.len().saturating_sub(1));
+    let Some(steady @ [first, .., last]) = steady else {
+        bail!("the run was too short; use more --seconds");
+    };
+    let growth = (*last as f64 - *first as f64) / (steady.len() - 1) as f64;
+    println!("growth in the second half: {growth:.0} KiB per second");
+    ensure!(
+        growth <= MAX_GROWTH_KIB_PER_SECOND,
+        "memory grew by more than {MAX_GROWTH_KIB_PER_SECOND} KiB per second"
+    );
     Ok(())
 }
 
@@ -67,7 +90,8 @@ pub(crate) fn write_urls_profile(
     Ok(profile)
 }
 
-fn print_memory(name: &str, command: &mut Command) -> anyhow::Result<()> {
+/// Returns the resident memory in KiB after each second.
+fn print_memory(name: &str, command: &mut Command) -> anyhow::Result<Vec<u64>> {
     let (started, mut samples) = (Instant::now(), Vec::new());
     let (_, peak) = run_monitored(command, |pid| {
         if started.elapsed().as_secs() > samples.len() as u64 {
@@ -84,5 +108,5 @@ fn print_memory(name: &str, command: &mut Command) -> anyhow::Result<()> {
         mib(*last),
         mib(peak),
     );
-    Ok(())
+    Ok(samples)
 }
