@@ -581,3 +581,38 @@ fn send_lag_invalidates_an_impact_only_if_it_is_large_next_to_the_effect() {
     assert!(impact(&unchanged, (5.0, 0), false).is_valid);
     assert!(!impact(&unchanged, (5.0, 0), true).is_valid);
 }
+
+#[test]
+fn expected_403_has_server_time_only_if_admission_denied_it() {
+    let mut denied = phase("GET", |_| 5.0, 0.0);
+    let counters = &mut denied.series[0].counters;
+    counters.insert("status_403".into(), (REQUESTS / 2).into());
+    let ambiguities = |served| {
+        let server = Server::default().serves("GET", served, HEALTHY);
+        let (load, window) = (load(&denied), window(&[server], &[&denied]));
+        Vec::from_iter(Breakdown::new(&load, &window).ambiguities)
+    };
+    let rejected = super::breakdown::Ambiguity::RejectedRequests;
+    assert!(!ambiguities(REQUESTS).contains(&rejected));
+    assert_eq!(ambiguities(REQUESTS / 2), [rejected]);
+}
+
+#[test]
+fn impact_counts_failed_workflows_and_all_steps_of_dropped_iterations() {
+    let mut during = phase("GET", |_| 5.0, 0.0);
+    during.overall.sent = REQUESTS.into();
+    during
+        .counters
+        .insert("follow_up_steps".into(), (REQUESTS / 2).into());
+    during.counters.insert("dropped".into(), 1);
+    during.metrics.push(Metric {
+        labels: kperf_report::labels([("name", "w"), ("reason", "check")]),
+        ..Metric::new("workflow_failed", 20.0, "count")
+    });
+    let impact = impact(&during, (5.0, 0), false);
+    assert_eq!(
+        (impact.measured.failed, impact.measured.never_sent),
+        (20, 2)
+    );
+    assert_eq!(impact.worsened, ["errors"]);
+}

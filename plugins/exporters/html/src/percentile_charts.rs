@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use kperf_sdk::report::{Distribution, Histogram, Phase, Report};
+use run_result::workflow::ITERATION_RATE;
 
 use crate::{
     chart::{Chart, Line, MAX_LINES, SECONDS, XAxis},
@@ -130,7 +131,14 @@ pub(crate) fn compared_latency_by_rate(runs: &[Report]) -> Chart {
 }
 
 fn rate_chart(title: &str, lines: Vec<Line>) -> Chart {
-    Chart::new(title, XAxis::Linear { title: "req/s" }, SECONDS, lines)
+    Chart::new(
+        title,
+        XAxis::Linear {
+            title: "offered rate, per second",
+        },
+        SECONDS,
+        lines,
+    )
 }
 
 fn with_rates(line: Line, report: &Report, q: f64) -> Line {
@@ -150,7 +158,11 @@ fn with_rates(line: Line, report: &Report, q: f64) -> Line {
         .into_iter()
         .filter_map(|(rate, phase)| {
             let point = (rate, quantile_seconds(&phase.overall.response_time, q)?);
-            let rate = format_value(rate, "requests-per-second");
+            let unit = match phase.metric(ITERATION_RATE) {
+                Some(_) => "iterations-per-second",
+                None => "requests-per-second",
+            };
+            let rate = format_value(rate, unit);
             Some((point, format!("{}: {rate}", phase.name)))
         })
         .unzip();

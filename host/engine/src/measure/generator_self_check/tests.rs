@@ -72,6 +72,16 @@ fn idle_load_generator_is_ok() {
 }
 
 #[test]
+fn follow_up_steps_do_not_hide_a_missed_rate() {
+    let counters = [(counter::SENT, 1000), (counter::FOLLOW_UP_STEPS, 500)];
+    let result = result(&counters, Duration::ZERO, Duration::ZERO);
+    assert_eq!(
+        codes(&self_check(&result, &phase_config(OPEN))),
+        ["rate-missed"]
+    );
+}
+
+#[test]
 fn rising_cpu_usage_marks_load_generator_degraded_then_saturated() {
     let low_lag = Duration::from_micros(50);
     let check = self_check(
