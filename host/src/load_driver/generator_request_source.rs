@@ -163,6 +163,7 @@ fn open_entry(
             ("entry", number.to_string()).into(),
         ],
         files: Some(Arc::clone(&entry.files)),
+        discovery: None,
     };
     let mut generator = entry.open(open_context, instances)?;
     if generator.impersonates() {
