@@ -26,7 +26,7 @@ use crate::{
         required_grants,
         setup::Setup,
     },
-    plugins::{self, Plugins},
+    plugins::{self, Plugins, file_access::FileAccess},
     process::exit_code::{Exit, ExitError, OrExit as _},
     run_id,
     target::TargetChoice,
@@ -165,16 +165,7 @@ pub fn prepare(
     plan.description.clone_from(&file.profile.description);
     plan.thresholds.clone_from(&file.profile.thresholds);
     plan.access = access;
-    for (index, (path, bytes)) in files
-        .read_opened()
-        .or_exit(Exit::Usage)?
-        .into_iter()
-        .enumerate()
-    {
-        let file = format!("data-{index}");
-        plan.data_files.insert(path, file.clone());
-        components.push(Component { file, bytes });
-    }
+    components.extend(collect_data_files(&files, &mut plan)?);
     plan.owner_run = setup.run_id().map(str::to_owned);
     plan.namespace = setup.namespace().map(str::to_owned);
     plan.raw_data = options.raw_data;
@@ -199,6 +190,18 @@ pub fn prepare(
         file,
         options,
     })
+}
+
+/// Collects the files that the generators have read, and records their paths in the plan.
+fn collect_data_files(files: &FileAccess, plan: &mut Plan) -> Result<Vec<Component>, ExitError> {
+    let opened = files.read_opened().or_exit(Exit::Usage)?;
+    let mut components = Vec::with_capacity(opened.len());
+    for (index, (path, bytes)) in opened.into_iter().enumerate() {
+        let file = format!("data-{index}");
+        plan.data_files.insert(path, file.clone());
+        components.push(Component { file, bytes });
+    }
+    Ok(components)
 }
 
 /// Collects each third-party component once, and rewrites the profile to refer to the bundled file.
