@@ -221,8 +221,9 @@ async fn run_phase(mut assignment: Assignment, pool: &ConnectionPool) {
         timer.sleep_until(start).await;
     }
     let thread_start = ThreadTime::now();
-    // A delayed read would delay the next step of a workflow, and so inflate the workflow's latency.
-    let coalescing_window = if phase.borrow().templates.has_workflows() {
+    // In an open loop, a delayed read would delay the next step of a workflow, and so inflate the workflow's latency.
+    let is_open_loop = assignment.phase_config.pacing.is_open_loop();
+    let coalescing_window = if is_open_loop && phase.borrow().templates.has_workflows() {
         Duration::ZERO
     } else {
         assignment.config.effective_coalescing_window()

@@ -22,6 +22,7 @@ pub(super) struct PhaseSettings {
     pub(super) allows_delayed_reads: bool,
     /// True if only the number of requests ends the phase.
     pub(super) ends_by_count: bool,
+    pub(super) is_open_loop: bool,
     /// No step of a workflow is sent after this time since the start of the phase.
     pub(super) last_step_ns: u64,
 }
@@ -40,6 +41,7 @@ impl PhaseSettings {
                 && config.protocol == Protocol::Http2
                 && !has_workflows,
             ends_by_count: phase_config.total.is_some() && phase_config.duration.is_none(),
+            is_open_loop: phase_config.pacing.is_open_loop(),
             last_step_ns: phase_config
                 .duration
                 .map_or(u64::MAX, |duration| as_ns(duration + WORKFLOW_GRACE)),

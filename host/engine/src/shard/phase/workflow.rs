@@ -21,8 +21,9 @@ const MAX_STEPS: u32 = 100_000;
 pub(super) struct Iteration {
     /// Index of the workflow's record.
     record: usize,
+    /// The start of the response time.
     scheduled_ns: u64,
-    /// When a client started the first step.
+    /// The start of the service time: when a client started the first step, plus the gaps between the steps so far.
     started_ns: u64,
     /// Number of steps so far, including the current step.
     pub(super) steps: u32,
@@ -106,15 +107,23 @@ impl Phase {
         };
         let (template, deadline) = (Rc::clone(template), self.settings.deadline);
         let mut request = ActiveRequest::new(fetched, template, series, deadline, now_ns);
+        // The gap between two steps is the load generator's own delay. As for requests, it counts towards the response
+        // time of an open loop, but never towards the service time.
+        let gap_ns = as_ns(now.saturating_duration_since(previous_end));
+        let unscheduled_ns = if self.settings.is_open_loop {
+            0
+        } else {
+            gap_ns
+        };
         request.iteration = Some(Iteration {
+            scheduled_ns: iteration.scheduled_ns + unscheduled_ns,
+            started_ns: iteration.started_ns + gap_ns,
             steps: iteration.steps + 1,
             ..iteration
         });
         self.clients.assign(client_id, request);
         if delay.is_zero() {
-            // The gap between two steps is the load generator's own delay, which the self-check must see.
-            let lag = now.saturating_duration_since(previous_end);
-            self.recorder.send_lag.record(as_ns(lag));
+            self.recorder.send_lag.record(gap_ns);
             self.send(client_id, now);
         } else {
             self.transition(client_id, ClientState::Thinking);
