@@ -15293,7 +15293,9 @@ pub mod exports {
                     }
 
                     /// Returns up to `limit` requests. Must be fast and must not block: the host warns after 10 ms and traps after 250 ms. If the
-                    /// batch is empty and not `done`, the host polls again after the next outcomes, or after 1 ms.
+                    /// batch is empty and not `done`, the host polls again after the next outcomes. Without outcomes, it polls a generator that
+                    /// exports `arrivals` shortly before the next scheduled time, and any other generator at the next arrival of the rate, or after
+                    /// a delay that grows from 1 ms to 32 ms while the generator stays idle.
                     #[allow(async_fn_in_trait)]
                     fn next(&self, limit: u32) -> ::core::result::Result<Batch, Failure>;
                 }
