@@ -16,16 +16,10 @@ impl WorkflowTiming {
         let entries = spec.get("requests")?.as_array()?.iter();
         let workflows = entries.filter_map(|entry| {
             let steps = entry.get("steps")?.as_array()?;
-            let is_request = |step: &&Value| {
-                step.as_object()
-                    .is_some_and(|keys| keys.keys().any(|key| key != "think"))
-            };
+            let requests = steps.iter().filter(|step| step.get("think").is_none());
             Some(Self {
-                requests: steps.iter().filter(is_request).count(),
-                think_seconds: steps
-                    .iter()
-                    .filter_map(|step| max_seconds(step.get("think")?))
-                    .sum(),
+                requests: requests.count(),
+                think_seconds: steps.iter().filter_map(think_seconds).sum(),
             })
         });
         workflows.reduce(|a, b| Self {
@@ -40,12 +34,7 @@ impl WorkflowTiming {
     }
 }
 
-/// Returns the longest duration in a think time, which may be a range.
-fn max_seconds(think: &Value) -> Option<f64> {
-    match think {
-        Value::String(text) => Some(go_duration::parse(text).ok()? as f64 / 1e9),
-        Value::Array(bounds) => bounds.iter().filter_map(max_seconds).reduce(f64::max),
-        Value::Object(bounds) => bounds.values().filter_map(max_seconds).reduce(f64::max),
-        other => other.as_f64(),
-    }
+fn think_seconds(step: &Value) -> Option<f64> {
+    let think_ns = go_duration::parse(step.get("think")?.as_str()?).ok()?;
+    Some(think_ns as f64 / 1e9)
 }
