@@ -78,4 +78,6 @@ mod warmup;
 mod watches;
 mod webhook_listener;
 mod workflow_outputs;
+mod workflows;
 mod workload_files;
+mod yaml_requests;

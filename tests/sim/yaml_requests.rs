@@ -1,0 +1,198 @@
+//! The profile key `request`: what the simulator stores after requests with verbs, paths and variables.
+
+use std::collections::BTreeSet;
+
+use kperf_control_plane::Client;
+use kperf_tests::{ClusterCli, Kperf, SimServer, kperf};
+use serde_json::{Value, json};
+
+pub(crate) const MAPS: &str = "/api/v1/namespaces/default/configmaps";
+
+/// A simulator whose objects can be inspected after a run.
+pub(crate) struct Cluster {
+    kperf: Kperf,
+    server: SimServer,
+    client: Client,
+}
+
+impl Cluster {
+    pub(crate) fn start() -> Self {
+        let kperf = kperf!();
+        let server = kperf.start_sim(&[]);
+        let client = Client::from_kubeconfig(&server.kubeconfig).unwrap();
+        Self {
+            kperf,
+            server,
+            client,
+        }
+    }
+
+    /// Runs one spec with one entry, and returns the report.
+    #[track_caller]
+    pub(crate) fn run(&self, spec: &str, entry: &str) -> Value {
+        let profile = format!("version: 1\nspecs: [{{{spec}, requests: [{entry}]}}]\n");
+        self.kperf.write("p.yaml", &profile);
+        let cli = ClusterCli {
+            kperf: &self.kperf,
+            kubeconfig: self.server.kubeconfig(),
+        };
+        cli.run("run p.yaml --output json=r.json")
+            .assert_exit_code(0);
+        self.kperf.json("r.json")
+    }
+
+    #[track_caller]
+    fn send(&self, total: u64, request: &str) -> Value {
+        let report = self.run(
+            &format!("total: {total}"),
+            &format!("{{request: {{{request}}}}}"),
+        );
+        assert_eq!(report["overall"]["succeeded"], total, "{request}");
+        report
+    }
+
+    pub(crate) fn create_map(&self, name: &str) {
+        let map = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}});
+        self.client
+            .post(MAPS, &map)
+            .unwrap()
+            .error_for_status()
+            .unwrap();
+    }
+
+    pub(crate) fn maps(&self) -> Vec<Value> {
+        let list: Value = self.client.get(MAPS).unwrap().json();
+        list["items"].as_array().cloned().unwrap_or_default()
+    }
+}
+
+/// The manifest of a ConfigMap in the namespace `default`.
+pub(crate) fn map(name: &str, data: &str) -> String {
+    format!(
+        "{{apiVersion: v1, kind: ConfigMap, metadata: {{name: '{name}', namespace: default}}, data: {{{data}}}}}"
+    )
+}
+
+#[test]
+fn every_verb_has_its_effect() {
+    let cluster = Cluster::start();
+    let manifest = |data: &str| format!("manifest: {}", map("m", data));
+    let json_patch = "patchType: json, body: [{op: remove, path: /data/b}]";
+    for (options, data, expected) in [
+        ("verb: create, dryRun: true", "a: x", Value::Null),
+        ("verb: create", "a: x", json!({"a": "x"})),
+        ("verb: get", "", json!({"a": "x"})),
+        ("verb: list", "", json!({"a": "x"})),
+        ("verb: update", "b: $padding(2)", json!({"b": "xx"})),
+        ("verb: patch", "c: $index", json!({"b": "xx", "c": "0"})),
+        (&format!("verb: patch, {json_patch}"), "", json!({"c": "0"})),
+        ("verb: delete, dryRun: true", "", json!({"c": "0"})),
+        ("verb: delete", "", Value::Null),
+        ("verb: get, expect: 4xx", "", Value::Null),
+        ("verb: apply, force: true", "d: $$5", json!({"d": "$5"})),
+        ("verb: deletecollection", "", Value::Null),
+    ] {
+        cluster.send(1, &format!("{options}, {}", manifest(data)));
+        let stored = cluster.maps().pop().unwrap_or_default();
+        assert_eq!(stored["data"], expected, "{options}");
+    }
+}
+
+#[test]
+fn variables_are_unique_and_escaped() {
+    let cluster = Cluster::start();
+    let manifest = map("m-$unique", "index: $index, text: '<$text>', run: $run");
+    cluster.kperf.write("map.yaml", &manifest);
+    let entry = format!(
+        r#"{{request: {{method: POST, path: {MAPS}, file: map.yaml, variables: {{text: "a\"\\\n"}}}}}}"#
+    );
+    let report = cluster.run("total: 30, client: 4, conns: 2", &entry);
+    assert_eq!(
+        report["phases"][0]["series"][0]["name"],
+        format!("POST {MAPS}")
+    );
+    let maps = cluster.maps();
+    let indexes: BTreeSet<_> = maps
+        .iter()
+        .map(|map| map["data"]["index"].as_str())
+        .collect();
+    assert_eq!(indexes.len(), 30);
+    for map in &maps {
+        assert_eq!(map["data"]["text"], "<a\"\\\n>");
+        assert_eq!(
+            map["metadata"]["labels"]["kperf-host.io/run"],
+            map["data"]["run"]
+        );
+    }
+}
+
+#[test]
+fn random_name_is_the_same_in_the_path_and_the_body() {
+    let cluster = Cluster::start();
+    for name in ["m-0", "m-1", "m-2"] {
+        cluster.create_map(name);
+    }
+    let report = cluster.send(
+        40,
+        &format!("verb: update, manifest: {}", map("m-$random(3)", "")),
+    );
+    assert_eq!(
+        report["phases"][0]["series"][0]["name"],
+        format!("PUT {MAPS}/m-:random")
+    );
+}
+
+#[test]
+fn invalid_variable_in_a_file_is_reported_with_its_location() {
+    let kperf = kperf!();
+    kperf.write("map.yaml", &map("m", "owner: $user"));
+    let profile = "version: 1
+specs:
+  - total: 1
+    requests:
+      - request:
+          verb: create
+          file: map.yaml
+";
+    kperf.write("p.yaml", profile);
+    kperf
+        .run(&["validate", "p.yaml"])
+        .assert_exit_code(2)
+        .assert_stderr_contains(&[
+            "p.yaml:7:",
+            "map.yaml: data.owner: undefined variable `user`",
+        ]);
+}
+
+#[test]
+fn incident_loads_combine_their_variables_with_those_of_the_file() {
+    let kperf = kperf!();
+    let incident = "incident: i
+variables: {resource: secrets, id: $random(5), retries: 2}
+quiet:
+  - name: reads
+    rate: 5
+    requests:
+      - name: w
+        steps:
+          - {path: /api/v1/namespaces/$namespace/$resource/s-$id, capture: {name: /metadata/name}}
+          - {method: DELETE, path: /api/v1/namespaces/$namespace/$resource/$name, retry: {on: 409, max: $retries}}
+";
+    kperf.write("incident.yaml", incident);
+    let preview = [
+        "run",
+        "incident.yaml",
+        "--sim",
+        "--dry-run",
+        "--set",
+        "resource=services",
+    ];
+    let output = kperf.run(&preview).assert_exit_code(0);
+    assert!(output.text().contains("services"), "{}", output.stdout);
+
+    kperf.write("incident.yaml", &incident.replace("$name,", "$nmae,"));
+    kperf
+        .run(&preview)
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["undefined variable `nmae`"]);
+}
