@@ -87,6 +87,17 @@
       severity: [error]
       meaning: "The load reached `--timeout`."
       fix: "For a planned end, use `--duration`."
+    - code: threshold/aborted
+      severity: [error]
+      meaning: "A threshold with `abortOnFail` failed and ended the load."
+      fix: "To run the load to its end, remove `abortOnFail` or set `delayAbortEval`."
+    - code: threshold/window
+      severity: [info]
+      meaning: "Names the worst window of a threshold that did not fail, or notes that the run was shorter than the window."
+    - code: threshold/slo-coverage
+      severity: [warning]
+      meaning: "The API call latency SLOs do not apply to some request types of the load."
+      fix: "Set thresholds on these request types by name."
 
 - title: Server-side metrics
   by: [host]

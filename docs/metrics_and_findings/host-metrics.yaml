@@ -6,12 +6,13 @@
   by: [host]
   in: [series]
   notes: >-
-    To select [one request type](../guides/thresholds.md#set-a-threshold-on-one-request-type), put its series
-    name before `response`, `service` or `errors`. `errors` takes the statistic `ratio` or `count`.
+    To select [one request type](../guides/thresholds.md#set-a-threshold-on-one-request-type), add the label
+    `name`, as in `response{name="admit pod"}`. `errors` takes the statistic `ratio` or `count`.
   metrics:
     - {name: response, unit: distribution, prometheus: kperf_response_time_seconds, meaning: "Time from the scheduled send to the last byte. Covers successes, and timeouts with at least their deadline."}
     - {name: service, unit: distribution, prometheus: kperf_service_time_seconds, meaning: "Time from the actual send to the last byte, without stream waits and `Retry-After` delays."}
     - {name: errors, unit: ratio or count, prometheus: kperf_request_errors_total, meaning: "Failed requests, and scheduled requests that were never sent if these exceed 1%."}
+    - {name: api_call_latency, in: [distributions], labels: [verb, resource, scope], meaning: "`response` for each kind of API call. Reported only if a threshold uses it, as the [preset of the Kubernetes SLOs](../guides/thresholds.md#kubernetes-api-call-latency-slos) does."}
     - {name: watch_delivery, in: [distributions], meaning: "Time from a write to its event on each watch, if a spec writes and watches the same resource."}
 
 - title: Results by user
@@ -73,14 +74,14 @@
   example: dropped == 0
   by: [host]
   in: [phase-counters]
-  notes: Counters have no labels. A threshold applies to the sum over all phases and runners.
+  notes: A threshold applies to the sum over all phases and runners. With the label `name`, it applies to the counter of one request type, if series have the counter.
   metrics:
     - {name: intended, meaning: "Scheduled iterations: plain requests and whole workflows."}
     - {name: sent, meaning: "Requests sent. A retried request counts once."}
     - {name: succeeded, in: [series], prometheus: 'kperf_requests_total{result="success"}', meaning: "Requests that succeeded."}
     - {name: failed, in: [series], prometheus: 'kperf_requests_total{result="failure"}', meaning: "Requests that failed."}
     - {name: follow_up_steps, in: [phase-counters, series-counters], meaning: "Requests of workflows after the first step, including repeated steps. They are part of `sent`."}
-    - {name: status_NNN, in: [series-counters], meaning: "Successes with the HTTP status NNN, such as `status_403`. Only for requests with `expect`."}
+    - {name: status_NNN, in: [series-counters], meaning: "Successes with the HTTP status NNN, such as `status_403`. Only for requests with `expect`. A threshold also counts the failures with that status."}
     - {name: late, in: [phase-counters, series-counters], meaning: "Requests sent more than 1 ms (or one `--tick`, if longer) after their scheduled time."}
     - {name: dropped, meaning: "Scheduled iterations that were never started, because the backlog was full or the phase was over."}
     - {name: retries, in: [phase-counters, series-counters], meaning: "Retries after a 429 or 5xx response."}

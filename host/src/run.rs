@@ -10,6 +10,7 @@ mod applied_setup;
 pub mod cleanup;
 mod dry_run;
 mod finish;
+mod live_thresholds;
 mod load_test;
 pub mod prepared_run;
 pub mod signals;

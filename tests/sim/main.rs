@@ -38,6 +38,7 @@ mod invalid_input;
 mod kperf_scenarios;
 mod kube_burner;
 mod large_inputs;
+mod live_thresholds;
 mod load_interruptions;
 mod load_setup;
 mod load_termination;

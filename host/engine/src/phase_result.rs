@@ -177,6 +177,8 @@ pub struct Interval {
     pub counters: Counters,
     /// Requests that were in flight at the end of the interval.
     pub in_flight: u64,
+    /// The maximum of [`ShardReport::send_lag`] in the interval.
+    pub max_send_lag: Duration,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -8,7 +8,7 @@ use run_result::{GENERATOR_SATURATED, ThresholdStatus, is_comparison};
 
 use crate::{
     report_builder::{HIGH_ERROR_RATIO, PLUGIN_FAILURE_PREFIX, TARGET_UNREACHABLE},
-    threshold::ThresholdSpec,
+    threshold::{ABORTED, ThresholdSpec},
     workflow_results::WORKFLOW_FAILURES,
 };
 
@@ -33,7 +33,7 @@ pub fn conclude(report: &mut Report, inputs: &ConclusionInputs) -> Outcome {
     if is_generator_bottleneck(report) {
         let mut thresholds = std::mem::take(&mut report.thresholds);
         for threshold in &mut thresholds {
-            if threshold.reason.is_empty() && depends_on_generator(threshold, report) {
+            if depends_on_generator(threshold, report) {
                 threshold.passed = false;
                 threshold.reason = GENERATOR_SATURATED.to_owned();
             }
@@ -93,8 +93,17 @@ fn is_generator_bottleneck(report: &Report) -> bool {
 
 /// True if a saturated load generator may have changed the result of the threshold.
 fn depends_on_generator(threshold: &Threshold, report: &Report) -> bool {
-    ThresholdSpec::parse(&threshold.expression)
-        .is_ok_and(|spec| spec.is_load_threshold() && !spec.fails_on_server_errors(report))
+    let Ok(spec) = ThresholdSpec::parse_for_load(&threshold.expression) else {
+        return false;
+    };
+    let options = spec.options();
+    // A threshold that failed during the load always has a reason, which says when.
+    let has_other_cause = if options.is_empty() {
+        !threshold.reason.is_empty() || spec.fails_on_server_errors(report)
+    } else {
+        !threshold.passed && spec.window_fails_on_server_errors(report)
+    };
+    spec.is_load_threshold() && !has_other_cause
 }
 
 /// Message of the first finding with this code.
@@ -140,7 +149,12 @@ fn determine_outcome(report: &Report, inputs: &ConclusionInputs) -> (Outcome, St
     if let Some(server_lost) = server_lost {
         return (Outcome::Unreachable, server_lost);
     }
-    if report.end_state() == Some(EndState::Interrupted) {
+    let abort =
+        finding_message(report, ABORTED).and_then(|message| match threshold_failure(report)? {
+            (Outcome::Failed, _) => Some((Outcome::Failed, message)),
+            inconclusive => Some(inconclusive),
+        });
+    if report.end_state() == Some(EndState::Interrupted) && abort.is_none() {
         let cause = finding_message(report, TIMED_OUT);
         return (
             Outcome::Interrupted,
@@ -165,7 +179,8 @@ fn determine_outcome(report: &Report, inputs: &ConclusionInputs) -> (Outcome, St
     if let Some(message) = finding_message(report, BENCHMARK_FAILED) {
         return (Outcome::Failed, message);
     }
-    no_success
+    abort
+        .or(no_success)
         .or_else(|| threshold_failure(report))
         .or_else(|| Some((Outcome::Passed, finding_message(report, BENCHMARK_PASSED)?)))
         .or_else(|| threshold_success(&report.thresholds))

@@ -215,7 +215,7 @@ pub fn interval(measured: &Interval) -> report::Interval {
     }
 }
 
-fn series(series: &Series) -> report::Series {
+pub(crate) fn series(series: &Series) -> report::Series {
     report::Series {
         name: series.name.clone(),
         labels: report::Labels::new(),

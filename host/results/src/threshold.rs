@@ -7,37 +7,40 @@
 //! - A threshold on object latencies does not pass if most objects have no measured latency.
 //!
 //! ```text
-//! THRESHOLD = SUBJECT [STATISTIC] OPERATOR NUMBER[UNIT]
+//! THRESHOLD = SUBJECT [STATISTIC] OPERATOR NUMBER[UNIT] OPTIONS | kubernetes-api-slos OPTIONS
 //! SUBJECT   = [NAME[LABELS]] response | [NAME[LABELS]] service     request latency; of all requests without a name
 //!           | [NAME[LABELS]] errors                                failed requests
 //!           | NAME[LABELS]                                         a distribution, a metric, or a counter
 //! NAME      = word | "any text"
 //! LABELS    = {key="value", …}
-//!                                                                  the label `series` of a series is its name
+//!                                                                  the label `name` (or `series`) is a series' name
 //! STATISTIC = p50 … p99.99 | min | max | mean | count | missing    of latencies
 //!           | ratio | count                                        of errors
 //! OPERATOR  = <= | < | >= | > | ==
 //! UNIT      = ns | us | ms | s | m | h | %
+//! OPTIONS   = [over DURATION] [abort [after DURATION]]             evaluated during the load, by a `Monitor`
 //! ```
 //!
 //! If several distributions, series or metrics match, the worst value is used.
 
-use kperf_engine::phase_result::counter;
-use kperf_formats::latency_component::ADDED_LATENCY;
-use kperf_report::{Distribution, Histogram, Phase, Report, Series, Threshold};
+use kperf_report::{Histogram, Report, Series, Threshold};
+use run_result::workflow;
 
 use self::{
+    load_metric_names::status_of,
+    missing_samples::never_sent_ratio,
+    parse::Grammar,
     selector::{Selector, names_match},
     unit::Unit,
 };
-use crate::{
-    histogram,
-    report_builder::WATCH_DELIVERY,
-    user_results::{USER_FAILED, USER_REJECTED, USER_RESPONSE, USER_SENT},
-    workflow_results,
-};
+use crate::histogram;
 
+mod api_slos;
 mod errors_under_saturation;
+mod load_metric_names;
+mod missing_samples;
+mod monitor;
+mod options;
 mod parse;
 mod selector;
 mod selector_inspection;
@@ -45,51 +48,15 @@ mod server_metric_names;
 mod unit;
 mod workflows;
 
+pub use api_slos::{API_CALL_LATENCY, API_SLOS_PRESET, ApiCall, Scope, SeriesKind, add_api_calls};
+pub use load_metric_names::{
+    LOAD_DISTRIBUTIONS, LOAD_METRICS, is_series_counter, is_workflow_result,
+};
+pub(crate) use monitor::evaluate_stored_intervals;
+pub use monitor::{ABORTED, Monitor};
+pub use options::Options;
 pub use parse::ParseError;
 pub use server_metric_names::{SERVER_LABELS, SERVER_METRICS};
-
-/// Names of all metrics and counters of a load, except for the server's own metrics.
-pub const LOAD_METRICS: [&str; 39] = [
-    "achieved_rate",
-    "received_rate",
-    "cpu",
-    "cpu_per_request",
-    "shard_cpu",
-    "shard_without_core",
-    "send_lag_p50",
-    "send_lag_p99",
-    "send_lag_max",
-    "send_lag_mean",
-    "stream_wait_p50",
-    "stream_wait_p99",
-    "stream_wait_max",
-    "stream_wait_mean",
-    "longest_gap",
-    ADDED_LATENCY,
-    USER_SENT,
-    USER_FAILED,
-    USER_REJECTED,
-    "succeeded",
-    "failed",
-    counter::SCHEDULED,
-    counter::SENT,
-    counter::LATE,
-    counter::DROPPED,
-    counter::RETRIES,
-    counter::STREAM_WAITS,
-    counter::WATCH_EVENTS,
-    counter::WATCHES_ENDED,
-    counter::UNCOMPRESSED_BYTES,
-    counter::EXTRA_PAGES,
-    counter::FAILED_SERVICE_US,
-    counter::GOAWAYS,
-    counter::REDIALS,
-    counter::RESENT,
-    counter::FEED_STARVED,
-    counter::IN_FLIGHT_AT_END,
-    counter::IN_FLIGHT_HALFWAY,
-    counter::ABANDONED,
-];
 
 /// A parsed threshold expression.
 #[derive(Clone, Debug, PartialEq)]
@@ -101,6 +68,11 @@ pub struct ThresholdSpec {
     /// In the base unit, which is `unit`.
     limit: f64,
     unit: Unit,
+    options: Options,
+    /// True for [`API_SLOS_PRESET`], which stands for one threshold per kind of API call.
+    is_preset: bool,
+    /// The file, line and key of the threshold, for error messages.
+    location: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -162,19 +134,36 @@ impl Measurement {
 }
 
 impl ThresholdSpec {
+    /// Parses a threshold on a whole run. Options and presets are errors.
     pub fn parse(expression: &str) -> Result<Self, ParseError> {
-        parse::parse_expression(expression, false)
+        parse::parse_expression(expression, Grammar::WholeRun)
+    }
+
+    /// Parses a threshold of a load test, which may have [`Options`] or be a preset.
+    pub fn parse_for_load(expression: &str) -> Result<Self, ParseError> {
+        parse::parse_expression(expression, Grammar::Load)
     }
 
     /// Parses a threshold, or an expression without a comparison, such as `response p99`. Every value passes such an
     /// expression, and the largest of several matching values is used.
     pub fn parse_with_optional_limit(expression: &str) -> Result<Self, ParseError> {
-        parse::parse_expression(expression, true)
+        parse::parse_expression(expression, Grammar::OptionalLimit)
     }
 
     /// The expression as the user wrote it.
     pub fn expression(&self) -> &str {
         &self.expression
+    }
+
+    /// Records the file, line and key of the threshold.
+    #[must_use]
+    pub fn with_location(mut self, location: String) -> Self {
+        self.location = Some(location);
+        self
+    }
+
+    pub fn location(&self) -> Option<&str> {
+        self.location.as_deref()
     }
 
     /// True if the threshold refers to a server-side metric.
@@ -211,9 +200,12 @@ impl ThresholdSpec {
         let is_known = match self.statistic {
             Statistic::Value => {
                 self.is_server_threshold()
+                    || status_of(name).is_some()
                     || LOAD_METRICS.iter().any(|known| names_match(known, name))
             }
-            _ => names_match(WATCH_DELIVERY, name) || names_match(USER_RESPONSE, name),
+            _ => LOAD_DISTRIBUTIONS
+                .iter()
+                .any(|known| names_match(known, name)),
         };
         (!is_known).then_some(name)
     }
@@ -259,6 +251,7 @@ impl ThresholdSpec {
                     self.unit.as_str()
                 )
             }
+            (None, None) if self.is_preset => api_slos::NO_CALLS.to_owned(),
             (Some(_), _) if passed => self.missing_samples_reason(report).unwrap_or_default(),
             _ => String::new(),
         };
@@ -276,44 +269,6 @@ impl ThresholdSpec {
         }
     }
 
-    /// Returns the reason why the threshold cannot pass, if too many requests or objects have no latency sample.
-    fn missing_samples_reason(&self, report: &Report) -> Option<String> {
-        // A threshold on p99 ignores the slowest 1 %, so up to 1 % of the samples may be missing.
-        let allowed_missing = match self.statistic {
-            // Floating-point numbers are not exact: 1 - 0.9 is a little less than 0.1.
-            Statistic::Quantile(q) => 1.0 - q + 1e-9,
-            Statistic::Max => 0.0,
-            Statistic::Min | Statistic::Mean => 0.5,
-            Statistic::Count | Statistic::Missing | Statistic::Ratio | Statistic::Value => {
-                return None;
-            }
-        };
-        let selector = match &self.subject {
-            Subject::Latency(selector, _) => selector,
-            Subject::Named(selector) => {
-                return workflows::missing_iterations_reason(selector, report, allowed_missing)
-                    .or_else(|| missing_objects_reason(selector.distributions(report)));
-            }
-            Subject::Errors(_) => return None,
-        };
-        let series = selector.series(report);
-        let failed: u64 = series.iter().map(|series| series.failed).sum();
-        let succeeded: u64 = series.iter().map(|series| series.succeeded).sum();
-        let (ratio, cause) = if failed > succeeded {
-            (
-                failed as f64 / (failed + succeeded) as f64,
-                "requests failed",
-            )
-        } else {
-            let ratio = never_sent_ratio(report, &series);
-            (ratio > allowed_missing).then_some((ratio, "scheduled requests were never sent"))?
-        };
-        Some(format!(
-            "{:.0} % of the {cause} and are not included in the measured value",
-            ratio * 100.0
-        ))
-    }
-
     /// All values that the threshold applies to.
     fn measurements(&self, report: &Report) -> Vec<Measurement> {
         match &self.subject {
@@ -329,6 +284,14 @@ impl ThresholdSpec {
                     self.error_statistic(series, never_sent_ratio(report, &[series]))
                 })
                 .collect(),
+            Subject::Named(selector) if self.is_on(workflow::FAILED) && !self.has_statistic() => {
+                workflows::failures(selector, report)
+            }
+            Subject::Named(selector)
+                if self.is_on(workflow::ERROR_RATIO) && !self.has_statistic() =>
+            {
+                workflows::error_ratios(selector, report)
+            }
             Subject::Named(selector) if self.statistic == Statistic::Value => {
                 let metrics = selector.metrics(report);
                 if metrics.is_empty() {
@@ -382,55 +345,10 @@ impl ThresholdSpec {
     }
 }
 
-/// Returns a reason if most objects of a distribution have no measured latency. A few missing samples are normal: the
-/// start and end of a very fast object are reported together.
-fn missing_objects_reason<'a>(
-    mut distributions: impl Iterator<Item = &'a Distribution>,
-) -> Option<String> {
-    let count = |distribution: &Distribution| distribution.times.count + distribution.missing;
-    let incomplete =
-        distributions.find(|distribution| distribution.missing > distribution.times.count)?;
-    Some(format!(
-        "the latency is missing for {} of {} objects",
-        incomplete.missing,
-        count(incomplete)
-    ))
-}
-
-/// Fraction of the scheduled iterations that were never started because the server was too slow or unreachable, in the
-/// phases with any of these series. Always below 1; a very small fraction counts as 0.
-fn never_sent_ratio(report: &Report, series: &[&Series]) -> f64 {
-    /// Up to this fraction may be dropped at the end of a phase if the load generator's machine is busy, so it is not
-    /// attributed to the server.
-    const NEGLIGIBLE: f64 = 0.01;
-    let phase_has_series = |phase: &Phase, wanted: &Series| {
-        let mut phase_series = phase.series.iter();
-        std::ptr::eq(wanted, &report.overall)
-            || phase_series
-                .any(|candidate| candidate.name == wanted.name && candidate.labels == wanted.labels)
-    };
-    let (dropped, sent) = report
-        .phases
-        .iter()
-        .filter(|phase| series.iter().any(|wanted| phase_has_series(phase, wanted)))
-        .fold((0, 0), |(dropped, sent), phase| {
-            let never_sent = phase.counter(counter::DROPPED);
-            (
-                dropped + never_sent,
-                sent + workflow_results::iterations(phase),
-            )
-        });
-    let ratio = dropped as f64 / (dropped + sent).max(1) as f64;
-    if ratio > NEGLIGIBLE && sent > 0 {
-        ratio
-    } else {
-        0.0
-    }
-}
-
-/// Evaluates the thresholds, in order.
+/// Evaluates the thresholds on the whole run, in order. A preset yields one result for each of its thresholds.
 pub fn evaluate(report: &Report, specs: &[ThresholdSpec]) -> Vec<Threshold> {
-    specs.iter().map(|spec| spec.evaluate(report)).collect()
+    let specs = specs.iter().flat_map(|spec| spec.expand(report));
+    specs.map(|spec| spec.evaluate(report)).collect()
 }
 
 impl LatencyKind {

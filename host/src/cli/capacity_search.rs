@@ -9,6 +9,7 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 use clap::Args;
+use kperf_results::threshold::ThresholdSpec;
 use kperf_runtime::{Plugin, World};
 use kperf_text::file::{self, Kind};
 use serde_json::{Value, json};
@@ -389,10 +390,10 @@ impl SearchArgs {
         profile: &Profile,
         phases: &[PreparedPhase],
     ) -> Result<(), ExitError> {
+        let mut thresholds = prepared_run::parse_thresholds_with(profile, ThresholdSpec::parse)?;
         if self.grow.is_some() {
             return Ok(());
         }
-        let mut thresholds = prepared_run::parse_thresholds(profile)?;
         thresholds.extend(parse_thresholds("--threshold", &self.thresholds)?);
         let load = if self.runners_at.local || self.runners_at.runner_image.is_some() {
             PlannedLoad::from_runners(phases)

@@ -44,6 +44,7 @@ pub fn run(command: RunnerCommand, mut live: LiveView) -> Result<Exit, ExitError
     )?;
     let load = PlannedLoad {
         deadline: job.load.deadline,
+        interval: job.load.interval,
         ..PlannedLoad::new(&specs)
     };
     load.check_thresholds(&job.thresholds)

@@ -14,7 +14,7 @@ use kperf_results::merge::{self, Merged, Options, merge_all};
 use crate::{
     cli::{
         output_flags::{self, OutputArgs},
-        plugin_config::parse_thresholds,
+        plugin_config::parse_load_thresholds,
         report_files::expand_paths,
     },
     output::{live_progress::LiveView, run_exporters::Exporters},
@@ -24,7 +24,13 @@ use crate::{
 };
 
 pub fn run(args: &MergeArgs, live: &LiveView) -> Result<Exit, ExitError> {
-    let extra_thresholds = parse_thresholds("--threshold", &args.thresholds)?;
+    let extra_thresholds = parse_load_thresholds(&args.thresholds)?;
+    for spec in &extra_thresholds {
+        if let Some(problem) = spec.merged_reports_problem() {
+            let flag = kperf_text::flag("--threshold", spec.expression());
+            return Err(anyhow!("{flag}: {problem}")).or_exit(Exit::Usage);
+        }
+    }
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
     let outputs = output_flags::prepare(&args.output, &mut plugins)?;
     let files = expand_paths(&args.files)?;

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use anyhow::{Context as _, anyhow};
 use kperf_cluster::access::{authorization_gate::Access, grant::Grant};
-use kperf_results::threshold::ThresholdSpec;
+use kperf_results::threshold::{ParseError, ThresholdSpec};
 use kperf_runtime::{ConfigError, Plugin};
 use kperf_text::file::{self, Kind};
 use serde_json::{Map, Value};
@@ -47,6 +47,14 @@ fn read_with_host_keys(plugin: &Plugin, file: &Path) -> Result<(Value, HostKeys)
     } else {
         read_config(file)?
     };
+    let mut items = config["thresholds"].as_array().into_iter().flatten();
+    if let Some(index) = items.position(Value::is_object) {
+        bail_usage!(
+            "{}: thresholds[{index}]: `window`, `abortOnFail` and `preset` apply only to load tests, not to benchmarks; \
+             write the threshold as a string such as `response p99 < 1s`",
+            file.display()
+        );
+    }
     let mut take_strings = |key: &str| -> Result<Vec<String>, ExitError> {
         let Some(value) = config.as_object_mut().and_then(|keys| keys.remove(key)) else {
             return Ok(Vec::new());
@@ -97,14 +105,26 @@ fn parse_grants(location: &str, texts: &[String]) -> Result<Vec<Grant>, ExitErro
     })
 }
 
-/// Parses threshold expressions. `location` names their flag or key in error messages.
+/// Parses thresholds on a whole run. `location` names their flag or key in error messages.
 pub(super) fn parse_thresholds(
     location: &str,
     texts: &[String],
 ) -> Result<Vec<ThresholdSpec>, ExitError> {
+    parse_thresholds_with(location, texts, ThresholdSpec::parse)
+}
+
+/// Parses the values of `--threshold` for a load, which may have options or be presets.
+pub(super) fn parse_load_thresholds(texts: &[String]) -> Result<Vec<ThresholdSpec>, ExitError> {
+    parse_thresholds_with("--threshold", texts, ThresholdSpec::parse_for_load)
+}
+
+fn parse_thresholds_with(
+    location: &str,
+    texts: &[String],
+    parse: fn(&str) -> Result<ThresholdSpec, ParseError>,
+) -> Result<Vec<ThresholdSpec>, ExitError> {
     parse_each(texts, |text| {
-        ThresholdSpec::parse(text)
-            .with_context(|| format!("{location} {}", kperf_text::shell_quote(text)))
+        parse(text).with_context(|| format!("{location} {}", kperf_text::shell_quote(text)))
     })
 }
 

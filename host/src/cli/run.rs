@@ -216,7 +216,9 @@ pub struct RunArgs {
     /// Pass/fail threshold, such as 'response p99 < 1s'.
     ///
     /// Thresholds determine the exit code. The syntax is METRIC [QUANTILE] OP LIMIT, for example `errors ratio < 1%` or
-    /// `pod_startup p99 <= 5s`. Applies in addition to the profile's thresholds. Repeatable.
+    /// `pod_startup p99 <= 5s`. In a load test, the suffix `over 30s` evaluates every sliding window of that length, and
+    /// `abort` or `abort after 1m` ends the run when the threshold fails. `kubernetes-api-slos` sets the Kubernetes API
+    /// call latency SLOs. Applies in addition to the profile's thresholds. Repeatable.
     #[arg(
         long = "threshold",
         value_name = "EXPRESSION",

@@ -189,8 +189,7 @@ fn check_profile(
         ..PlannedLoad::new(&specs)
     };
     if let Err(error) = load.check_thresholds(&prepared_run::parse_thresholds(profile)?) {
-        let location = profile.location("thresholds");
-        result.warn(format_args!("{location}: {error}"), live);
+        result.warn(error, live);
     }
     Ok(resolved)
 }

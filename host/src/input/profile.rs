@@ -18,6 +18,7 @@ mod serialize;
 mod setup_entry;
 mod source_map;
 mod stages;
+mod thresholds;
 mod yaml_document;
 mod yaml_fields;
 
@@ -45,6 +46,7 @@ pub use setup_entry::{
     MAX_SETUP_COUNT, MAX_SETUP_PAYLOAD_BYTES, ManifestSource, SETUP_KEYS, SetupEntry, SetupObjects,
 };
 pub use stages::{MAX_STAGES, STAGE_KEYS, arrivals_name};
+pub use thresholds::THRESHOLD_KEYS;
 use yaml_document::Document;
 pub use yaml_document::{from_yaml, yaml_to_json};
 
@@ -100,7 +102,7 @@ impl ContentType {
 pub struct Profile {
     /// Free text, or empty.
     pub description: String,
-    /// Thresholds as written, such as `response p99 < 1s`. Not part of kperf's format.
+    /// One expression for each item, such as `response p99 < 1s over 30s`. Not part of kperf's format.
     pub thresholds: Vec<String>,
     /// The API requests that third-party plugins may make. Not part of kperf's format.
     pub grants: Vec<Grant>,

@@ -16,7 +16,7 @@ use kperf_results::{
     report_builder::{self, ExtraResults, MeasuredPhase, RunMetadata},
 };
 
-use super::{AppliedSetup, Run};
+use super::{AppliedSetup, Run, live_thresholds::LiveThresholds};
 use crate::{
     load_driver::{
         dry_run_preview::countdown,
@@ -112,7 +112,8 @@ pub fn run_load_with(
         runner = connect(&run, phases, &gate, stop)?;
     }
     let classes = Arc::new(SeriesClasses::default());
-    if observer.is_some() {
+    let mut thresholds = LiveThresholds::new(&run.job, Arc::clone(&classes), stop);
+    if observer.is_some() || thresholds.needs_classes() {
         runner = runner.with_classes(Arc::clone(&classes));
     }
     let mut runner = runner.starting_at(common_start);
@@ -120,16 +121,16 @@ pub fn run_load_with(
         live: &mut live,
         intervals: run.exporters.interval_sender(),
         observer: observer.as_ref(),
+        thresholds: &mut thresholds,
     };
     let start = SystemTime::now();
     let (measured_phases, timed_out_after) = run_with_timeout(run.job.timeout, stop, || {
         runner.run(phases, stop, &mut listener)
     });
     let end = SystemTime::now();
-    // The timeout applies only to the load. The final scrape and the Prometheus queries run in full, as after any other
-    // load.
+    // A timeout or an abort applies only to the load. The final scrape and the Prometheus queries run in full.
     let fresh_stop = StopSignal::new();
-    let stop = if timed_out_after.is_some() {
+    let stop = if timed_out_after.is_some() || thresholds.has_aborted() {
         signals::install(&fresh_stop);
         &fresh_stop
     } else {
@@ -160,6 +161,9 @@ pub fn run_load_with(
         access_finding,
         timed_out_after,
     );
+    thresholds.add_to_report(&mut report);
+    // A runner only measures for the thresholds of its group.
+    run.job.thresholds.retain(|_| common_start.is_none());
     let inputs = applied.finish(&run, &mut report, &live);
     Ok(run.finish(report, (start, end), &inputs, stop, &live).exit)
 }
@@ -261,6 +265,7 @@ struct ProgressListener<'a> {
     live: &'a mut LiveView,
     intervals: IntervalSender,
     observer: Option<&'a Observer>,
+    thresholds: &'a mut LiveThresholds,
 }
 
 impl PhaseListener for ProgressListener<'_> {
@@ -278,6 +283,10 @@ impl PhaseListener for ProgressListener<'_> {
             self.live.show_server_metrics(&point);
         }
         self.intervals.send(&interval);
+        if self.thresholds.observe(&interval) {
+            self.live
+                .print_message("a threshold failed: aborting the run");
+        }
     }
 
     fn on_end(&mut self, _: &MeasuredPhase) {

@@ -5,7 +5,7 @@ use std::{path::Path, time::Duration};
 use anyhow::Context as _;
 use kperf_cluster::access::authorization_gate::Access;
 use kperf_engine::config::EngineConfig;
-use kperf_results::threshold::ThresholdSpec;
+use kperf_results::threshold::{ParseError, ThresholdSpec};
 
 use crate::{
     input::profile::{self, Profile, ResolvedProfile},
@@ -114,10 +114,18 @@ pub fn from_profile(
 
 /// Parses the thresholds of a profile.
 pub fn parse_thresholds(profile: &Profile) -> Result<Vec<ThresholdSpec>, ExitError> {
-    let parsed = profile.thresholds.iter().map(|text| {
-        ThresholdSpec::parse(text)
-            .with_context(|| format!("{}: {text}", profile.location("thresholds")))
-            .or_exit(Exit::Usage)
+    parse_thresholds_with(profile, ThresholdSpec::parse_for_load)
+}
+
+/// Parses the thresholds of a profile with `parse`, and records their lines.
+pub fn parse_thresholds_with(
+    profile: &Profile,
+    parse: fn(&str) -> Result<ThresholdSpec, ParseError>,
+) -> Result<Vec<ThresholdSpec>, ExitError> {
+    let parsed = profile.thresholds.iter().enumerate().map(|(index, text)| {
+        let location = profile.location(&format!("thresholds[{index}]"));
+        let spec = parse(text).context(location.clone()).or_exit(Exit::Usage)?;
+        Ok(spec.with_location(location))
     });
     parsed.collect()
 }

@@ -1,12 +1,12 @@
 //! Evaluates the thresholds of a run against its report.
 
-use kperf_report::{Finding, Report};
+use kperf_report::{Finding, Report, Threshold};
 use kperf_results::threshold::{self, ThresholdSpec};
 
 use crate::server_metrics::prometheus::QueryThresholds;
 
 /// Evaluates the run's thresholds and the thresholds of its Prometheus queries, and stores the results in `report`. A failed
-/// warn-only threshold becomes a finding.
+/// warn-only threshold becomes a finding. Results from during the load, which the report already has, take precedence.
 pub fn evaluate_thresholds(
     report: &mut Report,
     thresholds: &[ThresholdSpec],
@@ -15,7 +15,16 @@ pub fn evaluate_thresholds(
     // The unreported metrics are part of the report only during the evaluation.
     let reported = report.metrics.len();
     report.metrics.extend(queries.unreported_metrics);
-    report.thresholds = threshold::evaluate(report, &[thresholds, &queries.required].concat());
+    let mut results = threshold::evaluate(report, &[thresholds, &queries.required].concat());
+    for live in std::mem::take(&mut report.thresholds) {
+        let is_same = |result: &Threshold| result.expression == live.expression;
+        if !results.iter().any(is_same) {
+            results.push(live.clone());
+        }
+        let same = results.iter_mut().filter(|result| is_same(result));
+        same.for_each(|result| result.clone_from(&live));
+    }
+    report.thresholds = results;
     let warn_only = threshold::evaluate(report, &queries.warn_only);
     report.metrics.truncate(reported);
     for failed in warn_only.into_iter().filter(|threshold| !threshold.passed) {

@@ -1,6 +1,7 @@
 //! Rejects thresholds that can match no result of a load, before the load starts.
 
 use std::{
+    cell::LazyCell,
     collections::BTreeSet,
     sync::Arc,
     time::{Duration, SystemTime},
@@ -10,9 +11,13 @@ use anyhow::bail;
 use kperf_cluster::access::authorization_gate::{Access, Gate};
 use kperf_engine::request::ShardContext;
 use kperf_results::{
-    threshold::{LOAD_METRICS, SERVER_LABELS, SERVER_METRICS, ThresholdSpec},
-    user_results::{USER_LABEL, USER_RESPONSE, is_user_result},
+    threshold::{
+        API_CALL_LATENCY, LOAD_DISTRIBUTIONS, LOAD_METRICS, SERVER_LABELS, SERVER_METRICS,
+        ThresholdSpec, is_series_counter,
+    },
+    user_results::{USER_LABEL, is_user_result},
 };
+use run_result::workflow::{self, GENERATOR_COUNTER};
 
 use crate::{
     load_driver::{
@@ -28,14 +33,15 @@ const MAX_LISTED_SERIES: usize = 5;
 /// The default of `--deadline`, which runners always use.
 const DEFAULT_DEADLINE: Duration = Duration::from_secs(60);
 
+/// The default of `--interval`.
+const DEFAULT_INTERVAL: Duration = Duration::from_secs(1);
+
 /// The subjects of thresholds that take a statistic.
-const DISTRIBUTIONS: [&str; 5] = [
-    "response",
-    "service",
-    "errors",
-    "watch_delivery",
-    USER_RESPONSE,
-];
+fn distributions() -> impl Iterator<Item = &'static str> {
+    ["response", "service", "errors"]
+        .into_iter()
+        .chain(LOAD_DISTRIBUTIONS)
+}
 
 /// Examples of thresholds, each with the names that other tools give to its metric.
 const SYNONYMS: [(&str, &[&str]); 5] = [
@@ -77,6 +83,8 @@ pub struct PlannedLoad<'a> {
     pub phases: &'a [PreparedPhase],
     /// The request timeout, which is part of the names of series.
     pub deadline: Option<Duration>,
+    /// The length of the intervals, from which windows are built.
+    pub interval: Duration,
     /// Whether the results are merged from runners, which adds metrics and labels.
     pub has_runners: bool,
     /// Whether Prometheus queries add metrics, which can have any name and labels.
@@ -90,6 +98,7 @@ impl<'a> PlannedLoad<'a> {
         Self {
             phases,
             deadline: Some(DEFAULT_DEADLINE),
+            interval: DEFAULT_INTERVAL,
             has_runners: false,
             has_queries: false,
         }
@@ -104,22 +113,48 @@ impl<'a> PlannedLoad<'a> {
         }
     }
 
-    /// Fails if a threshold can never have a value.
+    /// Fails if a threshold can never have a value, or has options that this load does not support.
     pub fn check_thresholds(&self, thresholds: &[ThresholdSpec]) -> anyhow::Result<()> {
-        let selects_series = thresholds.iter().any(ThresholdSpec::selects_series);
-        let series = selects_series.then(|| self.series_names()).flatten();
+        let names = LazyCell::new(|| self.names());
         for threshold in thresholds {
+            let location = threshold
+                .location()
+                .map_or_else(String::new, |location| format!("{location}: "));
+            let expression = kperf_text::line(threshold.expression());
+            if let Some(problem) = self.options_problem(threshold) {
+                bail!("{location}the threshold `{expression}` is not supported: {problem}");
+            }
             let problem = match threshold.metric_name() {
                 Some(_) if self.has_queries => None,
                 Some(name) => self.metric_problem(threshold, &name.replace('-', "_")),
-                None => series_problem(threshold, series.as_ref()),
+                None => series_label_problem(threshold),
             };
+            let has_name = match threshold.metric_name() {
+                Some(name) if !is_series_counter(name) => threshold.is_on_workflows(),
+                _ => threshold.selected_name().is_some(),
+            };
+            let problem =
+                problem.or_else(|| has_name.then(|| names.as_ref()?.problem(threshold))?);
             if let Some(problem) = problem {
-                let expression = threshold.expression();
-                bail!("the threshold `{expression}` can never pass: {problem}");
+                bail!("{location}the threshold `{expression}` can never pass: {problem}");
             }
         }
         Ok(())
+    }
+
+    fn options_problem(&self, threshold: &ThresholdSpec) -> Option<String> {
+        if let Some(problem) = threshold
+            .merged_reports_problem()
+            .filter(|_| self.has_runners)
+        {
+            return Some(problem.to_owned());
+        }
+        (threshold.options().window? < self.interval).then(|| {
+            format!(
+                "the window is shorter than one interval ({}); lengthen the window, or lower --interval",
+                kperf_text::seconds(self.interval.as_secs_f64())
+            )
+        })
     }
 
     fn metric_problem(&self, threshold: &ThresholdSpec, name: &str) -> Option<String> {
@@ -142,6 +177,14 @@ impl<'a> PlannedLoad<'a> {
                 .required_labels()
                 .find(|label| match label.replace('-', "_").as_str() {
                     USER_LABEL => !is_user_result(name),
+                    "name" => {
+                        !(is_series_counter(name)
+                            || threshold.is_on_workflows()
+                            || name == GENERATOR_COUNTER)
+                    }
+                    "series" => !is_series_counter(name),
+                    "reason" if name == workflow::FAILED => false,
+                    "verb" | "resource" | "scope" if name == API_CALL_LATENCY => false,
                     "shard" => !name.starts_with("shard_"),
                     "runner" | "run" | "of_runners" | "load" => !self.has_runners,
                     label => !(is_server_metric && SERVER_LABELS.contains(&label)),
@@ -149,10 +192,10 @@ impl<'a> PlannedLoad<'a> {
         Some(format!("`{name}` has no label `{label}`; {REFERENCE}"))
     }
 
-    /// The names of all series. `None` if they are not known in advance: a third-party generator may choose other names
+    /// The names of all series and workflows. `None` if they are not known in advance: a third-party generator may choose other names
     /// in each thread, and a generator that cannot be opened is reported by the run.
-    fn series_names(&self) -> Option<BTreeSet<String>> {
-        let mut names = BTreeSet::new();
+    fn names(&self) -> Option<Names> {
+        let mut names = Names::default();
         for (number, phase) in (0..).zip(self.phases) {
             if !phase.generators.iter().all(|entry| entry.is_builtin) {
                 return None;
@@ -174,8 +217,10 @@ impl<'a> PlannedLoad<'a> {
                 shards: 1,
             };
             let source = generator_request_source::open(&phase.generators, &context, shard).ok()?;
-            let templates = source.templates().iter();
-            names.extend(templates.map(|template| template.series.clone()));
+            for template in source.templates() {
+                names.series.insert(template.series.clone());
+                names.workflows.extend(template.workflow.clone());
+            }
         }
         Some(names)
     }
@@ -183,10 +228,10 @@ impl<'a> PlannedLoad<'a> {
 
 fn describe_unknown_metric(name: &str) -> String {
     let metrics = LOAD_METRICS.map(|metric| metric.replace('-', "_"));
-    if DISTRIBUTIONS.contains(&name) {
+    if distributions().any(|distribution| distribution == name) {
         return format!("`{name}` needs a statistic, as in `{name} p99 < 1s`");
     }
-    if metrics.iter().any(|metric| metric == name) {
+    if metrics.iter().any(|metric| metric == name) || is_series_counter(name) {
         return format!("`{name}` is a single value; remove the statistic, as in `{name} <= 10`");
     }
     let lowercase = name.to_lowercase();
@@ -199,7 +244,7 @@ fn describe_unknown_metric(name: &str) -> String {
     let candidates = metrics
         .iter()
         .map(String::as_str)
-        .chain(DISTRIBUTIONS)
+        .chain(distributions().map(|name| -> &str { name }))
         .chain(SERVER_METRICS);
     let hint = match (example, closest_match(name, candidates)) {
         (Some((example, _)), _) => format!("write it like `{example}`;"),
@@ -209,26 +254,54 @@ fn describe_unknown_metric(name: &str) -> String {
     format!("a load test does not measure `{name}`; {hint} {REFERENCE}")
 }
 
-fn series_problem(threshold: &ThresholdSpec, names: Option<&BTreeSet<String>>) -> Option<String> {
-    let label = threshold.required_labels().find(|label| *label != "series");
-    let mut problem = match (label, names) {
-        (Some(label), _) => format!(
-            "the series of a load have no label `{label}`; select a series by its name, as in `response{{series=\"NAME\"}}`"
-        ),
-        (None, Some(names)) if !names.iter().any(|name| threshold.matches_load_series(name)) => {
-            "the `series` selector matches no series of the load".to_owned()
-        }
-        (None, _) => return None,
-    };
-    if let Some(names) = names {
-        problem.push_str(&list_closest_series(threshold, names));
-    }
-    Some(problem)
+fn series_label_problem(threshold: &ThresholdSpec) -> Option<String> {
+    let label = threshold
+        .required_labels()
+        .find(|label| !matches!(*label, "name" | "series"))?;
+    Some(format!(
+        "the series of a load have no label `{label}`; select a request by its name, as in `response{{name=\"NAME\"}}`"
+    ))
 }
 
-/// Lists the series that have the most words in common with the threshold's series name.
-fn list_closest_series(threshold: &ThresholdSpec, names: &BTreeSet<String>) -> String {
-    let wanted = threshold.series_name().unwrap_or_default().to_lowercase();
+#[derive(Default)]
+struct Names {
+    series: BTreeSet<String>,
+    workflows: BTreeSet<String>,
+}
+
+impl Names {
+    /// Returns a problem if the threshold selects a series or a workflow that the load does not have.
+    fn problem(&self, threshold: &ThresholdSpec) -> Option<String> {
+        let (noun, names) = if threshold.is_on_workflows() {
+            ("workflow", &self.workflows)
+        } else {
+            ("request", &self.series)
+        };
+        if names.is_empty() {
+            return Some(format!("the load has no {noun}s"));
+        }
+        let wanted = threshold
+            .selected_name()
+            .filter(|wanted| !names.contains(*wanted))?;
+        let hint = if self.workflows.contains(wanted) {
+            "that is the name of a workflow, so use `workflow` or `workflow_error_ratio`, or name a step; ".to_owned()
+        } else {
+            let closest = closest_match(wanted, names.iter().map(String::as_str));
+            closest.map_or_else(String::new, |name| {
+                format!("did you mean \"{}\"? ", kperf_text::line(name))
+            })
+        };
+        Some(format!(
+            "the load has no {noun} named \"{}\"; {hint}{}",
+            kperf_text::line(wanted),
+            list_closest(wanted, names)
+        ))
+    }
+}
+
+/// Lists the names that have the most words in common with `wanted`.
+fn list_closest(wanted: &str, names: &BTreeSet<String>) -> String {
+    let wanted = wanted.to_lowercase();
     let mut names: Vec<&String> = names.iter().collect();
     names.sort_by_cached_key(|name| {
         let name = name.to_lowercase();
@@ -236,9 +309,9 @@ fn list_closest_series(threshold: &ThresholdSpec, names: &BTreeSet<String>) -> S
         std::cmp::Reverse(words.filter(|word| name.contains(word)).count())
     });
     let mut text = if names.len() > MAX_LISTED_SERIES {
-        format!("; the closest of its {} series are:", names.len())
+        format!("the closest of its {} names are:", names.len())
     } else {
-        "; its series are:".to_owned()
+        "its names are:".to_owned()
     };
     for name in names.iter().take(MAX_LISTED_SERIES) {
         text.push_str(&format!("\n  \"{}\"", kperf_text::line(name)));

@@ -15,7 +15,7 @@ use kperf_engine::config::Target;
 use kperf_pods::runner_group::{Bundle, Component, FlowControl, GroupSpec, Plan};
 
 use super::generator_permissions;
-use kperf_results::threshold::ThresholdSpec;
+use kperf_results::threshold::{API_SLOS_PRESET, ThresholdSpec};
 
 use crate::{
     input::profile::{GroupFile, Profile},
@@ -28,6 +28,7 @@ use crate::{
     },
     plugins::{self, Plugins, file_access::FileAccess},
     process::exit_code::{Exit, ExitError, OrExit as _},
+    run::prepared_run,
     run_id,
     target::TargetChoice,
 };
@@ -122,11 +123,7 @@ pub fn prepare(
         .chain(&resolved.warnings)
         .map(ToString::to_string)
         .collect();
-    for text in &file.profile.thresholds {
-        ThresholdSpec::parse(text)
-            .with_context(|| format!("{}: {text}", file.profile.location("thresholds")))
-            .or_exit(Exit::Usage)?;
-    }
+    let thresholds = prepared_run::parse_thresholds(&file.profile)?;
     file.profile.scope.run.get_or_insert_with(run_id::generate);
     let setup = Setup::from_profile(&file.profile)?;
     // Check the cheap settings first: opening thousands of generators takes long.
@@ -135,6 +132,10 @@ pub fn prepare(
     // The set-up, thresholds and grants are for the whole group, not for each runner.
     profile.setup.clear();
     profile.thresholds.clear();
+    if thresholds.iter().any(ThresholdSpec::needs_api_calls) {
+        // The preset makes the runners report their latencies by API call. They do not evaluate it.
+        profile.thresholds.push(API_SLOS_PRESET.to_owned());
+    }
     profile.grants.clear();
     let profile = profile
         .to_yaml(&resolved)

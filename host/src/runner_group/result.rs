@@ -170,7 +170,7 @@ impl ReportCollector {
             .thresholds
             .iter()
             .filter_map(|text| {
-                ThresholdSpec::parse(text)
+                ThresholdSpec::parse_for_load(text)
                     .with_context(|| text.clone())
                     .inspect_err(|error| tracing::warn!("threshold not evaluated: {error:#}"))
                     .ok()

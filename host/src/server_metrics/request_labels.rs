@@ -1,12 +1,17 @@
 //! Classifies the client's requests by the labels of the server's metrics: verb, group, resource and subresource.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use http::Method;
 use kperf_cluster::server_metrics::RequestKey;
 use kperf_engine::request::{
-    Batch, NextStep, Outcomes, Source, SourceError, SourceFactory, StepOutcome, Template,
+    Batch, ExchangeKind, NextStep, Outcomes, Source, SourceError, SourceFactory, StepOutcome,
+    Template,
 };
+use kperf_results::threshold::{ApiCall, Scope, SeriesKind};
 use parking_lot::Mutex;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -19,12 +24,20 @@ pub(crate) enum SeriesClass {
 
 /// The class of each series of a run.
 #[derive(Debug, Default)]
-pub struct SeriesClasses(Mutex<BTreeMap<String, SeriesClass>>);
+pub struct SeriesClasses {
+    classes: Mutex<BTreeMap<String, SeriesClass>>,
+    /// The widest scope among the inspected requests of each series.
+    scopes: Mutex<BTreeMap<String, Scope>>,
+    held_watches: Mutex<BTreeSet<String>>,
+}
 
 impl SeriesClasses {
-    fn record(&self, series: &str, key: Option<&RequestKey>) {
+    fn record(&self, series: &str, key: Option<&RequestKey>, scope: Scope) {
+        let mut scopes = self.scopes.lock();
+        let widest = scopes.entry(series.to_owned()).or_insert(scope);
+        *widest = scope.max(*widest);
         let class = key.map_or(SeriesClass::Mixed, |key| SeriesClass::Uniform(key.clone()));
-        let mut classes = self.0.lock();
+        let mut classes = self.classes.lock();
         match classes.get_mut(series) {
             None => {
                 classes.insert(series.to_owned(), class);
@@ -36,7 +49,30 @@ impl SeriesClasses {
 
     /// Returns `None` if no request of the series was sent.
     pub(crate) fn get(&self, series: &str) -> Option<SeriesClass> {
-        self.0.lock().get(series).cloned()
+        self.classes.lock().get(series).cloned()
+    }
+
+    /// Classifies a series for thresholds.
+    pub(crate) fn kind(&self, series: &str) -> SeriesKind {
+        if self.held_watches.lock().contains(series) {
+            return SeriesKind::Watch { is_held: true };
+        }
+        let scope = self.scopes.lock().get(series).copied();
+        let (Some(SeriesClass::Uniform(key)), Some(scope)) = (self.get(series), scope) else {
+            return SeriesKind::Other;
+        };
+        let scope = match key.verb.as_str() {
+            "WATCH" => return SeriesKind::Watch { is_held: false },
+            "LIST" => scope,
+            // The deletion of a collection has no SLO.
+            "DELETE" if scope != Scope::Resource => return SeriesKind::Other,
+            _ => Scope::Resource,
+        };
+        SeriesKind::ApiCall(ApiCall {
+            resource: key.qualified_resource(),
+            verb: key.verb,
+            scope,
+        })
     }
 
     /// Returns the key of a series. A series of a runner or of a bulk is classified by its name.
@@ -56,6 +92,13 @@ impl SeriesClasses {
 pub fn with_classification(inner: SourceFactory, classes: Arc<SeriesClasses>) -> SourceFactory {
     Arc::new(move |shard| {
         let source = inner(shard)?;
+        let templates = source.templates().iter();
+        let watches =
+            templates.filter(|template| matches!(template.kind, ExchangeKind::Watch { .. }));
+        classes
+            .held_watches
+            .lock()
+            .extend(watches.map(|template| template.series.clone()));
         let keys: Vec<_> = source.templates().iter().map(|_| None).collect();
         Ok(Box::new(ClassifyingSource {
             source,
@@ -107,7 +150,8 @@ impl ClassifyingSource {
             };
             let key = classify(template, path);
             if last_key.as_ref() != Some(&key) {
-                self.classes.record(&template.series, key.as_ref());
+                self.classes
+                    .record(&template.series, key.as_ref(), scope(path));
                 *last_key = Some(key);
             }
             if remaining == 0 {
@@ -232,6 +276,22 @@ fn request_key(method: &Method, is_apply: bool, path: &str) -> Option<RequestKey
         resource: resource.to_owned(),
         subresource: subresource.to_owned(),
     })
+}
+
+/// Returns the objects that the path of a resource request addresses.
+fn scope(path: &str) -> Scope {
+    let path = path.split('?').next().unwrap_or_default();
+    let parts: Vec<&str> = path.split('/').filter(|part| !part.is_empty()).collect();
+    match parts.as_slice() {
+        ["api", _, rest @ ..] | ["apis", _, _, rest @ ..] => match rest {
+            [_] => Scope::Cluster,
+            ["namespaces", _, inner] if !matches!(*inner, "status" | "finalize") => {
+                Scope::Namespace
+            }
+            _ => Scope::Resource,
+        },
+        _ => Scope::Cluster,
+    }
 }
 
 fn query_parameter<'a>(query: &'a str, key: &str) -> Option<&'a str> {

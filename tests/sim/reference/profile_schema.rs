@@ -6,7 +6,8 @@ use std::collections::BTreeSet;
 use kperf_host::input::profile::{
     ContentType, GROUP_KEYS, MAX_AUTO_CLIENTS, MAX_CLIENTS, MAX_CONNS, MAX_REPORT_PARTS,
     MAX_RUNNERS, MAX_SETUP_COUNT, MAX_SETUP_PAYLOAD_BYTES, MAX_STAGES, PROFILE_KEYS, REQUEST_KINDS,
-    REQUEST_PLUGIN, RequestKind, SETUP_KEYS, SPEC_KEYS, STAGE_KEYS, WORKFLOW_KEYS, request_keys,
+    REQUEST_PLUGIN, RequestKind, SETUP_KEYS, SPEC_KEYS, STAGE_KEYS, THRESHOLD_KEYS, WORKFLOW_KEYS,
+    request_keys,
 };
 use serde_json::{Map, Value, json};
 
@@ -57,7 +58,10 @@ pub(super) fn profile() -> Value {
     let properties = json!({
         "version": {"const": 1, "description": "The version of the format."},
         "description": {"type": "string", "description": "Free text, which is copied to the report."},
-        "thresholds": strings("Pass/fail thresholds, such as `response p99 < 1s`."),
+        "thresholds": {
+            "type": "array", "items": threshold(),
+            "description": "Pass/fail thresholds: expressions such as `response p99 < 1s`, or mappings with options.",
+        },
         "grants": grants(),
         "warmUp": {
             "type": ["number", "string"], "pattern": DURATION, "minimum": 0, "default": 0,
@@ -79,6 +83,28 @@ pub(super) fn profile() -> Value {
     let mut schema = mapping(PROFILE_KEYS, &["version"], properties);
     schema["description"] = json!("A load test: rates, durations and request mixes.");
     schema["oneOf"] = json!([{"required": ["specs"]}, {"required": ["spec"]}]);
+    schema
+}
+
+fn threshold() -> Value {
+    let properties = json!({
+        "expression": {"type": "string", "description": "The threshold, such as `errors ratio < 1%`. Required, unless the item has `preset`."},
+        "preset": {
+            "enum": [kperf_results::threshold::API_SLOS_PRESET],
+            "description": "The Kubernetes API call latency SLOs: one threshold for each kind of call that the load makes.",
+        },
+        "window": {
+            "type": ["number", "string"], "pattern": DURATION, "exclusiveMinimum": 0,
+            "description": "The threshold must hold in every sliding window of this length, in seconds or with a unit (`30s`).",
+        },
+        "abortOnFail": {"type": "boolean", "default": false, "description": "Ends the run when the threshold fails, with its report and exit code 3."},
+        "delayAbortEval": {
+            "type": ["number", "string"], "pattern": DURATION, "minimum": 0, "default": 0,
+            "description": "With `abortOnFail`, how long the load runs before it can be aborted.",
+        },
+    });
+    let mut schema = mapping(THRESHOLD_KEYS, &[], properties);
+    schema["type"] = json!(["string", "object"]);
     schema
 }
 

@@ -67,6 +67,7 @@ struct PendingInterval {
     workflows: BTreeMap<Arc<str>, Series>,
     counters: ShardCounters,
     in_flight: u64,
+    max_send_lag_ns: u64,
     end_ns: u64,
 }
 
@@ -246,7 +247,10 @@ impl Merger {
             let sum = self.generator_counters.entry(name).or_default();
             *sum = sum.saturating_add(value);
         }
-        recorder.send_lag.drain_into(&mut state.send_lag);
+        let mut send_lag = TimeHistogram::default();
+        recorder.send_lag.drain_into(&mut send_lag);
+        pending.max_send_lag_ns = pending.max_send_lag_ns.max(send_lag.max());
+        state.send_lag.add(&send_lag);
         add_counters(&mut pending.counters, recorder.counters);
         pending.in_flight += interval.in_flight;
         pending.end_ns = pending.end_ns.max(interval.end_ns);
@@ -296,6 +300,7 @@ impl Merger {
                 series,
                 workflows: pending.workflows.into_values().collect(),
                 in_flight: pending.in_flight,
+                max_send_lag: Duration::from_nanos(pending.max_send_lag_ns),
             });
         }
     }

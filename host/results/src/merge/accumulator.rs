@@ -23,12 +23,24 @@ use crate::{
     ordered_map::OrderedMap,
     report_builder::{rates, rfc3339},
     series_aggregation::{HistogramSum, SeriesSum, sum_by_name},
+    threshold::ThresholdSpec,
     workflow_results::{self, WORKFLOW_FAILURES},
 };
 
 /// Maximum number of distinct phases, and likewise of distributions, plugins and thresholds. Further entries are
 /// dropped.
 const MAX_ENTRIES: usize = 10_000;
+
+/// True if `result` is worse than `other`, which is a result of the same threshold.
+fn is_worse(result: &Threshold, other: &Threshold) -> bool {
+    match (result.measured, other.measured) {
+        (Some(value), Some(other_value)) if result.passed == other.passed => {
+            let spec = ThresholdSpec::parse_for_load(&result.expression);
+            spec.is_ok_and(|spec| spec.is_worse(value, other_value))
+        }
+        _ => other.passed && !result.passed,
+    }
+}
 
 #[derive(Debug, Default)]
 pub(super) struct Accumulator {
@@ -40,7 +52,7 @@ pub(super) struct Accumulator {
     servers: DistinctValues<4>,
     versions: DistinctValues<4>,
     plugins: Vec<Plugin>,
-    /// The thresholds of the reports, each with its first failure, or else with its first result.
+    /// The thresholds of the reports, each with its worst result.
     thresholds: OrderedMap<String, Option<Threshold>>,
     outcomes: Outcomes,
     periods: ActivePeriods,
@@ -110,7 +122,7 @@ impl Accumulator {
                 .entry(threshold.expression.clone(), MAX_ENTRIES)
                 && worst
                     .as_ref()
-                    .is_none_or(|worst| worst.passed && !threshold.passed)
+                    .is_none_or(|worst| is_worse(&threshold, worst))
             {
                 *worst = Some(threshold);
             }

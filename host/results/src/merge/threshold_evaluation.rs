@@ -9,8 +9,8 @@ use crate::threshold::{self, ThresholdSpec};
 pub struct EvaluatedReport {
     pub report: Report,
     specs: Vec<ThresholdSpec>,
-    /// Thresholds that cannot be evaluated on a report, such as the tolerances of network benchmarks. They keep their worst
-    /// stored result.
+    /// Thresholds that cannot be evaluated on a report, such as windows and the tolerances of network
+    /// benchmarks. They keep their worst stored result.
     stored: Vec<Threshold>,
 }
 
@@ -33,9 +33,10 @@ impl Merged {
         let mut specs: Vec<ThresholdSpec> = Vec::new();
         let mut stored = Vec::new();
         for threshold in std::mem::take(&mut report.thresholds) {
-            match ThresholdSpec::parse(&threshold.expression) {
-                Ok(spec) => specs.push(spec),
-                Err(_) => {
+            match ThresholdSpec::parse_for_load(&threshold.expression) {
+                Ok(spec) if spec.options().is_empty() => specs.push(spec),
+                Ok(_) if count == 1 => stored.push(threshold),
+                _ => {
                     let message = format!(
                         "threshold `{}` cannot be evaluated on merged data; using the worst result of the individual runs",
                         threshold.expression
@@ -46,9 +47,18 @@ impl Merged {
                 }
             }
         }
-        for spec in thresholds {
-            if !specs.contains(spec) {
-                specs.push(spec.clone());
+        let added = thresholds.iter().flat_map(|spec| spec.expand(&report));
+        for spec in added.collect::<Vec<_>>() {
+            let known = specs.iter().map(ThresholdSpec::expression);
+            let mut known =
+                known.chain(stored.iter().map(|threshold| threshold.expression.as_str()));
+            if known.any(|expression| expression == spec.expression()) {
+                continue;
+            }
+            if spec.options().is_empty() {
+                specs.push(spec);
+            } else {
+                stored.push(threshold::evaluate_stored_intervals(&mut report, &spec));
             }
         }
         let mut evaluated = EvaluatedReport {

@@ -3,10 +3,7 @@
 use kperf_report::{Report, Series};
 use run_result::workflow::{self, NAME_LABEL, Workflow};
 
-use super::{
-    Operator, Statistic, Subject, ThresholdSpec, never_sent_ratio,
-    selector::{Selector, names_match},
-};
+use super::{Selector, Statistic, Subject, ThresholdSpec, never_sent_ratio};
 
 /// Error classes whose members are mostly timeouts and local errors.
 const CLIENT_CLASSES: [&str; 2] = ["connection/", "unknown/"];
@@ -22,21 +19,13 @@ impl ThresholdSpec {
     /// True if this threshold is an upper bound on errors, and fails even if every request that timed out or was never
     /// sent had succeeded.
     pub(crate) fn fails_on_server_errors(&self, report: &Report) -> bool {
-        if !matches!(self.operator, Operator::AtMost | Operator::Below)
-            && (self.operator != Operator::Equal || self.limit != 0.0)
-        {
+        if !self.is_upper_bound() {
             return false;
         }
-        let series = match &self.subject {
-            Subject::Errors(selector) => selector.series(report),
-            Subject::Named(Selector {
-                name: Some(name),
-                labels,
-            }) if labels.is_empty() && names_match(name, "failed") => vec![&report.overall],
-            Subject::Named(selector) => return self.fails_on_workflow_errors(selector, report),
-            Subject::Latency(..) => return false,
-        };
-        series.into_iter().any(|series| {
+        if self.is_on_workflows() {
+            return self.fails_on_workflow_errors(self.selector(), report);
+        }
+        self.error_series(report).into_iter().any(|series| {
             let errors = server_errors(series) as f64;
             let arrivals = series.sent as f64 / (1.0 - never_sent_ratio(report, &[series]));
             let value = match self.statistic {
@@ -45,6 +34,28 @@ impl ThresholdSpec {
             };
             errors > 0.0 && !self.operator.holds(value, self.limit)
         })
+    }
+
+    /// True if the failure of this threshold in a window cannot be due to the load generator. The report does not show
+    /// in which window an error occurred.
+    pub(crate) fn window_fails_on_server_errors(&self, report: &Report) -> bool {
+        let has_only_server_errors = self.error_series(report).into_iter().any(|series| {
+            series.failed > 0
+                && server_errors(series) == series.failed
+                && never_sent_ratio(report, &[series]) == 0.0
+        });
+        // If the ratio of the whole run exceeds the limit, so does the ratio of a window.
+        has_only_server_errors || (self.is_error_ratio() && self.fails_on_server_errors(report))
+    }
+
+    /// The series whose errors this threshold limits. Empty for any other threshold.
+    fn error_series<'a>(&self, report: &'a Report) -> Vec<&'a Series> {
+        match &self.subject {
+            _ if !self.is_upper_bound() => Vec::new(),
+            Subject::Errors(selector) => selector.series(report),
+            Subject::Named(selector) if self.is_on_errors() => selector.labelled_series(report),
+            Subject::Named(_) | Subject::Latency(..) => Vec::new(),
+        }
     }
 
     /// The reasons for failed iterations are free text, so each request that failed on the client is assumed to have

@@ -1,9 +1,14 @@
 //! Parses threshold expressions. Errors give the position of the problem and the expected input.
 
+use std::time::Duration;
+
 use kperf_formats::go_duration;
 use thiserror::Error;
 
-use super::{LatencyKind, Operator, Selector, Statistic, Subject, ThresholdSpec, Unit};
+use super::{
+    API_SLOS_PRESET, LatencyKind, Operator, Options, Selector, Statistic, Subject, ThresholdSpec,
+    Unit,
+};
 
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("invalid threshold `{expression}` at character {column}: {message}")]
@@ -19,10 +24,22 @@ const MAX_BYTES: usize = 4096;
 
 const STATISTICS: &str = "p50 (or any other percentile), min, max, mean, count or `missing`";
 
-/// Parses an expression. With `is_limit_optional`, the operator and the limit may be omitted; every value then passes.
+const OVER: &str = "over";
+const ABORT: &str = "abort";
+
+/// The forms of expressions that a caller can evaluate.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Grammar {
+    WholeRun,
+    /// The operator and the limit may be omitted; every value then passes.
+    OptionalLimit,
+    /// With options and presets.
+    Load,
+}
+
 pub(super) fn parse_expression(
     expression: &str,
-    is_limit_optional: bool,
+    grammar: Grammar,
 ) -> Result<ThresholdSpec, ParseError> {
     let mut parser = Parser {
         text: expression,
@@ -34,21 +51,29 @@ pub(super) fn parse_expression(
             format!("the expression exceeds the limit of {MAX_BYTES} bytes"),
         ));
     }
-    let subject = parser.subject()?;
-    let statistic = parser.statistic(&subject)?;
-    let (operator, (limit, unit)) = if is_limit_optional && parser.rest().trim().is_empty() {
-        (Operator::AtMost, (f64::INFINITY, Unit::Plain))
+    let mut spec = if parser.keyword(API_SLOS_PRESET) {
+        ThresholdSpec::api_slos(expression)
     } else {
-        (parser.operator()?, parser.limit(statistic)?)
+        parser.comparison(grammar)?
     };
-    Ok(ThresholdSpec {
-        expression: expression.to_owned(),
-        subject,
-        statistic,
-        operator,
-        limit,
-        unit,
-    })
+    parser.skip_spaces();
+    let options_start = parser.position;
+    spec.options = parser.options()?;
+    let problem = match grammar {
+        Grammar::Load => spec.options_problem(),
+        _ if spec.is_preset => {
+            let message = "the API call latency SLOs apply only to load tests and runner groups; set thresholds on `response` instead";
+            return Err(parser.error(0, message));
+        }
+        _ if spec.options.is_empty() => None,
+        _ => Some(
+            "windows (`over`) and `abort` apply only to load tests, not to searches, benchmarks or queries; remove them",
+        ),
+    };
+    problem.map_or(
+        Ok(spec),
+        |problem| Err(parser.error(options_start, problem)),
+    )
 }
 
 /// The input, and the current position in bytes.
@@ -110,6 +135,68 @@ impl<'a> Parser<'a> {
 
     fn word(&mut self) -> &'a str {
         self.take_while(is_word_char)
+    }
+
+    /// Consumes the next word if it is `expected`.
+    fn keyword(&mut self, expected: &str) -> bool {
+        let start = self.position;
+        self.skip_spaces();
+        let found = self.word() == expected;
+        if !found {
+            self.position = start;
+        }
+        found
+    }
+
+    fn comparison(&mut self, grammar: Grammar) -> Result<ThresholdSpec, ParseError> {
+        let subject = self.subject()?;
+        let statistic = self.statistic(&subject)?;
+        let has_no_limit = grammar == Grammar::OptionalLimit && self.rest().trim().is_empty();
+        let (operator, (limit, unit)) = if has_no_limit {
+            (Operator::AtMost, (f64::INFINITY, Unit::Plain))
+        } else {
+            (self.operator()?, self.limit(statistic)?)
+        };
+        Ok(ThresholdSpec {
+            expression: self.text.to_owned(),
+            subject,
+            statistic,
+            operator,
+            limit,
+            unit,
+            options: Options::default(),
+            is_preset: false,
+            location: None,
+        })
+    }
+
+    /// Parses the options, which end the expression.
+    fn options(&mut self) -> Result<Options, ParseError> {
+        let mut options = Options::default();
+        if self.keyword(OVER) {
+            options.window = Some(self.duration()?);
+        }
+        if self.keyword(ABORT) {
+            let delay = self.keyword("after").then(|| self.duration()).transpose()?;
+            options.abort_after = Some(delay.unwrap_or_default());
+        }
+        self.skip_spaces();
+        if self.rest().is_empty() {
+            return Ok(options);
+        }
+        let expected = "expected the end of the expression, or options in this order: `over 30s abort after 1m`";
+        Err(self.unexpected(self.position, expected))
+    }
+
+    fn duration(&mut self) -> Result<Duration, ParseError> {
+        self.skip_spaces();
+        let start = self.position;
+        let ns = go_duration::parse(self.word()).ok();
+        let ns = ns
+            .and_then(|ns| u64::try_from(ns).ok())
+            .filter(|ns| *ns > 0);
+        ns.map(Duration::from_nanos)
+            .ok_or_else(|| self.unexpected(start, "expected a duration above 0, such as 30s or 5m"))
     }
 
     fn subject(&mut self) -> Result<Subject, ParseError> {
@@ -263,7 +350,10 @@ impl<'a> Parser<'a> {
         };
         self.skip_spaces();
         let unit_start = self.position;
-        let unit = self.take_while(|c| !c.is_whitespace());
+        let mut unit = self.take_while(|c| !c.is_whitespace());
+        if [OVER, ABORT].contains(&unit) {
+            (unit, self.position) = ("", unit_start);
+        }
         // Divide by a power of ten, so that `100ms` is exactly equal to a measured 100 000 000 ns.
         let (limit, unit) = match (unit, go_duration::unit_ns(unit)) {
             (_, Some(ns @ ..1_000_000_000)) => (number / (1e9 / ns as f64), Unit::Seconds),
@@ -281,11 +371,7 @@ impl<'a> Parser<'a> {
             }
         };
         self.check_unit(statistic, unit, unit_start)?;
-        self.skip_spaces();
-        if self.rest().is_empty() {
-            return Ok((limit, unit));
-        }
-        Err(self.unexpected(self.position, "expected the end of the expression"))
+        Ok((limit, unit))
     }
 
     fn check_unit(
@@ -318,6 +404,7 @@ fn k6_hint(token: &str) -> &'static str {
         "rate" => {
             "; write an error rate as `errors ratio < 1%`, and throughput as `achieved_rate > 100`"
         }
+        "abortOnFail" => "; write `abortOnFail` as in `errors ratio < 1% abort`",
         "avg" => "; write the average as in `response mean < 200ms`",
         "med" | "median" => "; write the median as in `response p50 < 200ms`",
         _ if statistic.starts_with("p(") || statistic.starts_with('(') => {

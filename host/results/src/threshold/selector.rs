@@ -2,11 +2,15 @@
 
 use kperf_engine::phase_result::counter;
 use kperf_report::{Counts, Distribution, Labels, Metric, Report, Series};
+use run_result::workflow::NAME_LABEL;
 
-use super::Measurement;
+use super::{
+    Measurement,
+    load_metric_names::{is_series_counter, status_of},
+};
 
-/// The label that selects a series by its name, as in the Prometheus metrics of a run.
-pub(super) const SERIES_LABEL: &str = "series";
+/// The labels that select a series by its name. The Prometheus metrics of a run have the label `series`.
+pub(super) const SERIES_LABELS: [&str; 2] = [NAME_LABEL, "series"];
 
 /// Selects series, distributions or metrics by name and labels; all labels must match. An empty selector selects the
 /// total of all requests.
@@ -29,10 +33,17 @@ impl Selector {
             .collect()
     }
 
-    pub(super) fn matches_series(&self, name: &str, labels: &Labels) -> bool {
+    /// The series that the labels alone select, for a selector whose name is that of a counter.
+    pub(super) fn labelled_series<'a>(&self, report: &'a Report) -> Vec<&'a Series> {
+        let labels = self.labels.clone();
+        Self { name: None, labels }.series(report)
+    }
+
+    fn matches_series(&self, name: &str, labels: &Labels) -> bool {
         self.name.as_ref().is_none_or(|wanted| wanted == name)
             && self.labels.iter().all(|(key, expected)| {
-                has_label(labels, key, expected) || (key == SERIES_LABEL && expected == name)
+                has_label(labels, key, expected)
+                    || (SERIES_LABELS.contains(&key.as_str()) && expected == name)
             })
     }
 
@@ -68,10 +79,17 @@ impl Selector {
             .collect()
     }
 
-    /// A counter by name; `None` if the selector has labels, because counters have no labels.
+    /// A counter of the whole run or, if the selector has labels, the sum over the matching series.
     pub(super) fn counter(&self, report: &Report) -> Option<Measurement> {
-        if !self.labels.is_empty() || report.phases.is_empty() {
-            return None;
+        let name = self.name.as_deref().filter(|_| !report.phases.is_empty())?;
+        if !self.labels.is_empty() || status_of(name).is_some() {
+            let series = self.labelled_series(report).into_iter();
+            let counts: Option<Vec<u64>> =
+                series.map(|series| self.series_counter(series)).collect();
+            return counts?
+                .into_iter()
+                .reduce(u64::saturating_add)
+                .map(Measurement::count);
         }
         let totals = [
             ("sent", report.overall.sent),
@@ -88,6 +106,35 @@ impl Selector {
             .map(Measurement::count)
     }
 
+    fn series_counter(&self, series: &Series) -> Option<u64> {
+        let name = self
+            .name
+            .as_deref()
+            .filter(|name| is_series_counter(name))?;
+        let count = self.sum([&series.counters]).unwrap_or(0);
+        let Some(status) = status_of(name) else {
+            return Some(match name {
+                "sent" => series.sent,
+                "succeeded" => series.succeeded,
+                "failed" => series.failed,
+                _ => count,
+            });
+        };
+        // Successes are counted by status only for requests with `expect`. The others may have any 2xx status.
+        let by_status = series
+            .counters
+            .iter()
+            .filter(|(name, _)| status_of(name).is_some());
+        let counted = by_status
+            .map(|(_, count)| *count)
+            .fold(0, u64::saturating_add);
+        if (200..300).contains(&status) && counted < series.succeeded {
+            return None;
+        }
+        let failed = series.errors.get(&format!("http/{status}"));
+        Some(count.saturating_add(failed.copied().unwrap_or(0)))
+    }
+
     /// Reports omit some counters if they are 0. Returns true for such a counter if the run would have counted it.
     fn is_omitted_zero(&self, report: &Report) -> bool {
         let has_load = report.phases.iter().any(|phase| !phase.is_bulk());
@@ -100,6 +147,7 @@ impl Selector {
         [
             (counter::LATE, true),
             (counter::DROPPED, true),
+            (counter::FOLLOW_UP_STEPS, has_load),
             (counter::WATCH_EVENTS, has_load),
             (counter::WATCHES_ENDED, has_load),
             (
@@ -135,7 +183,7 @@ impl Selector {
             .is_some_and(|wanted| names_match(wanted, name))
     }
 
-    fn has_labels(&self, labels: &Labels) -> bool {
+    pub(super) fn has_labels(&self, labels: &Labels) -> bool {
         self.labels
             .iter()
             .all(|(name, expected)| has_label(labels, name, expected))

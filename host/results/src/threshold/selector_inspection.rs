@@ -1,38 +1,30 @@
 //! Checks before a load starts whether the selector of a threshold can match any of its results.
 
-use kperf_report::Labels;
-
-use super::{Statistic, Subject, ThresholdSpec, selector::SERIES_LABEL};
+use super::{
+    Selector, Statistic, Subject, ThresholdSpec, load_metric_names::is_workflow_result,
+    selector::SERIES_LABELS,
+};
 
 impl ThresholdSpec {
-    /// True if the threshold applies to particular series, rather than to all requests or to a metric.
-    pub fn selects_series(&self) -> bool {
-        match &self.subject {
-            Subject::Latency(selector, _) | Subject::Errors(selector) => {
-                selector.name.is_some() || !selector.labels.is_empty()
-            }
-            Subject::Named(_) => false,
-        }
+    pub(super) fn selector(&self) -> &Selector {
+        let (Subject::Latency(selector, _) | Subject::Errors(selector) | Subject::Named(selector)) =
+            &self.subject;
+        selector
     }
 
-    /// True if the threshold applies to the series of a load with this name. Such series have no labels.
-    pub fn matches_load_series(&self, name: &str) -> bool {
-        match &self.subject {
-            Subject::Latency(selector, _) | Subject::Errors(selector) => {
-                selector.matches_series(name, &Labels::new())
-            }
-            Subject::Named(_) => false,
-        }
+    /// The name of the series or workflow that the threshold selects, as the user wrote it.
+    pub fn selected_name(&self) -> Option<&str> {
+        let Selector { name, labels } = self.selector();
+        let prefix = name.as_ref().filter(|_| self.metric_name().is_none());
+        let label = labels
+            .iter()
+            .find(|(key, _)| SERIES_LABELS.contains(&key.as_str()));
+        prefix.or(label.map(|(_, name)| name)).map(String::as_str)
     }
 
-    /// The name of the series that the threshold selects, as the user wrote it.
-    pub fn series_name(&self) -> Option<&str> {
-        let (Subject::Latency(selector, _) | Subject::Errors(selector)) = &self.subject else {
-            return None;
-        };
-        let label = selector.labels.iter().find(|(key, _)| key == SERIES_LABEL);
-        let name = selector.name.as_ref().or(label.map(|(_, name)| name));
-        name.map(String::as_str)
+    /// True if the threshold applies to workflows rather than to requests.
+    pub fn is_on_workflows(&self) -> bool {
+        self.metric_name().is_some_and(is_workflow_result)
     }
 
     /// The name of the distribution, metric or counter that the threshold applies to.
@@ -50,9 +42,7 @@ impl ThresholdSpec {
 
     /// The labels that a result must have to match. An empty value also matches a missing label.
     pub fn required_labels(&self) -> impl Iterator<Item = &str> {
-        let (Subject::Latency(selector, _) | Subject::Errors(selector) | Subject::Named(selector)) =
-            &self.subject;
-        let labels = selector.labels.iter();
+        let labels = self.selector().labels.iter();
         labels
             .filter(|(_, value)| !value.is_empty())
             .map(|(key, _)| key.as_str())

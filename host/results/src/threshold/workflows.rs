@@ -1,9 +1,9 @@
 //! The rules for thresholds on workflows that follow from their failed and dropped iterations.
 
-use kperf_report::Report;
-use run_result::workflow::{self, NAME_LABEL, Workflow};
+use kperf_report::{Report, labels};
+use run_result::workflow::{self, NAME_LABEL, REASON_LABEL, Workflow};
 
-use super::{never_sent_ratio, selector::Selector};
+use super::{Measurement, never_sent_ratio, selector::Selector};
 
 /// Returns a reason if the selector matches the latency of a workflow, and too many iterations failed or never started.
 /// `allowed_missing` is the fraction of the slowest samples that the threshold ignores.
@@ -35,4 +35,37 @@ pub(super) fn missing_iterations_reason(
         "{:.0} % of the {cause} and are not included in the measured value",
         ratio * 100.0
     ))
+}
+
+/// The number of failed iterations of each matching workflow. The report has one metric per reason that occurred.
+pub(super) fn failures(selector: &Selector, report: &Report) -> Vec<Measurement> {
+    let mut any_reason = selector.clone();
+    any_reason.labels.retain(|(key, _)| key != REASON_LABEL);
+    let workflows = Workflow::from_metrics(&report.metrics).into_iter();
+    workflows
+        .filter(|workflow| any_reason.has_labels(&labels([(NAME_LABEL, &workflow.name)])))
+        .map(|workflow| {
+            let failures = workflow.failures.iter().filter(|(reason, _)| {
+                selector.has_labels(&labels([
+                    (NAME_LABEL, &workflow.name),
+                    (REASON_LABEL, *reason),
+                ]))
+            });
+            Measurement::count(
+                failures
+                    .map(|(_, count)| *count)
+                    .fold(0, u64::saturating_add),
+            )
+        })
+        .collect()
+}
+
+/// The error ratio of each matching workflow. As for `errors`, iterations that never started count as failed.
+pub(super) fn error_ratios(selector: &Selector, report: &Report) -> Vec<Measurement> {
+    let never_started = never_sent_ratio(report, &[&report.overall]);
+    let mut ratios = selector.metrics(report);
+    for ratio in &mut ratios {
+        ratio.value += never_started * (1.0 - ratio.value);
+    }
+    ratios
 }

@@ -6,7 +6,7 @@ use super::RunArgs;
 use crate::{
     cli::{
         output_flags,
-        plugin_config::{parse_labels, parse_thresholds},
+        plugin_config::{parse_labels, parse_load_thresholds},
     },
     input::profile::Profile,
     load_driver::phases::PreparedPhase,
@@ -70,7 +70,7 @@ pub(super) fn run(
         }
     }
     job.thresholds
-        .extend(parse_thresholds("--threshold", &args.thresholds)?);
+        .extend(parse_load_thresholds(&args.thresholds)?);
     job.prometheus = args.prometheus.source()?;
     check_thresholds(&job, &specs).or_exit(Exit::Usage)?;
     job.access.policy.grants.extend(args.grants.grants);
@@ -140,6 +140,7 @@ fn check_thresholds(job: &Job, phases: &[PreparedPhase]) -> anyhow::Result<()> {
     }
     let load = PlannedLoad {
         deadline: job.load.deadline,
+        interval: job.load.interval,
         has_queries: job.prometheus.is_some(),
         ..PlannedLoad::new(phases)
     };

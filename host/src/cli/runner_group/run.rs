@@ -134,12 +134,10 @@ fn prepare_groups(
             kinds: KindSource::Flags(args.place.target.choice().or_exit(Exit::Usage)?),
         };
         let thresholds = prepared_run::parse_thresholds(&file.profile)?;
-        let location = file.profile.location("thresholds");
         let group = prepare(file, &uri.default_name(), options, plugins)?;
         if !thresholds.is_empty() {
             PlannedLoad::from_runners(group.phases())
                 .check_thresholds(&thresholds)
-                .context(location)
                 .or_exit(Exit::Usage)?;
         }
         live.warn_all(&group.warnings);

@@ -11,7 +11,7 @@ use super::{
     diagnostic::ProfileError,
     source_map,
     yaml_document::Document,
-    yaml_fields::{FieldReader, get_non_null, to_string_list},
+    yaml_fields::{FieldReader, get_non_null},
 };
 
 /// The top-level keys of a profile.
@@ -147,20 +147,6 @@ impl FieldReader<'_> {
                 .map(SignedDuration::from_secs);
         }
         self.duration(path, map, "duration")?.try_into().ok()
-    }
-
-    fn thresholds(&mut self, top: &Mapping) -> Vec<String> {
-        let Some(list) = get_non_null(top, "thresholds") else {
-            return Vec::new();
-        };
-        if let Some(texts) = to_string_list(list) {
-            return texts;
-        }
-        self.add_problem(
-            "thresholds",
-            "must be a list of strings such as `response p99 < 1s`",
-        );
-        Vec::new()
     }
 
     fn spec(&mut self, path: &str, value: &Yaml) -> Option<LoadSpec> {

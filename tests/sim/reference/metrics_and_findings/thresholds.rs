@@ -9,6 +9,9 @@ use super::{
     sample_report,
 };
 
+/// Stands for one counter per HTTP status.
+const STATUS_COUNTER: &str = "status_NNN";
+
 fn statistic(metric: Metric) -> &'static str {
     match metric.name() {
         "errors" => "ratio",
@@ -28,6 +31,7 @@ fn threshold_parser_knows_exactly_the_registered_load_metrics() {
     let registered: BTreeSet<&str> = metrics()
         .filter(|metric| is_load_metric(metric) && statistic(*metric).is_empty())
         .map(Metric::name)
+        .filter(|name| *name != STATUS_COUNTER)
         .collect();
     assert_eq!(registered, BTreeSet::from(LOAD_METRICS));
 }
@@ -51,7 +55,8 @@ fn thresholds_can_use_every_registered_metric() {
             || sample_report::values().filter(|(metric, _)| metric.section.title == section.title);
         let report = sample_report::build(values());
         for (metric, _) in values().filter(|(metric, _)| !metric.is_in(Location::Intervals)) {
-            let expression = format!("{} {} >= 0", metric.name(), statistic(metric));
+            let name = metric.name().replace(STATUS_COUNTER, "status_409");
+            let expression = format!("{name} {} >= 0", statistic(metric));
             let spec = ThresholdSpec::parse(&expression).unwrap();
             assert!(
                 !is_load_metric(&metric) || spec.is_load_threshold(),

@@ -29,6 +29,7 @@ fn dashboard_shows_progress_errors_and_messages() {
             workflows: Vec::new(),
             counters: Counters::new(),
             in_flight: 0,
+            max_send_lag: Duration::ZERO,
         };
         state.record_interval(&interval, &summary);
     }

@@ -1,0 +1,185 @@
+//! The Kubernetes API call latency SLOs as a preset, and the distribution that it evaluates.
+//!
+//! SIG Scalability defines the SLOs in `sig-scalability/slos/api_call_latency.md` of kubernetes/community: p99 of at most
+//! 1 s for each kind of call on a single object, and of at most 30 s for each kind of list.
+
+use std::collections::BTreeMap;
+
+use kperf_report::{Distribution, Finding, Labels, Report};
+
+use super::{Operator, Options, Selector, Statistic, Subject, ThresholdSpec, Unit};
+use crate::series_aggregation::SeriesSum;
+
+pub const API_SLOS_PRESET: &str = "kubernetes-api-slos";
+/// Name of the distribution of response times for each [`ApiCall`].
+pub const API_CALL_LATENCY: &str = "api_call_latency";
+pub(super) const NO_CALLS: &str = "the report has no API calls that the SLOs cover; calls are classified only if the run itself has this preset";
+
+const SINGLE_OBJECT_SECONDS: f64 = 1.0;
+const LIST_SECONDS: f64 = 30.0;
+const MAX_LISTED_SERIES: usize = 3;
+
+/// The objects that a request addresses, ordered from fewest to most.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Scope {
+    Resource,
+    Namespace,
+    Cluster,
+}
+
+impl Scope {
+    fn as_str(self) -> &'static str {
+        match self {
+            Self::Resource => "resource",
+            Self::Namespace => "namespace",
+            Self::Cluster => "cluster",
+        }
+    }
+}
+
+/// A kind of API call that has an SLO.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ApiCall {
+    pub verb: String,
+    /// With its group and subresource, such as `deployments.apps/scale`.
+    pub resource: String,
+    pub scope: Scope,
+}
+
+impl ApiCall {
+    pub(super) fn labels(&self) -> Labels {
+        kperf_report::labels([
+            ("verb", self.verb.clone()),
+            ("resource", self.resource.clone()),
+            ("scope", self.scope.as_str().to_owned()),
+        ])
+    }
+}
+
+/// What the requests of a series are.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum SeriesKind {
+    ApiCall(ApiCall),
+    /// A held watch stays in flight although the server has responded.
+    Watch {
+        is_held: bool,
+    },
+    /// Requests without an SLO, or of several kinds.
+    Other,
+}
+
+/// Adds the distribution [`API_CALL_LATENCY`] to the report, and a finding for the series that it does not cover.
+pub fn add_api_calls(report: &mut Report, kind_of: &dyn Fn(&str) -> SeriesKind) {
+    let mut calls: BTreeMap<ApiCall, SeriesSum> = BTreeMap::new();
+    let mut uncovered = Vec::new();
+    for series in report.series.iter().filter(|series| series.sent > 0) {
+        match kind_of(&series.name) {
+            SeriesKind::ApiCall(call) => calls.entry(call).or_default().add(series),
+            SeriesKind::Watch { .. } => {}
+            SeriesKind::Other => uncovered.push(series.name.as_str()),
+        }
+    }
+    if !uncovered.is_empty() {
+        let count = kperf_text::count(uncovered.len(), "request type");
+        uncovered.truncate(MAX_LISTED_SERIES);
+        let message = format!(
+            "the API call latency SLOs do not cover {count}, such as `{}`: only lists and single-object calls with one \
+             verb and resource per request type are evaluated; set thresholds on `response{{name=\"NAME\"}}` for the others",
+            uncovered.join("`, `")
+        );
+        report
+            .findings
+            .push(Finding::warning("threshold/slo-coverage", message));
+    }
+    report
+        .distributions
+        .extend(calls.into_iter().map(|(call, sum)| {
+            let sum = sum.finish();
+            Distribution {
+                name: API_CALL_LATENCY.to_owned(),
+                labels: call.labels(),
+                missing: sum.sent.saturating_sub(sum.response_time.count),
+                times: sum.response_time,
+            }
+        }));
+}
+
+impl ThresholdSpec {
+    pub(super) fn api_slos(expression: &str) -> Self {
+        Self {
+            expression: expression.to_owned(),
+            subject: Subject::Named(Selector {
+                name: Some(API_CALL_LATENCY.to_owned()),
+                labels: Vec::new(),
+            }),
+            statistic: Statistic::Quantile(0.99),
+            operator: Operator::AtMost,
+            limit: SINGLE_OBJECT_SECONDS,
+            unit: Unit::Seconds,
+            options: Options::default(),
+            is_preset: true,
+            location: None,
+        }
+    }
+
+    /// True if the run must classify its requests, and call [`add_api_calls`].
+    pub fn needs_api_calls(&self) -> bool {
+        self.is_on(API_CALL_LATENCY)
+    }
+
+    /// Replaces a preset with one threshold for each kind of call in the report. Without any call the preset remains,
+    /// and has no samples.
+    pub(crate) fn expand(&self, report: &Report) -> Vec<Self> {
+        let calls = self
+            .selector()
+            .distributions(report)
+            .filter(|_| self.is_preset);
+        let specs: Vec<Self> = calls.map(|call| self.for_call(&call.labels)).collect();
+        if specs.is_empty() {
+            vec![self.clone()]
+        } else {
+            specs
+        }
+    }
+
+    /// The threshold that a preset sets for the calls with these labels. Any other threshold is returned unchanged.
+    pub(super) fn for_call(&self, labels: &Labels) -> Self {
+        if !self.is_preset {
+            return self.clone();
+        }
+        let value = |key: &str| labels.get(key).cloned().unwrap_or_default();
+        let is_single_object = value("scope") == Scope::Resource.as_str();
+        let limit = if is_single_object {
+            SINGLE_OBJECT_SECONDS
+        } else {
+            LIST_SECONDS
+        };
+        // Only a list has more than one possible scope.
+        let keys = ["verb", "resource", "scope"].into_iter();
+        let keys = keys.filter(|key| *key != "scope" || !is_single_object);
+        let labels: Vec<(String, String)> = keys.map(|key| (key.to_owned(), value(key))).collect();
+        let matchers: Vec<String> = labels
+            .iter()
+            .map(|(key, value)| {
+                format!(
+                    "{key}=\"{}\"",
+                    value.replace('\\', "\\\\").replace('"', "\\\"")
+                )
+            })
+            .collect();
+        Self {
+            expression: format!(
+                "{API_CALL_LATENCY}{{{}}} p99 <= {limit}s{}",
+                matchers.join(","),
+                self.options
+            ),
+            subject: Subject::Named(Selector {
+                name: Some(API_CALL_LATENCY.to_owned()),
+                labels,
+            }),
+            limit,
+            is_preset: false,
+            ..self.clone()
+        }
+    }
+}

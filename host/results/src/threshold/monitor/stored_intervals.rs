@@ -1,0 +1,100 @@
+//! Evaluates a window on the intervals of a stored or merged report. These have counts, but no histograms.
+
+use std::{
+    slice,
+    time::{Duration, UNIX_EPOCH},
+};
+
+use kperf_engine::phase_result::{Counters, Interval, Series, counter};
+use kperf_report::{self as report, Report, Threshold};
+
+use super::Monitor;
+use crate::threshold::{LOAD_METRICS, SeriesKind, ThresholdSpec};
+
+/// Larger counts are not plausible. The limit keeps the sums over an edited report from overflowing.
+const MAX_COUNT: u64 = 1 << 40;
+
+/// Evaluates a threshold with options, and adds its findings to the report.
+pub(crate) fn evaluate_stored_intervals(report: &mut Report, spec: &ThresholdSpec) -> Threshold {
+    let window = spec.options.window.unwrap_or(Duration::MAX);
+    let mut lengths: Vec<u64> = report
+        .intervals
+        .iter()
+        .map(|interval| interval.length_ns)
+        .collect();
+    lengths.sort_unstable();
+    let median = lengths
+        .get(lengths.len() / 2)
+        .copied()
+        .map(Duration::from_nanos);
+    let problem = spec.merged_reports_problem().or(match median {
+        None => Some("the report has no intervals"),
+        Some(length) if length.saturating_sub(length / 10) > window => {
+            Some("the intervals of the report are longer than the window")
+        }
+        Some(_) => None,
+    });
+    if let Some(problem) = problem {
+        return Threshold {
+            measured: None,
+            passed: false,
+            reason: problem.to_owned(),
+            ..spec.evaluate(report)
+        };
+    }
+    // Requests that were in flight for a whole window, yet have a shorter latency, are held watches.
+    let kind_of = |name: &str| {
+        let is_fast = |series: &report::Series| {
+            series.name == name && Duration::from_nanos(series.response_time.max_ns) < window
+        };
+        if report.series.iter().any(is_fast) {
+            SeriesKind::Watch { is_held: true }
+        } else {
+            SeriesKind::Other
+        }
+    };
+    let mut monitor = Monitor::new(slice::from_ref(spec), median.unwrap_or_default());
+    for stored in &report.intervals {
+        monitor.observe(&interval(stored), &kind_of, false);
+    }
+    let earlier = report.thresholds.len();
+    monitor.finish(report);
+    let result = report.thresholds.split_off(earlier).pop();
+    result.unwrap_or_else(|| spec.evaluate(report))
+}
+
+fn interval(stored: &report::Interval) -> Interval {
+    let series = stored.series.iter().map(|series| Series {
+        sent: series.sent.min(MAX_COUNT),
+        succeeded: series.succeeded.min(MAX_COUNT),
+        failed: series.failed.min(MAX_COUNT),
+        received_bytes: series.received_bytes.min(MAX_COUNT),
+        errors: series
+            .errors
+            .iter()
+            .map(|(class, count)| (class.clone(), MAX_COUNT.min(*count)))
+            .collect(),
+        counters: counters(&series.counters),
+        ..Series::empty(&series.name)
+    });
+    Interval {
+        phase: stored.phase.clone(),
+        index: stored.index,
+        start: UNIX_EPOCH,
+        length: Duration::from_nanos(stored.length_ns),
+        series: series.collect(),
+        workflows: Vec::new(),
+        counters: counters(&stored.counters),
+        in_flight: 0,
+        max_send_lag: Duration::ZERO,
+    }
+}
+
+fn counters(stored: &report::Counts) -> Counters {
+    let known = stored.iter().filter_map(|(name, count)| {
+        let status = counter::parse_status(name).map(counter::status);
+        let name = status.or_else(|| LOAD_METRICS.into_iter().find(|known| known == name))?;
+        Some((name, MAX_COUNT.min(*count)))
+    });
+    known.collect()
+}

@@ -1,0 +1,167 @@
+//! Selects the measurements of an interval that a threshold applies to, and presents their sum as a report.
+
+use std::slice;
+
+use kperf_engine::phase_result::{Interval, Series, counter};
+use kperf_report::{self as report, Distribution, Metric, Phase, Report};
+use run_result::workflow::ITERATION_RATE;
+
+use super::{in_flight::Flow, window::Slice};
+use crate::{
+    report_builder,
+    threshold::{API_CALL_LATENCY, ApiCall, SeriesKind, ThresholdSpec},
+    workflow_results,
+};
+
+/// The requests or workflows that have one value per window. A threshold may have several targets.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Target {
+    AllRequests,
+    Series(String),
+    Workflow(String),
+    ApiCall(ApiCall),
+}
+
+impl Target {
+    /// The targets of a threshold that occur in the interval. `kinds` are those of the interval's series.
+    pub(super) fn all(
+        spec: &ThresholdSpec,
+        interval: &Interval,
+        kinds: &[SeriesKind],
+    ) -> Vec<Self> {
+        let names = |series: &[Series]| -> Vec<String> {
+            let names = series.iter().map(|series| &series.name);
+            let is_selected =
+                |name: &&String| spec.selected_name().is_none_or(|wanted| wanted == *name);
+            names.filter(is_selected).cloned().collect()
+        };
+        if spec.needs_api_calls() {
+            let calls = kinds.iter().filter_map(|kind| match kind {
+                SeriesKind::ApiCall(call) if spec.selector().has_labels(&call.labels()) => {
+                    Some(call)
+                }
+                _ => None,
+            });
+            calls.cloned().map(Self::ApiCall).collect()
+        } else if spec.is_on_workflows() {
+            names(&interval.workflows)
+                .into_iter()
+                .map(Self::Workflow)
+                .collect()
+        } else if spec.selected_name().is_some() {
+            names(&interval.series)
+                .into_iter()
+                .map(Self::Series)
+                .collect()
+        } else {
+            vec![Self::AllRequests]
+        }
+    }
+
+    /// Returns the target's measurements in the interval, and the flow by which a stall is detected.
+    pub(super) fn measure(
+        &self,
+        spec: &ThresholdSpec,
+        interval: &Interval,
+        requests: &[(&Series, &SeriesKind)],
+    ) -> (Series, Flow) {
+        let mut sum = Series::empty(match self {
+            Self::Series(name) | Self::Workflow(name) => name,
+            Self::AllRequests | Self::ApiCall(_) => "overall",
+        });
+        let mut flow = Flow::default();
+        let mut count = |series: &Series| {
+            flow.sent = flow.sent.saturating_add(series.sent);
+            flow.finished = flow.finished.saturating_add(finished(series));
+        };
+        for (series, kind) in requests {
+            let is_selected = match self {
+                Self::AllRequests => true,
+                Self::Series(name) => *name == series.name,
+                Self::ApiCall(call) => matches!(kind, SeriesKind::ApiCall(other) if other == call),
+                Self::Workflow(_) => false,
+            };
+            if is_selected {
+                sum.merge(series);
+            }
+            // A workflow may think for longer than a window, so only its requests show that the server has stalled.
+            let is_step = matches!(self, Self::Workflow(name) if !spec.is_latency() && is_step_of(series, name));
+            if (is_selected || is_step) && **kind != (SeriesKind::Watch { is_held: true }) {
+                count(series);
+            }
+        }
+        if let Self::Workflow(name) = self
+            && let Some(workflow) = interval
+                .workflows
+                .iter()
+                .find(|workflow| workflow.name == *name)
+        {
+            sum.merge(workflow);
+            if spec.is_latency() {
+                count(workflow);
+            }
+        }
+        (sum, flow)
+    }
+
+    /// Builds the report of a run that consists of the window alone.
+    pub(super) fn report(&self, window: &Slice) -> Report {
+        let counters = report::counts(window.counters.iter().map(|(name, count)| (*name, *count)));
+        let mut phase = Phase {
+            counters,
+            ..Phase::default()
+        };
+        phase.overall.sent = phase.counter(counter::SENT);
+        let mut report = Report::default();
+        let series = || report_builder::series(&window.series);
+        match self {
+            Self::AllRequests => {
+                report.overall = series();
+                let length_ns = u64::try_from(window.length.as_nanos()).unwrap_or(u64::MAX);
+                let rates = report_builder::rates(
+                    phase.overall.sent,
+                    report.overall.received_bytes,
+                    length_ns,
+                );
+                report.metrics.extend(rates);
+                let iterations =
+                    report_builder::per_second(workflow_results::iterations(&phase), length_ns);
+                report.metrics.push(Metric::new(
+                    ITERATION_RATE,
+                    iterations,
+                    "iterations-per-second",
+                ));
+            }
+            Self::Series(_) => {
+                report.series.push(series());
+                phase.series.clone_from(&report.series);
+            }
+            Self::Workflow(_) => {
+                let workflows = slice::from_ref(&window.series);
+                report.metrics = workflow_results::metrics(workflows);
+                report.distributions = workflow_results::distributions(workflows);
+            }
+            Self::ApiCall(call) => {
+                let times = series().response_time;
+                report.distributions.push(Distribution {
+                    name: API_CALL_LATENCY.to_owned(),
+                    labels: call.labels(),
+                    missing: finished(&window.series).saturating_sub(times.count),
+                    times,
+                });
+            }
+        }
+        report.phases.push(phase);
+        report
+    }
+}
+
+pub(super) fn finished(series: &Series) -> u64 {
+    series.succeeded.saturating_add(series.failed)
+}
+
+/// The series of a step is called `WORKFLOW/STEP`.
+fn is_step_of(series: &Series, workflow: &str) -> bool {
+    let step = series.name.strip_prefix(workflow);
+    step.is_some_and(|step| step.starts_with('/'))
+}

@@ -1,0 +1,395 @@
+use std::{iter, time::UNIX_EPOCH};
+
+use kperf_engine::phase_result::{Counters, counter};
+use kperf_report::EndState;
+use run_result::GENERATOR_SATURATED;
+
+use super::{
+    window::{Rounding, Slice, Window},
+    *,
+};
+use crate::{
+    report_builder,
+    threshold::{ApiCall, Scope},
+};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+/// Requests that were sent and finished within an interval.
+fn series(name: &str, succeeded: u64, failed: u64, latency_ms: u64) -> Series {
+    let times = || iter::repeat_n(latency_ms * 1_000_000, succeeded as usize).collect();
+    Series {
+        response_time: times(),
+        service_time: times(),
+        sent: succeeded + failed,
+        succeeded,
+        failed,
+        errors: BTreeMap::from([("http/500".to_owned(), failed)]),
+        ..Series::empty(name)
+    }
+}
+
+fn interval(series: Vec<Series>) -> Interval {
+    let sent = series.iter().map(|series| series.sent).sum();
+    Interval {
+        phase: "load".to_owned(),
+        index: 0,
+        start: UNIX_EPOCH,
+        length: SECOND,
+        series,
+        workflows: Vec::new(),
+        counters: Counters::from([(counter::SENT, sent), (counter::SCHEDULED, sent)]),
+        in_flight: 0,
+        max_send_lag: Duration::ZERO,
+    }
+}
+
+fn seconds(count: usize, succeeded: u64, failed: u64, latency_ms: u64) -> Vec<Interval> {
+    vec![interval(vec![series("get", succeeded, failed, latency_ms)]); count]
+}
+
+fn healthy(count: usize) -> Vec<Interval> {
+    seconds(count, 100, 0, 10)
+}
+
+fn idle(count: usize) -> Vec<Interval> {
+    vec![interval(Vec::new()); count]
+}
+
+/// Ten requests are sent, and then nothing happens.
+fn stall(name: &str, count: usize) -> Vec<Interval> {
+    let sent = Series {
+        sent: 10,
+        ..Series::empty(name)
+    };
+    [vec![interval(vec![sent])], idle(count - 1)].concat()
+}
+
+fn kind_of(name: &str) -> SeriesKind {
+    let call = |verb: &str, scope| {
+        SeriesKind::ApiCall(ApiCall {
+            verb: verb.to_owned(),
+            resource: "pods".to_owned(),
+            scope,
+        })
+    };
+    match name {
+        "watch" => SeriesKind::Watch { is_held: true },
+        "list" => call("LIST", Scope::Cluster),
+        _ => call("GET", Scope::Resource),
+    }
+}
+
+/// Returns the report, and the second after which the load was aborted.
+fn run(expression: &str, parts: &[Vec<Interval>]) -> (Report, Option<usize>) {
+    let mut monitor = Monitor::new(
+        &[ThresholdSpec::parse_for_load(expression).unwrap()],
+        SECOND,
+    );
+    let mut intervals = parts.iter().flatten();
+    let aborted = intervals.position(|interval| monitor.observe(interval, &kind_of, true));
+    let ended = aborted.map_or(EndState::Completed, |_| EndState::Interrupted);
+    let mut report = Report {
+        ended: ended.to_string(),
+        ..Report::default()
+    };
+    monitor.finish(&mut report);
+    (report, aborted.map(|index| index + 1))
+}
+
+fn result(expression: &str, parts: &[Vec<Interval>]) -> Threshold {
+    run(expression, parts).0.thresholds.remove(0)
+}
+
+fn aborted_after(expression: &str, parts: &[Vec<Interval>]) -> Option<usize> {
+    run(expression, parts).1
+}
+
+#[test]
+fn reports_the_worst_window() {
+    let load = [
+        healthy(20),
+        seconds(1, 80, 20, 10),
+        healthy(20),
+        seconds(2, 70, 30, 10),
+        healthy(200),
+    ];
+    let failed = result("errors ratio < 1% over 10s", &load);
+    assert_eq!((failed.passed, failed.measured), (false, Some(0.06)));
+    assert!(
+        failed.reason.contains("from 33.0 s to 43.0 s"),
+        "{failed:?}"
+    );
+
+    let (report, _) = run("errors count <= 60 over 10s", &load);
+    let passed = &report.thresholds[0];
+    assert_eq!((passed.passed, passed.measured), (true, Some(60.0)));
+    assert!(report.findings[0].message.contains("from 33.0 s to 43.0 s"));
+}
+
+#[test]
+fn window_aborts_as_soon_as_it_fails() {
+    let load = [healthy(20), seconds(50, 96, 4, 10)];
+    let (report, aborted) = run("errors ratio < 1% over 10s abort", &load);
+    assert_eq!(aborted, Some(23));
+    assert_eq!(report.findings[0].code, ABORTED);
+    assert_eq!(report.thresholds[0].measured, Some(0.012));
+    assert_eq!(
+        aborted_after("errors ratio < 1% over 10s abort after 40s", &load),
+        Some(40)
+    );
+}
+
+#[test]
+fn partial_window_aborts_only_on_a_count() {
+    let load = [seconds(1, 0, 3, 10), healthy(30)];
+    assert_eq!(
+        aborted_after("errors ratio < 1% over 10s abort", &load),
+        None
+    );
+    assert!(result("errors ratio < 1% over 10s", &load).passed);
+    assert_eq!(
+        aborted_after("errors count < 3 over 10s abort", &load),
+        Some(1)
+    );
+    assert_eq!(aborted_after("sent >= 900 over 10s abort", &load), None);
+}
+
+#[test]
+fn whole_run_aborts_only_on_a_significant_failure() {
+    let unlucky_start = [seconds(1, 0, 3, 10), healthy(30)];
+    assert_eq!(
+        aborted_after("errors ratio < 1% abort", &unlucky_start),
+        None
+    );
+    assert_eq!(
+        aborted_after("errors count == 0 abort", &unlucky_start),
+        Some(1)
+    );
+    assert_eq!(aborted_after("sent == 3003 abort", &unlucky_start), None);
+    assert_eq!(
+        aborted_after("errors ratio < 1% abort", &[seconds(30, 80, 20, 10)]),
+        Some(1)
+    );
+    let slow_start = [seconds(1, 3, 0, 900), healthy(30)];
+    assert_eq!(
+        aborted_after("response p99 < 100ms abort", &slow_start),
+        None
+    );
+    assert_eq!(
+        aborted_after("response p99 < 5ms abort", &[healthy(30)]),
+        Some(1)
+    );
+    assert_eq!(
+        aborted_after("achieved_rate > 200 abort", &[healthy(30)]),
+        Some(10)
+    );
+}
+
+#[test]
+fn stalled_window_fails() {
+    let load = [healthy(10), stall("get", 20)];
+    let errors = result("errors ratio < 1% over 5s", &load);
+    assert_eq!((errors.passed, errors.measured), (false, Some(1.0)));
+    assert!(
+        errors.reason.contains("10 requests still waiting"),
+        "{errors:?}"
+    );
+    assert_eq!(
+        aborted_after("errors ratio < 1% over 5s abort", &load),
+        Some(16)
+    );
+    assert_eq!(
+        aborted_after("response p99 < 1500ms over 5s abort", &load),
+        Some(13)
+    );
+    assert_eq!(
+        aborted_after("achieved_rate > 50 over 5s abort", &load),
+        Some(13)
+    );
+    assert!(result("response p99 < 30s over 5s", &load).passed);
+}
+
+#[test]
+fn idle_windows_and_held_watches_do_not_fail() {
+    for gap in [idle(20), stall("watch", 20)] {
+        let load = [healthy(10), gap, healthy(10)];
+        for expression in [
+            "errors ratio < 1%",
+            "response p99 < 1s",
+            r#"response{name="get"} max < 1s"#,
+        ] {
+            assert!(
+                result(&format!("{expression} over 5s"), &load).passed,
+                "{expression}"
+            );
+        }
+    }
+}
+
+#[test]
+fn window_in_which_every_request_fails_does_not_pass() {
+    let load = [healthy(3), seconds(1, 0, 100, 0), healthy(3)];
+    let latency = result("response p99 < 1s over 1s", &load);
+    assert!(!latency.passed && latency.reason.contains("every request failed"));
+}
+
+#[test]
+fn drain_period_has_no_window_of_its_own() {
+    let mut last = interval(vec![Series {
+        sent: 32,
+        ..series("get", 30, 0, 10)
+    }]);
+    last.counters.insert(counter::IN_FLIGHT_AT_END, 2);
+    let stragglers = interval(vec![Series {
+        sent: 0,
+        ..series("get", 2, 0, 1500)
+    }]);
+    let load = [healthy(5), vec![last, stragglers]];
+    assert!(result("achieved_rate >= 99 over 1s", &load).passed);
+    assert!(result("response p50 < 100ms over 1s", &load).passed);
+    assert!(!result("response max < 1s over 1s", &load).passed);
+}
+
+#[test]
+fn pause_of_the_load_generator_is_not_blamed_on_the_server() {
+    let with_pause = |latency_ms| {
+        let mut slow = seconds(1, 100, 0, latency_ms);
+        slow[0].max_send_lag = Duration::from_millis(400);
+        [healthy(10), slow, healthy(10)]
+    };
+    let (report, aborted) = run("response p99 < 100ms over 5s abort", &with_pause(450));
+    assert_eq!(aborted, None);
+    assert_eq!(report.thresholds[0].reason, GENERATOR_SATURATED);
+    assert_eq!(
+        aborted_after("response p99 < 100ms over 5s abort", &with_pause(3000)),
+        Some(11)
+    );
+}
+
+#[test]
+fn run_shorter_than_the_window_is_left_to_the_final_evaluation() {
+    let (report, aborted) = run("errors ratio < 1% over 1m abort", &[seconds(5, 50, 50, 10)]);
+    assert_eq!((report.thresholds.len(), aborted), (0, None));
+    assert_eq!(report.findings[0].code, WINDOW);
+}
+
+#[test]
+fn workflows_have_windows() {
+    let with_workflow = |failed| {
+        let workflows = vec![series("rmw", 100 - failed, failed, 200)];
+        vec![
+            Interval {
+                workflows,
+                ..interval(vec![series("rmw/read", 100, 0, 10)])
+            };
+            5
+        ]
+    };
+    let load = [with_workflow(0), with_workflow(10), with_workflow(0)];
+    assert_eq!(
+        result("workflow_error_ratio < 1% over 5s", &load).measured,
+        Some(0.1)
+    );
+    assert_eq!(
+        result(r#"workflow_failed{name="rmw"} < 1 over 2s"#, &load).measured,
+        Some(20.0)
+    );
+    assert!(!result("workflow p99 < 100ms over 5s", &load).passed);
+}
+
+#[test]
+fn preset_has_one_result_per_api_call() {
+    let load = vec![
+        interval(vec![
+            series("get", 10, 0, 2000),
+            series("list", 10, 0, 2000)
+        ]);
+        5
+    ];
+    let (report, _) = run("kubernetes-api-slos over 2s", &[load]);
+    let results: Vec<_> = report
+        .thresholds
+        .iter()
+        .map(|result| (result.expression.as_str(), result.passed))
+        .collect();
+    let expected = [
+        (
+            r#"api_call_latency{verb="GET",resource="pods"} p99 <= 1s over 2s"#,
+            false,
+        ),
+        (
+            r#"api_call_latency{verb="LIST",resource="pods",scope="cluster"} p99 <= 30s over 2s"#,
+            true,
+        ),
+    ];
+    assert_eq!(results, expected);
+}
+
+#[test]
+fn stored_intervals_have_windows_for_counts() {
+    let load = [healthy(5), seconds(1, 50, 50, 10), healthy(5)].concat();
+    let mut report = Report {
+        intervals: load.iter().map(report_builder::interval).collect(),
+        ..Report::default()
+    };
+    let mut evaluate = |expression| {
+        evaluate_stored_intervals(
+            &mut report,
+            &ThresholdSpec::parse_for_load(expression).unwrap(),
+        )
+        .measured
+    };
+    assert_eq!(evaluate("errors ratio < 1% over 2s"), Some(0.25));
+    assert_eq!(evaluate("status_500 < 1 over 2s"), Some(50.0));
+    assert_eq!(evaluate("errors ratio < 1% over 500ms"), None);
+    assert_eq!(evaluate("response p99 < 1s over 2s"), None);
+}
+
+#[test]
+fn memory_does_not_grow_with_the_window() {
+    for (length, max_slices) in [(None, 1), (Some(SECOND * 600), 61)] {
+        let mut window = Window::new(length, Rounding::Up);
+        for second in 0..2000 {
+            let slice = Slice {
+                start: SECOND * second,
+                end: SECOND * (second + 1),
+                length: SECOND,
+                pause: Duration::ZERO,
+                series: series("get", 1, 0, 10),
+                counters: Counters::new(),
+            };
+            window.push(slice, SECOND / 10);
+            assert!(window.slice_count() <= max_slices);
+        }
+        assert_eq!(
+            window.sum().unwrap().series.sent,
+            length.map_or(2000, |length| length.as_secs())
+        );
+    }
+}
+
+#[test]
+fn options_round_trip_through_the_expression() {
+    for suffix in [
+        " over 30s",
+        " abort",
+        " over 5m abort after 1h",
+        " over 1h30m abort after 1.5s",
+    ] {
+        for subject in ["dropped == 0", "errors ratio < 1%", "kubernetes-api-slos"] {
+            let expression = format!("{subject}{suffix}");
+            let spec = ThresholdSpec::parse_for_load(&expression).unwrap();
+            assert_eq!(spec.options().to_string(), suffix);
+            assert!(ThresholdSpec::parse(&expression).is_err());
+        }
+    }
+    for invalid in [
+        "server_cpu < 1 over 5s",
+        "sent > 5 abort",
+        "dropped == 0 over 0s",
+        "dropped == 0 abort over 5s",
+    ] {
+        assert!(ThresholdSpec::parse_for_load(invalid).is_err(), "{invalid}");
+    }
+}

@@ -1,0 +1,99 @@
+//! Places each interval in time: how long the load sent requests in it, and how long the load generator was paused.
+
+use std::time::Duration;
+
+use kperf_engine::phase_result::{Interval, counter};
+
+/// The times of one interval. Instants count from the start of the load, without the gaps between phases.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Step {
+    pub(super) start: Duration,
+    pub(super) end: Duration,
+    /// The length without the drain period. A window of the drain period alone would hold only the slowest requests,
+    /// and have a rate of zero.
+    pub(super) sending: Duration,
+    /// The longest delay of the load generator that can affect the interval.
+    pub(super) pause: Duration,
+    /// Lengths that differ by less count as equal, because the timers of intervals are not exact.
+    pub(super) tolerance: Duration,
+    pub(super) starts_phase: bool,
+}
+
+#[derive(Debug)]
+pub(super) struct Timeline {
+    interval: Duration,
+    elapsed: Duration,
+    phase: PhaseState,
+}
+
+#[derive(Debug, Default)]
+struct PhaseState {
+    name: Option<String>,
+    /// Arrivals per second in the last interval before the phase stopped sending.
+    rate: Option<f64>,
+    is_draining: bool,
+    /// Arrivals that wait for a client.
+    backlog: u64,
+    /// A pause also delays the responses of the next interval, and all arrivals in the backlog that it has caused.
+    carried_pause: Duration,
+}
+
+impl Timeline {
+    pub(super) fn new(interval: Duration) -> Self {
+        Self {
+            interval,
+            elapsed: Duration::ZERO,
+            phase: PhaseState::default(),
+        }
+    }
+
+    pub(super) fn advance(&mut self, interval: &Interval) -> Step {
+        let starts_phase = self.phase.name.as_ref() != Some(&interval.phase);
+        if starts_phase {
+            self.phase = PhaseState {
+                name: Some(interval.phase.clone()),
+                ..PhaseState::default()
+            };
+        }
+        let phase = &mut self.phase;
+        let count = |name: &str| interval.counters.get(name).copied().unwrap_or(0);
+        let scheduled = count(counter::SCHEDULED);
+        let started = count(counter::SENT).saturating_sub(count(counter::FOLLOW_UP_STEPS));
+        let arrivals = scheduled.max(started) as f64;
+
+        // The engine counts the requests in flight when a phase stops sending. The interval does not show the instant, so
+        // it is estimated from the previous rate.
+        phase.is_draining |= count(counter::IN_FLIGHT_AT_END) > 0;
+        let estimate = |rate: f64| Duration::try_from_secs_f64(arrivals / rate).ok();
+        let sending = if !phase.is_draining {
+            phase.rate = Some(arrivals / interval.length.as_secs_f64());
+            interval.length
+        } else if arrivals == 0.0 {
+            Duration::ZERO
+        } else {
+            let estimate = phase.rate.and_then(estimate);
+            estimate.map_or(interval.length, |estimate| estimate.min(interval.length))
+        };
+
+        // An interval that ends late shows a pause even if no request was due.
+        let overrun = interval.length.saturating_sub(self.interval);
+        let own_pause = interval.max_send_lag.max(overrun);
+        let pause = own_pause.max(phase.carried_pause);
+        let left = started.saturating_add(count(counter::DROPPED));
+        phase.backlog = phase.backlog.saturating_add(scheduled).saturating_sub(left);
+        // After a long pause, the engine catches up with empty intervals.
+        let persists = phase.backlog > 1 || interval.length < self.interval / 2;
+        phase.carried_pause = if persists { pause } else { own_pause };
+
+        let start = self.elapsed;
+        self.elapsed = start.saturating_add(interval.length);
+        Step {
+            start,
+            end: self.elapsed,
+            sending,
+            pause,
+            tolerance: self.interval / 10,
+            starts_phase,
+        }
+    }
+}

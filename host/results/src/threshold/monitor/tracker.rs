@@ -1,0 +1,260 @@
+//! Evaluates one threshold for one target after each interval, and keeps the worst window.
+
+use std::{iter, time::Duration};
+
+use kperf_engine::{
+    histogram::TimeHistogram,
+    phase_result::{Interval, Series, counter},
+};
+use kperf_report::Threshold;
+use kperf_text::Amount;
+use run_result::{GENERATOR_SATURATED, ThresholdStatus, workflow};
+
+use super::{
+    in_flight::{Flow, InFlight},
+    target::{Target, finished},
+    timeline::Step,
+    window::{Rounding, Slice, Window},
+};
+use crate::threshold::ThresholdSpec;
+
+/// The error of requests that were in flight during a whole window in which no response arrived.
+const STALLED: &str = "connection/no response";
+
+/// The result of a threshold in one window.
+#[derive(Clone, Debug)]
+pub(super) struct Evaluation {
+    pub(super) threshold: Threshold,
+    status: ThresholdStatus,
+    start: Duration,
+    pub(super) end: Duration,
+    /// The number of requests that count although they have no response yet.
+    stalled: u64,
+}
+
+impl Evaluation {
+    pub(super) fn is_worse(&self, other: &Self, spec: &ThresholdSpec) -> bool {
+        match (self.threshold.measured, other.threshold.measured) {
+            (Some(value), Some(other_value)) if self.status == other.status => {
+                spec.is_worse(value, other_value)
+            }
+            _ => self.status < other.status,
+        }
+    }
+
+    /// Returns the result for the report. The window is in the result's `reason`, or else in the returned note.
+    pub(super) fn into_result(self) -> (Threshold, Option<String>) {
+        let mut threshold = self.threshold;
+        let [start, end] = [self.start, self.end].map(|time| time.as_secs_f64());
+        let period = format!("from {start:.1} s to {end:.1} s of the load");
+        if threshold.passed || threshold.reason == GENERATOR_SATURATED {
+            let note = format!(
+                "the worst window of threshold `{}` was {period}",
+                threshold.expression
+            );
+            return (threshold, Some(note));
+        }
+        let value = threshold.measured.map_or_else(
+            || "every request failed".to_owned(),
+            |value| {
+                format!(
+                    "measured {}",
+                    Amount::distinct_from(value, threshold.limit, &threshold.unit)
+                )
+            },
+        );
+        let mut parts = vec![format!("{value} {period}")];
+        if self.stalled > 0 {
+            let requests = kperf_text::count(self.stalled, "request");
+            parts.push(format!(
+                "the value includes {requests} still waiting for a response"
+            ));
+        }
+        parts.extend(Some(threshold.reason).filter(|reason| !reason.is_empty()));
+        threshold.reason = parts.join("; ");
+        (threshold, None)
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct Tracker {
+    spec: ThresholdSpec,
+    target: Target,
+    window: Window,
+    in_flight: InFlight,
+    tolerance: Duration,
+    worst: Option<Evaluation>,
+}
+
+impl Tracker {
+    pub(super) fn new(spec: &ThresholdSpec, target: &Target) -> Self {
+        // The rounding of a window must not fail a count.
+        let rounding = if spec.is_count() && spec.is_upper_bound() {
+            Rounding::Down
+        } else {
+            Rounding::Up
+        };
+        Self {
+            spec: match target {
+                Target::ApiCall(call) => spec.for_call(&call.labels()),
+                _ => spec.clone(),
+            },
+            target: target.clone(),
+            window: Window::new(spec.options.window, rounding),
+            in_flight: InFlight::default(),
+            tolerance: Duration::ZERO,
+            worst: None,
+        }
+    }
+
+    /// Adds the target's measurements in the next interval. Returns the failure if it should abort the load.
+    pub(super) fn observe(
+        &mut self,
+        interval: &Interval,
+        (mut series, flow): (Series, Flow),
+        step: &Step,
+    ) -> Option<Evaluation> {
+        let spec = &self.spec;
+        if step.starts_phase {
+            self.in_flight = InFlight::default();
+        }
+        self.in_flight.update(flow, step.end);
+        self.tolerance = step.tolerance;
+        if spec.metric_name().is_some() && !spec.has_statistic() || spec.is_on_errors() {
+            series.response_time = TimeHistogram::default();
+            series.service_time = TimeHistogram::default();
+        }
+        // Errors and watch events also occur after the last request was sent.
+        let includes_drain =
+            spec.is_count() && spec.is_upper_bound() || spec.is_on(counter::WATCH_EVENTS);
+        let slice = Slice {
+            start: step.start,
+            end: step.end,
+            length: if includes_drain {
+                interval.length
+            } else {
+                step.sending
+            },
+            pause: step.pause,
+            series,
+            counters: interval.counters.clone(),
+        };
+        self.window.push(slice, step.tolerance);
+
+        let (evaluation, sum) = self.evaluate()?;
+        let value = evaluation.threshold.measured;
+        let is_decided = value.is_some_and(|value| spec.is_irreversible(value))
+            || match spec.options.window {
+                Some(_) => self.window.is_full(),
+                None => value.is_some_and(|value| spec.is_significant(value, &sum)),
+            };
+        if !is_decided {
+            return None;
+        }
+        let is_worst = self
+            .worst
+            .as_ref()
+            .is_none_or(|worst| evaluation.is_worse(worst, spec));
+        if is_worst && spec.options.window.is_some() {
+            self.worst = Some(evaluation.clone());
+        }
+        let may_abort = spec
+            .options
+            .abort_after
+            .is_some_and(|delay| step.end.saturating_add(step.tolerance) >= delay);
+        (may_abort && evaluation.status == ThresholdStatus::Failed).then_some(evaluation)
+    }
+
+    pub(super) fn has_full_window(&self) -> bool {
+        self.window.is_full()
+    }
+
+    /// The worst window. A target that appeared too late to fill a window is evaluated as a whole.
+    pub(super) fn into_worst(self) -> Option<Evaluation> {
+        if self.spec.options.window.is_none() || self.window.is_full() {
+            return self.worst;
+        }
+        self.evaluate().map(|(evaluation, _)| evaluation)
+    }
+
+    /// Evaluates the current window. Returns `None` if the window has nothing to evaluate.
+    fn evaluate(&self) -> Option<(Evaluation, Slice)> {
+        let mut sum = self.window.sum()?;
+        if self.is_idle(&sum) {
+            return None;
+        }
+        let stalled = self.add_stalled_requests(&mut sum);
+        // A request may fail many windows after it was sent, so ratios refer to the finished requests.
+        if self.spec.is_error_ratio() || self.spec.is_on_errors() {
+            sum.series.sent = finished(&sum.series);
+        }
+        let report = self.target.report(&sum);
+        let mut threshold = self.spec.evaluate(&report);
+        match threshold.measured {
+            None if self.spec.is_latency() && sum.series.failed > 0 => {}
+            None => return None,
+            Some(value) if self.spec.is_explained_by_pause(value, &sum, &report) => {
+                GENERATOR_SATURATED.clone_into(&mut threshold.reason);
+            }
+            Some(_) => {}
+        }
+        let evaluation = Evaluation {
+            status: ThresholdStatus::of(&threshold, &report),
+            threshold,
+            start: sum.start,
+            end: sum.end,
+            stalled,
+        };
+        Some((evaluation, sum))
+    }
+
+    /// True if no request of the target was due, in flight or finished.
+    fn is_idle(&self, window: &Slice) -> bool {
+        let scheduled = window
+            .counters
+            .get(counter::SCHEDULED)
+            .is_some_and(|count| *count > 0);
+        let series = &window.series;
+        let has_requests = series.sent > 0 || finished(series) > 0 || self.in_flight.count() > 0;
+        // A held watch has no traffic other than its events.
+        !(has_requests
+            || self.spec.is_on(counter::WATCH_EVENTS)
+            || scheduled && self.target == Target::AllRequests)
+    }
+
+    /// Counts requests without a response against the threshold, and returns their number. For a latency, these are the
+    /// requests that already exceed the limit. For errors, these are all requests in flight if the window has no response.
+    fn add_stalled_requests(&self, window: &mut Slice) -> u64 {
+        let spec = &self.spec;
+        if !spec.is_upper_bound() {
+            return 0;
+        }
+        let mut ages = self.in_flight.ages(window.end);
+        let series = &mut window.series;
+        if spec.is_latency() {
+            let overdue: TimeHistogram = ages
+                .filter(|(age, _)| age.as_secs_f64() > spec.limit)
+                .flat_map(|(age, count)| {
+                    let age_ns = u64::try_from(age.as_nanos()).unwrap_or(u64::MAX);
+                    iter::repeat_n(age_ns, usize::try_from(count).unwrap_or(0))
+                })
+                .collect();
+            series.response_time.add(&overdue);
+            series.service_time.add(&overdue);
+            return overdue.len();
+        }
+        let counts_failures =
+            spec.is_on_errors() || spec.is_error_ratio() || spec.is_on(workflow::FAILED);
+        let min_age = spec
+            .options
+            .window
+            .map(|length| length.saturating_sub(self.tolerance));
+        if !counts_failures || !min_age.is_some_and(|min_age| ages.any(|(age, _)| age >= min_age)) {
+            return 0;
+        }
+        let stalled = self.in_flight.count();
+        series.failed = series.failed.saturating_add(stalled);
+        series.errors.insert(STALLED.to_owned(), stalled);
+        stalled
+    }
+}

@@ -1,0 +1,86 @@
+//! Decides what the failure of a threshold on a part of the run means: whether it will last, and whether the load generator
+//! can have caused it.
+
+use std::time::Duration;
+
+use kperf_report::Report;
+
+use super::{target::finished, window::Slice};
+use crate::threshold::{LatencyKind, Operator, Statistic, Subject, ThresholdSpec};
+
+/// Shorter delays of the load generator excuse nothing. The self-check has the same limit for saturation.
+const MIN_PAUSE: Duration = Duration::from_millis(20);
+/// A mean, or another statistic without a test of significance, needs this many samples to abort a run.
+const MIN_SAMPLES: u64 = 100;
+/// The rate since the start of the run aborts the run only after this time.
+const MIN_RATE_PERIOD: Duration = Duration::from_secs(10);
+
+impl ThresholdSpec {
+    /// True if `value` fails the threshold, and further requests can only raise it.
+    pub(super) fn is_irreversible(&self, value: f64) -> bool {
+        (self.is_count() || self.statistic == Statistic::Max)
+            && !matches!(self.operator, Operator::AtLeast | Operator::Above)
+            && value >= self.limit
+            && !self.operator.holds(value, self.limit)
+    }
+
+    /// True if the run so far has enough samples to show that its failure is not due to chance.
+    pub(super) fn is_significant(&self, value: f64, run: &Slice) -> bool {
+        if self.is_count() {
+            return false;
+        }
+        if self.is_rate() {
+            return run.length >= MIN_RATE_PERIOD;
+        }
+        let requests = finished(&run.series);
+        // A threshold whose value holds has failed because of missing samples.
+        let exceeds_limit = self.is_upper_bound() && !self.operator.holds(value, self.limit);
+        match self.statistic {
+            Statistic::Quantile(q) if exceeds_limit => {
+                let times = match self.subject {
+                    Subject::Latency(_, LatencyKind::Service) => &run.series.service_time,
+                    _ => &run.series.response_time,
+                };
+                let slow = times
+                    .counts()
+                    .filter(|(bucket, _)| bucket.highest() as f64 / 1e9 >= self.limit);
+                let slow: u64 = slow.map(|(_, count)| count).sum();
+                exceeds_significantly(slow as f64, times.len() as f64, 1.0 - q)
+            }
+            _ if exceeds_limit && self.is_error_ratio() => {
+                exceeds_significantly(value * requests as f64, requests as f64, self.limit)
+            }
+            _ => requests >= MIN_SAMPLES,
+        }
+    }
+
+    /// True if the threshold might have passed without the delays of the load generator.
+    pub(super) fn is_explained_by_pause(
+        &self,
+        value: f64,
+        window: &Slice,
+        report: &Report,
+    ) -> bool {
+        if window.pause < MIN_PAUSE || self.operator.holds(value, self.limit) {
+            return false;
+        }
+        // Counted twice: a load generator that sends late also reads responses late.
+        let delay = 2.0 * window.pause.as_secs_f64();
+        let share = delay / window.length.as_secs_f64();
+        if self.is_latency() {
+            self.operator.holds(value - delay, self.limit)
+        } else if self.is_upper_bound() {
+            // Only a long pause makes requests time out, or drops them.
+            self.is_on_errors() && share >= 0.5 && !self.fails_on_server_errors(report)
+        } else {
+            share >= 1.0 || self.operator.holds(value / (1.0 - share), self.limit)
+        }
+    }
+}
+
+/// True if `count` of `total` is more than three standard deviations above the allowed `ratio`. Five more are required,
+/// because the normal approximation does not hold for small counts.
+fn exceeds_significantly(count: f64, total: f64, ratio: f64) -> bool {
+    let allowed = total * ratio;
+    count >= allowed + 3.0 * (allowed * (1.0 - ratio)).sqrt() + 5.0
+}

@@ -1,0 +1,113 @@
+//! A sliding window over the measurements of one target, in bounded memory.
+
+use std::{collections::VecDeque, time::Duration};
+
+use kperf_engine::phase_result::{Counters, Series};
+
+/// A window that has more intervals than this stores them merged, and slides by that fraction of its length.
+const MAX_SLICES: u32 = 60;
+
+/// The measurements of consecutive intervals.
+#[derive(Clone, Debug)]
+pub(super) struct Slice {
+    pub(super) start: Duration,
+    pub(super) end: Duration,
+    /// The part of the time from `start` to `end` that counts towards the length of a window.
+    pub(super) length: Duration,
+    /// The longest delay of the load generator.
+    pub(super) pause: Duration,
+    pub(super) series: Series,
+    /// The counters of the whole load.
+    pub(super) counters: Counters,
+}
+
+impl Slice {
+    fn append(&mut self, next: &Self) {
+        self.end = next.end;
+        self.length = self.length.saturating_add(next.length);
+        self.pause = self.pause.max(next.pause);
+        self.series.merge(&next.series);
+        for (name, count) in &next.counters {
+            let sum = self.counters.entry(name).or_default();
+            *sum = sum.saturating_add(*count);
+        }
+    }
+}
+
+/// How a window is cut if whole slices do not add up to its length.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Rounding {
+    Down,
+    Up,
+}
+
+#[derive(Debug)]
+pub(super) struct Window {
+    /// `None` for a window that holds the whole run.
+    length: Option<Duration>,
+    rounding: Rounding,
+    slices: VecDeque<Slice>,
+    is_full: bool,
+}
+
+impl Window {
+    pub(super) fn new(length: Option<Duration>, rounding: Rounding) -> Self {
+        Self {
+            length,
+            rounding,
+            slices: VecDeque::new(),
+            is_full: false,
+        }
+    }
+
+    pub(super) fn push(&mut self, slice: Slice, tolerance: Duration) {
+        let min_slice = self
+            .length
+            .map_or(Duration::MAX, |length| length / MAX_SLICES);
+        match self.slices.back_mut() {
+            Some(last)
+                if last.length < min_slice.saturating_sub(tolerance)
+                    || slice.length <= tolerance =>
+            {
+                last.append(&slice);
+            }
+            _ => self.slices.push_back(slice),
+        }
+        let Some(length) = self.length else {
+            return;
+        };
+        let lengths = self.slices.iter().map(|slice| slice.length);
+        let mut total = lengths.fold(Duration::ZERO, Duration::saturating_add);
+        let min_total = length.saturating_sub(tolerance);
+        self.is_full |= total >= min_total;
+        while let Some(oldest) = self.slices.front().filter(|_| self.slices.len() > 1) {
+            let rest = total.saturating_sub(oldest.length);
+            let has_expired = match self.rounding {
+                Rounding::Down => total > length.saturating_add(tolerance),
+                Rounding::Up => rest >= min_total,
+            };
+            if !has_expired {
+                break;
+            }
+            total = rest;
+            self.slices.pop_front();
+        }
+    }
+
+    /// True once the window has reached its length.
+    pub(super) fn is_full(&self) -> bool {
+        self.is_full
+    }
+
+    pub(super) fn sum(&self) -> Option<Slice> {
+        let mut slices = self.slices.iter();
+        let mut sum = slices.next()?.clone();
+        slices.for_each(|slice| sum.append(slice));
+        Some(sum)
+    }
+
+    #[cfg(test)]
+    pub(super) fn slice_count(&self) -> usize {
+        self.slices.len()
+    }
+}

@@ -1,0 +1,148 @@
+//! The options that evaluate a threshold during a load (`over` and `abort`), and the thresholds that support them.
+
+use std::{fmt, time::Duration};
+
+use kperf_engine::phase_result::counter;
+use kperf_formats::go_duration;
+use run_result::workflow;
+
+use super::{
+    API_CALL_LATENCY, Operator, Statistic, Subject, ThresholdSpec,
+    load_metric_names::{is_series_counter, is_workflow_result},
+    selector::names_match,
+};
+
+const RATES: [&str; 3] = ["achieved_rate", "received_rate", workflow::ITERATION_RATE];
+/// The counters that each interval has for the whole load, but not for each series.
+const INTERVAL_COUNTERS: [&str; 6] = [
+    counter::SCHEDULED,
+    counter::DROPPED,
+    counter::GOAWAYS,
+    counter::REDIALS,
+    counter::RESENT,
+    counter::FEED_STARVED,
+];
+
+/// `Display` writes the options as the suffix of an expression, such as ` over 30s abort after 1m`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Options {
+    /// The threshold must hold in every sliding window of this length.
+    pub window: Option<Duration>,
+    /// A failure aborts the load once the load has run for this long.
+    pub abort_after: Option<Duration>,
+}
+
+impl Options {
+    /// True if the threshold is evaluated only once, on the whole run.
+    pub fn is_empty(self) -> bool {
+        self == Self::default()
+    }
+}
+
+impl fmt::Display for Options {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(window) = self.window {
+            write!(formatter, " over {}", format_duration(window))?;
+        }
+        match self.abort_after {
+            Some(Duration::ZERO) => write!(formatter, " abort"),
+            Some(delay) => write!(formatter, " abort after {}", format_duration(delay)),
+            None => Ok(()),
+        }
+    }
+}
+
+/// Formats a duration exactly, without trailing zero terms: `5m` instead of `5m0s`.
+fn format_duration(duration: Duration) -> String {
+    let text = go_duration::format(u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX));
+    match text.strip_suffix("h0m0s") {
+        Some(hours) => format!("{hours}h"),
+        None => text.replace("m0s", "m"),
+    }
+}
+
+impl ThresholdSpec {
+    pub fn options(&self) -> Options {
+        self.options
+    }
+
+    /// Returns the reason why the threshold does not support its options.
+    pub(super) fn options_problem(&self) -> Option<&'static str> {
+        if self.options.is_empty() {
+            return None;
+        }
+        let is_in_intervals = match self.metric_name() {
+            None => true,
+            Some(_) if self.has_statistic() => {
+                (self.is_on(workflow::LATENCY) || self.is_on(API_CALL_LATENCY))
+                    && self.statistic != Statistic::Missing
+            }
+            Some(name) => {
+                self.is_rate()
+                    || is_series_counter(name)
+                    || is_workflow_result(name)
+                    || INTERVAL_COUNTERS.iter().any(|known| self.is_on(known))
+            }
+        };
+        if !is_in_intervals {
+            return Some(
+                "this metric is not available during a run, so it supports neither a window nor an abort; both work \
+                 with `response`, `service`, `errors`, `achieved_rate`, request counters and workflows",
+            );
+        }
+        let is_lower_bound = matches!(self.operator, Operator::AtLeast | Operator::Above);
+        (self.is_count() && is_lower_bound && self.options.window.is_none()).then_some(
+            "a lower bound on a count is decided only at the end of the run, so it cannot abort the run; add a window",
+        )
+    }
+
+    /// Returns the reason why the threshold cannot be evaluated on reports that are merged after their runs.
+    pub fn merged_reports_problem(&self) -> Option<&'static str> {
+        if self.options.abort_after.is_some() {
+            return Some(
+                "thresholds on runner groups and stored reports are evaluated after the load, so they cannot abort it; \
+                 remove the abort",
+            );
+        }
+        let needs_full_intervals =
+            self.is_latency() || self.metric_name().is_some_and(is_workflow_result);
+        (self.options.window.is_some() && (needs_full_intervals || self.needs_api_calls())).then_some(
+            "the intervals of runner groups and stored reports have no latency histograms and no workflows, so a \
+             window works only with `errors`, `achieved_rate` and request counters; remove the window",
+        )
+    }
+
+    pub(super) fn is_on(&self, metric: &str) -> bool {
+        self.metric_name()
+            .is_some_and(|name| names_match(name, metric))
+    }
+
+    pub(super) fn is_rate(&self) -> bool {
+        RATES.iter().any(|rate| self.is_on(rate))
+    }
+
+    pub(super) fn is_latency(&self) -> bool {
+        matches!(
+            self.statistic,
+            Statistic::Quantile(_) | Statistic::Min | Statistic::Max | Statistic::Mean
+        )
+    }
+
+    pub(super) fn is_error_ratio(&self) -> bool {
+        self.statistic == Statistic::Ratio || self.is_on(workflow::ERROR_RATIO)
+    }
+
+    /// Valid only for the metrics that intervals have.
+    pub(super) fn is_count(&self) -> bool {
+        !self.is_latency() && !self.is_error_ratio() && !self.is_rate()
+    }
+
+    pub(super) fn is_on_errors(&self) -> bool {
+        matches!(self.subject, Subject::Errors(_)) || self.is_on("failed")
+    }
+
+    pub(super) fn is_upper_bound(&self) -> bool {
+        matches!(self.operator, Operator::AtMost | Operator::Below)
+            || (self.operator == Operator::Equal && self.limit == 0.0)
+    }
+}

@@ -1,0 +1,100 @@
+//! Reads the `thresholds` of a profile. An item with options becomes the equivalent expression, such as
+//! `errors ratio < 1% over 30s abort`.
+
+use kperf_results::threshold::{API_SLOS_PRESET, Options};
+use serde_yaml::{Mapping, Value as Yaml};
+
+use super::{
+    source_map::{item_path, key_path},
+    yaml_fields::{FieldReader, get_non_null},
+};
+
+/// The keys of an item of `thresholds`.
+pub const THRESHOLD_KEYS: &[&str] = &[
+    "expression",
+    "preset",
+    "window",
+    "abortOnFail",
+    "delayAbortEval",
+];
+
+impl FieldReader<'_> {
+    /// Returns one expression for each item.
+    pub(super) fn thresholds(&mut self, top: &Mapping) -> Vec<String> {
+        match get_non_null(top, "thresholds") {
+            None => Vec::new(),
+            Some(Yaml::Sequence(items)) => items
+                .iter()
+                .enumerate()
+                .filter_map(|(index, item)| self.threshold(&item_path("thresholds", index), item))
+                .collect(),
+            Some(_) => {
+                self.add_problem(
+                    "thresholds",
+                    "must be a list of thresholds such as `response p99 < 1s`",
+                );
+                Vec::new()
+            }
+        }
+    }
+
+    fn threshold(&mut self, path: &str, item: &Yaml) -> Option<String> {
+        let map = match item {
+            Yaml::String(expression) => return Some(expression.clone()),
+            Yaml::Mapping(map) => map,
+            _ => {
+                self.add_problem(path, "must be a string such as `response p99 < 1s`, or a mapping with `expression` or `preset`");
+                return None;
+            }
+        };
+        // Report k6's name for the key only once, and with its translation.
+        if map.contains_key("threshold") {
+            self.add_problem(
+                &key_path(path, "threshold"),
+                "unknown key; did you mean `expression`?",
+            );
+            return None;
+        }
+        let all_known = self.check_keys(path, map, THRESHOLD_KEYS);
+        let options = self.threshold_options(path, map);
+        match (
+            self.string(path, map, "expression"),
+            self.string(path, map, "preset"),
+        ) {
+            (Some(expression), None) => return Some(format!("{}{options}", expression.trim_end())),
+            (None, Some(preset)) if preset == API_SLOS_PRESET => {
+                return Some(format!("{preset}{options}"));
+            }
+            (None, Some(_)) => self.add_problem(
+                &key_path(path, "preset"),
+                format!("unknown preset; expected `{API_SLOS_PRESET}`"),
+            ),
+            // A misspelt key was already reported.
+            (None, None) if !all_known && !self.lenient => {}
+            _ => self.add_problem(path, "must have either `expression` or `preset`"),
+        }
+        None
+    }
+
+    fn threshold_options(&mut self, path: &str, map: &Mapping) -> Options {
+        let window = self.duration(path, map, "window");
+        if window.is_some_and(|window| window.is_zero()) {
+            self.add_problem(
+                &key_path(path, "window"),
+                "must be above 0; omit it to evaluate the whole run",
+            );
+        }
+        let aborts = self.boolean(path, map, "abortOnFail");
+        let delay = self.duration(path, map, "delayAbortEval");
+        if delay.is_some() && aborts.is_none() {
+            self.add_problem(
+                &key_path(path, "delayAbortEval"),
+                "requires `abortOnFail: true`",
+            );
+        }
+        Options {
+            window,
+            abort_after: (aborts == Some(true)).then(|| delay.unwrap_or_default()),
+        }
+    }
+}
