@@ -30,7 +30,7 @@ use crate::{
     server_metrics::{
         self, ClientRequests, Observer, ServerResults, request_labels::SeriesClasses,
     },
-    target::{self, TargetChoice},
+    target::{self, RunTarget, TargetChoice},
 };
 
 /// Returns an error only if nothing was measured.
@@ -71,17 +71,7 @@ pub fn run_load_with(
     }
     let setup = signals::SetupGuard::start();
     let gate = build_gate(&job, phases, ready.is_some())?;
-    let target = target::resolve(&job.target)?;
-    let defined = job.setup.defined_kinds();
-    kind_discovery::connect(phases, &target.server, defined, UnknownKind::Reject)?;
-    if kind_discovery::is_used(phases) {
-        // The grants of these generators could not be checked while their paths were guesses.
-        build_gate(&job, phases, ready.is_some())?;
-    }
-    if ready.is_none() && countdown::is_required(&job.target) {
-        job.setup.print_plan();
-        countdown::confirm_load(&target, phases, stop)?;
-    }
+    let target = resolve_target(&job, phases, ready.is_some(), stop)?;
     let mut run = Run::start(job, target, run_id, &live)?;
     let applied = AppliedSetup::apply(&run.job.setup, &run.target, run.job.cleanup, stop, &live)?;
     // Skip the preflight in runner groups: every runner would repeat the same requests.
@@ -166,6 +156,27 @@ pub fn run_load_with(
     run.job.thresholds.retain(|_| common_start.is_none());
     let inputs = applied.finish(&run, &mut report, &live);
     Ok(run.finish(report, (start, end), &inputs, stop, &live).exit)
+}
+
+/// Resolves the target, checks the load's kinds on it, and shows the countdown if it is required. Changes nothing.
+fn resolve_target(
+    job: &Job,
+    phases: &[PreparedPhase],
+    is_member: bool,
+    stop: &StopSignal,
+) -> Result<RunTarget, ExitError> {
+    let target = target::resolve(&job.target)?;
+    let defined = job.setup.defined_kinds();
+    kind_discovery::connect(phases, &target.server, defined, UnknownKind::Reject)?;
+    if kind_discovery::is_used(phases) {
+        // The grants of these generators could not be checked while their paths were guesses.
+        build_gate(job, phases, is_member)?;
+    }
+    if !is_member && countdown::is_required(&job.target) {
+        job.setup.print_plan();
+        countdown::confirm_load(&target, phases, stop)?;
+    }
+    Ok(target)
 }
 
 fn build_gate(
