@@ -1,5 +1,7 @@
 //! The profile keys `stages` and `arrivals`, and clients that are added on demand.
 
+use std::ops::RangeInclusive;
+
 use kperf_tests::{
     Kperf, ProcessOutput, kperf,
     report_assertions::{assert_matches_schema, finding},
@@ -117,34 +119,44 @@ fn each_runner_sends_all_stages() {
     );
 }
 
-/// All 30 requests are in flight together, and a connection has four streams.
+/// Sends 30 requests that are all in flight together, to a server with four streams per connection.
+#[track_caller]
+fn assert_growth(flags: &str, connections: RangeInclusive<u64>) {
+    let kperf = kperf!();
+    let sim = kperf.start_sim(&["--max-concurrent-streams=4", "--faults=latency=1500ms"]);
+    write_profile(&kperf, "rate: 1000, total: 30, arrivals: uniform");
+    let flags = format!(
+        "--kubeconfig {} --server-metrics off {flags}",
+        sim.kubeconfig()
+    );
+    let report = run_profile(&kperf, &flags);
+    let phase = &report["phases"][0];
+    assert_eq!(phase["overall"]["succeeded"], 30);
+    assert_eq!(setting(phase, "peak_clients"), 30);
+    assert!(
+        connections.contains(&setting(phase, "peak_conns")),
+        "{:#}",
+        phase["settings"]
+    );
+    for counter in ["stream_waits", "redials", "dropped"] {
+        assert_eq!(phase["counters"][counter], 0, "{counter}");
+    }
+    assert_eq!(finding(&report, "self-check/clients-busy"), None);
+}
+
 #[test]
 fn clients_and_connections_grow_with_a_slow_server() {
-    let kperf = kperf!();
-    let sim = kperf.start_sim(&["--max-concurrent-streams=4", "--faults=latency=2s"]);
-    write_profile(&kperf, "rate: 300, total: 30, arrivals: uniform");
-    for (flags, connections) in [
-        ("", 8..=9),
-        ("--disable-http2", 30..=31),
-        ("--conns 10", 10..=10),
-    ] {
-        let report = run_profile(
-            &kperf,
-            &format!("--kubeconfig {} {flags}", sim.kubeconfig()),
-        );
-        let phase = &report["phases"][0];
-        assert_eq!(phase["overall"]["succeeded"], 30, "{flags}");
-        assert_eq!(setting(phase, "peak_clients"), 30, "{flags}");
-        assert!(
-            connections.contains(&setting(phase, "peak_conns")),
-            "{flags}: {:#}",
-            phase["settings"]
-        );
-        for counter in ["stream_waits", "redials", "dropped"] {
-            assert_eq!(phase["counters"][counter], 0, "{flags}: {counter}");
-        }
-        assert_eq!(finding(&report, "self-check/clients-busy"), None);
-    }
+    assert_growth("", 8..=9);
+}
+
+#[test]
+fn added_http1_clients_open_their_own_sockets() {
+    assert_growth("--disable-http2", 30..=31);
+}
+
+#[test]
+fn added_clients_share_an_explicit_number_of_connections() {
+    assert_growth("--conns 10", 10..=10);
 }
 
 #[test]
@@ -154,7 +166,10 @@ fn explicit_client_count_stays_fixed_and_drops_arrivals() {
         &kperf,
         "client: 2, rate: 50, stages: [{duration: 1s, rate: 50}]",
     );
-    let phase = &run_profile(&kperf, "--sim --sim-faults latency=1500ms")["phases"][0];
+    let phase = &run_profile(
+        &kperf,
+        "--sim --sim-faults latency=1500ms --server-metrics off",
+    )["phases"][0];
     let counters =
         ["intended", "sent", "dropped"].map(|name| phase["counters"][name].as_u64().unwrap());
     assert_eq!(counters, [50, 2, 48]);
