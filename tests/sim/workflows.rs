@@ -48,7 +48,7 @@ fn workflow_latency_includes_think_time() {
         "name: b, path: /version",
     ]);
     let report = Cluster::start().run("total: 4, client: 4", &steps);
-    let latency = &distribution(&report, "workflow")["latency"];
+    let latency = &distribution(&report, "workflow")["times"];
     assert_eq!(latency["count"], 4);
     assert!(
         latency["min_ns"].as_u64().unwrap() >= 199_000_000,
