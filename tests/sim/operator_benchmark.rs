@@ -301,17 +301,22 @@ fn compare_knows_the_direction_of_each_metric() {
     }
     let output = testbed.kperf.run(&["compare", "before", "--", "after"]);
     let output = output.assert_exit_code(3);
-    for (row, verdict) in [
-        ("controller: update throughput", "improvement"),
-        ("controller: an object cpu", "regression"),
-        ("controller: an object requests", "regression"),
-        ("controller: process memory", "regression"),
-        ("controller: queue wait mean", "regression"),
+    // The table has the regressions first, then the improvements.
+    let (regressions, improvements) = output.stdout.split_once("  improvement\n").unwrap();
+    let (improvements, _) = improvements.split_once("  equivalent\n").unwrap();
+    for row in [
+        "an object cpu",
+        "an object requests",
+        "process memory",
+        "queue wait mean",
     ] {
-        let mut lines = output.stdout.lines();
-        let is_row = |line: &str| line.contains(row) && line.to_lowercase().contains(verdict);
-        assert!(lines.any(is_row), "{row}: {}", output.stdout);
+        assert!(regressions.contains(row), "{row}: {}", output.stdout);
     }
+    assert!(
+        improvements.contains("update throughput"),
+        "{}",
+        output.stdout
+    );
 }
 
 #[test]
