@@ -250,7 +250,10 @@ fn unknown_kind_is_rejected_before_anything_is_created() {
         ("run p.yaml --dry-run", "p.yaml:8:"),
         ("search p.yaml", "p.yaml:8:"),
         ("rg run --local --runnergroup g.yaml", "g.yaml:10:"),
-        ("rg run --runner-image x --runnergroup g.yaml", "g.yaml:10:"),
+        (
+            "rg run --wait --runner-image x --runnergroup g.yaml",
+            "g.yaml:10:",
+        ),
     ] {
         server
             .run(command_line)
@@ -339,33 +342,6 @@ fn local_runners_receive_files_and_use_distinct_indexes() {
         .assert_exit_code(0);
     assert_eq!(server.kperf.json("r.json")["overall"]["succeeded"], 8);
     assert_eq!(server.names(MICE).len(), 8);
-}
-
-#[test]
-fn runners_in_a_cluster_get_the_files_and_permissions_of_all_steps() {
-    let server = Server::start();
-    let entry = "name: w
-        steps:
-          - {name: a, verb: create, file: mouse.yaml, capture: {name: /metadata/name, owner: /spec/owner}, check: {owner: {equals: x}}}
-          - {name: b, method: DELETE, path: /apis/example.com/v1/namespaces/default/mice/$name}
-          - {name: c, path: /api/v1/namespaces/$owner/pods}";
-    server.kperf.write("g.yaml", &group(1, entry));
-    server
-        .run("rg run --runner-image x --affinity no=node --runnergroup g.yaml")
-        .assert_exit_code(0)
-        .assert_stderr_contains(&[
-            "create:mice.example.com@default",
-            "delete:mice.example.com@default",
-            "list:pods",
-        ]);
-    let maps = server
-        .client
-        .get("/api/v1/namespaces/runnergroups-kperf-io/configmaps/g")
-        .unwrap()
-        .json();
-    let plan: Value = serde_json::from_str(maps["data"]["group.json"].as_str().unwrap()).unwrap();
-    assert_eq!(plan["data_files"], json!({"mouse.yaml": "data-0"}));
-    assert_eq!(plan["reach"]["everywhere"], true);
 }
 
 #[test]

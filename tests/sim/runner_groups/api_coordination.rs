@@ -199,3 +199,64 @@ fn runners_synchronise_and_report_through_the_kubernetes_api() {
     assert_eq!(client.get(NAMESPACE).unwrap().status, 404);
     rg(&["status"]).assert_exit_code(0);
 }
+
+/// The check makes the launcher's simulation end after the first step, so only templates reveal the later steps.
+#[test]
+fn runners_get_the_files_and_permissions_of_all_steps() {
+    let kperf = kperf!();
+    let server = kperf.start_sim(&[]);
+    let client = Client::from_kubeconfig(&server.kubeconfig).unwrap();
+    kperf.write("maps/map.yaml", "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: m-$index, namespace: default}\ndata: {owner: default}\n");
+    kperf.write(
+        "flow.yaml",
+        "count: 1
+loadProfile:
+  version: 1
+  specs:
+    - total: 3
+      requests:
+        - name: flow
+          steps:
+            - name: create
+              verb: create
+              file: maps/map.yaml
+              capture: {name: /metadata/name, owner: /data/owner}
+              check: {owner: {equals: default}}
+            - {name: delete, method: DELETE, path: /api/v1/namespaces/default/configmaps/$name}
+            - {name: list, path: /api/v1/namespaces/$owner/pods}
+",
+    );
+    let mut launcher = kperf.start(&[
+        "rg",
+        "run",
+        "--wait",
+        "--runner-image=x",
+        "--affinity=no=node",
+        "--runnergroup=flow.yaml",
+        "--output=json=merged.json",
+        "--kubeconfig",
+        server.kubeconfig(),
+    ]);
+    kperf_tests::eventually("the group's Job", || {
+        let job = client
+            .get("/apis/batch/v1/namespaces/runnergroups-kperf-io/jobs/flow")
+            .unwrap();
+        job.error_for_status()
+            .map(drop)
+            .map_err(|error| error.to_string())
+    });
+    let plan_dir = mount_projected_volume(&kperf, &client, "flow");
+    fs::remove_dir_all(kperf.path("maps")).unwrap();
+    let _ = start_runner(&kperf, &server, &plan_dir, "flow", 0)
+        .wait()
+        .assert_exit_code(0);
+    launcher
+        .wait()
+        .assert_exit_code(0)
+        .assert_stderr_contains(&[
+            "create:configmaps@default",
+            "delete:configmaps@default",
+            "list:pods",
+        ]);
+    assert_eq!(kperf.json("merged.json")["overall"]["succeeded"], 9);
+}
