@@ -1,4 +1,4 @@
-use kperf_report::{Metric, Phase, Quantiles, counts, labels};
+use kperf_report::{Distribution, Metric, Phase, Quantiles, counts, labels};
 
 use super::*;
 
