@@ -18,8 +18,10 @@ use crate::{
     request_cost::WORKFLOW,
 };
 
-/// The report grows by one interval per second and series. A leak of one allocation per workflow exceeds this limit.
-const MAX_GROWTH_KIB_PER_SECOND: f64 = 400.0;
+/// The report grows with each interval, so the run of workflows has a fixed number of intervals.
+const WORKFLOW_INTERVALS: u64 = 12;
+/// Allows for the intervals and for an allocator that grows in steps of 2 MiB.
+const MAX_GROWTH_KIB: u64 = 6 << 10;
 
 pub(crate) fn memory(kperf: &Path, server: &Server, seconds: u64, urls: u32) -> anyhow::Result<()> {
     let duration = format!("--duration={seconds}");
@@ -53,18 +55,19 @@ pub(crate) fn memory(kperf: &Path, server: &Server, seconds: u64, urls: u32) -> 
 
 /// Fails if memory grows with the number of workflows.
 pub(crate) fn workflow_memory(kperf: &Path, server: &Server, seconds: u64) -> anyhow::Result<()> {
-    let command = WORKFLOW.command(kperf, server, 100, &format!("duration: {seconds}"))?;
+    let mut command = WORKFLOW.command(kperf, server, 100, &format!("duration: {seconds}"))?;
+    let interval_ms = seconds * 1000 / WORKFLOW_INTERVALS;
+    command.push(format!("--interval={interval_ms}ms"));
     let samples = print_memory("workflows of two steps", &mut pinned(1, command))?;
     // The first half includes the start-up, and the last sample may include the writing of the report.
     let steady = samples.get(samples.len() / 2..samples.len().saturating_sub(1));
-    let Some(steady @ [first, .., last]) = steady else {
+    let Some([first, .., last]) = steady else {
         bail!("the run was too short; use more --seconds");
     };
-    let growth = (*last as f64 - *first as f64) / (steady.len() - 1) as f64;
-    println!("growth in the second half: {growth:.0} KiB per second");
+    let growth_kib = last.saturating_sub(*first);
     ensure!(
-        growth <= MAX_GROWTH_KIB_PER_SECOND,
-        "memory grew by more than {MAX_GROWTH_KIB_PER_SECOND} KiB per second"
+        growth_kib <= MAX_GROWTH_KIB,
+        "memory grew by {growth_kib} KiB in the second half of the run; the limit is {MAX_GROWTH_KIB} KiB"
     );
     Ok(())
 }
