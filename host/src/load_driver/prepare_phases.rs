@@ -193,6 +193,7 @@ fn to_json_pointer(key: &str) -> String {
     let key = key.replace('~', "~0").replace('/', "~1");
     let segments = key
         .split(['.', '['])
+        .filter(|segment| !segment.is_empty())
         .map(|segment| segment.strip_suffix(']').unwrap_or(segment));
     segments.map(|segment| format!("/{segment}")).collect()
 }
@@ -265,6 +266,7 @@ mod tests {
             ("shares.create", "/shares/create"),
             ("steps[2].name", "/steps/2/name"),
             ("a/b", "/a~1b"),
+            ("", ""),
         ] {
             assert_eq!(to_json_pointer(key), expected);
         }
