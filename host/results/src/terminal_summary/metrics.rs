@@ -59,8 +59,11 @@ pub(super) fn write_distributions(report: &Report, out: &mut Layout) {
 
 /// Writes the metrics that no other block shows.
 pub(super) fn write_metrics(report: &Report, out: &mut Layout) {
+    let is_search = report.metrics.iter().any(phase_tables::is_step_metric);
     let is_detail = |metric: &Metric| {
         DETAIL_METRICS.contains(&metric.name.as_str())
+            // The metrics of single steps would displace the result of a search.
+            || is_search && metric.label("part").is_some()
             || is_subset(&metric.labels)
             || network::is_network_metric(report, metric)
     };

@@ -281,7 +281,11 @@ impl Stages<'_> {
             .zip(last_ns)
             .filter(|(first, last)| first < last && late.is_empty())
         {
-            let throughput = reached.len() as f64 * 1e9 / (last_ns - first_ns) as f64;
+            let mut throughput = reached.len() as f64 * 1e9 / (last_ns - first_ns) as f64;
+            // N paced requests span only N - 1 intervals, so a fast controller would seem to exceed the rate.
+            if self.rate > 0.0 {
+                throughput = throughput.min(self.rate);
+            }
             let labels = [self.labels(), vec![label("operation", verb)]].concat();
             run::report_metric(
                 "reconcile_throughput",
