@@ -6,8 +6,9 @@ setup:
   - file: widget-crd.yaml
   - {count: 100, file: widget.yaml}
 specs:
-  - rate: 200 # iterations per second
+  - rate: 100 # iterations per second
     duration: 30s
+    client: 20 # like a controller's workers; without a limit, retries on a slow server cause ever more conflicts
     requests:
       - name: read-modify-write
         steps:
@@ -15,7 +16,7 @@ specs:
             method: GET
             path: /apis/example.com/v1/namespaces/$namespace/widgets/w-$random(100)
             capture: {name: /metadata/name, version: /metadata/resourceVersion}
-          - think: 20ms # the time that a controller takes to compute its change
+          - think: 50ms # the time that a controller takes to compute its change
           - name: update
             verb: update
             file: widget-update.yaml

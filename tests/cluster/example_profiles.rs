@@ -61,6 +61,7 @@ fn run_example(kperf: &Kperf, kubeconfig: &str, name: &str) -> Value {
         "run",
         profile.to_str().unwrap(),
         "--total=300",
+        "--client=20",
         &format!("--kubeconfig={kubeconfig}"),
         &format!("--output=json={name}.json"),
     ]);

@@ -198,6 +198,27 @@ fn unfinished_iterations_are_no_failures_and_generator_counters_add_up() {
         &output.stdout,
         &["<b>|lookup 26 0", "6 unfinished", "Counters 1,200 x hits"],
     );
+    assert_contains(&output.stdout, &["did not finish 6 of 26 iterations"]);
+}
+
+#[test]
+fn workflow_thresholds_fail_when_most_iterations_did_not_finish() {
+    let kperf = kperf!();
+    let mut report = run(&kperf, "a", 10, true);
+    let mut metrics = report["phases"][0]["metrics"]
+        .as_array_mut()
+        .unwrap()
+        .iter_mut();
+    metrics
+        .find(|metric| metric["name"] == "workflow_started")
+        .unwrap()["value"] = 40.into();
+    kperf.write("a.json", &report.to_string());
+    for threshold in ["workflow p50 < 1h", "workflow_error_ratio < 1%"] {
+        let output = kperf
+            .run(&["merge", "a.json", "--threshold", threshold])
+            .assert_exit_code(3);
+        assert_contains(&output.stdout, &["75 % of the iterations did not finish"]);
+    }
 }
 
 #[test]

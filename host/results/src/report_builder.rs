@@ -96,8 +96,7 @@ pub fn build(
     let is_load = phases.iter().all(MeasuredPhase::is_load);
     findings.extend(failure_findings::findings(&overall, is_load));
     let phase_reports: Vec<&report::Phase> = phases.iter().map(|phase| &phase.report).collect();
-    let workflow_metrics = workflow_results::run_metrics(&phase_reports);
-    findings.extend(workflow_results::failure_findings(&workflow_metrics));
+    findings.extend(workflow_results::findings(&phase_reports));
     for phase in phases {
         findings.extend(phase.findings.iter().cloned().map(|mut finding| {
             if phases.len() > 1 && !finding.code.starts_with(PLUGIN_FAILURE_PREFIX) {
@@ -119,7 +118,7 @@ pub fn build(
         metrics.extend(rates(sent.sum(), overall.received_bytes, phases_length_ns));
     }
     metrics.extend(results.metrics);
-    metrics.extend(workflow_metrics);
+    metrics.extend(workflow_results::run_metrics(&phase_reports));
     let mut distributions = results.distributions;
     distributions.extend(watch_delivery(phases));
     let workflows = phases.iter().flat_map(|phase| &phase.workflows);

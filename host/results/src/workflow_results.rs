@@ -21,6 +21,8 @@ use crate::{
 
 /// Finding code for a workflow with failed iterations.
 pub const WORKFLOW_FAILURES: &str = "workflow/failures";
+/// Finding code for a workflow with iterations that a completed load did not wait for.
+const WORKFLOW_UNFINISHED: &str = "workflow/unfinished";
 /// Maximum number of workflows with a finding.
 const MAX_FINDINGS: usize = 5;
 
@@ -142,9 +144,42 @@ pub(crate) fn sum_distributions<'a>(
     .collect()
 }
 
+/// Returns the iterations of the phases that ran to their end. No interruption explains their unfinished iterations.
+pub(crate) fn in_completed_phases<'a>(
+    phases: impl IntoIterator<Item = &'a Phase>,
+) -> Vec<Workflow> {
+    let completed = phases.into_iter().filter(|phase| phase.is_completed());
+    Workflow::from_metrics(completed.flat_map(|phase| &phase.metrics))
+}
+
+/// Returns true for the findings that [`findings`] derives from the phases.
+pub fn is_workflow_finding(finding: &Finding) -> bool {
+    [WORKFLOW_FAILURES, WORKFLOW_UNFINISHED].contains(&finding.code.as_str())
+}
+
+/// Returns the warnings about failed and unfinished iterations.
+pub(crate) fn findings(phases: &[&Phase]) -> Vec<Finding> {
+    let mut findings = failure_findings(phases);
+    let workflows = in_completed_phases(phases.iter().copied());
+    let unfinished = workflows
+        .iter()
+        .filter(|workflow| workflow.unfinished() > 0);
+    findings.extend(unfinished.take(MAX_FINDINGS).map(|workflow| {
+        let message = format!(
+            "workflow `{}` did not finish {} of {} iterations before the end of the load, so its latency and its error ratio \
+             exclude the slowest iterations; lower the rate, or lengthen the load",
+            workflow.name,
+            number_format::count(workflow.unfinished()),
+            number_format::count(workflow.started),
+        );
+        Finding::warning(WORKFLOW_UNFINISHED, message)
+    }));
+    findings
+}
+
 /// Returns a warning for each of the workflows with the most failed iterations.
-pub(crate) fn failure_findings(metrics: &[Metric]) -> Vec<Finding> {
-    let mut workflows = Workflow::from_metrics(metrics);
+fn failure_findings(phases: &[&Phase]) -> Vec<Finding> {
+    let mut workflows = Workflow::from_metrics(phases.iter().flat_map(|phase| &phase.metrics));
     workflows.sort_by_key(|workflow| Reverse(workflow.failed()));
     let findings = workflows.iter().filter_map(|workflow| {
         let reasons = workflow.reasons();

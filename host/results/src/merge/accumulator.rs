@@ -24,7 +24,7 @@ use crate::{
     report_builder::{rates, rfc3339},
     series_aggregation::{HistogramSum, SeriesSum, sum_by_name},
     threshold::ThresholdSpec,
-    workflow_results::{self, WORKFLOW_FAILURES},
+    workflow_results,
 };
 
 /// Maximum number of distinct phases, and likewise of distributions, plugins and thresholds. Further entries are
@@ -102,7 +102,7 @@ impl Accumulator {
             .retain(|metric| !workflow_results::is_derived_from_phases(&metric.name));
         report
             .findings
-            .retain(|finding| finding.code != WORKFLOW_FAILURES);
+            .retain(|finding| !workflow_results::is_workflow_finding(finding));
         self.metrics.add(runner, report.metrics);
         self.intervals
             .add(&report.intervals, self.runners.is_empty());
@@ -185,8 +185,9 @@ impl Accumulator {
         metrics.push(self.periods.longest_runner());
         metrics.extend(self.metrics.finish(reports));
         metrics.extend(self.breakdown.finish());
-        metrics.extend(workflow_results::run_metrics(&Vec::from_iter(&phases)));
-        findings.extend(workflow_results::failure_findings(&metrics));
+        let merged_phases = Vec::from_iter(&phases);
+        metrics.extend(workflow_results::run_metrics(&merged_phases));
+        findings.extend(workflow_results::findings(&merged_phases));
 
         let distributions =
             self.distributions

@@ -9,6 +9,12 @@ use crate::workflow_results;
 impl ThresholdSpec {
     /// Returns the reason why the threshold cannot pass, if too many requests or objects have no latency sample.
     pub(super) fn missing_samples_reason(&self, report: &Report) -> Option<String> {
+        if let Subject::Named(selector) = &self.subject
+            && !matches!(self.statistic, Statistic::Count | Statistic::Missing)
+            && let Some(reason) = workflows::unfinished_iterations_reason(selector, report)
+        {
+            return Some(reason);
+        }
         // A threshold on p99 ignores the slowest 1 %, so up to 1 % of the samples may be missing.
         let allowed_missing = match self.statistic {
             // Floating-point numbers are not exact: 1 - 0.9 is a little less than 0.1.

@@ -177,7 +177,7 @@ impl Selector {
         self.matches_name(&metric.name) && self.has_labels(&metric.labels)
     }
 
-    fn matches_name(&self, name: &str) -> bool {
+    pub(super) fn matches_name(&self, name: &str) -> bool {
         self.name
             .as_ref()
             .is_some_and(|wanted| names_match(wanted, name))

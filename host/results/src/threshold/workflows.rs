@@ -4,6 +4,7 @@ use kperf_report::{Report, labels};
 use run_result::workflow::{self, NAME_LABEL, REASON_LABEL, Workflow};
 
 use super::{Measurement, never_sent_ratio, selector::Selector};
+use crate::workflow_results;
 
 /// Returns a reason if the selector matches the latency of a workflow, and too many iterations failed or never started.
 /// `allowed_missing` is the fraction of the slowest samples that the threshold ignores.
@@ -34,6 +35,24 @@ pub(super) fn missing_iterations_reason(
     Some(format!(
         "{:.0} % of the {cause} and are not included in the measured value",
         ratio * 100.0
+    ))
+}
+
+/// Returns a reason if the selector matches the latency or the error ratio of a workflow, and most of its iterations were
+/// still running when a load completed.
+pub(super) fn unfinished_iterations_reason(selector: &Selector, report: &Report) -> Option<String> {
+    let subjects = [workflow::LATENCY, workflow::ERROR_RATIO];
+    if !subjects.iter().any(|name| selector.matches_name(name)) {
+        return None;
+    }
+    let workflows = workflow_results::in_completed_phases(&report.phases);
+    let unfinished = workflows.iter().find(|workflow| {
+        selector.has_labels(&labels([(NAME_LABEL, &workflow.name)]))
+            && workflow.unfinished() > workflow.finished()
+    })?;
+    Some(format!(
+        "{:.0} % of the iterations did not finish and are not included in the measured value",
+        unfinished.unfinished() as f64 / unfinished.started as f64 * 100.0
     ))
 }
 

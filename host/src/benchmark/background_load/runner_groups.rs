@@ -15,7 +15,7 @@ use kperf_pods::runner_group::delete_namespace;
 use kperf_report::{self as report, EndState, LoadGeneratorStatus, Severity};
 use kperf_results::{
     report_builder::{MeasuredPhase, PLUGIN_FAILURE_PREFIX},
-    workflow_results::{self, WORKFLOW_FAILURES},
+    workflow_results,
 };
 use kperf_runtime::{
     Failure,
@@ -340,7 +340,7 @@ impl GroupLoad {
             .retain(|metric| !workflow_results::is_derived_from_phases(&metric.name));
         merged
             .findings
-            .retain(|finding| finding.code != WORKFLOW_FAILURES);
+            .retain(|finding| !workflow_results::is_workflow_finding(finding));
         let phases = to_run_phases(&self.name, &merged);
         let mut outcome = load_outcome(&phases);
         if !missing.is_empty() && EndState::parse(&outcome.ended) == Some(EndState::Completed) {
