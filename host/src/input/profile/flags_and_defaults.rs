@@ -6,7 +6,7 @@
 
 use std::{ops::RangeInclusive, time::Duration};
 
-use kperf_engine::config::{EngineConfig, Growth, Pacing, PhaseConfig, Protocol};
+use kperf_engine::config::{ArrivalProcess, EngineConfig, Growth, Pacing, PhaseConfig, Protocol};
 
 use super::{
     ContentType, LoadSpec, Profile,
@@ -147,7 +147,7 @@ impl Resolver<'_> {
                 (Pacing::new(rate), total, duration)
             }
         };
-        if spec.arrivals.is_some() && !pacing.is_open_loop() {
+        if matches!(spec.arrivals, Some(ArrivalProcess::Poisson { .. })) && !pacing.is_open_loop() {
             let message = "requires an open loop; set `rate` or `stages`, or remove `arrivals`";
             self.add_problem(spec, "arrivals", false, message.into());
         }
