@@ -18,7 +18,7 @@ specs:
 ";
 
 const INCIDENT: &str = "incident: more ConfigMaps
-times: {before: 2s, during: 2s, after: 2s}
+times: {before: 8s, during: 8s, after: 8s}
 objects: [{manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: read, namespace: $namespace}}}]
 quiet:
   - name: reads
@@ -74,8 +74,7 @@ fn create_tenant(admin: &Client) {
 
 #[test]
 fn tenant_runs_in_an_existing_namespace_and_leaves_only_its_other_objects() {
-    // Exclusive, because other tests assert that the cluster has no objects of a run.
-    let Some(plane) = kwok_cluster::lock_exclusive() else {
+    let Some(plane) = kwok_cluster::lock_shared() else {
         return;
     };
     let admin = plane.client().unwrap();
@@ -89,6 +88,15 @@ fn tenant_runs_in_an_existing_namespace_and_leaves_only_its_other_objects() {
         kubeconfig: kubeconfig.to_str().unwrap(),
     };
 
+    // The other runs share the namespace with the incident, so each must delete only its own objects.
+    let incident = "run incident.yaml --namespace tenant --output json=incident.json --kubeconfig";
+    let arguments: Vec<&str> = incident.split(' ').chain([tenant.kubeconfig]).collect();
+    let mut incident = kperf.start(&arguments);
+
+    tenant
+        .run("run profile.yaml --namespace tenant --dry-run")
+        .assert_exit_code(0)
+        .assert_stderr_contains(&["found no missing RBAC permission"]);
     tenant
         .run("run profile.yaml")
         .assert_exit_code(4)
@@ -109,19 +117,19 @@ fn tenant_runs_in_an_existing_namespace_and_leaves_only_its_other_objects() {
             .unwrap();
     }
 
-    // On a busy machine, the result of the incident may be inconclusive.
-    tenant
-        .run("run incident.yaml --namespace tenant --output json=incident.json")
-        .assert_stderr_contains(&["deleted 1 configmap\n"]);
-    let overall = &kperf.json("incident.json")["overall"];
-    assert_eq!(overall["failed"], 0);
-    assert!(overall["succeeded"].as_u64() > Some(0), "{overall}");
-
     let pods = "run --plugin pod_startup_latency --set workload.pods=2 --set workload.kwok=true --namespace tenant";
     tenant
         .run(&format!("{pods} --set threshold=10m"))
         .assert_exit_code(0)
         .assert_stderr_contains(&["deleted 2 pods\n"]);
+
+    // On a busy machine, the result of the incident may be inconclusive.
+    incident
+        .wait()
+        .assert_stderr_contains(&["deleted 1 configmap\n"]);
+    let overall = &kperf.json("incident.json")["overall"];
+    assert_eq!(overall["failed"], 0);
+    assert!(overall["succeeded"].as_u64() > Some(0), "{overall}");
 
     let names = |resource: &str| {
         let list = admin

@@ -279,10 +279,12 @@ fn launcher_applies_the_setup_once_for_all_runners() {
 #[test]
 fn search_applies_the_setup_once() {
     let fixture = Fixture::start();
-    fixture.write_profile(SETUP, "rate: 1", GET_WIDGET);
+    // A threshold on the median needs few samples, which keeps the steps short.
+    let setup = format!("{SETUP}\nthresholds: [response p50 < 500ms]");
+    fixture.write_profile(&setup, "rate: 1", GET_WIDGET);
     let output = fixture
         .cli()
-        .run("search profile.yaml --from 5 --to 10 --step 1s --output json=report.json");
+        .run("search profile.yaml --from 20 --to 40 --step 1s --output json=report.json");
     output.assert_stderr_contains(&["3 widgets.example.com"]);
     let overall = &fixture.kperf.json("report.json")["overall"];
     assert_eq!(overall["failed"], 0);
