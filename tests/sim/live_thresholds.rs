@@ -244,7 +244,7 @@ fn searches_and_benchmarks_reject_windows() {
     );
     let benchmark = [
         "run",
-        "--plugin=pod_startup",
+        "--plugin=pod_startup_latency",
         "--sim",
         "--threshold=errors ratio < 1% abort",
     ];

@@ -11,7 +11,7 @@ pub fn value(value: f64, unit: &str) -> String {
     amount(&Amount::new(value, unit))
 }
 
-pub(super) fn amount(amount: &Amount) -> String {
+pub(crate) fn amount(amount: &Amount) -> String {
     let digits = group_digits(&amount.digits);
     match amount.unit.as_str() {
         unit @ ("" | "%" | "/s") => format!("{digits}{unit}"),

@@ -118,7 +118,8 @@ impl Monitor {
             report.findings.push(Finding::error(ABORTED, message));
             results.push(abort.into_result().0);
         }
-        for (spec, trackers) in self.thresholds {
+        for (spec, mut trackers) in self.thresholds {
+            trackers.values_mut().for_each(Tracker::flush);
             if spec.options.window.is_some() && !trackers.values().any(Tracker::has_full_window) {
                 let message = format!(
                     "threshold `{}` was evaluated on the whole run, because its requests did not fill a window",

@@ -53,7 +53,11 @@ fn thresholds_can_use_every_registered_metric() {
     for section in METRICS.iter() {
         let values =
             || sample_report::values().filter(|(metric, _)| metric.section.title == section.title);
-        let report = sample_report::build(values());
+        let mut report = sample_report::build(values());
+        // The results of workflows are read by name.
+        for metric in &mut report.metrics {
+            metric.labels.insert("name".to_owned(), "sample".to_owned());
+        }
         for (metric, _) in values().filter(|(metric, _)| !metric.is_in(Location::Intervals)) {
             let name = metric.name().replace(STATUS_COUNTER, "status_409");
             let expression = format!("{name} {} >= 0", statistic(metric));

@@ -268,6 +268,23 @@ fn pause_of_the_load_generator_is_not_blamed_on_the_server() {
 }
 
 #[test]
+fn interval_that_ends_in_a_pause_is_evaluated_with_the_next() {
+    let mut paused = [seconds(1, 5, 0, 10), seconds(1, 195, 0, 10)].concat();
+    paused[0].length = Duration::from_millis(1100);
+    paused[1].length = Duration::from_millis(900);
+    paused[1].max_send_lag = SECOND;
+    assert!(
+        result(
+            "achieved_rate > 90 over 1s",
+            &[healthy(3), paused.clone(), healthy(3)]
+        )
+        .passed
+    );
+    paused.truncate(1);
+    assert!(!result("achieved_rate > 90 over 1s", &[healthy(3), paused]).passed);
+}
+
+#[test]
 fn run_shorter_than_the_window_is_left_to_the_final_evaluation() {
     let (report, aborted) = run("errors ratio < 1% over 1m abort", &[seconds(5, 50, 50, 10)]);
     assert_eq!((report.thresholds.len(), aborted), (0, None));

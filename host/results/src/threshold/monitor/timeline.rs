@@ -4,6 +4,9 @@ use std::time::Duration;
 
 use kperf_engine::phase_result::{Interval, counter};
 
+/// Shorter delays of the load generator excuse nothing. The self-check has the same limit for saturation.
+pub(super) const MIN_PAUSE: Duration = Duration::from_millis(20);
+
 /// The times of one interval. Instants count from the start of the load, without the gaps between phases.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Step {
@@ -14,6 +17,8 @@ pub(super) struct Step {
     pub(super) sending: Duration,
     /// The longest delay of the load generator that can affect the interval.
     pub(super) pause: Duration,
+    /// True if the interval ended during a pause. Only the send lag of the next interval shows the length of that pause.
+    pub(super) ends_in_pause: bool,
     /// Lengths that differ by less count as equal, because the timers of intervals are not exact.
     pub(super) tolerance: Duration,
     pub(super) starts_phase: bool,
@@ -92,6 +97,7 @@ impl Timeline {
             end: self.elapsed,
             sending,
             pause,
+            ends_in_pause: overrun >= MIN_PAUSE,
             tolerance: self.interval / 10,
             starts_phase,
         }

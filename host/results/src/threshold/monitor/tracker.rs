@@ -16,7 +16,7 @@ use super::{
     timeline::Step,
     window::{Rounding, Slice, Window},
 };
-use crate::threshold::ThresholdSpec;
+use crate::{terminal_summary::number_format, threshold::ThresholdSpec};
 
 /// The error of requests that were in flight during a whole window in which no response arrived.
 const STALLED: &str = "connection/no response";
@@ -59,7 +59,11 @@ impl Evaluation {
             |value| {
                 format!(
                     "measured {}",
-                    Amount::distinct_from(value, threshold.limit, &threshold.unit)
+                    number_format::amount(&Amount::distinct_from(
+                        value,
+                        threshold.limit,
+                        &threshold.unit
+                    ))
                 )
             },
         );
@@ -83,6 +87,8 @@ pub(super) struct Tracker {
     window: Window,
     in_flight: InFlight,
     tolerance: Duration,
+    /// An interval that ended during a pause of the load generator. It is evaluated together with the next one.
+    deferred: Option<Slice>,
     worst: Option<Evaluation>,
 }
 
@@ -103,6 +109,7 @@ impl Tracker {
             window: Window::new(spec.options.window, rounding),
             in_flight: InFlight::default(),
             tolerance: Duration::ZERO,
+            deferred: None,
             worst: None,
         }
     }
@@ -139,8 +146,29 @@ impl Tracker {
             series,
             counters: interval.counters.clone(),
         };
-        self.window.push(slice, step.tolerance);
+        match self.deferred.take() {
+            Some(mut deferred) => {
+                deferred.append(&slice);
+                self.add(deferred)
+            }
+            None if step.ends_in_pause && !includes_drain => {
+                self.deferred = Some(slice);
+                None
+            }
+            None => self.add(slice),
+        }
+    }
 
+    /// Evaluates the last interval, if it was deferred.
+    pub(super) fn flush(&mut self) {
+        if let Some(deferred) = self.deferred.take() {
+            self.add(deferred);
+        }
+    }
+
+    fn add(&mut self, slice: Slice) -> Option<Evaluation> {
+        self.window.push(slice, self.tolerance);
+        let spec = &self.spec;
         let (evaluation, sum) = self.evaluate()?;
         let value = evaluation.threshold.measured;
         let is_decided = value.is_some_and(|value| spec.is_irreversible(value))
@@ -161,7 +189,7 @@ impl Tracker {
         let may_abort = spec
             .options
             .abort_after
-            .is_some_and(|delay| step.end.saturating_add(step.tolerance) >= delay);
+            .is_some_and(|delay| sum.end.saturating_add(self.tolerance) >= delay);
         (may_abort && evaluation.status == ThresholdStatus::Failed).then_some(evaluation)
     }
 

@@ -5,11 +5,9 @@ use std::time::Duration;
 
 use kperf_report::Report;
 
-use super::{target::finished, window::Slice};
+use super::{target::finished, timeline::MIN_PAUSE, window::Slice};
 use crate::threshold::{LatencyKind, Operator, Statistic, Subject, ThresholdSpec};
 
-/// Shorter delays of the load generator excuse nothing. The self-check has the same limit for saturation.
-const MIN_PAUSE: Duration = Duration::from_millis(20);
 /// A mean, or another statistic without a test of significance, needs this many samples to abort a run.
 const MIN_SAMPLES: u64 = 100;
 /// The rate since the start of the run aborts the run only after this time.

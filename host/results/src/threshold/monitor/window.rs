@@ -22,7 +22,7 @@ pub(super) struct Slice {
 }
 
 impl Slice {
-    fn append(&mut self, next: &Self) {
+    pub(super) fn append(&mut self, next: &Self) {
         self.end = next.end;
         self.length = self.length.saturating_add(next.length);
         self.pause = self.pause.max(next.pause);
