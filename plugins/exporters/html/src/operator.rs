@@ -15,7 +15,11 @@ const DISTRIBUTIONS: [(&str, &str); 3] = [
 
 /// The metrics that get a tile, each with its title and detail.
 const METRICS: [(&str, &str, &str); 3] = [
-    ("reconcile_throughput", "Reconcile throughput", "of creates"),
+    (
+        "reconcile_throughput",
+        "Reconcile throughput",
+        "created objects",
+    ),
     ("controller_cpu_per_object", "Controller CPU", "per object"),
     ("controller_peak_memory", "Controller memory", "peak"),
 ];
@@ -51,11 +55,9 @@ pub(crate) fn tiles(report: &Report) -> Option<Vec<Tile>> {
         let metric = report.metrics.iter().find(|metric| {
             metric.name == name && matches!(metric.label("operation"), None | Some("create"))
         })?;
-        Some(Tile::new(
-            title,
-            format_value(metric.value, &metric.unit),
-            detail,
-        ))
+        // "objects/s" does not fit a tile.
+        let unit = metric.unit.trim_start_matches("objects-");
+        Some(Tile::new(title, format_value(metric.value, unit), detail))
     }));
     Some(tiles)
 }
