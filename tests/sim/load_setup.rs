@@ -109,6 +109,8 @@ fn applies_the_setup_before_the_load_and_deletes_it_afterwards() {
     let report = fixture.kperf.json("report.json");
     assert_eq!(report["overall"]["sent"], 7);
     assert_eq!(report["overall"]["succeeded"], 7);
+    let series = "GET /apis/example.com/v1/namespaces/$namespace/widgets/w-2";
+    assert!(report.to_string().contains(series), "{report}");
     assert_eq!(fixture.names(CRDS), Vec::<String>::new());
     fixture.assert_no_leftovers();
 }

@@ -353,6 +353,13 @@ impl Generator {
         }
     }
 
+    /// Replaces `text` in the names of all series.
+    pub fn replace_in_series(&mut self, text: &str, replacement: &str) {
+        for template in self.templates_mut() {
+            template.series = template.series.replace(text, replacement);
+        }
+    }
+
     fn templates_mut(&mut self) -> &mut [Template] {
         match &mut self.state {
             State::Open(_, opened) => &mut opened.templates,

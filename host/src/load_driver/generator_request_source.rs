@@ -76,6 +76,11 @@ impl WeightedGenerator {
         } else {
             self.plugin.open_generator(context, &self.config)?
         };
+        // A series must have the same name in every run, for thresholds and comparisons.
+        generator.replace_in_series(&self.scope.default_namespace(), "$namespace");
+        if let Some(run) = &self.scope.run {
+            generator.replace_in_series(run, "$run");
+        }
         if let Some(name) = &self.name {
             generator.rename(name);
         }
