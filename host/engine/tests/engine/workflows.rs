@@ -155,14 +155,16 @@ fn interruption_cuts_a_think_time_short() {
 }
 
 #[test]
-fn step_beyond_the_grace_period_is_not_waited_for() {
+fn think_time_beyond_the_end_of_the_phase_occupies_its_client_until_the_end() {
     let steps = Steps::new(&["/a", "/b"], Duration::from_secs(3600));
     let phase = PhaseConfig {
-        duration: Some(Duration::from_secs(600)),
-        ..closed_loop(3, 1)
+        total: None,
+        duration: Some(Duration::from_secs(1)),
+        ..closed_loop(0, 2)
     };
     let (result, _) = run_with(Options::default(), 1, &phase, &steps.factory());
-    assert_eq!(iterations(&result), (3, 0, 0));
+    assert_eq!(iterations(&result), (2, 0, 0));
+    assert_eq!(count(&result, counter::SENT), 2);
 }
 
 #[test]

@@ -44,8 +44,9 @@ pub(super) enum ClientState {
     Sent(OpenStream),
     /// Holding a watch open until its hold duration ends.
     Holding(OpenStream),
-    /// Waiting for the think time before the next step of a workflow. The client already has that request.
-    Thinking,
+    /// Waiting for the think time before the next step of a workflow. The client already has that request. `sends_step` is
+    /// false if the phase ends first.
+    Thinking { sends_step: bool },
     /// Waiting for the server's `Retry-After` delay. If the phase ends first, `completion` is recorded.
     AwaitingRetry {
         since: Instant,

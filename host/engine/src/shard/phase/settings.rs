@@ -8,9 +8,6 @@ use crate::{
     rate_limiter::clock::as_ns,
 };
 
-/// How long workflows may continue after the duration of a phase, like `gracefulStop` in k6.
-const WORKFLOW_GRACE: Duration = Duration::from_secs(30);
-
 /// Values derived from the phase's and the engine's configuration. They do not change during the phase.
 pub(super) struct PhaseSettings {
     pub(super) deadline: Option<Duration>,
@@ -23,8 +20,8 @@ pub(super) struct PhaseSettings {
     /// True if only the number of requests ends the phase.
     pub(super) ends_by_count: bool,
     pub(super) is_open_loop: bool,
-    /// No step of a workflow is sent after this time since the start of the phase.
-    pub(super) last_step_ns: u64,
+    /// The planned duration; `u64::MAX` without one.
+    pub(super) duration_ns: u64,
 }
 
 impl PhaseSettings {
@@ -42,9 +39,7 @@ impl PhaseSettings {
                 && !has_workflows,
             ends_by_count: phase_config.total.is_some() && phase_config.duration.is_none(),
             is_open_loop: phase_config.pacing.is_open_loop(),
-            last_step_ns: phase_config
-                .duration
-                .map_or(u64::MAX, |duration| as_ns(duration + WORKFLOW_GRACE)),
+            duration_ns: phase_config.duration.map_or(u64::MAX, as_ns),
         }
     }
 }

@@ -126,7 +126,8 @@ impl Phase {
                     }
                     self.send(client_id, now);
                 }
-                (ClientState::Thinking, Some(request)) => {
+                (ClientState::Thinking { sends_step: false }, _) => self.end_wait(client_id),
+                (ClientState::Thinking { .. }, Some(request)) => {
                     request.scheduled_ns = self.clock.to_ns(now);
                     self.send(client_id, now);
                 }
@@ -146,7 +147,7 @@ impl Phase {
                 }
             }
             ClientState::AwaitingRetry { completion, .. } => self.finish(client_id, completion),
-            ClientState::Thinking => self.skip_step(client_id),
+            ClientState::Thinking { .. } => self.skip_step(client_id),
             other => {
                 self.transition(client_id, other);
             }
@@ -157,7 +158,7 @@ impl Phase {
     pub(super) fn cancel_request(&mut self, client_id: u32, reason: ExchangeEnd) {
         let exchange = match self.transition(client_id, ClientState::Idle) {
             ClientState::Idle => return,
-            ClientState::Thinking => return self.skip_step(client_id),
+            ClientState::Thinking { .. } => return self.skip_step(client_id),
             ClientState::Sent(stream) | ClientState::Holding(stream) => match stream.cancel() {
                 // The response has already arrived, and will be recorded.
                 None => return,

@@ -16,6 +16,9 @@ use crate::{
 /// Maximum number of steps of an iteration. Without a limit, a source could keep a phase from ending.
 const MAX_STEPS: u32 = 100_000;
 
+/// How long workflows may continue after the duration of a phase, like `gracefulStop` in k6.
+const GRACE_NS: u64 = 30_000_000_000;
+
 /// One run through the steps of a workflow.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Iteration {
@@ -100,7 +103,7 @@ impl Phase {
         let now_ns = self.clock.to_ns(now);
         let is_too_late = self.lifecycle.is_stopped()
             || self.lifecycle.drain.end().is_some_and(|end| end <= now)
-            || now_ns.saturating_add(as_ns(delay)) > self.settings.last_step_ns;
+            || self.is_after_grace(now_ns);
         let template = self.templates.get(fetched.template);
         let Some((template, series)) = template.filter(|_| !is_too_late) else {
             return self.send_next(client_id);
@@ -126,9 +129,20 @@ impl Phase {
             self.recorder.send_lag.record(gap_ns);
             self.send(client_id, now);
         } else {
-            self.transition(client_id, ClientState::Thinking);
-            self.set_timer(client_id, now.checked_add(delay));
+            // A client whose step will not be sent still pauses until the end of the phase. Otherwise, a closed loop would
+            // repeat the earlier steps without any think time.
+            let sends_step = !self.is_after_grace(now_ns.saturating_add(as_ns(delay)));
+            let until_end = Duration::from_nanos(self.settings.duration_ns.saturating_sub(now_ns));
+            self.transition(client_id, ClientState::Thinking { sends_step });
+            self.set_timer(
+                client_id,
+                now.checked_add(if sends_step { delay } else { until_end }),
+            );
         }
+    }
+
+    fn is_after_grace(&self, at_ns: u64) -> bool {
+        at_ns.saturating_sub(self.settings.duration_ns) > GRACE_NS
     }
 
     /// Cuts an iteration short during a think time. The iteration has neither succeeded nor failed.
