@@ -60,6 +60,8 @@ impl<'s> Site<'s> {
         let expression = expression.strip_prefix(&["&"]).unwrap_or(expression);
         match expression {
             ["format", "!", "(", template, ..] => self.expand(literal(template).unwrap()),
+            // A dereferenced number, such as an HTTP status.
+            ["*", _] => vec!["*".to_owned()],
             [value] | [value, ".", "to_owned" | "into", "(", ")"] | [.., ":", ":", value] => {
                 if let Some(text) = literal(value) {
                     vec![text.to_owned()]

@@ -25,6 +25,7 @@ const SINKS: &[Sink] = &[
     (Metric, "host/", "Metric { name:", 0, ""),
     (Metric, "host/", "Distribution { name:", 0, ""),
     (Metric, "host/", "add_metric(", 0, ""),
+    (Metric, "host/engine/", "counter::status(", 0, "status_"),
     (Metric, "host/engine/", "counter::", 0, ""),
     (Metric, "host/results/src/compare/formatting.rs", "metric(", 0, ""),
     (Metric, "host/results/src/merge/active_periods.rs", "seconds(", 0, ""),
