@@ -18,6 +18,7 @@ pub(crate) mod connection;
 pub(crate) mod connection_pool;
 mod dial;
 pub(crate) mod error;
+pub(crate) mod error_message;
 pub(crate) mod gzip;
 mod http1_socket;
 pub(crate) mod http2;

@@ -265,6 +265,48 @@ pub struct FailedExchange {
     pub message: String,
 }
 
+/// The server's explanation of an unexpected 4xx or 5xx status.
+#[derive(Clone, Debug)]
+pub struct ServerMessage {
+    pub series: String,
+    pub status: u16,
+    /// Not sanitised. Empty if the response had no readable message.
+    pub text: String,
+}
+
+/// The first message of each series and status, up to a limit.
+#[derive(Clone, Debug, Default)]
+pub struct ServerMessages(Vec<ServerMessage>);
+
+impl ServerMessages {
+    const MAX: usize = 10;
+    /// Prevents a status that many series share from displacing all other statuses.
+    const MAX_PER_STATUS: usize = 3;
+
+    pub fn iter(&self) -> impl Iterator<Item = &ServerMessage> {
+        self.0.iter()
+    }
+
+    pub(crate) fn accepts(&self, series: &str, status: u16) -> bool {
+        let same_status = || self.iter().filter(|message| message.status == status);
+        self.0.len() < Self::MAX
+            && same_status().count() < Self::MAX_PER_STATUS
+            && same_status().all(|message| message.series != series)
+    }
+
+    pub(crate) fn insert(&mut self, message: ServerMessage) {
+        if self.accepts(&message.series, message.status) {
+            self.0.push(message);
+        }
+    }
+
+    pub(crate) fn merge(&mut self, other: Self) {
+        for message in other.0 {
+            self.insert(message);
+        }
+    }
+}
+
 /// All measurements of a phase, including a phase that failed.
 #[derive(Clone, Debug)]
 pub struct PhaseResult {
@@ -282,6 +324,7 @@ pub struct PhaseResult {
     pub workflows: Vec<Series>,
     /// The sums of the sources' own counters.
     pub generator_counters: BTreeMap<String, u64>,
+    pub server_messages: ServerMessages,
     pub counters: Counters,
     pub shards: Vec<ShardReport>,
     /// Raw samples, if enabled.

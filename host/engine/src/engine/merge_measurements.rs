@@ -16,7 +16,8 @@ use crate::{
         watch_latency::DeliveryTracker,
     },
     phase_result::{
-        Counters, EndReason, Interval, PhaseResult, Samples, Series, ShardReport, counter,
+        Counters, EndReason, Interval, PhaseResult, Samples, Series, ServerMessages, ShardReport,
+        counter,
     },
     request::SourceError,
     shard::{event_loop::ShardMessage, measurement_intervals::ShardInterval},
@@ -35,6 +36,7 @@ pub(crate) struct Merger {
     users: BTreeMap<Arc<str>, Series>,
     workflows: BTreeMap<String, Series>,
     generator_counters: BTreeMap<String, u64>,
+    server_messages: ServerMessages,
     shard_states: BTreeMap<u32, ShardState>,
     pending_intervals: BTreeMap<u32, PendingInterval>,
     next_index: u32,
@@ -87,6 +89,7 @@ impl Merger {
             users: BTreeMap::new(),
             workflows: BTreeMap::new(),
             generator_counters: BTreeMap::new(),
+            server_messages: ServerMessages::default(),
             shard_states: BTreeMap::new(),
             pending_intervals: BTreeMap::new(),
             next_index: 0,
@@ -247,6 +250,7 @@ impl Merger {
             let sum = self.generator_counters.entry(name).or_default();
             *sum = sum.saturating_add(value);
         }
+        self.server_messages.merge(interval.server_messages);
         let mut send_lag = TimeHistogram::default();
         recorder.send_lag.drain_into(&mut send_lag);
         pending.max_send_lag_ns = pending.max_send_lag_ns.max(send_lag.max());
@@ -334,6 +338,7 @@ impl Merger {
             users: self.users.into_values().collect(),
             workflows: self.workflows.into_values().collect(),
             generator_counters: self.generator_counters,
+            server_messages: self.server_messages,
             shards: self.reports,
             raw: self.raw,
             watch_delivery: self.deliveries.latencies,

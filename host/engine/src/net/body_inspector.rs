@@ -1,9 +1,10 @@
 //! Inspects a response body when counting its bytes is not enough. Extracts watch events, the continue token of a list,
-//! the resource version of a write, and captured values.
+//! the resource version of a write, captured values, and the message of an error.
 
 use std::{cell::Cell, rc::Rc};
 
 use super::{
+    error_message::ErrorBody,
     gzip::{GzipDecoder, GzipError},
     http2::Step,
     metadata_extraction::{MetadataField, MetadataScanner},
@@ -24,6 +25,7 @@ pub(crate) struct BodyReader {
     capture: Option<Capture>,
     watch: Option<WatchScanner>,
     metadata: Option<MetadataScanner>,
+    error: Option<ErrorBody>,
     /// Event count, shared by all watches of the template.
     events: Rc<Cell<u64>>,
     /// The decompressor; `None` if the body is not compressed.
@@ -38,6 +40,7 @@ impl BodyReader {
     /// An unsuccessful response has no watch events, but may have values to capture.
     pub(crate) fn new(
         request: &PreparedRequest,
+        status: u16,
         is_success: bool,
         is_gzip: bool,
         header: impl Fn(&str) -> Option<Vec<u8>>,
@@ -55,7 +58,8 @@ impl BodyReader {
             ExchangeKind::WatchList | ExchangeKind::Watch { .. } => (is_success, None),
         };
         let field = field.filter(|_| is_success);
-        if !is_watch && field.is_none() && !is_gzip && pointers.is_empty() {
+        let error = (!is_success && request.needs_message(status)).then(ErrorBody::default);
+        if !is_watch && field.is_none() && !is_gzip && pointers.is_empty() && error.is_none() {
             return None;
         }
         let content_type = || header("content-type").unwrap_or_default();
@@ -72,6 +76,7 @@ impl BodyReader {
             capture,
             watch,
             metadata,
+            error,
             events: Rc::clone(&request.watch_events),
             gzip: None,
             gzip_error: None,
@@ -132,6 +137,7 @@ impl BodyReader {
     /// Returns true if the content of the body is still needed, and must therefore be decompressed.
     fn is_reading(&self) -> bool {
         self.watch.is_some()
+            || self.error.as_ref().is_some_and(ErrorBody::is_reading)
             || self.capture.as_ref().is_some_and(Capture::is_reading)
             || self
                 .metadata
@@ -147,6 +153,9 @@ impl BodyReader {
         if let Some(metadata) = &mut self.metadata {
             metadata.consume(chunk);
         }
+        if let Some(error) = &mut self.error {
+            error.consume(chunk);
+        }
         let Some(watch) = &mut self.watch else {
             return;
         };
@@ -155,6 +164,11 @@ impl BodyReader {
         if watch.error_status().is_some() || (self.is_watch_list && watch.is_initial_end()) {
             self.cancel();
         }
+    }
+
+    /// The body of an error response, if its message is needed.
+    pub(crate) fn error_body(&self) -> Option<&ErrorBody> {
+        self.error.as_ref()
     }
 
     /// The status of the error event that ended a watch.

@@ -182,7 +182,7 @@ impl Exchange {
             let value = header("retry-after");
             self.retry_after = value.and_then(|value| parse_retry_after(&value));
         }
-        self.body = BodyReader::new(&self.request, is_success, is_gzip, header);
+        self.body = BodyReader::new(&self.request, status, is_success, is_gzip, header);
         self.is_held()
     }
 

@@ -5,7 +5,7 @@ use std::{cell::Cell, num::NonZeroU32, rc::Rc};
 use bytes::Bytes;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, uri::PathAndQuery};
 
-use super::{http2::RequestHead, response_capture::CapturePointers};
+use super::{error_message::MessageSampler, http2::RequestHead, response_capture::CapturePointers};
 use crate::{
     measure::watch_latency::VersionLog,
     request::{ExchangeKind, ExpectedStatuses},
@@ -29,6 +29,7 @@ pub(crate) struct PreparedRequest {
     pub(crate) pointers: Rc<CapturePointers>,
     /// The statuses that are successes; `None` means all 2xx statuses.
     pub(crate) expect: Option<ExpectedStatuses>,
+    pub(crate) messages: MessageSampler,
     /// For a step of a workflow, the index of the workflow's record.
     pub(crate) workflow: Option<usize>,
     /// Events are counted while a watch is still open, because it may be held for an hour.
@@ -39,6 +40,14 @@ pub(crate) struct PreparedRequest {
     pub(crate) has_valid_gzip: Cell<bool>,
     /// The log for object versions; `None` unless the phase both writes and watches the resource.
     pub(crate) versions: Option<VersionLog>,
+}
+
+impl PreparedRequest {
+    /// Returns true if a response with this status is a failure whose message has not been sampled yet.
+    pub(super) fn needs_message(&self, status: u16) -> bool {
+        let is_expected = |expected: &ExpectedStatuses| expected.contains(status);
+        self.messages.needs(status) && !self.expect.as_ref().is_some_and(is_expected)
+    }
 }
 
 /// The part that differs between requests of a template.

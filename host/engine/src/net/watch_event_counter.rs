@@ -330,6 +330,11 @@ pub(super) mod protobuf {
         bytes_field(partial_field(partial_field(unknown, 2)?, 1)?, field)
     }
 
+    /// The message of a `Status`, possibly truncated: `Unknown.raw(2)` → `Status.message(3)`.
+    pub(in crate::net) fn status_message(object: &[u8]) -> Option<&[u8]> {
+        partial_field(partial_field(object.strip_prefix(b"k8s\0")?, 2)?, 3)
+    }
+
     /// The content of a field, possibly truncated. All preceding fields must be length-delimited.
     fn partial_field(mut message: &[u8], wanted: u64) -> Option<&[u8]> {
         loop {

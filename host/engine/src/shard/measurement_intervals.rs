@@ -7,6 +7,7 @@ use super::phase::Phase;
 use crate::{
     measure::recorder::{RawMode, Recorder, ShardCounters},
     net::connection::ConnectionCounters,
+    phase_result::ServerMessages,
 };
 
 /// One shard's measurements of an interval.
@@ -14,6 +15,8 @@ pub(crate) struct ShardInterval {
     pub(crate) index: u32,
     pub(crate) recorder: Box<Recorder>,
     pub(crate) generator_counters: Vec<(String, u64)>,
+    /// Includes the messages of earlier intervals.
+    pub(crate) server_messages: ServerMessages,
     pub(crate) in_flight: u64,
     /// Relative to the start of the phase.
     pub(crate) end_ns: u64,
@@ -77,6 +80,7 @@ impl IntervalSplitter {
             index: self.index - 1,
             recorder,
             generator_counters: phase.feed.take_counters(),
+            server_messages: phase.templates.server_messages.borrow().clone(),
             in_flight: u64::from(phase.busy_clients()),
             end_ns: phase.progress().at_ns,
         }

@@ -18,10 +18,12 @@ use crate::{
         watch_latency::{RecordedVersions, VersionLog},
     },
     net::{
+        error_message::MessageSampler,
         http2::{Origin, RequestHead},
         prepared_request::PreparedRequest,
         response_capture::{CapturePointers, MAX_POINTERS},
     },
+    phase_result::ServerMessages,
     request::{SourceError, Template},
 };
 
@@ -33,6 +35,8 @@ pub(crate) struct Templates {
     prepared: Vec<Rc<PreparedRequest>>,
     /// The resource versions that writes and watches have recorded since the last interval.
     recorded_versions: Rc<RefCell<RecordedVersions>>,
+    /// The messages that were sampled since the start of the phase.
+    pub(crate) server_messages: Rc<RefCell<ServerMessages>>,
 }
 
 /// A validated template, without the headers that may change.
@@ -102,6 +106,7 @@ impl Templates {
             path_prefix_bytes: path_prefix.len(),
             prepared: Vec::new(),
             recorded_versions,
+            server_messages: Rc::default(),
         })
     }
 
@@ -141,6 +146,10 @@ impl Templates {
                 bytes_per_second: template.bytes_per_second,
                 pointers: Rc::clone(&entry.pointers),
                 expect: template.expect.clone(),
+                messages: MessageSampler {
+                    series: template.series.as_str().into(),
+                    samples: Rc::clone(&self.server_messages),
+                },
                 workflow: entry.workflow,
                 watch_events: Rc::clone(&entry.watch_events),
                 max_response_bytes: Cell::new(None),

@@ -186,6 +186,7 @@ impl Recorder {
                 users: Vec::new(),
                 workflows: Vec::new(),
                 generator_counters: BTreeMap::new(),
+                server_messages: Default::default(),
                 is_replay: false,
                 end_reason: ended,
             },

@@ -47,6 +47,7 @@ fn result(counters: &[(&'static str, u64)], cpu: Duration, lag: Duration) -> Pha
         users: Vec::new(),
         workflows: Vec::new(),
         generator_counters: Default::default(),
+        server_messages: Default::default(),
         is_replay: false,
         end_reason: EndReason::Completed,
     }

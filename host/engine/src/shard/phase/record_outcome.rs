@@ -137,6 +137,8 @@ impl Phase {
         );
         if failure.is_empty() {
             self.totals.count_success(ended_ns);
+        } else if let Some(body) = completion.body.as_ref().and_then(|body| body.error_body()) {
+            request.template.messages.record(completion.status, body);
         }
         if !self.feed.wants_outcomes() && request.iteration.is_none() {
             return None;
