@@ -63,8 +63,8 @@ const MAX_SAFE_INTEGER: u64 = (1 << 53) - 1;
 pub struct Generator {
     plugin: Arc<Plugin>,
     state: State,
-    /// True once the warning about a slow call has been logged.
-    warned_slow_call: bool,
+    /// True from [`Generator::warn_about_slow_calls`] until the warning has been logged.
+    warns_slow_call: bool,
     /// True once the warning about empty batches that are not marked `done` has been logged.
     warned_empty_batch: bool,
 }
@@ -146,7 +146,7 @@ impl SharedInstances {
         Ok(Generator {
             plugin: Arc::clone(plugin),
             state: State::Open(instance, opened?),
-            warned_slow_call: false,
+            warns_slow_call: false,
             warned_empty_batch: false,
         })
     }
@@ -473,6 +473,11 @@ impl Generator {
         })
     }
 
+    /// Logs a warning for the next slow call. Slow calls matter only on the thread of a running load.
+    pub fn warn_about_slow_calls(&mut self) {
+        self.warns_slow_call = true;
+    }
+
     /// Makes a call with the time limit [`Limits::next_timeout`](crate::Limits::next_trap).
     fn call<T>(
         &mut self,
@@ -495,8 +500,8 @@ impl Generator {
         let result = call(&self.plugin, &mut instance, opened);
         let elapsed = started.elapsed();
         drop(instance);
-        if elapsed > limits.slow_call_warning && !self.warned_slow_call && result.is_ok() {
-            self.warned_slow_call = true;
+        if elapsed > limits.slow_call_warning && self.warns_slow_call && result.is_ok() {
+            self.warns_slow_call = false;
             tracing::warn!(
                 "plugin {} took {} ms in one `{phase}` call; calls longer than {} ms delay the load generator thread \
                  (logged only once)",

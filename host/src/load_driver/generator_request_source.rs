@@ -106,6 +106,8 @@ pub struct PhaseContext {
     pub deadline: Option<Duration>,
     /// Checks the requests of untrusted plugins.
     pub gate: Arc<Gate>,
+    /// False if the requests are only inspected, as in a validation or a dry run.
+    pub sends_requests: bool,
 }
 
 /// Returns a factory that opens one source per shard.
@@ -171,6 +173,9 @@ fn open_entry(
         discovery: None,
     };
     let mut generator = entry.open(open_context, instances)?;
+    if context.sends_requests {
+        generator.warn_about_slow_calls();
+    }
     if generator.impersonates() {
         context.gate.check_impersonation().map_err(denied)?;
     }

@@ -210,6 +210,7 @@ impl PhaseRunner {
                 seed: self.seed,
                 deadline: self.config.deadline,
                 gate: Arc::clone(&self.gate),
+                sends_requests: true,
             },
         );
         if let Some(classes) = &self.classes {

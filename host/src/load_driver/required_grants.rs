@@ -122,6 +122,7 @@ pub fn missing_grants(
         seed: run_id::random_seed(),
         deadline: None,
         gate: Arc::clone(&gate),
+        sends_requests: false,
     };
     let shard = ShardContext {
         shard: 0,

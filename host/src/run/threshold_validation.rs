@@ -211,6 +211,7 @@ impl<'a> PlannedLoad<'a> {
                     targets_simulator: true,
                     ..Access::default()
                 })),
+                sends_requests: false,
             };
             let shard = ShardContext {
                 shard: 0,

@@ -259,6 +259,7 @@ impl Sampler<'_> {
                 targets_simulator: true,
                 ..Access::for_user_profile(Vec::new())
             })),
+            sends_requests: false,
         };
         let shard = ShardContext {
             shard: 0,
