@@ -2,7 +2,7 @@
 
 use kperf_sdk::report::Report;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
-use run_result::Breakdown;
+use run_result::{Breakdown, workflow::Workflow};
 
 use crate::{
     breakdown,
@@ -18,6 +18,8 @@ use crate::{
 
 const CONTENT_SECURITY_POLICY: &str =
     "default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'; img-src data:";
+/// Maximum number of workflows and requests that the title names.
+const MAX_TITLE_NAMES: usize = 3;
 const STYLE: &str = include_str!("style.css");
 const SCRIPT: &str = include_str!("script.js");
 
@@ -149,13 +151,12 @@ fn page_title(
     title: &str,
 ) -> String {
     let is_simulated = report.is_simulated() || runs.iter().any(Report::is_simulated);
-    let names: Vec<&str> = report.plugins.iter().map(|plugin| &*plugin.name).collect();
     let title = match (title, &*report.description, network) {
         ("", _, _) if !runs.is_empty() => format!("Comparison of {} runs", runs.len()),
         ("", _, _) if run_result::is_comparison(report) => "Comparison of runs".to_owned(),
         ("", "", Some(network)) => network.title(),
-        ("", "", None) if is_simulated => names.join(", "),
-        ("", "", None) => format!("{} against an API server", names.join(", ")),
+        ("", "", None) if is_simulated => workload_name(report),
+        ("", "", None) => format!("{} against an API server", workload_name(report)),
         ("", description, _) => description.to_owned(),
         (title, _, _) => title.to_owned(),
     };
@@ -164,6 +165,30 @@ fn page_title(
         format!("{title} against the simulator")
     } else {
         title
+    }
+}
+
+/// Names the plugins. The name of the generator `request` describes no workload, so its workflows and requests replace it.
+fn workload_name(report: &Report) -> String {
+    let plugins: Vec<&str> = report.plugins.iter().map(|plugin| &*plugin.name).collect();
+    if plugins != ["request"] || report.series.is_empty() {
+        return plugins.join(", ");
+    }
+    let workflows = Workflow::from_metrics(&report.metrics);
+    let mut names: Vec<&str> = workflows.iter().map(|workflow| &*workflow.name).collect();
+    let is_step = |series: &str| {
+        let mut suffixes = workflows
+            .iter()
+            .filter_map(|workflow| series.strip_prefix(&workflow.name));
+        suffixes.any(|suffix| suffix.starts_with('/'))
+    };
+    let series = report.series.iter().map(|series| &*series.name);
+    names.extend(series.filter(|series| !is_step(series)));
+    let omitted = names.len().saturating_sub(MAX_TITLE_NAMES);
+    names.truncate(MAX_TITLE_NAMES);
+    match omitted {
+        0 => names.join(", "),
+        _ => format!("{} and {omitted} more", names.join(", ")),
     }
 }
 
