@@ -67,6 +67,9 @@
       severity: [warning]
       meaning: "At least 1% of the requests failed. Percentiles exclude failures other than timeouts."
       fix: "Check the [error classes](../guides/troubleshooting.md#error-classes), and set a threshold on `errors ratio`. List an intended status under `expect`."
+    - code: target/server-message
+      severity: [info]
+      meaning: "Quotes the server's message for the first failure of a request type with a 4xx or 5xx status other than 401 and 429. A phase has at most 10 messages, and 3 per status. Third-party exporters do not receive this finding."
     - code: workflow/failures
       severity: [warning]
       meaning: "Iterations of a workflow failed. The message has the most frequent reason."
@@ -97,7 +100,7 @@
       fix: "To run the load to its end, remove `abortOnFail` or set `delayAbortEval`."
     - code: threshold/window
       severity: [info]
-      meaning: "Names the worst window of a threshold that did not fail, or notes that the run was shorter than the window."
+      meaning: "Names the worst window of a threshold that did not fail, unless all windows had the same value, or notes that the run was shorter than the window."
     - code: threshold/slo-coverage
       severity: [warning]
       meaning: "The API call latency SLOs do not apply to some request types of the load."

@@ -63,6 +63,7 @@ mod result_consistency;
 mod runner_groups;
 mod safeguards;
 mod server_faults;
+mod server_messages;
 mod server_metrics;
 mod shutdown;
 mod source_archive;

@@ -53,7 +53,7 @@ fn run(kperf: &Kperf, name: &str, total: u64, succeeds: bool) -> Value {
             "--sim",
             &format!("--output=json={name}.json"),
         ])
-        .assert_exit_code(0);
+        .assert_exit_code(if succeeds { 0 } else { 3 });
     kperf.json(&format!("{name}.json"))
 }
 
@@ -76,7 +76,7 @@ fn every_output_shows_workflows_and_statuses() {
         &[
             "500 iterations/s for",
             "40 sent, 40 succeeded, 0 failed",
-            "Statuses 20 x 200, 20 x 404",
+            "Statuses 20 x HTTP 200, 20 x HTTP 404",
             "Workflows started failed p50 p99 <b>|lookup 20 0",
         ],
     );
@@ -116,6 +116,7 @@ fn every_output_shows_workflows_and_statuses() {
             "<td>&lt;b&gt;|lookup</td>",
         ],
     );
+    assert_contains(&html, &["<title>&lt;b&gt;|lookup against the simulator"]);
     assert!(!html.contains(NAME) && !markdown.contains(NAME));
     assert_contains(
         &read(&kperf, "r.csv"),
@@ -136,7 +137,11 @@ fn merge_recomputes_ratios_and_latency_threshold_fails_when_most_iterations_fail
     let bad = run(&kperf, "bad", 30, false);
     assert_contains(
         finding(&bad, "workflow/failures").unwrap(),
-        &["30 of 30 iterations", "second"],
+        &[
+            "30 of 30 iterations",
+            "second",
+            "`workflow_error_ratio < 1%`",
+        ],
     );
     assert_contains(
         finding(&bad, "target/failures").unwrap(),
@@ -154,6 +159,10 @@ fn merge_recomputes_ratios_and_latency_threshold_fails_when_most_iterations_fail
         ])
         .assert_exit_code(3);
     let merged = kperf.json("m.json");
+    assert_contains(
+        merged["answer"]["message"].as_str().unwrap(),
+        &["no iteration of workflow"],
+    );
     for scope in [&merged, &merged["phases"][0]] {
         let values = ["started", "succeeded", "failed", "error_ratio"]
             .map(|name| metric(scope, &format!("workflow_{name}"), &[("name", NAME)]));

@@ -103,7 +103,7 @@ fn failed_iterations_are_counted_by_reason() {
         (&read, "$name-x", "use: HTTP 404", (3, 3)),
     ] {
         let steps = workflow(&[first, &format!("name: use, path: {MAPS}/{path}")]);
-        let report = cluster.run("total: 3", &steps);
+        let report = cluster.run_with_exit_code("total: 3", &steps, 3);
         assert_eq!(
             metric(&report, "workflow_failed", &[("reason", reason)]),
             Some(3.0),

@@ -30,6 +30,11 @@ impl Cluster {
     /// Runs one spec with one entry, and returns the report.
     #[track_caller]
     pub(crate) fn run(&self, spec: &str, entry: &str) -> Value {
+        self.run_with_exit_code(spec, entry, 0)
+    }
+
+    #[track_caller]
+    pub(crate) fn run_with_exit_code(&self, spec: &str, entry: &str, code: i32) -> Value {
         let profile = format!("version: 1\nspecs: [{{{spec}, requests: [{entry}]}}]\n");
         self.kperf.write("p.yaml", &profile);
         let cli = ClusterCli {
@@ -37,7 +42,7 @@ impl Cluster {
             kubeconfig: self.server.kubeconfig(),
         };
         cli.run("run p.yaml --output json=r.json")
-            .assert_exit_code(0);
+            .assert_exit_code(code);
         self.kperf.json("r.json")
     }
 

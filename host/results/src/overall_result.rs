@@ -8,8 +8,8 @@ use run_result::{GENERATOR_SATURATED, ThresholdStatus, is_comparison};
 
 use crate::{
     report_builder::{HIGH_ERROR_RATIO, PLUGIN_FAILURE_PREFIX, TARGET_UNREACHABLE},
-    threshold::{ABORTED, ThresholdSpec},
-    workflow_results::WORKFLOW_FAILURES,
+    threshold::{ABORTED, ThresholdSpec, advice},
+    workflow_results::{self, WORKFLOW_FAILURES},
 };
 
 /// Facts that affect the result but are not in the report.
@@ -20,7 +20,7 @@ pub struct ConclusionInputs {
     /// True if the report was merged from finished runs. The merged request counts do not show whether a single run had
     /// no successful request, so `no_success` is used instead, which comes from the stored results of the runs.
     pub is_merged: bool,
-    /// Set if one of the merged runs had no successful request: a message that names the run.
+    /// Set if one of the merged runs had no successful request, or a workflow without a success: a message that names the run.
     pub no_success: Option<String>,
     /// Set if runners or other parts of the run are missing: a message that describes them.
     pub missing: Option<String>,
@@ -40,6 +40,7 @@ pub fn conclude(report: &mut Report, inputs: &ConclusionInputs) -> Outcome {
         }
         report.thresholds = thresholds;
     }
+    advice::remove_redundant(report);
     let (outcome, message) = determine_outcome(report, inputs);
     report.answer = Answer::new(outcome, message);
     outcome
@@ -192,8 +193,16 @@ pub const TIMED_OUT: &str = "run/timeout";
 /// Finding code for a load without a successful request.
 const NO_SUCCESS: &str = "self-check/no-success";
 
-/// The result of a run in which no request succeeded. `None` if any request succeeded, or if none was scheduled.
+/// The result of a run in which no request succeeded, or no iteration of one of its workflows.
 pub(crate) fn no_success_outcome(report: &Report) -> Option<(Outcome, String)> {
+    no_successful_request(report).or_else(|| {
+        let message = workflow_results::describe_unsuccessful(&report.phases)?;
+        Some((Outcome::Inconclusive, message))
+    })
+}
+
+/// `None` if any request succeeded, or if none was scheduled.
+fn no_successful_request(report: &Report) -> Option<(Outcome, String)> {
     let (mut scheduled, mut http_errors, mut unauthorized) = (0, 0, 0);
     for phase in report.phases.iter().filter(|phase| !phase.is_bulk()) {
         if phase.overall.succeeded > 0 {

@@ -15,7 +15,7 @@ use kperf_report::{self as report, EndState, LoadGeneratorStatus, Metric};
 
 pub use self::measured_phase::MeasuredPhase;
 pub(crate) use self::{
-    failure_findings::HIGH_ERROR_RATIO,
+    failure_findings::{HIGH_ERROR_RATIO, error_ratio_finding},
     phase_metrics::{achieved_rate, cpu_per_request, per_second, rates},
 };
 use crate::{

@@ -35,6 +35,7 @@ use self::{
 };
 use crate::histogram;
 
+pub(crate) mod advice;
 mod api_slos;
 mod errors_under_saturation;
 mod load_metric_names;

@@ -159,7 +159,7 @@ pub fn is_workflow_finding(finding: &Finding) -> bool {
 
 /// Returns the warnings about failed and unfinished iterations.
 pub(crate) fn findings(phases: &[&Phase]) -> Vec<Finding> {
-    let mut findings = failure_findings(phases);
+    let mut findings = failure_findings(phases, true);
     let workflows = in_completed_phases(phases.iter().copied());
     let unfinished = workflows
         .iter()
@@ -178,10 +178,19 @@ pub(crate) fn findings(phases: &[&Phase]) -> Vec<Finding> {
 }
 
 /// Returns a warning for each of the workflows with the most failed iterations.
-fn failure_findings(phases: &[&Phase]) -> Vec<Finding> {
+pub(crate) fn failure_findings(phases: &[&Phase], suggests_threshold: bool) -> Vec<Finding> {
     let mut workflows = Workflow::from_metrics(phases.iter().flat_map(|phase| &phase.metrics));
     workflows.sort_by_key(|workflow| Reverse(workflow.failed()));
+    let advice = if suggests_threshold {
+        "; set a threshold such as `workflow_error_ratio < 1%`"
+    } else {
+        ""
+    };
     let findings = workflows.iter().filter_map(|workflow| {
+        let iterations = match workflow.unfinished() {
+            0 => "iterations",
+            _ => "finished iterations",
+        };
         let reasons = workflow.reasons();
         let (reason, count) = reasons.first()?;
         let main_reason = match reasons.len() {
@@ -189,7 +198,7 @@ fn failure_findings(phases: &[&Phase]) -> Vec<Finding> {
             _ => format!("{} of them with {reason}", number_format::count(*count)),
         };
         let message = format!(
-            "workflow `{}` failed in {} of {} iterations ({}): {main_reason}",
+            "workflow `{}` failed in {} of {} {iterations} ({}): {main_reason}{advice}",
             workflow.name,
             number_format::count(workflow.failed()),
             number_format::count(workflow.finished()),
@@ -198,6 +207,19 @@ fn failure_findings(phases: &[&Phase]) -> Vec<Finding> {
         Some(Finding::warning(WORKFLOW_FAILURES, message))
     });
     findings.take(MAX_FINDINGS).collect()
+}
+
+/// Describes the first workflow that has failed iterations but no successful iteration.
+pub(crate) fn describe_unsuccessful(phases: &[Phase]) -> Option<String> {
+    let workflows = Workflow::from_metrics(phases.iter().flat_map(|phase| &phase.metrics));
+    let workflow = workflows
+        .iter()
+        .find(|workflow| workflow.succeeded == 0 && workflow.failed() > 0)?;
+    let (reason, count) = *workflow.reasons().first()?;
+    Some(format!(
+        "no iteration of workflow `{}` succeeded ({} started); {count} failed with {reason}",
+        workflow.name, workflow.started
+    ))
 }
 
 fn name_label(name: &str) -> report::Labels {

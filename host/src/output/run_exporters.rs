@@ -243,6 +243,7 @@ struct OpenExporter {
     name: String,
     exporter: Exporter,
     sinks: Arc<ExporterSink>,
+    is_builtin: bool,
     writes_whole_report: bool,
     is_remote: bool,
     /// True after a call was cancelled, which leaves the exporter's instance unusable.
@@ -283,6 +284,7 @@ impl OpenExporter {
             .await
             .with_context(|| format!("output {}", output.name))?;
         Ok(Self {
+            is_builtin: output.is_builtin,
             writes_whole_report: output.plugin.info().name == "json",
             is_remote,
             is_cancelled: false,
@@ -393,9 +395,32 @@ async fn write_checkpoint(outputs: &[ExportTarget], report: report::Report) -> a
     result
 }
 
+/// Serialises the reports for built-in exporters and for third-party exporters, in this order. The latter do not receive
+/// the server's messages, which may quote the contents of objects.
+fn serialise(
+    reports: Vec<report::Report>,
+    has_third_party: bool,
+) -> serde_json::Result<[Arc<Reports>; 2]> {
+    let has_messages =
+        |report: &report::Report| run_result::server_messages(report).next().is_some();
+    let needs_redaction = has_third_party && reports.iter().any(has_messages);
+    let redacted = needs_redaction.then(|| reports.clone());
+    let complete = Arc::new(Reports::new(reports)?);
+    let Some(mut redacted) = redacted else {
+        return Ok([Arc::clone(&complete), complete]);
+    };
+    for report in &mut redacted {
+        report
+            .findings
+            .retain(|finding| finding.code != run_result::SERVER_MESSAGE);
+    }
+    Ok([complete, Arc::new(Reports::new(redacted)?)])
+}
+
 async fn finish(exporters: Vec<OpenExporter>, reports: Vec<report::Report>) -> ExportResult {
-    let reports = match Reports::new(reports) {
-        Ok(reports) => Arc::new(reports),
+    let has_third_party = exporters.iter().any(|output| !output.is_builtin);
+    let [reports, redacted] = match serialise(reports, has_third_party) {
+        Ok(reports) => reports,
         Err(error) => {
             return ExportResult::all_failed(format!(
                 "cannot serialise the report as JSON: {error}"
@@ -410,11 +435,16 @@ async fn finish(exporters: Vec<OpenExporter>, reports: Vec<report::Report>) -> E
     let mut is_saved = false;
     for output in local.into_iter().chain(remote) {
         let (name, writes_whole_report) = (output.name.clone(), output.writes_whole_report);
+        let reports = if output.is_builtin {
+            &reports
+        } else {
+            &redacted
+        };
         let finished = if output.is_remote {
-            let finished = shutdown::with_grace(grace, output.finish(&reports)).await;
+            let finished = shutdown::with_grace(grace, output.finish(reports)).await;
             finished.unwrap_or_else(|| Err(CANCELLED.to_owned()))
         } else {
-            output.finish(&reports).await
+            output.finish(reports).await
         };
         match finished {
             Ok(()) => is_saved |= writes_whole_report,

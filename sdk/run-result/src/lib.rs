@@ -15,6 +15,8 @@ pub use self::{
 
 /// Code of the finding by which a benchmark that did not pass declares its result inconclusive.
 pub const INCONCLUSIVE: &str = "inconclusive";
+/// Code of the findings that quote the server's message for a failed request.
+pub const SERVER_MESSAGE: &str = "target/server-message";
 /// Code of the finding by which a comparison with enough runs declares that some metrics may hide a regression.
 pub const UNRESOLVED_METRICS: &str = "compare/inconclusive";
 
@@ -23,6 +25,14 @@ pub const UNRESOLVED_METRICS: &str = "compare/inconclusive";
 pub const GENERATOR_SATURATED: &str = "the load generator was saturated";
 /// The value of [`GENERATOR_SATURATED`] in the reports of earlier releases.
 const LEGACY_GENERATOR_SATURATED: &str = "the load generator was the limit, not the server";
+
+/// Returns the messages of the [`SERVER_MESSAGE`] findings.
+pub fn server_messages(report: &Report) -> impl Iterator<Item = &str> {
+    let findings = report.findings.iter();
+    findings
+        .filter(|finding| finding.code == SERVER_MESSAGE)
+        .map(|finding| finding.message.as_str())
+}
 
 /// Ordered from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

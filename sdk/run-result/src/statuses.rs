@@ -12,16 +12,17 @@ pub fn expected_statuses(series: &Series) -> impl Iterator<Item = (u16, u64)> + 
     })
 }
 
-/// Describes the successes, such as `1,800 x 201, 200 x 403`. Empty if no request has expected statuses.
+/// Describes the successes, such as `1,800 x HTTP 201, 200 x HTTP 403`. Empty if no request has expected statuses.
 pub fn describe_successes(series: &Series, format_count: impl Fn(u64) -> String) -> String {
     let mut parts = Vec::new();
     let mut others = series.succeeded;
     for (status, count) in expected_statuses(series) {
-        parts.push(format!("{} x {status}", format_count(count)));
+        parts.push(format!("{} x HTTP {status}", format_count(count)));
         others = others.saturating_sub(count);
     }
     if !parts.is_empty() && others > 0 {
-        parts.push(format!("{} x 2xx without `expect`", format_count(others)));
+        let noun = if others == 1 { "success" } else { "successes" };
+        parts.push(format!("{} other {noun}", format_count(others)));
     }
     parts.join(", ")
 }

@@ -1,16 +1,31 @@
 //! Builds the findings about failed requests.
 
-use kperf_engine::non_api_response;
+use kperf_engine::{non_api_response, phase_result::ServerMessages};
 use kperf_report as report;
+use run_result::SERVER_MESSAGE;
+
+/// A longer message from the server is truncated.
+const MAX_MESSAGE_BYTES: usize = 400;
 
 /// `is_load` is false if the requests include a benchmark's bulk operations, which have no expected statuses.
 pub(super) fn findings(overall: &report::Series, is_load: bool) -> Vec<report::Finding> {
     let findings = [
         auth_failure_finding(overall, is_load),
         content_type_finding(overall),
-        error_ratio_finding(overall, is_load),
+        error_ratio_finding(overall, is_load, true),
     ];
     findings.into_iter().flatten().collect()
+}
+
+/// Returns a note for each message that the server sent with an unexpected status.
+pub(super) fn server_message_findings(messages: &ServerMessages) -> Vec<report::Finding> {
+    let findings = messages.iter().filter_map(|message| {
+        let text = kperf_text::one_line(&message.text, MAX_MESSAGE_BYTES);
+        let (status, series) = (message.status, &message.series);
+        let quoted = format!("HTTP {status} for {series}: {text}");
+        (!text.is_empty()).then(|| report::Finding::info(SERVER_MESSAGE, quoted))
+    });
+    findings.collect()
 }
 
 /// Returns a finding if the server rejected every request with 401, or every request with 403. Other failed requests
@@ -59,12 +74,18 @@ pub(crate) const HIGH_ERROR_RATIO: f64 = 0.01;
 
 /// Returns a finding if the error ratio is high. Percentiles include only successes and timeouts, so with many other
 /// failures they do not describe the requested load.
-fn error_ratio_finding(overall: &report::Series, is_load: bool) -> Option<report::Finding> {
+pub(crate) fn error_ratio_finding(
+    overall: &report::Series,
+    is_load: bool,
+    suggests_threshold: bool,
+) -> Option<report::Finding> {
     let ratio = overall.failed as f64 / overall.sent.max(1) as f64;
     let advice = if overall.failed > overall.succeeded {
         "and latency thresholds cannot pass when most requests fail; check the errors"
-    } else {
+    } else if suggests_threshold {
         "but include timeouts; check the errors, and set a threshold such as `errors ratio <= 1%`"
+    } else {
+        "but include timeouts; check the errors"
     };
     (ratio >= HIGH_ERROR_RATIO && overall.succeeded > 0).then(|| {
         let message = format!(
@@ -101,7 +122,7 @@ mod tests {
                 failed,
                 ..report::Series::default()
             };
-            error_ratio_finding(&overall, true).map(|finding| finding.message)
+            error_ratio_finding(&overall, true, true).map(|finding| finding.message)
         };
         assert!(warning(10, 90).unwrap().starts_with("90.0 %"));
         assert_eq!(warning(999, 1), None);
@@ -144,7 +165,7 @@ mod tests {
                 errors: report::counts([(class, 1)]),
                 ..report::Series::default()
             };
-            let finding = error_ratio_finding(&overall, is_load).unwrap();
+            let finding = error_ratio_finding(&overall, is_load, true).unwrap();
             finding.message.contains("`expect`")
         };
         assert!(suggests_expect("http/409", true) && suggests_expect("http/200", true));

@@ -6,10 +6,12 @@ use kperf_engine::{
     phase_result::{EndReason, PhaseResult, Samples, counter},
 };
 use kperf_report::{self as report, LoadGeneratorStatus, Severity};
+use run_result::SERVER_MESSAGE;
 
 use super::{
-    PLUGIN_FAILURE_PREFIX, TARGET_UNREACHABLE, counters, end_state, nanos,
-    phase_metrics::phase_metrics, series, snake_case_labels, unix_us,
+    PLUGIN_FAILURE_PREFIX, TARGET_UNREACHABLE, counters, end_state,
+    failure_findings::server_message_findings, nanos, phase_metrics::phase_metrics, series,
+    snake_case_labels, unix_us,
 };
 use crate::{series_aggregation::SeriesSum, workflow_results};
 
@@ -69,6 +71,7 @@ impl MeasuredPhase {
         let early_end = early_end.map(|(code, message)| report::Finding::error(&code, message));
         findings.extend(early_end);
         findings.extend(ended_watches(result));
+        findings.extend(server_message_findings(&result.server_messages));
         Self {
             report: phase(result, settings),
             generator_status: match self_check.status {
@@ -84,10 +87,11 @@ impl MeasuredPhase {
     }
 
     /// Discards the self-check status and findings, for a phase whose metrics do not affect any result. The reason for
-    /// an early end remains.
+    /// an early end and the server's messages remain.
     pub fn discard_self_check(&mut self) {
         self.generator_status = LoadGeneratorStatus::Ok;
-        self.findings.retain(is_early_end);
+        self.findings
+            .retain(|finding| is_early_end(finding) || finding.code == SERVER_MESSAGE);
     }
 
     /// Turns the errors of the self-check into warnings, for a phase whose effect is much larger than their influence.

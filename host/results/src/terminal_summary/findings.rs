@@ -1,7 +1,7 @@
 //! Renders the findings of a run as warnings and notes, followed by its conclusion.
 
 use kperf_report::{Finding, Report, Severity};
-use run_result::INCONCLUSIVE;
+use run_result::{INCONCLUSIVE, SERVER_MESSAGE};
 
 use super::layout::{Field, Layout, Tone};
 use crate::overall_result::{self, BENCHMARK_FAILED, BENCHMARK_PASSED};
@@ -26,7 +26,13 @@ const MAX_NOTES: usize = 5;
 pub(super) fn write_report_findings(report: &Report, out: &mut Layout) {
     let conclusions = conclusions(report);
     let findings = report.findings.iter().filter(|finding| {
-        ![INCONCLUSIVE, BENCHMARK_PASSED, BENCHMARK_FAILED].contains(&finding.code.as_str())
+        ![
+            INCONCLUSIVE,
+            BENCHMARK_PASSED,
+            BENCHMARK_FAILED,
+            SERVER_MESSAGE,
+        ]
+        .contains(&finding.code.as_str())
             && !overall_result::is_quoted_cause(finding, report)
     });
     write_findings(findings, out);

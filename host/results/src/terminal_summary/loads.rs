@@ -14,6 +14,7 @@ use super::{
 use crate::{report_builder::per_second, workflow_results::has_workflows};
 
 const MAX_ERROR_CLASSES: usize = 6;
+const MAX_SERVER_MESSAGES: usize = 3;
 const MAX_GENERATOR_COUNTERS: usize = 8;
 const MAX_SERIES: usize = 5;
 
@@ -149,6 +150,20 @@ fn request_fields(report: &Report, overall: &Series, out: &Layout) -> Vec<Field>
     {
         let label = if index == 0 { "Errors" } else { "" };
         fields.push(Field::new(label, text).with_tone(Tone::Caution));
+    }
+    fields.extend(server_message_fields(report, out));
+    fields
+}
+
+fn server_message_fields(report: &Report, out: &Layout) -> Vec<Field> {
+    let messages: Vec<&str> = run_result::server_messages(report).collect();
+    let shown = messages.iter().take(out.limit(MAX_SERVER_MESSAGES));
+    let mut fields: Vec<Field> = shown
+        .enumerate()
+        .map(|(index, message)| Field::new(if index == 0 { "Messages" } else { "" }, *message))
+        .collect();
+    if let omitted @ 1.. = messages.len() - fields.len() {
+        fields.push(Field::new("", format!("({omitted} more with -v)")));
     }
     fields
 }

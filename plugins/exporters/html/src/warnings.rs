@@ -25,7 +25,7 @@ const MIN_ERROR_RATIO: f64 = 0.001;
 const HIGH_CPU_UTILISATION: f64 = 0.85;
 /// Latency is reported as long-tailed if p99 exceeds p50 by this factor.
 const LONG_TAIL_FACTOR: f64 = 20.0;
-/// Maximum number of error classes listed, and separately of findings.
+/// Maximum number of error classes listed, and separately of the server's messages and of findings.
 const MAX_LISTED: usize = 5;
 
 /// Returns warnings about errors, server stalls, a busy server or a saturated load generator.
@@ -45,6 +45,8 @@ pub(crate) fn of_run(report: &Report) -> Vec<Warning> {
             warnings.push(Warning::new(Status::Fail, text));
         }
     }
+    let messages = run_result::server_messages(report).take(MAX_LISTED);
+    warnings.extend(messages.map(|message| Warning::new(Status::Warning, message.to_owned())));
     warnings.extend(apf_rejection_warning(report));
     warnings.extend(stall_warning(report));
     warnings.extend(cpu_warnings(report));

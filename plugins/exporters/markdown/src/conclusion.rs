@@ -164,6 +164,10 @@ pub(crate) fn write_warnings(report: &Report, document: &mut Document) {
             findings.map(|finding| format!("**{label}:** {}", inline::message(&finding.message))),
         );
     }
+    items.extend(
+        run_result::server_messages(report)
+            .map(|message| format!("**Server message:** {}", inline::message(message))),
+    );
     document.list("Warnings", &items);
 }
 

@@ -125,6 +125,9 @@ fn reports_the_worst_window() {
     let passed = &report.thresholds[0];
     assert_eq!((passed.passed, passed.measured), (true, Some(60.0)));
     assert!(report.findings[0].message.contains("from 33.0 s to 43.0 s"));
+
+    let (report, _) = run("errors ratio < 1% over 10s", &[healthy(30)]);
+    assert!(report.thresholds[0].passed && report.findings.is_empty());
 }
 
 #[test]

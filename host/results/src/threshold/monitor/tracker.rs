@@ -30,6 +30,8 @@ pub(super) struct Evaluation {
     pub(super) end: Duration,
     /// The number of requests that count although they have no response yet.
     stalled: u64,
+    /// True if another window has a different value.
+    is_distinct: bool,
 }
 
 impl Evaluation {
@@ -43,6 +45,7 @@ impl Evaluation {
     }
 
     /// Returns the result for the report. The window is in the result's `reason`, or else in the returned note.
+    /// There is no note if all windows passed with the same value.
     pub(super) fn into_result(self) -> (Threshold, Option<String>) {
         let mut threshold = self.threshold;
         let [start, end] = [self.start, self.end].map(|time| time.as_secs_f64());
@@ -52,7 +55,8 @@ impl Evaluation {
                 "the worst window of threshold `{}` was {period}",
                 threshold.expression
             );
-            return (threshold, Some(note));
+            let is_relevant = self.is_distinct || !threshold.passed;
+            return (threshold, is_relevant.then_some(note));
         }
         let value = threshold.measured.map_or_else(
             || "every request failed".to_owned(),
@@ -169,7 +173,7 @@ impl Tracker {
     fn add(&mut self, slice: Slice) -> Option<Evaluation> {
         self.window.push(slice, self.tolerance);
         let spec = &self.spec;
-        let (evaluation, sum) = self.evaluate()?;
+        let (mut evaluation, sum) = self.evaluate()?;
         let value = evaluation.threshold.measured;
         let is_decided = value.is_some_and(|value| spec.is_irreversible(value))
             || match spec.options.window {
@@ -183,6 +187,10 @@ impl Tracker {
             .worst
             .as_ref()
             .is_none_or(|worst| evaluation.is_worse(worst, spec));
+        if let Some(worst) = &mut self.worst {
+            worst.is_distinct |= worst.threshold.measured != value;
+            evaluation.is_distinct = worst.is_distinct;
+        }
         if is_worst && spec.options.window.is_some() {
             self.worst = Some(evaluation.clone());
         }
@@ -232,6 +240,7 @@ impl Tracker {
             start: sum.start,
             end: sum.end,
             stalled,
+            is_distinct: false,
         };
         Some((evaluation, sum))
     }

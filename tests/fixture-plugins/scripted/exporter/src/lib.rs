@@ -1,4 +1,5 @@
-//! An exporter that runs the write and send steps in its configuration and logs each result.
+//! An exporter that runs the write and send steps in its configuration and logs each result. Without steps, it logs
+//! the codes of the findings.
 
 use kperf_sdk::exporter::prelude::*;
 
@@ -24,7 +25,12 @@ impl Exporter for Scripted {
         })
     }
 
-    fn finish(self, _: Report) -> Result<(), Failure> {
+    fn finish(self, report: Report) -> Result<(), Failure> {
+        if self.steps.is_empty() {
+            let findings = report.findings.iter();
+            let codes: Vec<&str> = findings.map(|finding| &*finding.code).collect();
+            kperf_sdk::warn!("findings: {}", codes.join(" "));
+        }
         for step in &self.steps {
             match self.perform(step) {
                 Ok(output) => kperf_sdk::warn!("[{step}] OK {output}"),
