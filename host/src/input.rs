@@ -3,5 +3,4 @@
 pub mod duration;
 pub mod format_detection;
 pub mod profile;
-pub mod status_pattern;
 pub mod units;

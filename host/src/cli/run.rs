@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, anyhow};
 use clap::Args;
+use kperf_formats::status_pattern::StatusPattern;
 use kperf_runtime::{Plugin, World};
 use serde_json::{Map, Value};
 
@@ -20,7 +21,7 @@ use crate::{
         server_metrics_flags::ServerArgs,
         user_selection_flags::{UserSelectionArgs, merge_config, parse_user_factor},
     },
-    input::{profile::Profile, status_pattern::StatusPattern, units::parse_factor},
+    input::{profile::Profile, units::parse_factor},
     output::live_progress::LiveView,
     plugins::{Plugins, suggest_only},
     process::exit_code::{Exit, ExitError, OrExit as _},

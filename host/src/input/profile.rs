@@ -33,6 +33,7 @@ use http::HeaderValue;
 use jiff::SignedDuration;
 use kperf_cluster::access::grant::Grant;
 use kperf_engine::config::{ArrivalProcess, Stage};
+use kperf_formats::status_pattern::StatusPattern;
 use kperf_text::file::{self, Kind};
 pub use parse::{PROFILE_KEYS, SPEC_KEYS};
 pub use request_entry::{REQUEST_PLUGIN, WORKFLOW_KEYS, request_keys};
@@ -50,7 +51,6 @@ pub use thresholds::THRESHOLD_KEYS;
 use yaml_document::Document;
 pub use yaml_document::{from_yaml, yaml_to_json};
 
-use super::status_pattern::StatusPattern;
 use crate::plugins::{file_access::FileAccess, lockfile::Lock};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -7,3 +7,4 @@ pub mod gzip_base64;
 pub mod latency_component;
 pub mod quantity;
 pub mod rfc3339;
+pub mod status_pattern;

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use kperf_formats::status_pattern::StatusPattern;
 use serde_json::{Map, Value};
 use serde_yaml::{Mapping, Value as Yaml};
 
@@ -11,7 +12,7 @@ use super::{
     source_map,
     yaml_fields::{FieldReader, get_non_null},
 };
-use crate::{input::status_pattern::StatusPattern, plugins};
+use crate::plugins;
 
 /// The built-in plugin behind the keys `request` and `steps`.
 pub const REQUEST_PLUGIN: &str = "request";

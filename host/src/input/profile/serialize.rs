@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use kperf_engine::config::{Growth, Pacing, PhaseConfig};
+use kperf_formats::status_pattern::StatusPattern;
 use serde_yaml::{Mapping, Value as Yaml};
 
 use super::{
     EntryForm, LoadSpec, Profile, RequestSpec, ResolvedProfile, SetupEntry, arrivals_name,
 };
-use crate::input::status_pattern::StatusPattern;
 
 impl Profile {
     /// Writes YAML that resolves to `resolved`. kperf can read the result too, unless it has `plugin` entries. Plugin

@@ -2,6 +2,7 @@
 
 use std::ops::RangeInclusive;
 
+use kperf_formats::status_pattern::StatusPattern;
 use kperf_sdk::generator::prelude::*;
 
 use crate::config::invalid;
@@ -22,15 +23,8 @@ pub(crate) fn items<'a>(key: &str, value: &'a Value) -> Result<Vec<(String, &'a 
 
 /// Parses a status such as `409`, or a class such as `4xx`.
 pub(crate) fn parse(item: &Value) -> Option<RangeInclusive<u16>> {
-    let text = kperf_variables::to_text(item.clone()).to_ascii_lowercase();
-    let (first, last) = match text.strip_suffix("xx") {
-        Some(class) => {
-            let first = u16::from(class.parse::<u8>().ok()?) * 100;
-            (first, first + 99)
-        }
-        None => text.parse().ok().map(|status| (status, status))?,
-    };
-    (first >= 200 && last <= 599).then_some(first..=last)
+    let pattern = kperf_variables::to_text(item.clone()).parse();
+    pattern.map(StatusPattern::statuses).ok()
 }
 
 pub(crate) fn parse_expect(expect: &Value) -> Result<Vec<u16>, Failure> {

@@ -1,16 +1,18 @@
-//! The expected statuses of an entry, as written in `expect` and `--expect`.
+//! HTTP statuses, as written in `expect`, `--expect` and `retry.on`.
 
 use std::{ops::RangeInclusive, str::FromStr};
 
 /// An HTTP status such as `404`, or a class of statuses such as `2xx`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StatusPattern {
+    /// A single status.
     Status(u16),
     /// The first digit of the statuses.
     Class(u16),
 }
 
 impl StatusPattern {
+    /// Returns the statuses that match.
     pub fn statuses(self) -> RangeInclusive<u16> {
         match self {
             Self::Status(status) => status..=status,
