@@ -5,6 +5,7 @@
 //! | `$name`, `${name}` | the value of a variable |
 //! | `${{name}}` | the same, but as a number, if it is the whole string and the value is an integer |
 //! | `$$` | a dollar sign |
+//! | `$(VAR)` | left unchanged for Kubernetes |
 //! | `$run`, `$namespace` | the ID and the namespace of the run |
 //! | `$index`, `$unique`, `$random(N)`, `$random(A,B)`, `$payload`, `$padding(BYTES)` | see [`BuiltIn`] |
 //!

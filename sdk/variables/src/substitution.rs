@@ -6,6 +6,9 @@ use serde_json::{Map, Value};
 
 use crate::{BuiltIn, Reference, Token, derive_seed, first_position, random, tokens, unique};
 
+/// The JSON pointer to the versions of a CRD, which contain its schemas.
+const CRD_VERSIONS: &str = "/spec/versions";
+
 /// The user's variables, `$namespace` and `$run`.
 #[derive(Clone, Debug)]
 pub struct Variables {
@@ -54,6 +57,25 @@ impl Variables {
             position: 0,
         };
         renderer.render(value)
+    }
+
+    /// Like [`Self::substitute`], but leaves `spec.versions` of a CRD unchanged, because the patterns and descriptions of
+    /// its schemas contain dollar signs.
+    pub fn substitute_manifest(
+        &self,
+        manifest: &Value,
+        object: ObjectValues,
+    ) -> Result<Value, String> {
+        if manifest["kind"] != "CustomResourceDefinition" {
+            return self.substitute(manifest, Some(object));
+        }
+        let mut template = manifest.clone();
+        let versions = template.pointer_mut(CRD_VERSIONS).map(Value::take);
+        let mut manifest = self.substitute(&template, Some(object))?;
+        if let Some((slot, versions)) = manifest.pointer_mut(CRD_VERSIONS).zip(versions) {
+            *slot = versions;
+        }
+        Ok(manifest)
     }
 
     pub(crate) fn tokens<'a>(&self, text: &'a str) -> Vec<Token<'a>> {

@@ -5,7 +5,7 @@ use serde_json::Value;
 /// A part of a string.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Token<'a> {
-    /// Literal text. `$$` yields the text `$`.
+    /// Literal text. `$$` yields the text `$`. `$(` is literal, because Kubernetes expands `$(VAR)` in containers.
     Text(&'a str),
     /// A variable.
     Variable(Reference<'a>),
@@ -45,6 +45,9 @@ pub fn tokens<'a>(text: &'a str, is_defined: impl Fn(&str) -> bool) -> Vec<Token
         }
         if let Some(after) = from_dollar.strip_prefix("$$") {
             tokens.push(Token::Text("$"));
+            rest = after;
+        } else if let Some(after) = from_dollar.strip_prefix("$(") {
+            tokens.push(Token::Text("$("));
             rest = after;
         } else {
             let reference = parse_reference(from_dollar, &is_defined);

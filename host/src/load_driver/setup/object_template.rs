@@ -13,8 +13,6 @@ pub(super) const CRD_KIND: &str = "CustomResourceDefinition";
 /// Number of copies whose names are compared in advance. The server rejects later duplicates.
 const MAX_CHECKED_NAMES: u64 = 100;
 const MAX_CRD_COUNT: u64 = 10_000;
-/// The schemas of a CRD are not substituted, because their patterns and descriptions contain dollar signs.
-const CRD_VERSIONS: &str = "/spec/versions";
 
 /// Group, kind, namespace and name.
 type ObjectKey = [String; 4];
@@ -41,21 +39,12 @@ struct Renderer {
 
 impl Renderer {
     fn render(&self, index: u64) -> Result<Value, String> {
-        let object = Some(ObjectValues {
+        let object = ObjectValues {
             index,
             payload_bytes: self.payload_bytes,
             seed: self.seed,
-        });
-        if self.template["kind"] != CRD_KIND {
-            return self.variables.substitute(&self.template, object);
-        }
-        let mut template = self.template.clone();
-        let versions = template.pointer_mut(CRD_VERSIONS).map(Value::take);
-        let mut manifest = self.variables.substitute(&template, object)?;
-        if let Some((slot, versions)) = manifest.pointer_mut(CRD_VERSIONS).zip(versions) {
-            *slot = versions;
-        }
-        Ok(manifest)
+        };
+        self.variables.substitute_manifest(&self.template, object)
     }
 
     /// Replaces the hint for an undefined variable, because a set-up has no `variables`.

@@ -109,7 +109,7 @@ impl Template {
         let rendered = self
             .renderer
             .variables
-            .substitute(&self.source, Some(object));
+            .substitute_manifest(&self.source, object);
         let mut rendered = rendered.map_err(|message| self.invalid(message))?;
         if let Some(namespace) = &self.default_namespace {
             manifest::default_namespace(&mut rendered, namespace);

@@ -58,6 +58,25 @@ fn double_dollar_is_a_literal_dollar_before_any_name() {
 }
 
 #[test]
+fn kubernetes_variable_references_are_literal() {
+    let substituted = variables().substitute(&json!("$(POD_IP):$n $(A_$n) $$(B)"), OBJECT);
+    assert_eq!(substituted, Ok(json!("$(POD_IP):5 $(A_5) $(B)")));
+}
+
+#[test]
+fn versions_of_a_crd_are_not_substituted() {
+    let manifest = |kind: &str, name: &str| {
+        let versions = json!([{"pattern": "^a$", "description": "$$(VAR) $n"}]);
+        json!({"kind": kind, "metadata": {"name": name}, "spec": {"versions": versions}})
+    };
+    let substitute =
+        |kind| variables().substitute_manifest(&manifest(kind, "$name"), OBJECT.unwrap());
+    let crd = "CustomResourceDefinition";
+    assert_eq!(substitute(crd), Ok(manifest(crd, "c-7")));
+    assert!(substitute("Widget").is_err());
+}
+
+#[test]
 fn substitutes_variables_in_keys_but_keeps_patch_directives() {
     let value = json!({"key-$index": 1, "$kind": 2, "$patch": "delete"});
     assert_eq!(
