@@ -187,6 +187,17 @@ fn finds_observed_generation_in_a_condition_of_an_existing_namespace() {
 }
 
 #[test]
+fn second_replica_is_not_taken_for_a_restart() {
+    let mut testbed = Testbed::new();
+    let controller = testbed.start_controller(Behaviour::TwoReplicas);
+    testbed.file["metrics"] = json!({"url": controller.metrics_url()});
+    let (_, report) = testbed.run("run", &[], 0);
+    assert_eq!(metric(&report, "controller_cpu", &[]), None);
+    let warning = finding(&report, "controller-metrics").unwrap();
+    assert!(warning.contains("several processes"), "{warning}");
+}
+
+#[test]
 fn fails_without_a_controller() {
     let testbed = Testbed::new();
     let (_, report) = testbed.run("run", &["--set", "timeout=300ms"], 3);

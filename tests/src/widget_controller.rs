@@ -42,6 +42,8 @@ pub enum Behaviour {
     NeverReady,
     /// Makes objects ready, but reacts neither to updates nor to deletes.
     OnlyCreates,
+    /// Like `GenerationInStatus`, but a slightly younger replica serves all scrapes after the first.
+    TwoReplicas,
 }
 
 /// Reconciles all Widgets until it is dropped. The CRD may be created later.
@@ -155,11 +157,13 @@ impl State {
             Behaviour::GenerationInCondition => {
                 json!({"conditions": [{"type": "Ready", "status": "True", "observedGeneration": generation}]})
             }
-            Behaviour::GenerationInStatus | Behaviour::OnlyCreates => json!({
-                "phase": "Running",
-                "observedGeneration": generation,
-                "conditions": [{"type": "Ready", "status": "True"}],
-            }),
+            Behaviour::GenerationInStatus | Behaviour::OnlyCreates | Behaviour::TwoReplicas => {
+                json!({
+                    "phase": "Running",
+                    "observedGeneration": generation,
+                    "conditions": [{"type": "Ready", "status": "True"}],
+                })
+            }
         };
         self.client
             .merge_patch(&format!("{path}/status"), &json!({"status": status}))?;
@@ -176,6 +180,12 @@ impl State {
             2 => (PEAK_MEMORY_BYTES, PEAK_QUEUE_DEPTH),
             _ => (1 << 20, 0),
         };
+        let is_second_replica = self.behaviour == Behaviour::TwoReplicas && scrapes.len() > 1;
+        let start_time = if is_second_replica {
+            "1700000007.9"
+        } else {
+            "1.7e+09"
+        };
         let reconciles = 1000 + self.reconciles.load(SeqCst);
         let errors = 10 + self.creates.load(SeqCst);
         let cpu = reconciles as f64 * CPU_SECONDS_PER_RECONCILE;
@@ -188,7 +198,7 @@ impl State {
             r#"# TYPE process_cpu_seconds_total counter
 process_cpu_seconds_total {cpu}
 process_resident_memory_bytes {memory}
-process_start_time_seconds 1.7e+09
+process_start_time_seconds {start_time}
 workqueue_depth{{controller="widget",name="widget"}} {depth}
 workqueue_depth{{controller="other",name="other"}} 500
 workqueue_queue_duration_seconds_sum{{controller="widget",name="widget"}} {wait}

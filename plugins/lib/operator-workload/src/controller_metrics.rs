@@ -24,8 +24,8 @@ pub(crate) struct Scraper<'a> {
 }
 
 impl<'a> Scraper<'a> {
-    /// Scrapes the baseline, and continues to scrape in the background.
-    pub(crate) fn start(endpoint: &'a Endpoint) -> Result<Self, Failure> {
+    /// Scrapes the baseline, and continues to scrape in the background. `run_start_unix_us` is the origin of the run's clock.
+    pub(crate) fn start(endpoint: &'a Endpoint, run_start_unix_us: u64) -> Result<Self, Failure> {
         let baseline = wait_for_reply(&endpoint.call(IMMEDIATELY)?).map_err(|failure| {
             let message = format!(
                 "cannot scrape the controller's metrics from {endpoint}: {}",
@@ -33,7 +33,8 @@ impl<'a> Scraper<'a> {
             );
             Failure::new(failure.code, message)
         })?;
-        let mut totals = Totals::new(endpoint.controller.clone());
+        let start_seconds = run_start_unix_us as f64 / 1e6 + baseline.begin_ns as f64 / 1e9;
+        let mut totals = Totals::new(endpoint.controller.clone(), start_seconds);
         totals.add_scrape(&String::from_utf8_lossy(&baseline.body));
         let times = cluster::CallTimes {
             after_ms: endpoint.interval_ms,
@@ -90,7 +91,7 @@ impl<'a> Scraper<'a> {
         }
         if self.totals.has_several_processes {
             warn(
-                "the metrics endpoint alternates between several processes, so the controller's metrics are omitted; scrape the leader with `metrics.pod`",
+                "the scrapes reached several processes, so the controller's metrics are omitted; scrape the leader with `metrics.pod`",
             );
         } else if is_complete {
             if self.totals.has_reset {

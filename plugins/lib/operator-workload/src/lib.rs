@@ -38,6 +38,7 @@ use template::{Renderer, Template};
 pub struct OperatorWorkload {
     namespace: String,
     run_id: String,
+    start_unix_us: u64,
     setup: Setup,
     objects: Template,
     readiness: Readiness,
@@ -68,6 +69,7 @@ impl OperatorWorkload {
         let mut workload = Self {
             namespace,
             run_id: context.run_id.clone(),
+            start_unix_us: context.start_unix_us,
             setup,
             objects,
             readiness: file.ready.resolve()?,

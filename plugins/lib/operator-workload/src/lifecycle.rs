@@ -47,7 +47,11 @@ pub(crate) fn run(
         rate,
         timeout_ns: workload.timeout_ns,
         part,
-        scraper: workload.endpoint.as_ref().map(Scraper::start).transpose()?,
+        scraper: workload
+            .endpoint
+            .as_ref()
+            .map(|endpoint| Scraper::start(endpoint, workload.start_unix_us))
+            .transpose()?,
         problems: Vec::new(),
     };
 

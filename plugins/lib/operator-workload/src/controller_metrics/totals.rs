@@ -31,10 +31,15 @@ const COUNTERS: [(&str, Option<&str>); 7] = [
 const GAUGES: [(&str, Option<&str>); 2] =
     [(source::MEMORY, None), (source::QUEUE_DEPTH, Some("name"))];
 
+/// How far the controller's clock may be behind the local clock.
+const MAX_CLOCK_SKEW_SECONDS: f64 = 5.0;
+
 #[derive(Debug, Default)]
 pub(super) struct Totals {
     /// The only controller whose series count.
     controller: Option<String>,
+    /// When the measurement began, in Unix seconds on the local clock.
+    measurement_start: f64,
     has_baseline: bool,
     /// The latest value of each counter's series.
     latest: BTreeMap<String, f64>,
@@ -44,14 +49,15 @@ pub(super) struct Totals {
     start_time: Option<f64>,
     pub(super) controller_names: BTreeSet<String>,
     pub(super) has_reset: bool,
-    /// True if a scrape came from an older process than the one before, as behind a Service with several pods.
+    /// True if a scrape came from another process that cannot be a restart, as behind a Service with several pods.
     pub(super) has_several_processes: bool,
 }
 
 impl Totals {
-    pub(super) fn new(controller: Option<String>) -> Self {
+    pub(super) fn new(controller: Option<String>, measurement_start: f64) -> Self {
         Self {
             controller,
+            measurement_start,
             ..Self::default()
         }
     }
@@ -109,7 +115,9 @@ impl Totals {
         if difference > 1e-3 && (difference - 1.0).abs() > 1e-3 {
             self.latest.clear();
             self.has_reset = true;
-            self.has_several_processes |= start_time < previous;
+            // Only a process that started during the measurement has counters that belong to it entirely.
+            let earliest_restart = previous.max(self.measurement_start - MAX_CLOCK_SKEW_SECONDS);
+            self.has_several_processes |= start_time < earliest_restart;
         }
     }
 
@@ -143,8 +151,10 @@ impl Totals {
 mod tests {
     use super::*;
 
+    const MEASUREMENT_START: f64 = 150.0;
+
     fn totals(controller: Option<&str>, scrapes: &[&str]) -> Totals {
-        let mut totals = Totals::new(controller.map(str::to_owned));
+        let mut totals = Totals::new(controller.map(str::to_owned), MEASUREMENT_START);
         scrapes.iter().for_each(|text| totals.add_scrape(text));
         totals
     }
@@ -178,8 +188,18 @@ mod tests {
         let adjusted_clock = totals(None, &[&process(100.0, 1.0), &process(99.0, 4.0)]);
         assert_eq!(adjusted_clock.increase(source::CPU), Some(3.0));
 
-        let replicas = totals(None, &[&process(100.3, 1.0), &process(100.0, 4.0)]);
-        assert!(replicas.has_several_processes);
+        for (first, second, is_replica) in [
+            (100.3, 100.0, true),
+            (100.3, 107.9, true),
+            (160.5, 155.0, true),
+            (100.3, 148.0, false),
+        ] {
+            let totals = totals(None, &[&process(first, 1.0), &process(second, 4.0)]);
+            assert_eq!(
+                totals.has_several_processes, is_replica,
+                "{first}, {second}"
+            );
+        }
     }
 
     #[test]
