@@ -1,7 +1,6 @@
 # yaml-language-server: $schema=../../docs/schemas/operator.schema.json
 # A starting point for your own operator: replace Widget with its kind. The operator must be running.
 operator: the Widget operator
-# Remove the CRD if it is installed already.
 setup:
   - manifest:
       apiVersion: apiextensions.k8s.io/v1

@@ -198,6 +198,62 @@ fn second_replica_is_not_taken_for_a_restart() {
 }
 
 #[test]
+fn setup_keeps_existing_objects_and_dollar_signs() {
+    let mut testbed = Testbed::new();
+    let _controller = testbed.start_controller(Behaviour::GenerationInStatus);
+    let client = Client::from_kubeconfig(&testbed.sim.kubeconfig).unwrap();
+    let namespace = |name: &str| json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": {"team": "a"}}});
+    let created = client.post("/api/v1/namespaces", &namespace("shared"));
+    created.unwrap().error_for_status().unwrap();
+    let mut crd = example()["setup"][0]["manifest"].take();
+    crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["description"] =
+        json!("$(A), $B or ^c$");
+    testbed.file["setup"] = json!([
+        {"manifest": crd},
+        {"manifest": namespace("shared")},
+        {"manifest": namespace("$namespace")},
+        {"count": 2, "payload": 3, "rate": 100, "manifest": {
+            "apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "map-$index", "namespace": "shared"},
+            "data": {"text": "$(POD_IP) $payload"},
+        }},
+    ]);
+    let get = |path: &str| client.get(path).unwrap().error_for_status().unwrap().json();
+    let existing = || {
+        [
+            "/api/v1/namespaces/shared",
+            "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/widgets.example.com",
+        ]
+        .map(get)
+    };
+    let before = existing();
+
+    let (_, report) = testbed.run("run", &[], 0);
+    assert_all_delayed(&report, COUNT);
+    assert_eq!(existing(), before);
+    testbed
+        .kperf
+        .assert_no_leftovers(testbed.sim.kubeconfig(), report["run_id"].as_str());
+
+    let (_, report) = testbed.run("run", &["--keep"], 0);
+    let run_id = report["run_id"].as_str().unwrap();
+    let map = get("/api/v1/namespaces/shared/configmaps/map-1");
+    assert_eq!(map["data"]["text"], "$(POD_IP) xxx");
+    let own = get(&format!("/api/v1/namespaces/operator-{run_id}"));
+    assert_eq!(own["metadata"]["labels"]["team"], "a");
+    // The ConfigMaps exist now.
+    testbed.run("run", &[], 5);
+    let cleanup = [
+        "cleanup",
+        "--run",
+        run_id,
+        "--kubeconfig",
+        testbed.sim.kubeconfig(),
+    ];
+    testbed.kperf.run(&cleanup).assert_exit_code(0);
+    assert_eq!(existing(), before);
+}
+
+#[test]
 fn fails_without_a_controller() {
     let testbed = Testbed::new();
     let (_, report) = testbed.run("run", &["--set", "timeout=300ms"], 3);
@@ -361,6 +417,12 @@ setup: [{wait: 1s}]
             "metrics.url",
         ),
         ("wait: 1s", "file: none.yaml", 7, "setup[0].file"),
+        (
+            "wait: 1s",
+            "payload: 4000000, file: o.yaml",
+            7,
+            "setup[0].payload",
+        ),
     ] {
         kperf.write("o.yaml", &VALID.replace(correct, mistake));
         let text = kperf.run(&run).assert_exit_code(2).text();

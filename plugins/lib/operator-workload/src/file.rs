@@ -4,6 +4,7 @@ use std::fmt;
 
 use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
+use kperf_variables::MAX_PADDING_BYTES;
 use serde_json::Map;
 
 /// The plugin keeps a few hundred bytes per object.
@@ -21,7 +22,8 @@ pub struct OperatorFile {
     /// Variables for the manifests and for `update`. Override a value with `--set NAME=VALUE`.
     #[serde(default)]
     pub(crate) variables: Map<String, Value>,
-    /// Objects to create before the measurement, such as a CRD. They are deleted after the run.
+    /// Objects to create before the measurement, such as a CRD. They are deleted after the run. An existing CRD or
+    /// namespace is used unchanged, and is not deleted.
     #[serde(default)]
     pub(crate) setup: Vec<SetupEntry>,
     /// The manifest of the objects to measure. Its `metadata.name` must contain `$index`. Set either `manifest` or
@@ -78,6 +80,12 @@ pub(crate) struct SetupEntry {
     /// Number of copies. Use `$index` to give each copy its own name. Defaults to 1.
     #[schemars(range(min = 1, max = MAX_COUNT))]
     pub(crate) count: Option<u64>,
+    /// The length of `$payload`, in bytes. Defaults to 0.
+    #[schemars(range(max = MAX_PADDING_BYTES))]
+    pub(crate) payload: Option<usize>,
+    /// Objects per second. By default, and with 0, there is no rate limit.
+    #[schemars(range(min = 0))]
+    pub(crate) rate: Option<f64>,
     /// A pause before the next entry or the measurement, such as `5s`.
     pub(crate) wait: Option<String>,
 }

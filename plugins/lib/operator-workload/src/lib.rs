@@ -57,6 +57,7 @@ impl OperatorWorkload {
         let renderer = Renderer {
             variables: Variables::new(file.variables.clone(), &namespace, &context.run_id),
             seed: context.seed,
+            payload_bytes: 0,
         };
         let objects = Template::load_one(file.manifest.as_ref(), file.file.as_deref(), &renderer)?;
         let setup = Setup::new(&file.setup, &renderer)?;
@@ -146,7 +147,8 @@ impl OperatorWorkload {
 
     /// Creates the namespace and the `setup` objects.
     pub fn set_up(&self) -> Result<(), Failure> {
-        namespaces::create(&self.namespace, &[], "--namespace")?;
+        let labels = self.setup.namespace_labels(&self.namespace)?;
+        namespaces::create(&self.namespace, &labels, "--namespace")?;
         self.setup.apply(&self.objects, &self.namespace)
     }
 

@@ -10,6 +10,8 @@ use workload::manifest;
 pub(crate) struct Renderer {
     pub(crate) variables: Variables,
     pub(crate) seed: u64,
+    /// The length of `$payload`.
+    pub(crate) payload_bytes: usize,
 }
 
 #[derive(Clone, Debug)]
@@ -28,8 +30,8 @@ impl Template {
             key: key.to_owned(),
             source,
             renderer: Renderer {
-                variables: renderer.variables.clone(),
                 seed: derive_seed(renderer.seed, key),
+                ..renderer.clone()
             },
             default_namespace: None,
         };
@@ -103,7 +105,7 @@ impl Template {
     pub(crate) fn render(&self, index: u64) -> Result<Value, Failure> {
         let object = ObjectValues {
             index,
-            payload_bytes: 0,
+            payload_bytes: self.renderer.payload_bytes,
             seed: self.renderer.seed,
         };
         let rendered = self
