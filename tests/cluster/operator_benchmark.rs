@@ -19,15 +19,21 @@ const COUNT: u32 = 10;
 /// The mean time that the audit log does not cover: the way to the server, and the delivery of the watch event. It is
 /// below the 0.9 s that measuring from the first request instead of each object's own would add.
 const MAX_UNLOGGED_SECONDS: f64 = 0.5;
+/// The same for the fastest object. Overload delays some objects, but a constant error delays all of them.
+const MAX_UNLOGGED_SECONDS_OF_MIN: f64 = 0.15;
 
 fn timestamp(event: &Value, key: &str) -> SystemTime {
     humantime::parse_rfc3339(event[key].as_str().unwrap()).unwrap()
 }
 
-/// Returns the mean time from the request with this verb to the start, and to the end, of the first request whose
+/// Returns each object's time from the request with this verb to the start, and to the end, of the first request whose
 /// response satisfies `is_done`.
-fn audited_seconds(events: &[Value], verb: &str, is_done: impl Fn(&Value) -> bool) -> [f64; 2] {
-    let mut means = [0.0; 2];
+fn audited_seconds(
+    events: &[Value],
+    verb: &str,
+    is_done: impl Fn(&Value) -> bool,
+) -> [Vec<f64>; 2] {
+    let mut bounds = [Vec::new(), Vec::new()];
     for index in 0..COUNT {
         let name = format!("web-{index}");
         let mut events = events.iter().filter(|event| {
@@ -39,17 +45,25 @@ fn audited_seconds(events: &[Value], verb: &str, is_done: impl Fn(&Value) -> boo
             .find(|event| is_done(&event["responseObject"]))
             .unwrap();
         let start = timestamp(write, "requestReceivedTimestamp");
-        for (mean, key) in means
+        for (seconds, key) in bounds
             .iter_mut()
             .zip(["requestReceivedTimestamp", "stageTimestamp"])
         {
             let elapsed = timestamp(done, key)
                 .duration_since(start)
                 .unwrap_or_default();
-            *mean += elapsed.as_secs_f64() / f64::from(COUNT);
+            seconds.push(elapsed.as_secs_f64());
         }
     }
-    means
+    bounds
+}
+
+fn mean(values: &[f64]) -> f64 {
+    values.iter().sum::<f64>() / values.len() as f64
+}
+
+fn min(values: &[f64]) -> f64 {
+    values.iter().copied().fold(f64::INFINITY, f64::min)
 }
 
 #[test]
@@ -122,11 +136,28 @@ fn deployment_latencies_agree_with_the_audit_log() {
     ] {
         let times = &distribution(&report, name)["times"];
         assert_eq!(times["count"], COUNT, "{name}");
-        let measured = times["mean_ns"].as_f64().unwrap() / 1e9;
-        eprintln!("{name}: measured {measured:.4} s, audit log {earliest:.4} s to {latest:.4} s");
-        assert!(
-            (earliest..latest + MAX_UNLOGGED_SECONDS).contains(&measured),
-            "{name}"
-        );
+        for (key, earliest, latest, margin) in [
+            (
+                "mean_ns",
+                mean(&earliest),
+                mean(&latest),
+                MAX_UNLOGGED_SECONDS,
+            ),
+            (
+                "min_ns",
+                min(&earliest),
+                min(&latest),
+                MAX_UNLOGGED_SECONDS_OF_MIN,
+            ),
+        ] {
+            let measured = times[key].as_f64().unwrap() / 1e9;
+            eprintln!(
+                "{name} {key}: measured {measured:.4} s, audit log {earliest:.4} s to {latest:.4} s"
+            );
+            assert!(
+                (earliest..latest + margin).contains(&measured),
+                "{name} {key}"
+            );
+        }
     }
 }
