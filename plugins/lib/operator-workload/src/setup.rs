@@ -237,7 +237,7 @@ fn indices_to_create(
                 "{} {name} already exists; it is used unchanged, and is not deleted",
                 kind.kind
             );
-            findings::info("setup", &message);
+            findings::info("existing-object", &message);
         }
     }
     Ok(indices)
