@@ -6,6 +6,7 @@ use kperf_control_plane::Client;
 use kperf_tests::{
     Kperf, ProcessOutput, SimServer, kperf, repo_root,
     report_assertions::{assert_matches_schema, distribution, finding, metric},
+    service_proxy::ServiceProxy,
     widget_controller::{self as planted, Behaviour, WidgetController},
 };
 use serde_json::{Value, json};
@@ -321,6 +322,19 @@ fn scrapes_a_service_through_the_api_proxy_before_creating_objects() {
     let log = fs::read_to_string(testbed.kperf.path("audit.log")).unwrap();
     assert!(log.contains("/api/v1/namespaces/system/services/metrics:8080/proxy/metrics"));
     assert!(!log.contains("widget-0"));
+}
+
+#[test]
+fn reports_metrics_that_the_api_proxy_serves() {
+    let mut testbed = Testbed::new();
+    let controller = testbed.start_controller(Behaviour::GenerationInStatus);
+    let path = "/api/v1/namespaces/system/pods/manager:8080/proxy/stats";
+    let proxy = ServiceProxy::start(&testbed.sim.kubeconfig, path, controller.metrics_port());
+    testbed.sim.kubeconfig = testbed.kperf.write("proxy.kubeconfig", &proxy.kubeconfig());
+    testbed.file["metrics"] = json!({"pod": "system/manager:8080", "path": "/stats"});
+    let (_, report) = testbed.run("run", &[], 0);
+    let reconciles = metric(&report, "controller_reconciles", &[]);
+    assert_eq!(reconciles, Some(3.0 * COUNT as f64));
 }
 
 #[test]

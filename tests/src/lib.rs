@@ -18,6 +18,7 @@ pub mod process_memory;
 pub mod public_interface;
 pub mod report_assertions;
 pub mod runner_group_fixtures;
+pub mod service_proxy;
 pub mod tenant_isolation_checks;
 pub mod widget_controller;
 

@@ -83,8 +83,13 @@ impl WidgetController {
     }
 
     #[must_use]
+    pub fn metrics_port(&self) -> u16 {
+        self.metrics_server.port()
+    }
+
+    #[must_use]
     pub fn metrics_url(&self) -> String {
-        format!("http://127.0.0.1:{}/metrics", self.metrics_server.port())
+        format!("http://127.0.0.1:{}/metrics", self.metrics_port())
     }
 
     /// Returns the header lines of each scrape so far.
