@@ -7,7 +7,8 @@ use run_result::workflow::{self, Workflow};
 
 use super::own_traffic::OwnTraffic;
 use crate::{
-    terminal_summary::number_format::labels as format_labels, user_results::is_user_result,
+    expected_statuses, terminal_summary::number_format::labels as format_labels,
+    user_results::is_user_result,
 };
 
 /// The value of one metric in one run.
@@ -329,6 +330,11 @@ impl Collector {
         let Series { failed, sent, .. } = phase.overall;
         self.add_response_times(name, &phase.overall, lags, true);
         self.add_error_ratio(name, failed, sent, true);
+        // An expected rejection is a fast success, so a server that rejects more requests would look like an improvement.
+        if let Some(rejected) = expected_statuses::count(&phase.overall, |status| status >= 400) {
+            let name = format!("{name}: expected 4xx/5xx");
+            self.add_error_ratio(&name, rejected.min(sent), sent, true);
+        }
         // Retries within workflows raise the rate of requests, which is no improvement.
         let (rate_name, rate) = match phase.metric(workflow::ITERATION_RATE) {
             Some(rate) => (format!("{name}: iterations"), Some(rate)),

@@ -126,6 +126,30 @@ fn change_within_tolerance_is_not_a_regression() {
 }
 
 #[test]
+fn rise_of_expected_rejections_is_a_regression() {
+    let five = |seconds: f64, counter: &str| {
+        let mut reports = runs(5, 1, seconds, 0.002, &mut NormalRng(3));
+        for report in &mut reports {
+            report.phases[0].overall.counters = kperf_report::counts([(counter, 1000)]);
+        }
+        reports
+    };
+    let name = "a: expected 4xx/5xx";
+    let (served, rejected) = (five(0.020, "status_200"), five(0.001, "status_429"));
+    let comparison = compare(&served, &rejected, &[]);
+    assert!(comparison.has_regression());
+    assert_eq!(
+        verdict(&comparison, name, Measure::ErrorRatio),
+        Verdict::Regression
+    );
+    assert!(!compare(&rejected, &rejected, &[]).has_regression());
+
+    let without_expect = five(0.020, "retries");
+    let comparison = compare(&without_expect, &without_expect, &[]);
+    assert!(comparison.rows.iter().all(|row| row.name != name));
+}
+
+#[test]
 fn single_run_per_side_is_inconclusive() {
     let single_run = |seconds| [run(&[("a", seconds, seconds)])];
     let comparison = compare(&single_run(0.020), &single_run(0.100), &[]);
