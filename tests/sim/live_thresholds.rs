@@ -92,6 +92,22 @@ fn stalled_server_aborts_the_run_before_any_request_times_out() {
 }
 
 #[test]
+fn growing_backlog_aborts_the_run_by_its_response_time() {
+    let kperf = kperf!();
+    let threshold = "response p99 < 1s over 1s abort";
+    let profile = profile("rate: 5, duration: 15s", GET, &[threshold]);
+    let flags = [
+        "--client=1",
+        "--sim-faults=latency=500ms",
+        "--server-metrics=off",
+    ];
+    let _ = run(&kperf, &profile, &flags).assert_exit_code(3);
+    let report = kperf.json("r.json");
+    assert_eq!(thresholds(&report), [(threshold, false)]);
+    assert!(finding(&report, "threshold/aborted").is_some());
+}
+
+#[test]
 fn thresholds_select_requests_statuses_and_workflows_by_name() {
     let kperf = kperf!();
     let missing = "{name: absent, method: GET, path: /api/v1/nodes/absent, expect: [404]}";

@@ -222,7 +222,12 @@ fn workflow_thresholds_fail_when_most_iterations_did_not_finish() {
         .find(|metric| metric["name"] == "workflow_started")
         .unwrap()["value"] = 40.into();
     kperf.write("a.json", &report.to_string());
-    for threshold in ["workflow p50 < 1h", "workflow_error_ratio < 1%"] {
+    for threshold in [
+        "workflow p50 < 1h",
+        "workflow_error_ratio < 1%",
+        "workflow_failed == 0",
+        r#"workflow_failed{reason="x"} == 0"#,
+    ] {
         let output = kperf
             .run(&["merge", "a.json", "--threshold", threshold])
             .assert_exit_code(3);

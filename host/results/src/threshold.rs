@@ -253,6 +253,9 @@ impl ThresholdSpec {
                 )
             }
             (None, None) if self.is_preset => api_slos::NO_CALLS.to_owned(),
+            (None, None) if self.needs_api_calls() => {
+                self.missing_samples_reason(report).unwrap_or_default()
+            }
             (Some(_), _) if passed => self.missing_samples_reason(report).unwrap_or_default(),
             _ => String::new(),
         };

@@ -5,10 +5,11 @@
 
 use std::collections::BTreeMap;
 
-use kperf_report::{Distribution, Finding, Labels, Report};
+use kperf_engine::histogram::TimeHistogram;
+use kperf_report::{Distribution, Finding, Histogram, Labels, Report, Series};
 
 use super::{Operator, Options, Selector, Statistic, Subject, ThresholdSpec, Unit};
-use crate::series_aggregation::SeriesSum;
+use crate::{expected_statuses, histogram, series_aggregation::SeriesSum};
 
 pub const API_SLOS_PRESET: &str = "kubernetes-api-slos";
 /// Name of the distribution of response times for each [`ApiCall`].
@@ -54,6 +55,32 @@ impl ApiCall {
             ("scope", self.scope.as_str().to_owned()),
         ])
     }
+
+    /// The latencies of the calls that the server served. The others of the `total` calls are `missing`.
+    pub(super) fn distribution(&self, calls: Series, total: u64) -> Distribution {
+        let is_rejection = |status| status == 429 || status >= 500;
+        let times = match expected_statuses::count(&calls, is_rejection) {
+            None | Some(0) => calls.response_time,
+            Some(rejected) => without_fastest(&calls.response_time, rejected),
+        };
+        Distribution {
+            name: API_CALL_LATENCY.to_owned(),
+            labels: self.labels(),
+            missing: total.saturating_sub(times.count),
+            times,
+        }
+    }
+}
+
+/// A histogram does not show which samples are rejections. Removing the fastest samples never understates a percentile.
+fn without_fastest(times: &Histogram, mut excess: u64) -> Histogram {
+    let buckets = histogram::decode(times).unwrap_or_default();
+    let remaining = buckets.counts().map(|(bucket, count)| {
+        let removed = count.min(excess);
+        excess -= removed;
+        (bucket, count - removed)
+    });
+    histogram::histogram(&TimeHistogram::from_counts(remaining))
 }
 
 /// What the requests of a series are.
@@ -95,12 +122,8 @@ pub fn add_api_calls(report: &mut Report, kind_of: &dyn Fn(&str) -> SeriesKind) 
         .distributions
         .extend(calls.into_iter().map(|(call, sum)| {
             let sum = sum.finish();
-            Distribution {
-                name: API_CALL_LATENCY.to_owned(),
-                labels: call.labels(),
-                missing: sum.sent.saturating_sub(sum.response_time.count),
-                times: sum.response_time,
-            }
+            let sent = sum.sent;
+            call.distribution(sum, sent)
         }));
 }
 

@@ -7,12 +7,20 @@ use super::{Statistic, Subject, ThresholdSpec, workflows};
 use crate::workflow_results;
 
 impl ThresholdSpec {
+    /// Returns the reason why the threshold cannot pass, if it needs the outcomes of iterations that did not finish.
+    pub(super) fn unfinished_iterations_reason(&self, report: &Report) -> Option<String> {
+        match (&self.subject, self.statistic) {
+            (_, Statistic::Count | Statistic::Missing) => None,
+            (Subject::Named(selector), _) => {
+                workflows::unfinished_iterations_reason(selector, report)
+            }
+            (Subject::Latency(..) | Subject::Errors(_), _) => None,
+        }
+    }
+
     /// Returns the reason why the threshold cannot pass, if too many requests or objects have no latency sample.
     pub(super) fn missing_samples_reason(&self, report: &Report) -> Option<String> {
-        if let Subject::Named(selector) = &self.subject
-            && !matches!(self.statistic, Statistic::Count | Statistic::Missing)
-            && let Some(reason) = workflows::unfinished_iterations_reason(selector, report)
-        {
+        if let Some(reason) = self.unfinished_iterations_reason(report) {
             return Some(reason);
         }
         // A threshold on p99 ignores the slowest 1 %, so up to 1 % of the samples may be missing.
@@ -46,9 +54,14 @@ impl ThresholdSpec {
             Subject::Errors(_) => return None,
         };
         let (ratio, cause) = if failed > succeeded {
+            let cause = if self.needs_api_calls() {
+                "requests failed or were rejected"
+            } else {
+                "requests failed"
+            };
             (
                 failed as f64 / failed.saturating_add(succeeded) as f64,
-                "requests failed",
+                cause,
             )
         } else {
             let ratio = never_sent_ratio(report, &series);

@@ -143,7 +143,13 @@ impl Monitor {
                     worst.insert(expression.clone(), evaluation);
                 }
             }
-            for (result, note) in worst.into_values().map(Evaluation::into_result) {
+            for (mut result, note) in worst.into_values().map(Evaluation::into_result) {
+                // An iteration that never finished is in no window.
+                if result.passed
+                    && let Some(reason) = spec.unfinished_iterations_reason(report)
+                {
+                    (result.passed, result.reason) = (false, reason);
+                }
                 if results
                     .iter()
                     .all(|other| other.expression != result.expression)

@@ -519,3 +519,38 @@ fn omitted_counter_is_zero_only_if_the_run_counted_it() {
     // A misspelt label value must not pass.
     assert_eq!(measured(&counted, "server_rejected{reason=\"typo\"}"), None);
 }
+
+#[test]
+fn preset_has_no_samples_of_expected_rejections() {
+    let evaluate_calls = |counter: &str, count: u64| {
+        let mut report = Report::default();
+        let latencies = [[1_000_000; 99].as_slice(), &[2_000_000_000]].concat();
+        report.series.push(Series {
+            counters: counts([(counter, count)]),
+            ..series("get", &latencies, 0)
+        });
+        add_api_calls(&mut report, &|_| {
+            SeriesKind::ApiCall(ApiCall {
+                verb: "GET".to_owned(),
+                resource: "pods".to_owned(),
+                scope: Scope::Resource,
+            })
+        });
+        let preset = ThresholdSpec::parse_for_load(API_SLOS_PRESET).unwrap();
+        evaluate(&report, &[preset]).remove(0)
+    };
+    assert!(evaluate_calls("status_404", 100).passed);
+    let rejected = evaluate_calls("status_429", 100);
+    assert_eq!((rejected.passed, rejected.measured), (false, None));
+    assert!(
+        rejected
+            .reason
+            .contains("100 % of the requests failed or were rejected")
+    );
+    // The slow call is more than 1 % of the served calls.
+    let diluted = evaluate_calls("status_503", 40);
+    assert!(
+        !diluted.passed && diluted.measured > Some(1.9),
+        "{diluted:?}"
+    );
+}

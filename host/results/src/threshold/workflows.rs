@@ -38,17 +38,16 @@ pub(super) fn missing_iterations_reason(
     ))
 }
 
-/// Returns a reason if the selector matches the latency or the error ratio of a workflow, and most of its iterations were
+/// Returns a reason if the selector matches the latency or the failures of a workflow, and most of its iterations were
 /// still running when a load completed.
 pub(super) fn unfinished_iterations_reason(selector: &Selector, report: &Report) -> Option<String> {
-    let subjects = [workflow::LATENCY, workflow::ERROR_RATIO];
+    let subjects = [workflow::LATENCY, workflow::ERROR_RATIO, workflow::FAILED];
     if !subjects.iter().any(|name| selector.matches_name(name)) {
         return None;
     }
     let workflows = workflow_results::in_completed_phases(&report.phases);
     let unfinished = workflows.iter().find(|workflow| {
-        selector.has_labels(&labels([(NAME_LABEL, &workflow.name)]))
-            && workflow.unfinished() > workflow.finished()
+        selects(selector, workflow) && workflow.unfinished() > workflow.finished()
     })?;
     Some(format!(
         "{:.0} % of the iterations did not finish and are not included in the measured value",
@@ -58,11 +57,9 @@ pub(super) fn unfinished_iterations_reason(selector: &Selector, report: &Report)
 
 /// The number of failed iterations of each matching workflow. The report has one metric per reason that occurred.
 pub(super) fn failures(selector: &Selector, report: &Report) -> Vec<Measurement> {
-    let mut any_reason = selector.clone();
-    any_reason.labels.retain(|(key, _)| key != REASON_LABEL);
     let workflows = Workflow::from_metrics(&report.metrics).into_iter();
     workflows
-        .filter(|workflow| any_reason.has_labels(&labels([(NAME_LABEL, &workflow.name)])))
+        .filter(|workflow| selects(selector, workflow))
         .map(|workflow| {
             let failures = workflow.failures.iter().filter(|(reason, _)| {
                 selector.has_labels(&labels([
@@ -87,4 +84,11 @@ pub(super) fn error_ratios(selector: &Selector, report: &Report) -> Vec<Measurem
         ratio.value += never_started * (1.0 - ratio.value);
     }
     ratios
+}
+
+/// True if the selector's labels match the workflow, whichever reason for failures they select.
+fn selects(selector: &Selector, workflow: &Workflow) -> bool {
+    let mut any_reason = selector.clone();
+    any_reason.labels.retain(|(key, _)| key != REASON_LABEL);
+    any_reason.has_labels(&labels([(NAME_LABEL, &workflow.name)]))
 }

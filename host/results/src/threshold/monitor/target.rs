@@ -3,13 +3,13 @@
 use std::slice;
 
 use kperf_engine::phase_result::{Interval, Series, counter};
-use kperf_report::{self as report, Distribution, Metric, Phase, Report};
+use kperf_report::{self as report, Metric, Phase, Report};
 use run_result::workflow::ITERATION_RATE;
 
 use super::{in_flight::Flow, window::Slice};
 use crate::{
     report_builder,
-    threshold::{API_CALL_LATENCY, ApiCall, SeriesKind, ThresholdSpec},
+    threshold::{ApiCall, SeriesKind, ThresholdSpec},
     workflow_results,
 };
 
@@ -58,7 +58,7 @@ impl Target {
         }
     }
 
-    /// Returns the target's measurements in the interval, and the flow by which a stall is detected.
+    /// Returns the target's measurements in the interval, and the flow that shows its requests in flight.
     pub(super) fn measure(
         &self,
         spec: &ThresholdSpec,
@@ -84,7 +84,7 @@ impl Target {
             if is_selected {
                 sum.merge(series);
             }
-            // A workflow may think for longer than a window, so only its requests show that the server has stalled.
+            // A workflow may think for longer than a window, so only its requests show whether it is idle.
             let is_step = matches!(self, Self::Workflow(name) if !spec.is_latency() && is_step_of(series, name));
             if (is_selected || is_step) && **kind != (SeriesKind::Watch { is_held: true }) {
                 count(series);
@@ -142,14 +142,14 @@ impl Target {
                 report.distributions = workflow_results::distributions(workflows);
             }
             Self::ApiCall(call) => {
-                let times = series().response_time;
-                report.distributions.push(Distribution {
-                    name: API_CALL_LATENCY.to_owned(),
-                    labels: call.labels(),
-                    missing: finished(&window.series).saturating_sub(times.count),
-                    times,
-                });
+                let calls = call.distribution(series(), finished(&window.series));
+                report.distributions.push(calls);
             }
+        }
+        // If every client was busy during the whole window, the dropped arrivals are compared with the finished requests.
+        if workflow_results::iterations(&phase) == 0 {
+            let follow_ups = phase.counter(counter::FOLLOW_UP_STEPS);
+            phase.overall.sent = follow_ups.saturating_add(finished(&window.series).max(1));
         }
         report.phases.push(phase);
         report

@@ -192,15 +192,10 @@ fn whole_run_aborts_only_on_a_significant_failure() {
 #[test]
 fn stalled_window_fails() {
     let load = [healthy(10), stall("get", 20)];
-    let errors = result("errors ratio < 1% over 5s", &load);
-    assert_eq!((errors.passed, errors.measured), (false, Some(1.0)));
+    let latency = result("response max < 1s over 5s", &load);
     assert!(
-        errors.reason.contains("10 requests still waiting"),
-        "{errors:?}"
-    );
-    assert_eq!(
-        aborted_after("errors ratio < 1% over 5s abort", &load),
-        Some(16)
+        latency.reason.contains("10 requests still waiting"),
+        "{latency:?}"
     );
     assert_eq!(
         aborted_after("response p99 < 1500ms over 5s abort", &load),
@@ -211,6 +206,73 @@ fn stalled_window_fails() {
         Some(13)
     );
     assert!(result("response p99 < 30s over 5s", &load).passed);
+}
+
+#[test]
+fn slow_requests_are_errors_only_when_they_fail() {
+    let load = |succeeded, failed| {
+        let responses = Series {
+            sent: 0,
+            ..series("get", succeeded, failed, 4000)
+        };
+        [stall("get", 4), vec![interval(vec![responses])]]
+    };
+    for expression in [
+        "errors ratio < 1% over 1s abort",
+        "errors count == 0 over 1s abort",
+    ] {
+        let (report, aborted) = run(expression, &load(10, 0));
+        assert_eq!((report.thresholds[0].measured, aborted), (Some(0.0), None));
+        assert_eq!(aborted_after(expression, &load(0, 10)), Some(5));
+    }
+}
+
+#[test]
+fn backlog_counts_as_latency_until_it_is_dropped() {
+    // One client serves 2 of 10 arrivals per second.
+    let second = |second: u64| {
+        let mut interval = interval(vec![series("get", 2, 0, 800 * second)]);
+        interval.counters.insert(counter::SCHEDULED, 10);
+        interval
+    };
+    let mut load: Vec<Interval> = (1..=8).map(second).collect();
+    load[7].counters.insert(counter::DROPPED, 64);
+    let load = [load];
+    assert_eq!(
+        aborted_after("response p99 < 2s over 2s abort", &load),
+        Some(3)
+    );
+    assert_eq!(
+        aborted_after("errors ratio < 1% over 2s abort", &load),
+        Some(8)
+    );
+}
+
+#[test]
+fn dropped_arrivals_count_in_a_window_without_requests() {
+    let mut load = [healthy(3), stall("get", 4)];
+    load[1][3].counters.insert(counter::DROPPED, 99);
+    assert_eq!(
+        result("errors count == 0 over 1s", &load).measured,
+        Some(99.0)
+    );
+    assert!(!result("errors ratio < 1% over 1s", &load).passed);
+}
+
+#[test]
+fn window_of_expected_rejections_does_not_pass_the_preset() {
+    let mut rejected = seconds(1, 100, 0, 1);
+    rejected[0].series[0]
+        .counters
+        .insert(counter::status(429), 100);
+    let preset = result(
+        "kubernetes-api-slos over 1s",
+        &[healthy(3), rejected, healthy(3)],
+    );
+    assert!(
+        !preset.passed && preset.reason.contains("rejected"),
+        "{preset:?}"
+    );
 }
 
 #[test]
@@ -316,6 +378,33 @@ fn workflows_have_windows() {
         Some(20.0)
     );
     assert!(!result("workflow p99 < 100ms over 5s", &load).passed);
+}
+
+#[test]
+fn windows_do_not_pass_if_most_iterations_did_not_finish() {
+    let workflows = vec![Series {
+        sent: 10,
+        ..Series::empty("rmw")
+    }];
+    let mut report = Report::default();
+    report.phases.push(kperf_report::Phase {
+        ended: EndState::Completed.to_string(),
+        metrics: crate::workflow_results::metrics(&workflows),
+        ..kperf_report::Phase::default()
+    });
+    let started = Interval {
+        workflows,
+        ..interval(vec![series("rmw/read", 10, 0, 10)])
+    };
+    let spec = ThresholdSpec::parse_for_load("workflow_failed == 0 over 1s").unwrap();
+    let mut monitor = Monitor::new(&[spec], SECOND);
+    monitor.observe(&started, &kind_of, true);
+    monitor.finish(&mut report);
+    let result = &report.thresholds[0];
+    assert!(
+        !result.passed && result.reason.contains("did not finish"),
+        "{result:?}"
+    );
 }
 
 #[test]

@@ -8,7 +8,7 @@ use kperf_engine::{
 };
 use kperf_report::Threshold;
 use kperf_text::Amount;
-use run_result::{GENERATOR_SATURATED, ThresholdStatus, workflow};
+use run_result::{GENERATOR_SATURATED, ThresholdStatus};
 
 use super::{
     in_flight::{Flow, InFlight},
@@ -17,9 +17,6 @@ use super::{
     window::{Rounding, Slice, Window},
 };
 use crate::{terminal_summary::number_format, threshold::ThresholdSpec};
-
-/// The error of requests that were in flight during a whole window in which no response arrived.
-const STALLED: &str = "connection/no response";
 
 /// The result of a threshold in one window.
 #[derive(Clone, Debug)]
@@ -222,12 +219,20 @@ impl Tracker {
         let stalled = self.add_stalled_requests(&mut sum);
         // A request may fail many windows after it was sent, so ratios refer to the finished requests.
         if self.spec.is_error_ratio() || self.spec.is_on_errors() {
-            sum.series.sent = finished(&sum.series);
+            let has_drops = sum
+                .counters
+                .get(counter::DROPPED)
+                .is_some_and(|count| *count > 0);
+            sum.series.sent = match finished(&sum.series) {
+                // Dropped arrivals are derived from the sent requests, and count even if no request finished.
+                0 if has_drops => sum.series.sent.max(1),
+                finished => finished,
+            };
         }
         let report = self.target.report(&sum);
         let mut threshold = self.spec.evaluate(&report);
         match threshold.measured {
-            None if self.spec.is_latency() && sum.series.failed > 0 => {}
+            None if self.spec.is_latency() && finished(&sum.series) > 0 => {}
             None => return None,
             Some(value) if self.spec.is_explained_by_pause(value, &sum, &report) => {
                 GENERATOR_SATURATED.clone_into(&mut threshold.reason);
@@ -259,39 +264,23 @@ impl Tracker {
             || scheduled && self.target == Target::AllRequests)
     }
 
-    /// Counts requests without a response against the threshold, and returns their number. For a latency, these are the
-    /// requests that already exceed the limit. For errors, these are all requests in flight if the window has no response.
+    /// Adds the requests in flight that already exceed a latency limit, and returns their number. They are no errors,
+    /// because they may still succeed.
     fn add_stalled_requests(&self, window: &mut Slice) -> u64 {
         let spec = &self.spec;
-        if !spec.is_upper_bound() {
+        if !(spec.is_latency() && spec.is_upper_bound()) {
             return 0;
         }
-        let mut ages = self.in_flight.ages(window.end);
-        let series = &mut window.series;
-        if spec.is_latency() {
-            let overdue: TimeHistogram = ages
-                .filter(|(age, _)| age.as_secs_f64() > spec.limit)
-                .flat_map(|(age, count)| {
-                    let age_ns = u64::try_from(age.as_nanos()).unwrap_or(u64::MAX);
-                    iter::repeat_n(age_ns, usize::try_from(count).unwrap_or(0))
-                })
-                .collect();
-            series.response_time.add(&overdue);
-            series.service_time.add(&overdue);
-            return overdue.len();
-        }
-        let counts_failures =
-            spec.is_on_errors() || spec.is_error_ratio() || spec.is_on(workflow::FAILED);
-        let min_age = spec
-            .options
-            .window
-            .map(|length| length.saturating_sub(self.tolerance));
-        if !counts_failures || !min_age.is_some_and(|min_age| ages.any(|(age, _)| age >= min_age)) {
-            return 0;
-        }
-        let stalled = self.in_flight.count();
-        series.failed = series.failed.saturating_add(stalled);
-        series.errors.insert(STALLED.to_owned(), stalled);
-        stalled
+        let ages = self.in_flight.ages(window.end);
+        let overdue: TimeHistogram = ages
+            .filter(|(age, _)| age.as_secs_f64() > spec.limit)
+            .flat_map(|(age, count)| {
+                let age_ns = u64::try_from(age.as_nanos()).unwrap_or(u64::MAX);
+                iter::repeat_n(age_ns, usize::try_from(count).unwrap_or(0))
+            })
+            .collect();
+        window.series.response_time.add(&overdue);
+        window.series.service_time.add(&overdue);
+        overdue.len()
     }
 }
