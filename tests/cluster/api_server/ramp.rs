@@ -26,9 +26,6 @@ specs:
 ";
 const PLAN: [usize; 4] = [125, 175, 225, 200];
 const TOLERANCE: f64 = 0.02;
-const MAX_RUNS: usize = 4;
-/// A request that is delayed by less than this cannot move a second's count out of the tolerance.
-const HARMLESS_DELAY_US: i64 = 10_000;
 
 /// Returns the times at which the server received the load's requests, in microseconds, in ascending order.
 fn received_us(log: &str) -> Vec<i64> {
@@ -47,6 +44,21 @@ fn received_us(log: &str) -> Vec<i64> {
     times
 }
 
+/// Returns the number of requests that were due before `instant_us`, and had no response by then. The server may have
+/// received these requests after that instant.
+fn delayed_across(raw: &Value, instant_us: i64) -> usize {
+    let column = |name: &str| {
+        let values = raw[name].as_array().unwrap().iter();
+        values.map(|value| value.as_i64().unwrap())
+    };
+    column("intended_unix_us")
+        .zip(column("response_ns"))
+        .filter(|(due_us, response_ns)| {
+            *due_us < instant_us && due_us + response_ns / 1000 >= instant_us
+        })
+        .count()
+}
+
 #[test]
 fn audit_log_has_the_planned_count_in_each_second_of_a_ramp() {
     let kperf = kperf!();
@@ -63,51 +75,46 @@ fn audit_log_has_the_planned_count_in_each_second_of_a_ramp() {
         "run",
         "ramp.yaml",
         "--user-agent=ramp",
+        "--raw-data",
         "--output=json=r.json",
         "--kubeconfig",
         path_str(&kubeconfig),
     ];
-    // A busy machine delays the load generator or the server. Such a run is repeated.
-    for _ in 0..MAX_RUNS {
-        kperf.run(&arguments).assert_exit_code(0);
-        let report = kperf.json("r.json");
-        let start_us = report["phases"][0]["start_unix_us"].as_i64().unwrap();
-        let mut times = received_us(&fs::read_to_string(&log).unwrap());
-        times.retain(|time| *time >= start_us);
-        assert_eq!(
-            counter(&report, "intended"),
-            PLAN.iter().sum::<usize>() as u64
-        );
-        assert_eq!(
-            times.len() as u64 + counter(&report, "dropped"),
-            counter(&report, "intended")
-        );
-        let until =
-            |second: i64| times.partition_point(|time| *time < start_us + second * 1_000_000);
+    kperf.run(&arguments).assert_exit_code(0);
+    let report = kperf.json("r.json");
+    let phase = &report["phases"][0];
+    let start_us = phase["start_unix_us"].as_i64().unwrap();
+    let mut times = received_us(&fs::read_to_string(&log).unwrap());
+    times.retain(|time| *time >= start_us);
+    let planned_by = |second: usize| PLAN[..second].iter().sum::<usize>();
+    let total = planned_by(PLAN.len());
+    assert_eq!(counter(&report, "intended"), total as u64);
+    assert_eq!(
+        times.len() as u64 + counter(&report, "dropped"),
+        total as u64
+    );
+
+    let instant_us = |second: usize| start_us + second as i64 * 1_000_000;
+    let received_by = |second| times.partition_point(|time| *time < instant_us(second));
+    // Dropped requests have no raw data. They are the last requests of the plan.
+    let delayed = |second| {
+        delayed_across(&phase["raw"], instant_us(second))
+            + planned_by(second).saturating_sub(times.len())
+    };
+    for (second, planned) in PLAN.into_iter().enumerate() {
         // A busy machine can delay requests, but never bring them forward.
-        for second in 1..=PLAN.len() {
-            assert!(
-                until(second as i64) <= PLAN[..second].iter().sum(),
-                "too many requests by second {second}"
-            );
-        }
-        let counts = [0, 1, 2, 3].map(|second| until(second + 1) - until(second));
-        let is_near = |(count, planned): (&usize, usize)| {
-            count.abs_diff(planned) as f64 <= planned as f64 * TOLERANCE
-        };
-        eprintln!("requests per second: {counts:?}, planned: {PLAN:?}");
-        if counts.iter().zip(PLAN).all(is_near) && counter(&report, "dropped") == 0 {
-            return;
-        }
-        // The response time covers all delays between the scheduled send and the server's timestamp.
-        let max_delay_us = report["overall"]["response_time"]["max_ns"]
-            .as_i64()
-            .unwrap()
-            / 1000;
         assert!(
-            max_delay_us > HARMLESS_DELAY_US,
-            "an undisturbed run missed the plan: {counts:?}"
+            received_by(second + 1) <= planned_by(second + 1),
+            "too many requests by the end of second {second}"
+        );
+        let count = received_by(second + 1) - received_by(second);
+        let (delayed_in, delayed_out) = (delayed(second), delayed(second + 1));
+        let tolerance = (planned as f64 * TOLERANCE) as usize;
+        let allowed =
+            planned.saturating_sub(tolerance + delayed_out)..=planned + tolerance + delayed_in;
+        assert!(
+            allowed.contains(&count),
+            "second {second} has {count} requests; planned: {planned}, allowed: {allowed:?}"
         );
     }
-    eprintln!("the counts per second were not checked: the machine delayed all {MAX_RUNS} runs");
 }

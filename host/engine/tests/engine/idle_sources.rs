@@ -13,6 +13,8 @@ use kperf_engine::request::{Batch, Outcomes, Source, SourceError, SourceFactory,
 use crate::{closed_loop, misbehaving_server::Options, run_with, template};
 
 const IDLE_TIME: Duration = Duration::from_secs(1);
+/// Polling starts up to 200 ms before an arrival if a call was slow, which a busy machine can cause.
+const EARLY_PERIOD: Duration = Duration::from_millis(700);
 
 #[derive(Clone, Copy, PartialEq)]
 enum Behaviour {
@@ -29,6 +31,7 @@ struct IdleSource {
     behaviour: Behaviour,
     ready_at: Option<Instant>,
     time_ns: Option<u64>,
+    count_until: Instant,
     empty_polls: Arc<AtomicU32>,
 }
 
@@ -38,8 +41,9 @@ impl Source for IdleSource {
     }
     fn next(&mut self, _: u32) -> Result<Batch, SourceError> {
         let is_ready = self.ready_at.take_if(|at| *at <= Instant::now()).is_some();
-        self.empty_polls
-            .fetch_add(u32::from(!is_ready), Ordering::Relaxed);
+        if !is_ready && Instant::now() < self.count_until {
+            self.empty_polls.fetch_add(1, Ordering::Relaxed);
+        }
         Ok(Batch {
             count: u32::from(is_ready),
             ..Batch::default()
@@ -61,8 +65,8 @@ impl Source for IdleSource {
     }
 }
 
-/// Sends `total` requests. Returns the number of polls that found no request.
-fn count_empty_polls(behaviour: Behaviour, total: u64) -> u32 {
+/// Sends `total` requests. Returns the number of polls in the [`EARLY_PERIOD`] that found no request.
+fn count_early_polls(behaviour: Behaviour, total: u64) -> u32 {
     let empty_polls = Arc::new(AtomicU32::new(0));
     let shared = Arc::clone(&empty_polls);
     let source: SourceFactory = Arc::new(move |_| {
@@ -75,6 +79,7 @@ fn count_empty_polls(behaviour: Behaviour, total: u64) -> u32 {
             behaviour,
             ready_at: Some(Instant::now() + delay),
             time_ns: Some(IDLE_TIME.as_nanos() as u64),
+            count_until: Instant::now() + EARLY_PERIOD,
             empty_polls: Arc::clone(&shared),
         }) as Box<dyn Source>)
     });
@@ -85,9 +90,9 @@ fn count_empty_polls(behaviour: Behaviour, total: u64) -> u32 {
 
 #[test]
 fn source_that_reads_a_clock_is_polled_with_backoff() {
-    // One poll per millisecond would be 1000 polls.
-    let polls = count_empty_polls(Behaviour::ReadsClock, 1);
-    assert!((1..80).contains(&polls), "{polls}");
+    // One poll per millisecond would be 700 polls.
+    let polls = count_early_polls(Behaviour::ReadsClock, 1);
+    assert!(polls < 70, "{polls}");
 }
 
 #[test]
@@ -96,8 +101,8 @@ fn source_with_a_schedule_is_not_polled_until_its_next_arrival() {
         (Behaviour::ReadsClockWithSchedule, 1),
         (Behaviour::AwaitsOutcome, 2),
     ] {
-        // Polling starts up to 200 ms before the arrival if a call was slow, which a busy machine can cause.
-        let polls = count_empty_polls(behaviour, total);
-        assert!(polls < 250, "{polls}");
+        // Backoff alone would poll about 50 times.
+        let polls = count_early_polls(behaviour, total);
+        assert!(polls <= 5, "{polls}");
     }
 }
