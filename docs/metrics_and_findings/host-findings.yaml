@@ -300,6 +300,10 @@
       severity: [info]
       meaning: "Objects were kept because of `--keep`."
       fix: "Run `cleanup --run ID` when you no longer need them."
+    - code: cleanup/remaining
+      severity: [info]
+      meaning: "The load created objects outside a namespace of the run, and the run does not delete them."
+      fix: "Run `cleanup --run ID` when you no longer need them."
     - code: cleanup/note
       severity: [info]
       meaning: "The cleanup has a note."

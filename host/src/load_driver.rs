@@ -3,6 +3,7 @@
 pub mod dry_run_preview;
 pub mod generator_request_source;
 pub mod kind_discovery;
+pub mod object_hints;
 pub mod phases;
 pub mod preflight;
 pub mod prepare_phases;

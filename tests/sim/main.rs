@@ -40,6 +40,7 @@ mod kube_burner;
 mod large_inputs;
 mod live_thresholds;
 mod load_interruptions;
+mod load_safety;
 mod load_setup;
 mod load_termination;
 mod many_request_types;

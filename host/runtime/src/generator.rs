@@ -77,6 +77,8 @@ enum State {
 struct OpenSource {
     source: ResourceAny,
     templates: Vec<Template>,
+    /// The hints of each template.
+    hints: Vec<Vec<Label>>,
     last_arrival_ns: Option<u64>,
 }
 
@@ -240,6 +242,12 @@ impl Instance {
         limit_cpu_time(store, limits.next_timeout);
         let opened =
             identity.map_call_result(Phase::Open, opened, store.data(), limits.open_timeout)?;
+        let hints = Vec::from_iter(
+            opened
+                .templates
+                .iter()
+                .map(|template| template.hints.clone()),
+        );
         let templates = template_validation::validate_all(opened.templates, limits)
             .map_err(|reason| identity.error(Phase::Open, "malformed-template", reason))?;
         let has_steps = templates.iter().any(|template| template.workflow.is_some());
@@ -251,6 +259,7 @@ impl Instance {
         Ok(OpenSource {
             source: opened.requests,
             templates,
+            hints,
             last_arrival_ns: None,
         })
     }
@@ -365,6 +374,21 @@ impl Generator {
             State::Open(_, opened) => &mut opened.templates,
             State::Failed(_) => &mut [],
         }
+    }
+
+    /// Returns the templates that have the hint `key`, with its value. The value is untrusted text.
+    #[must_use]
+    pub fn templates_with_hint(&self, key: &str) -> Vec<(&Template, &str)> {
+        let State::Open(_, opened) = &self.state else {
+            return Vec::new();
+        };
+        let templates = opened.templates.iter().zip(&opened.hints);
+        templates
+            .filter_map(|(template, hints)| {
+                let hint = hints.iter().find(|hint| hint.key == key)?;
+                Some((template, hint.value.as_str()))
+            })
+            .collect()
     }
 
     /// The templates never change while requests are sent. Empty after a call has failed.

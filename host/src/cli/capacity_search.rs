@@ -33,7 +33,7 @@ use crate::{
         profile::{self, Profile},
         units::{parse_percent, parse_rate},
     },
-    load_driver::{kind_discovery, phases::PreparedPhase, setup::Setup},
+    load_driver::{kind_discovery, object_hints, phases::PreparedPhase, setup::Setup},
     output::live_progress::LiveView,
     plugins::{Plugins, file_access::FileAccess, suggest_only},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
@@ -453,6 +453,7 @@ impl SearchArgs {
         // Validate the profile here, because errors from the plugin cannot include line numbers.
         let (_, phases) = prepared_run::check_profile(&profile, plugins)?;
         self.check_thresholds(&profile, &phases)?;
+        object_hints::warn_about_repetition(&phases, true);
         let setup = Setup::from_profile(&profile)?;
         if !self.dry_run {
             let target = self.target.choice().or_exit(Exit::Usage)?;

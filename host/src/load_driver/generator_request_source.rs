@@ -37,6 +37,7 @@ pub struct WeightedGenerator {
     pub is_from_file: bool,
     /// Whether the generator impersonates other users.
     pub impersonates: bool,
+    pub object_hints: super::object_hints::ObjectHints,
     /// The user to impersonate in all requests.
     pub user: Option<HeaderValue>,
     /// Replaces the name that the generator gives its series.

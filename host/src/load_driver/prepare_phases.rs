@@ -5,7 +5,7 @@ use std::sync::Arc;
 use anyhow::{Context as _, anyhow};
 use http::HeaderValue;
 use kperf_engine::request::ExpectedStatuses;
-use kperf_runtime::{DataFiles, OpenContext, SharedInstances, World};
+use kperf_runtime::{DataFiles, Generator, OpenContext, SharedInstances, World};
 use tracing::subscriber::NoSubscriber;
 
 use crate::{
@@ -16,6 +16,7 @@ use crate::{
     load_driver::{
         generator_request_source::WeightedGenerator,
         kind_discovery::{EntryDiscovery, KindCache},
+        object_hints::{self, ObjectHints},
         phases::PreparedPhase,
     },
     plugins::{Plugins, file_access::FileAccess, lockfile::Lock, suggest_only},
@@ -95,6 +96,7 @@ pub fn prepare_phases(
             generators,
         });
     }
+    object_hints::warn_about_repetition(&phases, false);
     Ok(phases)
 }
 
@@ -160,6 +162,7 @@ fn load_generator(
         location,
         is_from_file: profile.is_from_file(),
         impersonates: false,
+        object_hints: ObjectHints::default(),
         user: None,
         name: entry.name.clone(),
         expect,
@@ -168,7 +171,9 @@ fn load_generator(
         runner: None,
         scope: profile.scope.clone(),
     };
-    generator.impersonates = open_once(profile, entry, &generator, instances)?;
+    let opened = open_once(profile, entry, &generator, instances)?;
+    generator.impersonates = opened.impersonates();
+    generator.object_hints = ObjectHints::new(&opened);
     Ok(generator)
 }
 
@@ -199,13 +204,12 @@ fn to_json_pointer(key: &str) -> String {
 }
 
 /// Opens a generator once, so that configuration errors are reported with their lines before any connection is made.
-/// Returns whether the generator impersonates other users.
 fn open_once(
     profile: &Profile,
     entry: &profile::RequestSpec,
     loaded: &WeightedGenerator,
     instances: &mut SharedInstances,
-) -> Result<bool, ExitError> {
+) -> Result<Generator, ExitError> {
     let context = OpenContext {
         shards: 1,
         // Only this call has the label, so that a generator can print its warnings once, before the run.
@@ -214,7 +218,7 @@ fn open_once(
         ..OpenContext::default()
     };
     let error = match loaded.open(context, instances) {
-        Ok(generator) => return Ok(generator.impersonates()),
+        Ok(generator) => return Ok(generator),
         Err(error) => error,
     };
     let details = error.details();

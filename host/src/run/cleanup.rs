@@ -56,7 +56,7 @@ pub fn delete_objects(
     }
     let run = session.run();
     let mut flags = vec![kperf_text::flag("--run", run)];
-    let namespace = objects.existing_namespace();
+    let namespace = objects.only_namespace();
     flags.extend(namespace.map(|namespace| kperf_text::flag("--namespace", namespace)));
     let cleanup_command = format!("`kperf-host cleanup {}`", flags.join(" "));
     if options.keep {

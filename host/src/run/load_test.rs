@@ -21,6 +21,7 @@ use crate::{
     load_driver::{
         dry_run_preview::countdown,
         kind_discovery::{self, UnknownKind},
+        object_hints,
         phases::{PhaseListener, PhaseRunner, PreparedPhase},
         preflight, required_grants,
     },
@@ -152,6 +153,12 @@ pub fn run_load_with(
         timed_out_after,
     );
     thresholds.add_to_report(&mut report);
+    // The objects in a simulator of the run end with it.
+    if !run.target.in_process_server() && !run.job.access.targets_simulator {
+        report
+            .findings
+            .extend(object_hints::remaining_objects_finding(phases));
+    }
     // A runner only measures for the thresholds of its group.
     run.job.thresholds.retain(|_| common_start.is_none());
     let inputs = applied.finish(&run, &mut report, &live);

@@ -124,7 +124,15 @@ pub fn prepare(
         .map(ToString::to_string)
         .collect();
     let thresholds = prepared_run::parse_thresholds(&file.profile)?;
-    file.profile.scope.run.get_or_insert_with(run_id::generate);
+    let seed = options.seed.unwrap_or_else(run_id::random_seed);
+    let run: RunId = run_id::new(SystemTime::now(), seed)
+        .parse()
+        .or_exit(Exit::Failure)?;
+    // The objects of the load have the ID of the report: that of the benchmark, if any, or else that of the group.
+    file.profile
+        .scope
+        .run
+        .get_or_insert_with(|| run.to_string());
     let setup = Setup::from_profile(&file.profile)?;
     // Check the cheap settings first: opening thousands of generators takes long.
     let mut profile = file.profile.clone();
@@ -157,10 +165,6 @@ pub fn prepare(
     }
     let grants = service_account_grants(&file, &options, &phases, &mut warnings)?;
 
-    let seed = options.seed.unwrap_or_else(run_id::random_seed);
-    let run: RunId = run_id::new(SystemTime::now(), seed)
-        .parse()
-        .or_exit(Exit::Failure)?;
     let count = options.count.unwrap_or(file.count);
     let mut plan = Plan::new(&name, run.as_str(), count, seed);
     plan.description.clone_from(&file.profile.description);

@@ -68,6 +68,13 @@ impl RunObjects {
         self.existing_namespace.as_deref()
     }
 
+    /// Returns the existing namespace if every recorded object is in it.
+    pub fn only_namespace(&self) -> Option<&str> {
+        let mut namespaces = self.kinds.iter().flat_map(|(_, namespaces)| namespaces);
+        self.existing_namespace()
+            .filter(|existing| namespaces.all(|namespace| namespace == existing))
+    }
+
     pub(crate) fn may_lose_label(&self) -> bool {
         self.may_lose_label
     }

@@ -149,6 +149,7 @@ fn generator_grants(plugin: &Arc<Plugin>, is_builtin: bool) -> Option<Vec<Grant>
         is_from_file: false,
         // No requests are sent.
         impersonates: false,
+        object_hints: Default::default(),
         user: None,
         name: None,
         expect: None,

@@ -15,7 +15,7 @@ use super::{
 };
 use crate::{
     cli::{cluster_connection::ClusterConnection, node_affinity_flags, plugin_config::parse_each},
-    input::profile::GroupFile,
+    input::profile::{GroupFile, REQUEST_PLUGIN},
     load_driver::{dry_run_preview::countdown, required_grants},
     output::live_progress::LiveView,
     plugins::{Plugins, file_access::FileAccess},
@@ -135,6 +135,9 @@ fn prepare_groups(
         };
         let thresholds = prepared_run::parse_thresholds(&file.profile)?;
         let group = prepare(file, &uri.default_name(), options, plugins)?;
+        if matches!(uri, SpecUri::ConfigMap { .. }) {
+            check_untrusted_load(&group).or_exit(Exit::Usage)?;
+        }
         if !thresholds.is_empty() {
             PlannedLoad::from_runners(group.phases())
                 .check_thresholds(&thresholds)
@@ -328,6 +331,20 @@ fn check_untrusted_file(file: &GroupFile, args: &RunArgs) -> anyhow::Result<()> 
         "the runner group file in the ConfigMap requests {unconfirmed}; to allow this, add {}",
         flags.join(" ")
     )
+}
+
+/// Rejects the `request` generator in a group file from a ConfigMap: it is built in, so it needs no grants, and it can
+/// send any request. Checks the loaded plugins, because a file can name a plugin in several ways.
+fn check_untrusted_load(group: &Group) -> anyhow::Result<()> {
+    let mut entries = group.phases().iter().flat_map(|phase| &phase.generators);
+    match entries.find(|entry| entry.is_builtin && entry.plugin.info().name == REQUEST_PLUGIN) {
+        None => Ok(()),
+        Some(entry) => bail!(
+            "{}: the runner group file in the ConfigMap uses `request` or `steps`, which can send any request with your \
+             permissions; to allow this, save the file locally and pass its path to --runnergroup",
+            entry.location
+        ),
+    }
 }
 
 fn wait_timeout(args: &RunArgs) -> Option<Duration> {

@@ -20,6 +20,7 @@
 
 mod config;
 mod dry_run_preview;
+mod load_kinds;
 mod load_result;
 mod load_variables;
 mod objects_config;

@@ -6,6 +6,7 @@ use kperf_sdk::benchmark::prelude::*;
 
 use crate::{
     config::{DisruptionKind, Incident},
+    load_kinds,
     objects_config::Objects,
     provision_objects, slow_webhooks, timeline,
 };
@@ -129,17 +130,35 @@ fn find_unknown_kind(incident: &Incident) -> Option<(String, String)> {
         .any(|disruption| matches!(disruption.kind, DisruptionKind::Command(_)));
     // A command may install a CRD.
     let entries: Vec<_> = before.chain(during.filter(|_| !has_command)).collect();
-    for (key, objects) in &entries {
+    let mut manifests: Vec<_> = entries
+        .iter()
+        .map(|(key, objects)| (format!("{key}.manifest"), objects.manifest.clone()))
+        .collect();
+    for (index, quiet) in incident.quiet.iter().enumerate() {
+        let key = format!("quiet[{index}]");
+        manifests.extend(load_kinds::manifests(
+            &key,
+            &quiet.spec,
+            &incident.namespace,
+        ));
+    }
+    for (index, disruption) in incident.disruptions.iter().enumerate() {
+        if !has_command && let DisruptionKind::Load(spec) = &disruption.kind {
+            let key = format!("happens[{index}]");
+            manifests.extend(load_kinds::manifests(&key, spec, &incident.namespace));
+        }
+    }
+    for (key, manifest) in manifests {
         let is_defined = entries.iter().any(|(_, definition)| {
             definition.manifest["kind"] == "CustomResourceDefinition"
                 && (definition.count(0) > 1
-                    || definition.manifest["spec"]["names"]["kind"] == objects.manifest["kind"])
+                    || definition.manifest["spec"]["names"]["kind"] == manifest["kind"])
         });
         if !is_defined
-            && let Err(failure) = provision_objects::probe_kind(&objects.manifest)
+            && let Err(failure) = provision_objects::probe_kind(&manifest)
             && failure.code == "no-such-kind"
         {
-            return Some((format!("{key}.manifest"), failure.message));
+            return Some((key, failure.message));
         }
     }
     None

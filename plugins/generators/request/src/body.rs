@@ -15,8 +15,6 @@ use crate::{
 /// Above the API server's limit of 3 MiB, so that its rejection can be tested, and below the size limit of a batch.
 const MAX_BODY_BYTES: usize = 8 << 20;
 const TOO_LARGE: &str = "the body exceeds the limit of 8 MiB";
-/// `kperf-host cleanup` finds the objects of a run by this label.
-const RUN_LABEL: &str = "kperf-host.io/run";
 
 /// A manifest or body, and where it was written.
 #[derive(Clone)]
@@ -35,6 +33,13 @@ pub(crate) enum Body {
     Pattern(Pattern),
     /// The captured variable in this slot, with the changes of `set`.
     Edited(usize, Edit),
+    /// A body that receives the run label after it is rendered.
+    Labelled {
+        body: Box<Body>,
+        label: Edit,
+        /// The step that must have created the object. `None` if this request creates it.
+        created_by: Option<usize>,
+    },
 }
 
 impl Document {
@@ -81,31 +86,13 @@ impl Document {
         }
     }
 
-    /// Labels an object that the request creates. Reviews such as a SubjectAccessReview have no name, and must not have
-    /// labels.
-    pub(crate) fn add_run_label(&mut self) {
-        let has_kind = self.value.get("kind").is_some();
-        if let Some(Value::Object(metadata)) = self.value.get_mut("metadata")
-            && has_kind
-            && (metadata.contains_key("name") || metadata.contains_key("generateName"))
-        {
-            let labels = metadata.entry("labels").or_insert(Value::Null);
-            match labels {
-                Value::Null => *labels = json!({RUN_LABEL: "$run"}),
-                Value::Object(labels) => _ = labels.insert(RUN_LABEL.to_owned(), "$run".into()),
-                _ => {}
-            }
-        }
-    }
-
-    /// Treats text that is a JSON object or array and has variables like the same YAML value.
-    pub(crate) fn parse_json_text(&mut self) {
-        if let Some(text) = self.value.as_str().filter(|text| text.contains('$'))
-            && let Ok(value @ (Value::Object(_) | Value::Array(_))) =
-                serde_json::from_str::<Value>(text)
-        {
-            self.value = value;
-        }
+    /// Converts text that is a JSON object or array to the same YAML value.
+    pub(crate) fn parse_json_text(&self) -> Option<Self> {
+        let value: Value = serde_json::from_str(self.value.as_str()?).ok()?;
+        (value.is_object() || value.is_array()).then(|| Self {
+            value,
+            source: self.source.clone(),
+        })
     }
 }
 
@@ -174,7 +161,7 @@ impl Body {
     pub(crate) fn as_constant(&self) -> Option<&[u8]> {
         match self {
             Self::Pattern(pattern) => pattern.as_constant(),
-            Self::Edited(..) => None,
+            Self::Edited(..) | Self::Labelled { .. } => None,
         }
     }
 
@@ -186,6 +173,23 @@ impl Body {
         match self {
             Self::Pattern(pattern) => pattern.render(iteration, out),
             Self::Edited(slot, edit) => edit.render(iteration.get(*slot)?, *slot, iteration, out),
+            Self::Labelled {
+                body,
+                label,
+                created_by,
+            } => {
+                let start = out.len();
+                body.render(iteration, out)?;
+                if created_by.is_none_or(|step| iteration.created.get(step) == Some(&true)) {
+                    let unlabelled = out.split_off(start);
+                    // A body that is not an object is sent unchanged, for the server to reject.
+                    if label.render(&unlabelled, 0, iteration, out).is_err() {
+                        out.truncate(start);
+                        out.extend_from_slice(&unlabelled);
+                    }
+                }
+                Ok(())
+            }
         }
     }
 }

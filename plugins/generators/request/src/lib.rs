@@ -14,6 +14,7 @@ mod headers;
 mod json_slices;
 mod pattern;
 mod request;
+mod run_label;
 mod scope;
 mod statuses;
 mod url;
@@ -123,6 +124,7 @@ impl Generator for RequestGenerator {
                 index: self.indexes.get(self.produced),
                 seeds: self.seeds,
                 captured: &[],
+                created: &[],
             };
             // Only captured values can be unusable, and a first request has none.
             request

@@ -15,7 +15,7 @@ enum Segment {
 }
 
 /// A value that is a function of the iteration. It consists of letters and digits, so it needs no encoding.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug)]
 pub(crate) enum Generated {
     Index,
     Unique,
@@ -46,6 +46,8 @@ pub(crate) struct Iteration<'a> {
     pub(crate) seeds: Seeds,
     /// The JSON of each captured variable, by slot; empty if the value is missing.
     pub(crate) captured: &'a [Vec<u8>],
+    /// Whether each step of the workflow has created an object.
+    pub(crate) created: &'a [bool],
 }
 
 /// A captured value that cannot be sent, with its slot.
@@ -136,6 +138,31 @@ impl Pattern {
             Segment::Captured(..) => "$captured".into(),
         });
         texts.collect()
+    }
+
+    /// Returns text that is equal for two patterns only if they render the same text within an iteration.
+    pub(crate) fn to_key(&self) -> String {
+        let texts = self.0.iter().map(|segment| match segment {
+            Segment::Bytes(bytes) => String::from_utf8_lossy(bytes).into_owned(),
+            Segment::Generated(generated) => format!("\0{generated:?}\0"),
+            Segment::Captured(slot, _) => Self::captured_key(*slot),
+        });
+        texts.collect()
+    }
+
+    /// The text that stands for a captured variable in [`Pattern::to_key`].
+    pub(crate) fn captured_key(slot: usize) -> String {
+        format!("\0Captured({slot})\0")
+    }
+
+    /// Returns whether no variable other than `$index` differs between iterations.
+    pub(crate) fn is_function_of_index(&self) -> bool {
+        self.0.iter().all(|segment| {
+            matches!(
+                segment,
+                Segment::Bytes(_) | Segment::Generated(Generated::Index)
+            )
+        })
     }
 
     /// Appends the text of an iteration to `out`.

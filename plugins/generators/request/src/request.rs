@@ -10,6 +10,7 @@ use crate::{
     endpoint::Endpoint,
     headers::{Headers, scalar_text},
     pattern::{CaptureError, Iteration, Pattern},
+    run_label::{self, Creation},
     scope::Scope,
     statuses,
 };
@@ -25,6 +26,8 @@ pub(crate) struct Request {
     headers: Vec<(String, Pattern)>,
     /// See [`Endpoint::object`].
     pub(crate) object: Option<Value>,
+    /// Set if the request stores a new object with the run label.
+    pub(crate) creation: Option<Creation>,
 }
 
 /// Reused for every request. A request is rendered here first, so that it is never added to a batch in part.
@@ -59,8 +62,11 @@ impl Request {
             let content_type = headers.constant.entry("content-type".to_owned());
             content_type.or_insert_with(|| default_content_type(config, &method).to_owned());
         }
-        let body = compile_body(body, set, &method, is_json, scope)?;
         let (path, display_path) = url.finish()?;
+        let compiled = compile_body(body, set, (&method, &path), is_json, scope)?;
+        let (body, creation) = compiled.unzip();
+        let is_dry_run = path.to_placeholder_text().contains("dryRun=");
+        let creation = creation.flatten().filter(|_| !is_dry_run);
         let name = match &config.name {
             Some(name) => validate_name(name).map(|()| name.clone())?,
             None if display_path.len() + method.len() > MAX_DEFAULT_NAME_BYTES => {
@@ -81,7 +87,11 @@ impl Request {
         if let Some(expect) = &config.expect {
             template = template.expect(statuses::parse_expect(expect)?);
         }
+        if let Some(creation) = &creation {
+            template = creation.add_hints(template);
+        }
         Ok(Self {
+            creation,
             template: declare(template),
             path: Some(path).filter(|path| path.as_constant().is_none()),
             body: body.filter(|body| body.as_constant().is_none()),
@@ -205,28 +215,47 @@ fn default_content_type(config: &RequestConfig, method: &str) -> &'static str {
     }
 }
 
+/// Compiles the body, with the run label if the object is the run's.
 fn compile_body(
     document: Option<Document>,
     set: Option<&BTreeMap<String, Value>>,
-    method: &str,
+    (method, path): (&str, &Pattern),
     is_json: bool,
     scope: &Scope,
-) -> Result<Option<Body>, Failure> {
-    if let Some(set) = set.filter(|set| !set.is_empty()) {
-        let slot = document.and_then(|document| scope.single_capture(&document.value));
+) -> Result<Option<(Body, Option<Creation>)>, Failure> {
+    let set = set.filter(|set| !set.is_empty());
+    let requires_capture = || {
         let message =
             "requires a captured object as `manifest` or `body`, such as `manifest: $object`";
-        return Body::edited(slot.ok_or_else(|| invalid("set", message))?, set, scope).map(Some);
-    }
-    let Some(mut document) = document else {
-        return Ok(None);
+        invalid("set", message)
     };
-    if is_json {
-        document.parse_json_text();
+    let Some(document) = document else {
+        return set.map_or(Ok(None), |_| Err(requires_capture()));
+    };
+    let parsed = document.parse_json_text().filter(|_| is_json);
+    let object = parsed.as_ref().unwrap_or(&document);
+    let can_label = is_json || object.value.is_object();
+    let creation = Creation::new(path, object, scope).filter(|_| can_label && method == "POST");
+    // An update replaces the labels. Labelling any other object would adopt it, and cleanup would delete it.
+    let created_by = run_label::creating_step(path, scope).filter(|_| can_label && method == "PUT");
+    // Other text is sent byte for byte.
+    let has_variables = document
+        .value
+        .as_str()
+        .is_some_and(|text| text.contains('$'));
+    let mut document = parsed
+        .filter(|_| has_variables || creation.is_some())
+        .unwrap_or(document);
+    let lacks_label = creation.is_some() && !run_label::insert(&mut document);
+    let mut body = match set {
+        Some(set) => {
+            let slot = scope.single_capture(&document.value);
+            Body::edited(slot.ok_or_else(requires_capture)?, set, scope)?
+        }
+        None => Body::compile(&document, is_json, scope)?,
+    };
+    if lacks_label || created_by.is_some() {
+        body = run_label::wrap(body, created_by, scope)?;
     }
-    // Labelling an update or an apply could adopt an existing object, which cleanup would then delete.
-    if method == "POST" {
-        document.add_run_label();
-    }
-    Body::compile(&document, is_json, scope).map(Some)
+    Ok(Some((body, creation)))
 }

@@ -6,13 +6,19 @@ use kperf_variables::{
 };
 use serde_json::Map;
 
-use crate::{config::invalid, pattern::Generated};
+use crate::{
+    config::invalid,
+    pattern::{Generated, Pattern},
+    run_label::CreatedObject,
+};
 
 /// The variables that a request can use.
 pub(crate) struct Scope {
     variables: Map<String, Value>,
     /// The variables that the steps so far capture. The index of a variable is its slot in an iteration.
     pub(crate) captured: Vec<CapturedVariable>,
+    /// The objects that the steps so far create.
+    pub(crate) created: Vec<CreatedObject>,
     pub(crate) run: String,
     pub(crate) namespace: Option<String>,
     payload_bytes: usize,
@@ -54,6 +60,7 @@ impl Scope {
         let scope = Self {
             variables,
             captured: Vec::new(),
+            created: Vec::new(),
             run: run.unwrap_or("run").to_owned(),
             namespace: context
                 .label("namespace")
@@ -78,6 +85,9 @@ impl Scope {
             ));
         }
         let slot = self.slot(name).unwrap_or(self.captured.len());
+        // With its new value, the variable may name another object.
+        let key = Pattern::captured_key(slot);
+        self.created.retain(|object| !object.path.contains(&key));
         match self.captured.get_mut(slot) {
             Some(variable) => variable.manifest = manifest,
             None => self.captured.push(CapturedVariable {

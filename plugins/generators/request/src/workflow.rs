@@ -29,6 +29,8 @@ pub(crate) struct Workflow {
 struct State {
     /// See [`Iteration::captured`].
     captured: Vec<Vec<u8>>,
+    /// See [`Iteration::created`].
+    created: Vec<bool>,
     /// The number of retries of each step.
     retries: Vec<u32>,
 }
@@ -104,6 +106,7 @@ impl Workflow {
             .or_else(|| self.spare.pop());
         let mut state = state.unwrap_or_else(|| State {
             captured: vec![Vec::new(); self.variable_names.len()],
+            created: vec![false; self.steps.len()],
             retries: vec![0; self.steps.len()],
         });
         let action = match self.choose_next(outcome, index, seeds, &mut state, buffers) {
@@ -114,6 +117,7 @@ impl Workflow {
                     index,
                     seeds,
                     captured: &state.captured,
+                    created: &state.created,
                 };
                 match step.request.add_to(next, outcome.tag, &iteration, buffers) {
                     Ok(()) if delay.is_zero() => Action::Send,
@@ -135,6 +139,7 @@ impl Workflow {
             self.running.insert(outcome.tag, state);
         } else {
             state.captured.iter_mut().for_each(Vec::clear);
+            state.created.fill(false);
             state.retries.fill(0);
             self.spare.push(state);
         }
@@ -157,6 +162,10 @@ impl Workflow {
             (None | Some("http"), Some(status)) => status,
             (class, _) => return Err(format!("{name}: {}", class.unwrap_or("no response"))),
         };
+        // An expected 409 is a success, but the object is not the run's.
+        if let Some(created) = state.created.get_mut(position) {
+            *created |= status == 201;
+        }
         let retry = step.retry.as_ref();
         let retry = if let Some(retry) = retry.filter(|retry| retry.matches(status)) {
             retry
@@ -168,6 +177,7 @@ impl Workflow {
                 index,
                 seeds,
                 captured: &state.captured,
+                created: &state.created,
             };
             let Some(failed) = step
                 .checks

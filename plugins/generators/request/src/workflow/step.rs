@@ -10,7 +10,9 @@ use crate::{
     config::{RetryConfig, StepConfig, invalid, nest},
     field_edits::parse_pointer,
     headers::is_header_name,
+    pattern::Pattern,
     request::Request,
+    run_label::CreatedObject,
     scope::Scope,
     statuses,
 };
@@ -71,11 +73,22 @@ impl Step {
                 format!("an earlier step is also named `{name}`"),
             ));
         }
+        let (creation, step) = (request.creation.as_ref(), earlier.len());
+        let path = creation.and_then(|creation| creation.object_path());
+        scope
+            .created
+            .extend(path.map(|path| CreatedObject { path, step }));
         let mut slots = Vec::new();
         for (variable, selector) in &config.capture {
             let manifest = request.object.clone().filter(|_| selector.is_empty());
             let slot = scope.capture(variable, manifest);
             slots.push(slot.map_err(|message| invalid(&format!("capture.{variable}"), message))?);
+        }
+        for (&slot, selector) in slots.iter().zip(config.capture.values()) {
+            if let Some(creation) = creation.filter(|_| selector == "/metadata/name") {
+                let path = creation.path_of(&Pattern::captured_key(slot));
+                scope.created.push(CreatedObject { path, step });
+            }
         }
         let mut checks = Vec::new();
         for (variable, check) in &config.check {

@@ -1,0 +1,57 @@
+//! Finds the kinds that the `request` and `steps` entries of a load name.
+
+use std::io::Read as _;
+
+use kperf_sdk::benchmark::prelude::*;
+use serde_json::Map;
+
+/// The size limit of a request body.
+const MAX_FILE_BYTES: u64 = 8 << 20;
+
+/// Returns the config key of each manifest of the load at `key`, and a manifest of the same kind in `namespace`.
+pub(crate) fn manifests(
+    key: &str,
+    spec: &Map<String, Value>,
+    namespace: &str,
+) -> Vec<(String, Value)> {
+    let mut requests = Vec::new();
+    let entries = spec.get("requests").and_then(Value::as_array);
+    for (index, entry) in entries.into_iter().flatten().enumerate() {
+        let (field, config) = match entry.get("request") {
+            Some(config) => (".request", config),
+            None if entry["plugin"] == "request" => (".config", &entry["config"]),
+            None => ("", entry),
+        };
+        let key = format!("{key}.requests[{index}]{field}");
+        let steps = config["steps"].as_array().into_iter().flatten().enumerate();
+        requests.extend(steps.map(|(index, step)| (format!("{key}.steps[{index}]"), step)));
+        requests.push((key, config));
+    }
+    requests
+        .into_iter()
+        .filter(|(_, request)| request["verb"].is_string())
+        .filter_map(|(key, request)| {
+            let (field, manifest) = match request["file"].as_str() {
+                Some(name) => ("file", read_manifest(name)?),
+                None => ("manifest.kind", request["manifest"].clone()),
+            };
+            // The generator substitutes its own variables.
+            let constant = |key: &str| manifest[key].as_str().filter(|text| !text.contains('$'));
+            let probe = json!({
+                "apiVersion": constant("apiVersion")?,
+                "kind": constant("kind")?,
+                "metadata": {"namespace": namespace},
+            });
+            Some((format!("{key}.{field}"), probe))
+        })
+        .collect()
+}
+
+/// The validation of the load has already reported a file that is unreadable or invalid.
+fn read_manifest(name: &str) -> Option<Value> {
+    let file = kperf_sdk::data::File::open(name).ok()?;
+    let mut bytes = Vec::new();
+    file.take(MAX_FILE_BYTES).read_to_end(&mut bytes).ok()?;
+    let text = kperf_text::decode(&bytes).ok()?;
+    yaml::documents(&text).ok()?.into_iter().next()
+}
