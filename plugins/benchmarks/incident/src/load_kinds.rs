@@ -1,12 +1,7 @@
 //! Finds the kinds that the `request` and `steps` entries of a load name.
 
-use std::io::Read as _;
-
 use kperf_sdk::benchmark::prelude::*;
 use serde_json::Map;
-
-/// The size limit of a request body.
-const MAX_FILE_BYTES: u64 = 8 << 20;
 
 /// Returns the config key of each manifest of the load at `key`, and a manifest of the same kind in `namespace`.
 pub(crate) fn manifests(
@@ -49,9 +44,6 @@ pub(crate) fn manifests(
 
 /// The validation of the load has already reported a file that is unreadable or invalid.
 fn read_manifest(name: &str) -> Option<Value> {
-    let file = kperf_sdk::data::File::open(name).ok()?;
-    let mut bytes = Vec::new();
-    file.take(MAX_FILE_BYTES).read_to_end(&mut bytes).ok()?;
-    let text = kperf_text::decode(&bytes).ok()?;
+    let text = run::read_file(name).ok()?;
     yaml::documents(&text).ok()?.into_iter().next()
 }
