@@ -24,6 +24,7 @@ mod retry_report;
 mod run_context;
 mod run_namespace;
 mod server_version;
+mod threshold_validation;
 mod virtual_nodes;
 
 use std::{
@@ -123,6 +124,10 @@ pub fn run(
     plugins: Plugins,
     live: &LiveView,
 ) -> Result<FinishedRun, ExitError> {
+    // Prometheus queries add metrics, which can have any name.
+    if job.prometheus.is_none() {
+        threshold_validation::check(&benchmark.plugin, &job.thresholds).or_exit(Exit::Usage)?;
+    }
     let stop = StopSignal::new();
     signals::install(&stop);
     let setup = signals::SetupGuard::start();
@@ -222,7 +227,8 @@ fn is_own_simulator(run: &Run, benchmark: &Benchmark) -> bool {
 
 fn print_start(run: &Run, benchmark: &Benchmark, live: &LiveView) {
     live.print_message(&format!("run {}: {}", run.id, benchmark.plugin.info().name));
-    if let Some(granted) = &run.granted {
+    // A validation contacts no cluster.
+    if let Some(granted) = run.granted.as_ref().filter(|_| !benchmark.validate_only) {
         live.print_message(&format!(
             "run {}: the plugin has these grants outside the run's namespaces: {granted}",
             run.id

@@ -80,7 +80,7 @@ fn read_modify_write_retries_conflicts_and_loses_no_update() {
         cluster.maps()[0]["metadata"]["annotations"]["log"],
         "xxxxxxxx"
     );
-    let retries = metric(&report, "generator_counter", &[("name", "retries")]);
+    let retries = metric(&report, "generator_counter", &[("name", "step_retries")]);
     let attempts = 8 + retries.unwrap_or(0.0) as u64;
     assert_eq!(
         (sent(&report, "read"), sent(&report, "update")),
@@ -95,9 +95,16 @@ fn failed_iterations_are_counted_by_reason() {
     let read =
         format!("name: read, path: {MAPS}/m, capture: {{name: /metadata/name, none: /none}}");
     let check = format!("{read}, check: {{name: {{equals: other}}}}");
+    let missing = format!("{read}, check: {{none: {{exists: true}}}}");
     let poll = format!("{check}, retry: {{on: check, max: 2, delay: 1ms}}");
     for (first, path, reason, requests) in [
         (&check, "m", "read: check of $name failed", (3, 0)),
+        (
+            &missing,
+            "m",
+            "read: check of $none failed: no value at /none",
+            (3, 0),
+        ),
         (&poll, "m", "read: 2 retries exhausted", (9, 0)),
         (&read, "$none", "use: no value for $none", (3, 0)),
         (&read, "$name-x", "use: HTTP 404", (3, 3)),

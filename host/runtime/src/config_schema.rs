@@ -290,7 +290,10 @@ impl Schema {
                 {
                     problems.extend(alternative_problems);
                 } else {
-                    let message = error_message(kind);
+                    let expected = schema
+                        .filter(|_| matches!(kind, ErrorKind::Type { .. }))
+                        .and_then(describe_expected_value);
+                    let message = expected.unwrap_or_else(|| error_message(kind));
                     problems.push(ConfigProblem { pointer, message });
                 }
             }
@@ -357,6 +360,21 @@ fn instance_pointer(error: &ValidationError<'_, '_>) -> String {
             InstanceToken::Item(index) => format!("/{index}"),
         })
         .collect()
+}
+
+/// Describes a value more precisely than by its type: by its title and example, or by the keys of an object.
+fn describe_expected_value(schema: &Value) -> Option<String> {
+    let title = schema.get("title").and_then(Value::as_str);
+    if let Some((title, example)) = title.zip(schema.pointer("/examples/0")) {
+        return Some(format!(
+            "expected {title} such as `{}`",
+            display_value(example)
+        ));
+    }
+    let properties = schema.get("properties")?.as_object()?;
+    let keys: Vec<&str> = properties.keys().map(String::as_str).collect();
+    (schema.get("type")? == "object" && !keys.is_empty())
+        .then(|| format!("must be an object; its keys are {}", keys.join(", ")))
 }
 
 fn error_message(kind: &ErrorKind<'_, '_>) -> String {

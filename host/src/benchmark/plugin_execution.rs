@@ -108,6 +108,14 @@ fn config_location(error: &PluginError, benchmark: &Benchmark) -> Option<String>
         .as_deref()
         .filter(|path| path.is_file())?;
     let text = file::read(path, Kind::CONFIGURATION).ok()?;
+    // A value that the file lacks comes from `--set` or is a default.
+    let pointer = format!("/{}", key.replace('.', "/"));
+    let is_in_file = |file: serde_json::Value| file.pointer(&pointer).is_some();
+    if benchmark.config.pointer(&pointer).is_some()
+        && !crate::input::profile::yaml_to_json(&text).is_ok_and(is_in_file)
+    {
+        return None;
+    }
     let (line, column) = yaml::locate(&text, key)?;
     Some(format!("{}:{line}:{column}", path.display()))
 }

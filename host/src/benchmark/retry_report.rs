@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use kperf_report as report;
 use kperf_results::report_builder::ExtraResults;
 
+pub(super) const API_RETRIES: &str = "api_retries";
+
 /// Adds the metric `api_retries` for each error class, and a warning with the total.
 pub(super) fn report(by_class: &BTreeMap<String, u64>, results: &mut ExtraResults) {
     if by_class.is_empty() {
@@ -13,7 +15,7 @@ pub(super) fn report(by_class: &BTreeMap<String, u64>, results: &mut ExtraResult
     results
         .metrics
         .extend(by_class.iter().map(|(class, count)| report::Metric {
-            name: "api_retries".to_owned(),
+            name: API_RETRIES.to_owned(),
             value: *count as f64,
             unit: "requests".to_owned(),
             labels: report::labels([("class", class.as_str())]),

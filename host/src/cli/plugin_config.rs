@@ -65,8 +65,15 @@ fn read_with_host_keys(plugin: &Plugin, file: &Path) -> Result<(Value, HostKeys)
     };
     let (expressions, grants) = (take_strings("thresholds")?, take_strings("grants")?);
     let location = |key: &str| format!("{}: {key}:", file.display());
+    let thresholds = parse_thresholds(&location("thresholds"), &expressions)?
+        .into_iter()
+        .enumerate();
     let keys = HostKeys {
-        thresholds: parse_thresholds(&location("thresholds"), &expressions)?,
+        thresholds: thresholds
+            .map(|(index, threshold)| {
+                threshold.with_location(format!("{}: thresholds[{index}]", file.display()))
+            })
+            .collect(),
         grants: parse_grants(&location("grants"), &grants)?,
     };
     Ok((config, keys))
@@ -172,6 +179,12 @@ fn add_error_locations(
 /// Returns a generator's default configuration, as the base for `sets`. If `sets` selects another resource, only
 /// `version` is retained: the default namespace for pods, for example, does not apply to nodes.
 pub(super) fn generator_defaults(plugin: &Plugin, sets: &[String]) -> Value {
+    // The keys `verb` and `steps` are alternatives to the default `path`.
+    let replaces_path =
+        |set: &String| matches!(set.split(['=', '.', '[']).next(), Some("verb" | "steps"));
+    if plugin.info().name == profile::REQUEST_PLUGIN && sets.iter().any(replaces_path) {
+        return Value::Object(Map::new());
+    }
     let mut defaults = plugin.default_config();
     let default_resource = defaults
         .get("resource")

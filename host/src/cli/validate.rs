@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use anyhow::anyhow;
 use clap::Args;
 use kperf_cluster::access::authorization_gate::Access;
+use kperf_results::threshold::ThresholdSpec;
 
 use self::file_result::FileResult;
 use crate::{
@@ -13,8 +14,8 @@ use crate::{
         run::dry_run,
     },
     input::{
-        format_detection::{FileKind, detect_file_kind},
-        profile::{self, Profile, ResolvedProfile},
+        format_detection::{FileKind, detect_file_kind, with_article},
+        profile::{self, LoadSpec, Profile, ResolvedProfile},
     },
     load_driver::required_grants,
     output::live_progress::LiveView,
@@ -89,9 +90,7 @@ fn validate(
         FileKind::Workload(workload) => {
             let name = workload.name;
             validate_by_dry_run(file, args, &name, live)?;
-            let starts_with_vowel = name.starts_with(['a', 'e', 'i', 'o', 'u']);
-            let article = if starts_with_vowel { "an" } else { "a" };
-            Ok(format!("{article} {name}"))
+            Ok(with_article(&name))
         }
         FileKind::Profile => validate_profile(file, args, plugins, result, live),
     }
@@ -167,8 +166,8 @@ fn validate_profile(
     ))
 }
 
-/// Runs the checks that a run performs before connecting. A missing grant and a threshold without a metric
-/// are only warnings, because the `run` command line may add grants and queries.
+/// Runs the checks that a run performs before connecting. A missing grant is only a warning, because the `run` command
+/// line may add grants.
 fn check_profile(
     profile: &Profile,
     has_runners: bool,
@@ -188,10 +187,28 @@ fn check_profile(
         has_runners,
         ..PlannedLoad::new(&specs)
     };
-    if let Err(error) = load.check_thresholds(&prepared_run::parse_thresholds(profile)?) {
-        result.warn(error, live);
+    let thresholds = prepared_run::parse_thresholds(profile)?;
+    match load.check_thresholds(&thresholds) {
+        Err(error) if only_warns_about(profile, &thresholds) => result.warn(error, live),
+        checked => checked.or_exit(Exit::Usage)?,
     }
     Ok(resolved)
+}
+
+/// Returns whether a threshold that can never pass is only a warning. Earlier releases accept such a threshold, so the
+/// exit code stays 0 for every profile that those releases can read.
+fn only_warns_about(profile: &Profile, thresholds: &[ThresholdSpec]) -> bool {
+    let has_new_keys = |spec: &LoadSpec| {
+        let has_entry_keys = spec
+            .entries
+            .iter()
+            .any(|entry| entry.name.is_some() || !entry.expect.is_empty());
+        spec.shapes_arrivals() || spec.uses_iteration_keys() || has_entry_keys
+    };
+    let has_new_syntax = |threshold: &ThresholdSpec| !threshold.options().is_empty();
+    profile.setup.is_empty()
+        && !profile.specs.iter().any(has_new_keys)
+        && !thresholds.iter().any(has_new_syntax)
 }
 
 #[derive(Debug, Args)]

@@ -84,6 +84,12 @@ struct FormatDeclaration {
     name: String,
     /// The top-level keys that a file must all have.
     keys: Vec<String>,
+    /// Other keys that are typical of the format. They only select the hint for a file that lacks one of `keys`.
+    #[serde(default)]
+    typical_keys: Vec<String>,
+    /// The names of all metrics and distributions that the plugin reports. Empty if they depend on the file.
+    #[serde(default)]
+    results: Vec<String>,
     /// [`Workload::key`].
     file: Option<String>,
     environment: Option<Environment>,
@@ -239,17 +245,34 @@ fn detect_workload(
                     },
                 }));
             }
+            let typical = format
+                .typical_keys
+                .iter()
+                .filter(|key| keys.contains(key))
+                .count();
+            // A single typical key, such as `count`, may belong to any format.
+            let matched = matched + if typical > 1 { typical } else { 0 };
             if matched > nearest.as_ref().map_or(0, |(best, _)| *best) {
                 let missing = format
                     .keys
                     .iter()
                     .find(|key| !keys.contains(key))
                     .map_or("", String::as_str);
-                nearest = Some((matched, format!("a {} also needs `{missing}`", format.name)));
+                nearest = Some((
+                    matched,
+                    format!("{} also needs `{missing}`", with_article(&format.name)),
+                ));
             }
         }
     }
     Ok(Err(nearest.map(|(_, hint)| hint)))
+}
+
+/// Prefixes the name of a format with `a` or `an`.
+pub fn with_article(name: &str) -> String {
+    let starts_with_vowel = name.starts_with(['a', 'e', 'i', 'o', 'u']);
+    let article = if starts_with_vowel { "an" } else { "a" };
+    format!("{article} {name}")
 }
 
 /// Suggests a correction for a misspelt top-level key.
@@ -273,7 +296,10 @@ fn suggest_key(keys: &[String], plugins: &mut Plugins) -> Option<String> {
         .filter(|(distance, key, _)| (1..=2).contains(distance) && key.len() > 3)
         .min_by_key(|(distance, ..)| *distance)
         .map(|(_, key, (suggestion, name))| {
-            format!("did you mean `{suggestion}` (as in a {name}) instead of `{key}`?")
+            format!(
+                "did you mean `{suggestion}` (as in {}) instead of `{key}`?",
+                with_article(name)
+            )
         })
 }
 
@@ -351,6 +377,12 @@ pub fn uses_kubernetes_yaml_rules(plugin: &Plugin) -> bool {
     declared_formats(plugin)
         .into_iter()
         .any(|format| format.file.is_none() && format.yes_is_true)
+}
+
+/// Returns the names of the plugin's metrics and distributions, or nothing if the plugin does not declare them.
+pub fn declared_results(plugin: &Plugin) -> Vec<String> {
+    let formats = declared_formats(plugin).into_iter();
+    formats.flat_map(|format| format.results).collect()
 }
 
 fn declared_formats(plugin: &Plugin) -> Vec<FormatDeclaration> {

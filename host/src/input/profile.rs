@@ -19,6 +19,7 @@ mod setup_entry;
 mod source_map;
 mod stages;
 mod thresholds;
+mod unquoted_variables;
 mod yaml_document;
 mod yaml_fields;
 

@@ -13,6 +13,7 @@ use yaml::YamlError;
 use super::{
     diagnostic::{Problem, ProfileError},
     source_map::{self, DuplicateKey, Node, Position, SourceMap},
+    unquoted_variables,
 };
 
 /// Parsed YAML values and their source positions.
@@ -95,9 +96,10 @@ impl Document {
 fn scan_positions(text: &str) -> Result<SourceMap, Problem> {
     source_map::scan(text).map_err(|error| {
         let odd_blank = yaml::find_invalid_whitespace(text, error.position.0);
+        let hint = unquoted_variables::explain_syntax_error(text, error.position);
         syntax_problem(odd_blank.unwrap_or(YamlError {
             position: Some(error.position),
-            message: error.reason,
+            message: hint.map_or(error.reason, str::to_owned),
         }))
     })
 }
@@ -120,6 +122,13 @@ fn parse_and_merge(text: &str, lenient: bool) -> Result<(Yaml, SourceMap), Probl
         serde_yaml::to_value(last).map_err(to_problem)?
     };
     value.apply_merge().map_err(to_problem)?;
+    if let Some(path) = unquoted_variables::find_split_call("", &value) {
+        let found = positions.root.as_ref().and_then(|root| root.find(&path));
+        return Err(Problem {
+            position: found.map(|(position, _)| position),
+            ..Problem::without_file(&path, unquoted_variables::SPLIT_CALL)
+        });
+    }
     Ok((value, positions))
 }
 

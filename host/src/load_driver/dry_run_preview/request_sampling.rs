@@ -2,6 +2,7 @@
 //! not affected.
 
 use std::{
+    collections::BTreeMap,
     sync::Arc,
     time::{Duration, Instant, SystemTime},
 };
@@ -16,7 +17,7 @@ use kperf_engine::{
 };
 use tracing::subscriber::NoSubscriber;
 
-use super::workflow_intents::WorkflowSteps;
+use super::workflow_intents::{ExampleStep, WorkflowSteps};
 use crate::{
     load_driver::{
         generator_request_source::{self, PhaseContext, WeightedGenerator},
@@ -58,6 +59,10 @@ pub(super) struct Sample {
     pub(super) is_complete: bool,
     /// The scheduled time of the last of these requests, if the generator has its own schedule.
     pub(super) last_arrival: Option<Duration>,
+    /// The steps of each workflow, by its name.
+    pub(super) workflows: BTreeMap<String, Vec<ExampleStep>>,
+    /// True if the generator has requests that belong to no workflow.
+    pub(super) has_plain_requests: bool,
     is_reactive: bool,
 }
 
@@ -198,7 +203,11 @@ impl Sampler<'_> {
             sample.is_complete = is_last || sample.requests >= total;
             let is_over_budget = sample.requests >= budget || Instant::now() >= self.deadline;
             if sample.is_complete || is_over_budget || taken == 0 {
-                steps.add_unreached(source.templates(), &mut sample.intents);
+                let templates = source.templates();
+                steps.add_unreached(templates, &mut sample.intents);
+                sample.workflows = steps.examples(templates);
+                sample.has_plain_requests =
+                    templates.iter().any(|template| template.workflow.is_none());
                 return Ok(());
             }
         }

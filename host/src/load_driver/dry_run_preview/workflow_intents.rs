@@ -1,6 +1,6 @@
 //! Adds the later steps of workflows to the intents of a load.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use kperf_cluster::{
     access::grant::{Request, RequestClass, Verb},
@@ -8,21 +8,29 @@ use kperf_cluster::{
 };
 use kperf_engine::request::{Batch, Source, SourceError, Template};
 
-use crate::load_driver::workflow_sampling::{self, has_placeholder};
+use crate::load_driver::workflow_sampling::{self, has_placeholder, request_path};
+
+/// A step of a workflow, for the plan.
+#[derive(Debug)]
+pub(super) struct ExampleStep {
+    pub(super) name: String,
+    /// The method, and the path of one request without its query.
+    pub(super) request: String,
+}
 
 /// The steps of one generator instance.
 pub(super) struct WorkflowSteps<'a> {
     /// The location of the entry, for messages.
     location: &'a str,
-    /// The indexes of the templates of which a request was examined.
-    reached: BTreeSet<usize>,
+    /// The first examined path of each template, by index.
+    reached: BTreeMap<usize, String>,
 }
 
 impl<'a> WorkflowSteps<'a> {
     pub(super) fn new(location: &'a str) -> Self {
         Self {
             location,
-            reached: BTreeSet::new(),
+            reached: BTreeMap::new(),
         }
     }
 
@@ -40,10 +48,15 @@ impl<'a> WorkflowSteps<'a> {
         {
             return Ok(());
         }
-        self.reached
-            .extend(batch.rows().map(|row| row.template as usize));
+        for row in batch.rows() {
+            let index = row.template as usize;
+            if let Some(template) = source.templates().get(index) {
+                let path = || request_path(batch, &row, template).into_owned();
+                self.reached.entry(index).or_insert_with(path);
+            }
+        }
         workflow_sampling::complete_iterations(source, batch, &mut |index, template, path| {
-            self.reached.insert(index);
+            self.reached.entry(index).or_insert_with(|| path.to_owned());
             self.add(template, path, intents);
         })
     }
@@ -51,7 +64,7 @@ impl<'a> WorkflowSteps<'a> {
     /// Adds the steps that simulated responses did not lead to, such as those after a check, from their templates.
     pub(super) fn add_unreached(&self, templates: &[Template], intents: &mut Intents) {
         for (index, template) in templates.iter().enumerate() {
-            if template.workflow.is_none() || self.reached.contains(&index) {
+            if template.workflow.is_none() || self.reached.contains_key(&index) {
                 continue;
             }
             if !template.needs_path {
@@ -60,6 +73,30 @@ impl<'a> WorkflowSteps<'a> {
                 self.add_unknown_target(template, intents);
             }
         }
+    }
+
+    /// The steps of each workflow, in the order of their templates.
+    pub(super) fn examples(&self, templates: &[Template]) -> BTreeMap<String, Vec<ExampleStep>> {
+        let mut workflows: BTreeMap<String, Vec<ExampleStep>> = BTreeMap::new();
+        for (index, template) in templates.iter().enumerate() {
+            let Some(workflow) = &template.workflow else {
+                continue;
+            };
+            let path = self
+                .reached
+                .get(&index)
+                .map_or(template.path.as_str(), String::as_str);
+            let path = path.split('?').next().unwrap_or_default();
+            let name = template.series.strip_prefix(&format!("{workflow}/"));
+            workflows
+                .entry(workflow.clone())
+                .or_default()
+                .push(ExampleStep {
+                    name: name.unwrap_or(&template.series).to_owned(),
+                    request: format!("{} {path}", template.method),
+                });
+        }
+        workflows
     }
 
     fn add(&self, template: &Template, path: &str, intents: &mut Intents) {

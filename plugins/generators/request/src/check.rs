@@ -11,7 +11,10 @@ use crate::{
 };
 
 pub(crate) struct Check {
-    pub(crate) slot: usize,
+    slot: usize,
+    name: String,
+    /// Where the variable is captured from.
+    selector: String,
     condition: Condition,
 }
 
@@ -32,9 +35,16 @@ impl Check {
         let slot = scope.slot(name).ok_or_else(|| {
             invalid(
                 "",
-                format!("`{name}` is not in the `capture` of this step or of an earlier step"),
+                format!(
+                    "`{name}` is not in the `capture` of this step or of an earlier step{}",
+                    scope.list_defined()
+                ),
             )
         })?;
+        let selector = scope
+            .captured
+            .get(slot)
+            .map_or("", |variable| variable.selector.as_str());
         let operand = |key: &str, value: &Option<Value>| {
             let pattern = value.as_ref().map(|value| compile_json(value, scope));
             pattern.transpose().map_err(|failure| nest(key, &failure))
@@ -48,7 +58,12 @@ impl Check {
         let checks: Vec<Self> = conditions
             .into_iter()
             .flatten()
-            .map(|condition| Self { slot, condition })
+            .map(|condition| Self {
+                slot,
+                name: name.to_owned(),
+                selector: selector.to_owned(),
+                condition,
+            })
             .collect();
         if checks.is_empty() {
             return Err(invalid(
@@ -57,6 +72,16 @@ impl Check {
             ));
         }
         Ok(checks)
+    }
+
+    /// The reason for a failed check. It contains no values from the response.
+    pub(crate) fn failure_reason(&self, iteration: &Iteration<'_>) -> String {
+        let reason = format!("check of ${} failed", self.name);
+        match (iteration.get(self.slot), self.selector.as_str()) {
+            (Ok(_), _) => reason,
+            (Err(_), "") => format!("{reason}: the response was not captured"),
+            (Err(_), selector) => format!("{reason}: no value at {selector}"),
+        }
     }
 
     /// A condition does not hold if its operand uses a missing variable.

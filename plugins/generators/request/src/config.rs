@@ -88,6 +88,7 @@ pub(crate) struct StepConfig {
     #[serde(default)]
     pub(crate) set: BTreeMap<String, Value>,
     /// Pause between two requests, such as `100ms`. A step with `think` has no other keys.
+    #[schemars(title = "a duration", extend("examples" = ["50ms"]))]
     pub(crate) think: Option<String>,
 }
 
@@ -121,6 +122,7 @@ pub(crate) struct RetryConfig {
     #[schemars(range(min = 1))]
     pub(crate) max: u32,
     /// Pause before each retry, such as `100ms`. By default there is none.
+    #[schemars(title = "a duration", extend("examples" = ["50ms"]))]
     pub(crate) delay: Option<String>,
 }
 

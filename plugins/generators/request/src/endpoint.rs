@@ -165,6 +165,15 @@ fn identify<'a>(manifest: &'a Value, scope: &'a Scope) -> Result<&'a Value, Fail
         return Ok(manifest);
     }
     let Some(slot) = scope.single_capture(manifest) else {
+        // An undefined variable has a more precise message.
+        if let Some(text) = manifest
+            .as_str()
+            .filter(|text| scope.single_reference(text).is_some())
+        {
+            scope
+                .resolve(text, None)
+                .map_err(|message| invalid("", message))?;
+        }
         let message = "expected an object with `apiVersion` and `kind`, or a variable that an earlier step has captured; \
                        to read a file, use `file`";
         return Err(invalid("", message));

@@ -26,6 +26,8 @@ pub(crate) struct Scope {
 
 pub(crate) struct CapturedVariable {
     pub(crate) name: String,
+    /// A JSON pointer or `header:NAME`, as in `capture`.
+    pub(crate) selector: String,
     /// If the variable is the whole response of a `verb`: the manifest that identifies the object.
     pub(crate) manifest: Option<Value>,
 }
@@ -77,7 +79,12 @@ impl Scope {
     }
 
     /// Defines a captured variable, or redefines one of an earlier step, and returns its slot.
-    pub(crate) fn capture(&mut self, name: &str, manifest: Option<Value>) -> Result<usize, String> {
+    pub(crate) fn capture(
+        &mut self,
+        name: &str,
+        selector: &str,
+        manifest: Option<Value>,
+    ) -> Result<usize, String> {
         validate_variable_name(name)?;
         if self.variables.contains_key(name) {
             return Err(format!(
@@ -88,12 +95,14 @@ impl Scope {
         // With its new value, the variable may name another object.
         let key = Pattern::captured_key(slot);
         self.created.retain(|object| !object.path.contains(&key));
+        let variable = CapturedVariable {
+            name: name.to_owned(),
+            selector: selector.to_owned(),
+            manifest,
+        };
         match self.captured.get_mut(slot) {
-            Some(variable) => variable.manifest = manifest,
-            None => self.captured.push(CapturedVariable {
-                name: name.to_owned(),
-                manifest,
-            }),
+            Some(earlier) => *earlier = variable,
+            None => self.captured.push(variable),
         }
         Ok(slot)
     }
@@ -198,13 +207,30 @@ impl Scope {
                 let value = self.variables.get(name).ok_or_else(|| {
                     format!(
                         "undefined variable `{name}`; add it to `variables`, `capture` it in an earlier step, \
-                         or write `$$` for a dollar sign"
+                         or write `$$` for a dollar sign{}",
+                        self.list_defined()
                     )
                 })?;
                 return self.resolve(&to_text(value.clone()), Some(name));
             }
         };
         Ok(vec![piece])
+    }
+
+    /// Lists the captured variables and the user's `variables`, as the end of an error message.
+    pub(crate) fn list_defined(&self) -> String {
+        let captured: Vec<&str> = self
+            .captured
+            .iter()
+            .map(|variable| variable.name.as_str())
+            .collect();
+        let declared: Vec<&str> = self.variables.keys().map(String::as_str).collect();
+        [("captured", captured), ("in `variables`", declared)]
+            .iter()
+            .filter(|(_, names)| !names.is_empty())
+            .map(|(title, names)| format!("; {title}: `{}`", names.join("`, `")))
+            .collect::<Vec<_>>()
+            .concat()
     }
 
     /// Formats `text` for the name of a series, with a placeholder such as `:index` for each variable.

@@ -186,12 +186,7 @@ impl Workflow {
             else {
                 return Ok(self.steps.get(position + 1).map(|next| (next, step.think)));
             };
-            let reason = || {
-                format!(
-                    "{name}: check of ${} failed",
-                    self.variable_name(failed.slot)
-                )
-            };
+            let reason = || format!("{name}: {}", failed.failure_reason(&iteration));
             retry.filter(|retry| retry.on_check).ok_or_else(reason)?
         };
         match state.retries.get_mut(position) {
@@ -201,7 +196,7 @@ impl Workflow {
                 return Err(format!("{name}: {retries} exhausted"));
             }
         }
-        count("retries", 1);
+        count("step_retries", 1);
         Ok(self.steps.get(retry.from).map(|from| (from, retry.delay)))
     }
 

@@ -14,7 +14,16 @@ const MAX_COUNT: u64 = 100_000;
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[schemars(extend("recognises" = [
-    {"name": "operator benchmark", "keys": ["operator"], "variables": "variables"},
+    {
+        "name": "operator benchmark", "keys": ["operator"], "variables": "variables",
+        "typical_keys": ["manifest", "file", "ready", "update"],
+        "results": [
+            "create_to_ready", "update_to_reconciled", "delete_to_gone", "reconcile_throughput",
+            "controller_cpu", "controller_cpu_per_object", "controller_peak_memory", "controller_peak_queue_depth",
+            "controller_queue_wait", "controller_queue_retries", "controller_reconciles",
+            "controller_reconcile_errors", "controller_requests_per_object",
+        ],
+    },
 ]))]
 pub struct OperatorFile {
     /// A short description of the benchmark.
@@ -129,6 +138,16 @@ pub(crate) enum Readiness {
 }
 
 impl OperatorFile {
+    /// Returns the top-level key of which `word` is probably a misspelling.
+    pub(crate) fn closest_key(word: &str) -> Option<String> {
+        let schema = schemars::schema_for!(Self);
+        let keys = schema.get("properties")?.as_object()?.keys();
+        keys.map(|key| (strsim::damerau_levenshtein(word, key), key))
+            .filter(|(distance, key)| *distance <= 1.max(key.len() / 3))
+            .min()
+            .map(|(_, key)| key.clone())
+    }
+
     pub(crate) fn observed_generation_path(&self) -> Result<Option<String>, Failure> {
         let Some(path) = &self.observed_generation else {
             return Ok(None);

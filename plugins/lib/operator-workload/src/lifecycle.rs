@@ -20,6 +20,8 @@ const BATCH_LABEL: &str = "kperf-host-batch";
 const UPDATED_LABEL: &str = "kperf-host-updated";
 const GENERATION: &str = "/metadata/generation";
 const STATUS_OBSERVED_GENERATION: &str = "/status/observedGeneration";
+/// A tracker captures at most 16 fields.
+const MAX_LISTED_CONDITIONS: usize = 8;
 
 /// The result of one lifecycle. The latencies and metrics are in the report.
 #[derive(Clone, Debug)]
@@ -120,6 +122,12 @@ fn create_stage(readiness: &Readiness, generation_paths: &[String]) -> Stage {
             .collect(),
         milestone: Write::Create.milestone().when(check),
         captures: [&[GENERATION.to_owned()], generation_paths].concat(),
+        condition_types: match readiness {
+            Readiness::Condition(_) => (0..MAX_LISTED_CONDITIONS)
+                .map(|index| format!("/status/conditions/{index}/type"))
+                .collect(),
+            Readiness::Field { .. } => Vec::new(),
+        },
     }
 }
 
@@ -160,6 +168,7 @@ fn update(
             ("generation".to_owned(), GENERATION.to_owned()),
         ],
         captures: Vec::new(),
+        condition_types: Vec::new(),
     };
     let kind = stages.kind.clone();
     let patches = ready.iter().map(|object| {
@@ -214,6 +223,7 @@ fn delete(stages: &mut Stages<'_>, objects: &[WrittenObject]) -> Result<(), Fail
             "/metadata/finalizers".to_owned(),
         )],
         captures: Vec::new(),
+        condition_types: Vec::new(),
     };
     let kind = stages.kind.clone();
     let deletes = objects.iter().map(|object| {

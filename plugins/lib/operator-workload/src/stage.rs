@@ -86,6 +86,8 @@ pub(crate) struct Stage {
     pub(crate) state_fields: Vec<(String, String)>,
     /// Further paths to capture. They precede `state_fields` in the captures of an object.
     pub(crate) captures: Vec<String>,
+    /// Paths of the types of an object's conditions. They follow `state_fields` in the captures of an object.
+    pub(crate) condition_types: Vec<String>,
 }
 
 /// An object whose write succeeded.
@@ -136,7 +138,13 @@ impl Stages<'_> {
             TrackerOptions::new(&self.kind.kind, self.kind.clone(), self.scope.clone())
                 .milestone(stage.milestone.clone());
         let state_paths = stage.state_fields.iter().map(|(_, path)| path);
-        options.capture = stage.captures.iter().chain(state_paths).cloned().collect();
+        options.capture = stage
+            .captures
+            .iter()
+            .chain(state_paths)
+            .chain(&stage.condition_types)
+            .cloned()
+            .collect();
         let tracker = Tracker::start(&options)?;
         let requests = self.send(stage.write, operations)?;
         let reached = tracker
@@ -322,7 +330,7 @@ impl Stages<'_> {
 
 /// Describes the state in which most of the objects are, with the name of one of them.
 fn most_frequent_state(stage: &Stage, objects: &[&WrittenObject]) -> String {
-    let mut by_state: BTreeMap<String, Vec<&str>> = BTreeMap::new();
+    let mut by_state: BTreeMap<String, Vec<&Tracked>> = BTreeMap::new();
     for object in objects {
         let values = object.tracked.captures.iter().skip(stage.captures.len());
         let fields = stage
@@ -336,14 +344,26 @@ fn most_frequent_state(stage: &Stage, objects: &[&WrittenObject]) -> String {
         by_state
             .entry(fields.join(", "))
             .or_default()
-            .push(&object.tracked.name);
+            .push(&object.tracked);
     }
-    let (state, names) = by_state
+    let (state, objects) = by_state
         .into_iter()
-        .max_by_key(|(_, names)| names.len())
+        .max_by_key(|(_, objects)| objects.len())
         .unwrap_or_default();
-    let name = names.first().copied().unwrap_or_default();
+    let name = objects.first().map_or("", |object| object.name.as_str());
+    let conditions: Vec<&str> = objects
+        .iter()
+        .take(1)
+        .flat_map(|object| &object.captures)
+        .skip(stage.captures.len() + stage.state_fields.len())
+        .map(|json| json.trim_matches('"'))
+        .filter(|condition| !condition.is_empty())
+        .collect();
     match (stage.state_fields.first(), state.is_empty()) {
+        (Some((field, _)), true) if !conditions.is_empty() => format!(
+            "{name} has no {field}; its conditions are {}; check `ready.condition`",
+            kperf_text::one_line(&conditions.join(", "), 400)
+        ),
         (Some((field, _)), true) if stage.write != Write::Delete => format!(
             "{name} has no {field}; check that the controller is running and watches the objects' namespace"
         ),

@@ -168,8 +168,10 @@ pub(crate) fn check_variables_are_used<'t>(
     let used = kperf_variables::used_in(&text, variables);
     match variables.keys().find(|name| !used.contains(name.as_str())) {
         Some(name) => {
+            let hint = crate::OperatorFile::closest_key(name)
+                .map_or_else(String::new, |key| format!("; did you mean `{key}`?"));
             let message = format!(
-                "`{name}` is neither a key of the file nor a variable that a manifest or `update` uses"
+                "`{name}` is neither a key of the file nor a variable that a manifest or `update` uses{hint}"
             );
             Err(Failure::invalid_config(
                 format!("variables.{name}"),

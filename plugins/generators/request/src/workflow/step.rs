@@ -81,7 +81,7 @@ impl Step {
         let mut slots = Vec::new();
         for (variable, selector) in &config.capture {
             let manifest = request.object.clone().filter(|_| selector.is_empty());
-            let slot = scope.capture(variable, manifest);
+            let slot = scope.capture(variable, selector, manifest);
             slots.push(slot.map_err(|message| invalid(&format!("capture.{variable}"), message))?);
         }
         for (&slot, selector) in slots.iter().zip(config.capture.values()) {

@@ -67,7 +67,7 @@ fn read_modify_write_retries_from_the_read() {
             );
         }
     }
-    assert_eq!(testing::counter("retries"), 2);
+    assert_eq!(testing::counter("step_retries"), 2);
     // The next iteration has its own retries.
     let update = follow(&opened, &first(&opened), 200, json!({}));
     let read = follow(&opened, &update, 409, Value::Null);
@@ -143,6 +143,8 @@ fn checks_compare_captured_values() {
         );
         let expected = if holds {
             Action::Succeed
+        } else if value.is_null() {
+            fail("a: check of $v failed: no value at /v")
         } else {
             fail("a: check of $v failed")
         };

@@ -1,0 +1,68 @@
+//! The plan of a workflow, and the messages for common mistakes in workflows.
+
+use kperf_tests::kperf;
+
+const PROFILE: &str = r#"version: 1
+specs:
+  - stages: [{duration: 2s, rate: 10}]
+    requests:
+      - name: elect
+        variables: {id: $index}
+        steps:
+          - name: read
+            verb: get
+            manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: m-$id, namespace: default}}
+            capture: {object: "", holder: /data/holder}
+            check: {holder: {exists: true}}
+          - think: 50ms
+          - {name: acquire, verb: update, manifest: $object}
+thresholds:
+  - workflow{name="elect"} p99 < 1s
+"#;
+
+#[test]
+fn plan_counts_iterations_and_lists_steps_in_order() {
+    let kperf = kperf!();
+    kperf.write("p.yaml", PROFILE);
+    let output = kperf.run(&["run", "p.yaml", "--sim", "--dry-run"]);
+    output.assert_exit_code(0).assert_stderr_contains(&[
+        "iterations 10\n",
+        "stages up to 10 iterations/s",
+        "100% workflow elect\n",
+        "1. read: GET /api/v1/namespaces/default/configmaps/m-0\n",
+        "2. acquire: PUT /api/v1/namespaces/default/configmaps/m-0\n",
+    ]);
+}
+
+#[test]
+fn validate_rejects_mistakes_with_a_hint() {
+    let kperf = kperf!();
+    for (correct, mistake, hint) in [
+        ("name=\"elect", "name=\"elekt", "did you mean \"elect\"?"),
+        ("50ms", "50", "expected a duration such as `50ms`"),
+        ("{exists: true}", "true", "notEquals"),
+        ("m-$id", "m-${id}", "quote the string"),
+        (
+            "$index",
+            "$random(1,10)",
+            "variables.id: inside `{…}`, a comma",
+        ),
+        ("$object", "$objekt", "captured: `holder`, `object`"),
+        ("rate:", "target:", "did you mean `rate`?"),
+        ("think:", "sleep:", "did you mean `think`?"),
+    ] {
+        kperf.write("p.yaml", &PROFILE.replace(correct, mistake));
+        let output = kperf.run(&["validate", "p.yaml"]).assert_exit_code(2);
+        output.assert_stderr_contains(&[hint]);
+    }
+}
+
+#[test]
+fn verb_replaces_the_default_path_of_the_plugin() {
+    let manifest = r#"manifest={"apiVersion":"v1","kind":"Node"}"#;
+    let run = ["run", "--plugin", "request", "--sim", "--dry-run"];
+    let sets = ["--set", "verb=list", "--set", manifest];
+    let kperf = kperf!();
+    let output = kperf.run(&[&run[..], &sets].concat()).assert_exit_code(0);
+    output.assert_stderr_contains(&["list nodes"]);
+}
