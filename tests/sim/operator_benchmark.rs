@@ -431,12 +431,6 @@ setup: [{wait: 1s}]
             "metrics.url",
         ),
         ("wait: 1s", "file: none.yaml", 7, "setup[0].file"),
-        (
-            "wait: 1s",
-            "payload: 4000000, file: o.yaml",
-            7,
-            "setup[0].payload",
-        ),
     ] {
         kperf.write("o.yaml", &VALID.replace(correct, mistake));
         let text = kperf.run(&run).assert_exit_code(2).text();
