@@ -20,7 +20,6 @@
 //! The report types are defined in `sdk/report`, which exporters use too.
 
 pub mod compare;
-mod expected_statuses;
 pub mod histogram;
 pub mod interval_buffer;
 pub mod merge;

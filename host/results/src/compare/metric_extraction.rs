@@ -3,12 +3,14 @@
 use std::{collections::BTreeMap, fmt, str::FromStr};
 
 use kperf_report::{Finding, Histogram, Phase, Report, Series};
-use run_result::workflow::{self, Workflow};
+use run_result::{
+    expected_statuses,
+    workflow::{self, Workflow},
+};
 
 use super::own_traffic::OwnTraffic;
 use crate::{
-    expected_statuses, terminal_summary::number_format::labels as format_labels,
-    user_results::is_user_result,
+    terminal_summary::number_format::labels as format_labels, user_results::is_user_result,
 };
 
 /// The value of one metric in one run.
@@ -331,7 +333,10 @@ impl Collector {
         self.add_response_times(name, &phase.overall, lags, true);
         self.add_error_ratio(name, failed, sent, true);
         // An expected rejection is a fast success, so a server that rejects more requests would look like an improvement.
-        if let Some(rejected) = expected_statuses::count(&phase.overall, |status| status >= 400) {
+        let rejected = expected_statuses(&phase.overall)
+            .map(|(status, count)| if status >= 400 { count } else { 0 })
+            .reduce(u64::saturating_add);
+        if let Some(rejected) = rejected {
             let name = format!("{name}: expected 4xx/5xx");
             self.add_error_ratio(&name, rejected.min(sent), sent, true);
         }

@@ -7,9 +7,10 @@ use std::collections::BTreeMap;
 
 use kperf_engine::histogram::TimeHistogram;
 use kperf_report::{Distribution, Finding, Histogram, Labels, Report, Series};
+use run_result::expected_statuses;
 
 use super::{Operator, Options, Selector, Statistic, Subject, ThresholdSpec, Unit};
-use crate::{expected_statuses, histogram, series_aggregation::SeriesSum};
+use crate::{histogram, series_aggregation::SeriesSum};
 
 pub const API_SLOS_PRESET: &str = "kubernetes-api-slos";
 /// Name of the distribution of response times for each [`ApiCall`].
@@ -58,10 +59,13 @@ impl ApiCall {
 
     /// The latencies of the calls that the server served. The others of the `total` calls are `missing`.
     pub(super) fn distribution(&self, calls: Series, total: u64) -> Distribution {
-        let is_rejection = |status| status == 429 || status >= 500;
-        let times = match expected_statuses::count(&calls, is_rejection) {
-            None | Some(0) => calls.response_time,
-            Some(rejected) => without_fastest(&calls.response_time, rejected),
+        let rejected = expected_statuses(&calls)
+            .filter(|(status, _)| matches!(status, 429 | 500..))
+            .map(|(_, count)| count)
+            .fold(0, u64::saturating_add);
+        let times = match rejected {
+            0 => calls.response_time,
+            _ => without_fastest(&calls.response_time, rejected),
         };
         Distribution {
             name: API_CALL_LATENCY.to_owned(),
