@@ -167,15 +167,11 @@ fn incident_rejects_an_unknown_kind_of_a_load_before_it_starts() {
         fixture
             .kperf
             .write("i.yaml", &incident("{request: {path: /version}}", &entry));
-        fixture
-            .cli()
-            .run("run i.yaml")
-            .assert_exit_code(2)
-            .assert_stderr_contains(&[
-                "i.yaml:5:",
-                &format!("happens[0].requests[0].{key}"),
-                "ConfigMapp",
-            ]);
+        let output = fixture.cli().run("run i.yaml").assert_exit_code(2);
+        let key = format!("happens[0].requests[0].{key}");
+        for expected in ["i.yaml:5:", &key, "ConfigMapp"] {
+            assert!(output.stdout.contains(expected), "{}", output.stdout);
+        }
     }
 }
 
