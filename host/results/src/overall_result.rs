@@ -197,7 +197,9 @@ const NO_SUCCESS: &str = "self-check/no-success";
 pub(crate) fn no_success_outcome(report: &Report) -> Option<(Outcome, String)> {
     no_successful_request(report).or_else(|| {
         let message = workflow_results::describe_unsuccessful(&report.phases)?;
-        Some((Outcome::Inconclusive, message))
+        // The run measured other requests, so a failed threshold is a definite result.
+        let has_failed = matches!(threshold_failure(report), Some((Outcome::Failed, _)));
+        (!has_failed).then_some((Outcome::Inconclusive, message))
     })
 }
 
