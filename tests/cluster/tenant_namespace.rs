@@ -78,7 +78,7 @@ fn tenant_runs_in_an_existing_namespace_and_leaves_only_its_other_objects() {
         return;
     };
     let admin = plane.client().unwrap();
-    create_tenant(&admin);
+    create_tenant(admin);
     let kperf = kperf!();
     kperf.write("profile.yaml", PROFILE);
     kperf.write("incident.yaml", INCIDENT);

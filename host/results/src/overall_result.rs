@@ -302,10 +302,8 @@ fn caveat(report: &Report) -> String {
         )
     } else if error_ratio >= HIGH_ERROR_RATIO {
         format!("{:.1} % of the requests failed", error_ratio * 100.0)
-    } else if let Some(message) = finding_message(report, WORKFLOW_FAILURES) {
-        message
     } else {
-        String::new()
+        finding_message(report, WORKFLOW_FAILURES).unwrap_or_default()
     }
 }
 
