@@ -1,4 +1,4 @@
-//! What the hints of templates tell about the objects that a load creates: whether their names conflict when the load
+//! Interprets the hints of templates about the objects that a load creates: whether their names conflict when the load
 //! is repeated, and whether they remain after the run.
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,5 +1,7 @@
 //! The thread of a shard, which runs each phase from opening the source to sending the report.
 
+mod preparation;
+
 use std::{
     cell::RefCell,
     panic::{AssertUnwindSafe, catch_unwind},
@@ -19,27 +21,20 @@ use super::{
     credentials::Credentials,
     measurement_intervals::{IntervalSplitter, ShardInterval},
     outage_detection::OutageDetector,
-    phase::{Phase, Progress, Signals, Workload, with_phase},
+    phase::{Phase, Progress, Signals, with_phase},
     read_coalescing,
-    request_prefetch::{Feed, MAX_PREFETCH, catch_panic},
-    request_templates::{Templates, base_headers},
+    request_templates::base_headers,
     thread_cpu_time::ThreadTime,
 };
 use crate::{
-    config::{ArrivalProcess, EngineConfig, Growth, Pacing, PhaseConfig, Target},
+    config::{EngineConfig, Growth, Pacing, PhaseConfig, Target},
     histogram::TimeHistogram,
     measure::recorder::{RawMode, RecordKey, Recorder},
-    net::{
-        ConnectError, connection::Connection, connection_pool::ConnectionPool,
-        in_flight_request::Clients,
-    },
+    net::{ConnectError, connection_pool::ConnectionPool, in_flight_request::Clients},
     phase_result::{EndReason, ShardReport},
     rate_limiter::{
         clock::as_ns,
-        limiter::{RateLimiter, ShardLimits},
-        schedule::{Arrivals, ConstantRate, Replay, ShardShare},
         timer::{Timer, reduce_timer_slack},
-        variable_rate::VariableRate,
     },
     request::{ShardContext, SourceError, SourceFactory},
     stop_signal::{StopSignal, StopState},
@@ -184,7 +179,7 @@ async fn command_loop(mut commands: mpsc::UnboundedReceiver<Command>) {
 async fn run_phase(mut assignment: Assignment, pool: &ConnectionPool) {
     let shard = assignment.context.shard;
     let (recycle, recycled) = std_mpsc::channel();
-    let (result, prepared) = match prepare(&assignment, pool).await {
+    let (result, prepared) = match preparation::prepare(&assignment, pool).await {
         Ok((workload, connections)) => (
             Ok(workload.templates.keys.clone()),
             Some((workload, connections)),
@@ -437,77 +432,4 @@ async fn stopped(stop: &mut Option<watch::Receiver<StopState>>) -> Option<StopSt
         Ok(()) => Some(*receiver.borrow_and_update()),
         Err(_) => None,
     }
-}
-
-/// Opens the source and connects the clients.
-async fn prepare(
-    assignment: &Assignment,
-    pool: &ConnectionPool,
-) -> Result<(Workload, Vec<Rc<Connection>>), SourceError> {
-    let source = catch_panic(|| (assignment.factory)(assignment.context))?;
-    let path_prefix = &pool.target().path_prefix;
-    let templates = Templates::new(source.templates(), path_prefix)?;
-    let share = if source.owns_arrivals() {
-        // A source that provides arrival times has already divided them among the shards.
-        ShardShare::new(assignment.context.shards, vec![assignment.context.shard])
-    } else {
-        ShardShare::new(assignment.phase_config.clients, assignment.clients.clone())
-    };
-    let total = assignment
-        .phase_config
-        .total
-        .map_or(u64::MAX, |total| share.count_in(total));
-    let mut feed = Feed::new(source, path_prefix, total);
-    let prefetch = assignment.initial_clients().len().min(MAX_PREFETCH);
-    feed.refill()?;
-    while feed.needs_refill(prefetch) {
-        feed.refill()?;
-    }
-    let replay = feed.owns_arrivals().then(|| feed.fetch_first_burst());
-    let replay = replay.transpose()?;
-    let connections = pool.connections_for(assignment.initial_clients()).await;
-    let connections = connections.map_err(|error| SourceError {
-        code: "connect".to_owned(),
-        message: error.to_string(),
-    })?;
-    let workload = Workload {
-        rate_limiter: build_rate_limiter(assignment, share, replay),
-        feed,
-        templates,
-    };
-    Ok((workload, connections))
-}
-
-fn build_rate_limiter(
-    assignment: &Assignment,
-    share: ShardShare,
-    replay: Option<Replay>,
-) -> RateLimiter {
-    let Assignment {
-        phase_config,
-        config,
-        ..
-    } = assignment;
-    let limits = ShardLimits {
-        total: phase_config
-            .total
-            .map_or(u64::MAX, |total| share.count_in(total)),
-        duration_ns: phase_config.duration.map_or(u64::MAX, as_ns),
-        tick_ns: as_ns(config.tick),
-        max_backlog: share.count_in(config.max_backlog_for(phase_config)),
-    };
-    let arrivals = match phase_config.pacing {
-        _ if replay.is_some() => replay.map(Arrivals::Replay),
-        Pacing::ClosedLoop => None,
-        Pacing::OpenLoop { rate_per_sec } if phase_config.arrivals == ArrivalProcess::Uniform => {
-            Some(Arrivals::Rate(ConstantRate::new(rate_per_sec, share)))
-        }
-        Pacing::OpenLoop { .. } | Pacing::Staged(_) => {
-            let (pacing, process) = (phase_config.pacing.clone(), phase_config.arrivals);
-            Some(Arrivals::Variable(VariableRate::new(
-                pacing, process, share,
-            )))
-        }
-    };
-    RateLimiter::new(arrivals, limits)
 }

@@ -1,4 +1,4 @@
-//! Decides when to poll a source that has no requests at the moment. An outcome always causes a poll; this module
+//! Decides when to poll a source that currently has no requests. An outcome always causes a poll; this module
 //! covers a source that becomes ready without an outcome, for example because it reads a clock.
 //!
 //! Times are in nanoseconds since the start of the phase.

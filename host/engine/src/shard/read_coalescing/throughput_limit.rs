@@ -3,7 +3,7 @@
 //! By Little's law, the throughput is then the number of clients divided by the time per request, which includes the
 //! time that a response stays unread. If the thread checks its sockets once per period, a response stays unread for
 //! half a period on average. A period of 1/20 of the mean service time therefore costs at most about 2.5% of the
-//! throughput. It costs less if requests queue at the server, but a client cannot tell queueing from latency.
+//! throughput. It costs less if requests queue at the server, but a client cannot distinguish queueing from latency.
 //!
 //! Responses also stay unread while the thread works, so that time counts towards the period. A saturated thread
 //! therefore never pauses.
