@@ -125,7 +125,7 @@ fn version_mismatch_error_names_both_versions() {
     assert_eq!(error.code(), "unknown-version");
     assert!(
         error.to_string().contains(
-            "kperf:workload/generator@0.9.0, but this version of kperf-host accepts 0.1.0"
+            "kperf:workload/generator@0.9.0, but this version of kperf-host accepts 0.1.1"
         ),
         "{error}"
     );

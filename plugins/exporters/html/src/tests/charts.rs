@@ -246,7 +246,13 @@ fn ramp_plots_latency_by_planned_rate_and_has_no_stall() {
         let mut lines = charts[0].lines.iter();
         lines.find(|line| line.name == name).unwrap().points.clone()
     };
-    assert_eq!(line("p99"), [(2.0, 0.001), (102.0, 0.002), (200.0, 0.008)]);
-    assert_eq!(line("p99 after the peak"), [(50.0, 0.003), (150.0, 0.009)]);
+    assert_eq!(
+        line("p99"),
+        [(2.0, 0.00099), (102.0, 0.00198), (200.0, 0.00792)]
+    );
+    assert_eq!(
+        line("p99 after the peak"),
+        [(50.0, 0.00297), (150.0, 0.00891)]
+    );
     assert_eq!(stalls::detect(&report), []);
 }
