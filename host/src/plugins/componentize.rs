@@ -126,3 +126,23 @@ impl ModuleInfo {
         })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn world_gets_the_version_of_an_earlier_project() {
+        let info = ModuleInfo {
+            exports: vec!["kperf:workload/generator@0.1.0#open".to_owned()],
+            has_world: false,
+        };
+        let world = info.with_exported_version(kperf_plugins::world("reactive-generator").unwrap());
+        let text = String::from_utf8_lossy(&world);
+        let names: Vec<&str> = text.split("kperf:workload/").skip(1).collect();
+        assert!(names.iter().any(|name| name.starts_with("feedback@")));
+        for name in names {
+            assert!(name.split_once('@').unwrap().1.starts_with("0.1.0"));
+        }
+    }
+}
