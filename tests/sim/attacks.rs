@@ -98,6 +98,8 @@ const ATTACKS: &[Attack] = &[
                 &plugin("workflow"),
                 "--set",
                 then,
+                "--grant",
+                "get:configmaps@ns-0",
                 "--total",
                 "5",
             ])

@@ -53,7 +53,10 @@ fn builtin_outputs_quote_the_first_message_of_an_unexpected_status() {
         "{summary}"
     );
     for name in ["r.md", "r.html"] {
-        let text = fs::read_to_string(kperf.path(name)).unwrap();
+        // Markdown quotes text from servers in code spans.
+        let text = fs::read_to_string(kperf.path(name))
+            .unwrap()
+            .replace('`', "");
         assert!(text.contains("HTTP 404 for w/c: nodes"), "{text}");
     }
     let log = &output.stderr;
@@ -66,7 +69,12 @@ fn builtin_outputs_quote_the_first_message_of_an_unexpected_status() {
 #[test]
 fn message_is_read_from_protobuf() {
     let kperf = kperf!();
-    let command = "run --plugin stale_get --set name=absent --sim --total 5 --content-type protobuf --output json=r.json";
+    let entry = "{shares: 1, staleGet: {version: v1, resource: nodes, name: absent}}";
+    kperf.write(
+        "p.yaml",
+        &format!("{{version: 1, specs: [{{requests: [{entry}]}}]}}"),
+    );
+    let command = "run p.yaml --sim --total 5 --content-type protobuf --output json=r.json";
     kperf
         .run(&Vec::from_iter(command.split(' ')))
         .assert_exit_code(3);

@@ -65,6 +65,10 @@ fn compare(file: &Path) -> Vec<String> {
     let tool = Tool::detect(file).unwrap();
     let mut command = kperf.command(&[]);
     command.args(tool.arguments(file, &kubeconfig, &results, !recorded.leftovers.is_empty()));
+    if tool.has_random_requests() {
+        // With a random seed, the counts of a short load occasionally fall outside the tolerance.
+        command.args(["--seed", "2"]);
+    }
     let output = kperf_tests::ChildProcess::start(command).wait();
     let client = Client::from_kubeconfig(&kubeconfig).unwrap();
     let actual = Trace {

@@ -77,7 +77,9 @@ pub struct CleanupArgs {
     /// and node pools are deleted too.
     #[arg(long, value_name = "ID", required_unless_present = "list")]
     pub run: Option<String>,
-    /// Delete only the run's objects in this namespace, which needs no permission outside it.
+    /// Delete only the run's objects in this namespace.
+    ///
+    /// This needs no permission outside the namespace.
     #[arg(long, value_name = "NAME", conflicts_with = "list", value_parser = super::namespace_flag::parse_namespace)]
     pub namespace: Option<String>,
     /// List the runs that have leftover objects, without deleting anything.

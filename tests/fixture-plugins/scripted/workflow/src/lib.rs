@@ -23,7 +23,11 @@ impl Generator for Workflow {
         let path = format!("/api/v1/namespaces/ns-0/{plural}/cm-0");
         let then = Template::get("then", &path).expect([404]);
         Ok(Self {
-            read: templates.add(Template::get("read", &path).workflow("lookup")),
+            read: templates.add(
+                Template::get("read", &path)
+                    .capture("/kind")
+                    .workflow("lookup"),
+            ),
             then: templates.add(then.workflow("lookup")),
             path: config.then,
         })
@@ -41,7 +45,11 @@ impl WorkflowGenerator for Workflow {
         Ok(if !outcome.is_success() {
             Action::Fail("unexpected status".to_owned())
         } else if outcome.template == self.read {
-            next.request(self.then).path(self.path.as_str());
+            let request = next.request(self.then);
+            // Only a real response reveals the path, so the host cannot find it by sampling the plugin.
+            if outcome.value(0) == "ConfigMap" {
+                request.path(self.path.as_str());
+            }
             Action::Send
         } else {
             Action::Succeed
