@@ -226,7 +226,11 @@ fn is_own_simulator(run: &Run, benchmark: &Benchmark) -> bool {
 }
 
 fn print_start(run: &Run, benchmark: &Benchmark, live: &LiveView) {
-    live.print_message(&format!("run {}: {}", run.id, benchmark.plugin.info().name));
+    live.print_message(&format!(
+        "run {}: {}",
+        run.id,
+        benchmark.plugin.manifest().name
+    ));
     // A validation contacts no cluster.
     if let Some(granted) = run.granted.as_ref().filter(|_| !benchmark.validate_only) {
         live.print_message(&format!(

@@ -196,7 +196,7 @@ fn concerns_present_value(error: &ConfigError, config: &Value) -> bool {
 
 fn check_schema(plugin: &Plugin) -> Result<String, String> {
     plugin.check_schema().map_err(|error| error.to_string())?;
-    let keys = plugin.info().config_schema.get("properties");
+    let keys = plugin.manifest().config_schema.get("properties");
     let keys = keys.and_then(Value::as_object).map_or(0, |keys| keys.len());
     Ok(match keys {
         0 => "takes no configuration".to_owned(),

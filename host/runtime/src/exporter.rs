@@ -40,7 +40,7 @@ pub struct Exporter {
 impl fmt::Debug for Exporter {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Exporter")
-            .field("plugin", self.plugin.info())
+            .field("plugin", self.plugin.manifest())
             .finish_non_exhaustive()
     }
 }

@@ -75,7 +75,7 @@ pub struct SharedInstances(Vec<(Arc<Plugin>, Rc<RefCell<Instance>>)>);
 impl fmt::Debug for Generator {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Generator")
-            .field("plugin", self.plugin.info())
+            .field("plugin", self.plugin.manifest())
             .finish_non_exhaustive()
     }
 }
@@ -240,7 +240,7 @@ impl Generator {
             tracing::warn!(
                 "plugin {} returned an empty batch without setting `done`, so it is polled repeatedly; the plugin may be \
                  missing a call to `finish` (logged only once)",
-                self.plugin.info().name
+                self.plugin.manifest().name
             );
         }
         Ok(batch)
@@ -337,7 +337,7 @@ impl Generator {
             tracing::warn!(
                 "plugin {} took {} ms in one `{phase}` call; calls longer than {} ms delay the load generator thread \
                  (logged only once)",
-                self.plugin.info().name,
+                self.plugin.manifest().name,
                 elapsed.as_millis(),
                 limits.slow_call_warning.as_millis()
             );

@@ -60,7 +60,7 @@ pub use inspect::{
 pub use key_synonyms::key_for_synonym;
 pub use limited_subprocess::{ProcessLimits, run_as_child};
 pub use limits::Limits;
-pub use plugin_loader::{Plugin, PluginInfo, Runtime, RuntimeConfig};
+pub use plugin_loader::{Plugin, PluginManifest, Runtime, RuntimeConfig};
 pub use tool_plugin::{
     ParsedOutput, Tool, ToolCommand, ToolOutput, ToolPlan, ToolPort, ToolReading,
 };

@@ -217,7 +217,7 @@ impl Runtime {
         &self,
         identity: &PluginIdentity,
         prepared: &LinkedComponent,
-    ) -> Result<(PluginInfo, Schema), PluginError> {
+    ) -> Result<(PluginManifest, Schema), PluginError> {
         let phase = Phase::Describe;
         let deadline = self.limits.describe_timeout;
         let mut store = Guest::new(&identity.name, &self.limits, Some(Seed::default()))
@@ -251,7 +251,7 @@ impl Runtime {
     fn check_info(
         &self,
         raw_info: vocabulary::PluginInfo,
-    ) -> Result<(PluginInfo, Schema), (&'static str, String)> {
+    ) -> Result<(PluginManifest, Schema), (&'static str, String)> {
         if !is_plugin_name(&raw_info.name) {
             return Err((
                 "malformed-identity",
@@ -288,7 +288,7 @@ impl Runtime {
             )
         })?;
         Ok((
-            PluginInfo {
+            PluginManifest {
                 name: raw_info.name,
                 version: raw_info.version,
                 summary: one_line(&raw_info.summary, 300),
@@ -314,7 +314,7 @@ fn is_plugin_name(name: &str) -> bool {
 
 /// A plugin's description of itself, validated and safe to print.
 #[derive(Clone, Debug, PartialEq)]
-pub struct PluginInfo {
+pub struct PluginManifest {
     /// Lower-case words joined by `-` or `_`.
     pub name: String,
     /// Semantic version.
@@ -329,7 +329,7 @@ pub struct PluginInfo {
 /// A loaded plugin. Instantiating it is cheap and can be done on any thread.
 pub struct Plugin {
     pub(crate) identity: PluginIdentity,
-    info: PluginInfo,
+    info: PluginManifest,
     schema: Schema,
     /// Validates configurations against a third-party schema in a child process; `None` = validate in this process.
     subprocess_runner: Option<SubprocessRunner>,
@@ -350,7 +350,7 @@ impl fmt::Debug for Plugin {
 
 impl Plugin {
     #[must_use]
-    pub fn info(&self) -> &PluginInfo {
+    pub fn manifest(&self) -> &PluginManifest {
         &self.info
     }
 

@@ -41,7 +41,7 @@ pub struct Tool {
 impl fmt::Debug for Tool {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Tool")
-            .field("plugin", self.plugin.info())
+            .field("plugin", self.plugin.manifest())
             .finish_non_exhaustive()
     }
 }

@@ -141,7 +141,7 @@ impl PluginOutcome {
         };
         let add_finding =
             |severity, code, message| host.recorder.add_final_finding(severity, code, message);
-        let info = host.benchmark.plugin.info();
+        let info = host.benchmark.plugin.manifest();
         let name = &info.name;
         match self {
             Self::Returned(verdict) => {

@@ -49,7 +49,7 @@ pub fn run(args: &BenchArgs, live: &LiveView) -> Result<Exit, ExitError> {
             SCENARIOS.join(", ")
         );
     }
-    let info = plugin.info();
+    let info = plugin.manifest();
     let argv = std::iter::once("bench".into()).chain(args.flags.iter().cloned());
     let mut command = command(name, &info.summary, &info.config_schema);
     let matches = match command.try_get_matches_from_mut(argv) {

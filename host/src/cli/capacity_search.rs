@@ -423,7 +423,7 @@ impl SearchArgs {
                 Some(path) => read_config(path)?,
                 None => generator_defaults(&plugin, &self.sets),
             };
-            let schema = &plugin.info().config_schema;
+            let schema = &plugin.manifest().config_schema;
             let sets = self.scope.generator_sets(schema, &self.sets);
             Profile::for_plugin(name, Some(apply_sets(base, &sets)?))
         } else {

@@ -37,7 +37,7 @@ pub fn run(args: &MergeArgs, live: &LiveView) -> Result<Exit, ExitError> {
     // The merged report may replace one of its inputs, so that results can accumulate in one file.
     let conversions = outputs
         .iter()
-        .filter(|output| output.plugin.info().name != "json");
+        .filter(|output| output.plugin.manifest().name != "json");
     output_flags::protect_inputs(conversions, &files)?;
     let merged = merge_files(&files, args, live)?;
     let inputs = merged.conclusion_inputs.clone();

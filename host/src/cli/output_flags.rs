@@ -178,13 +178,13 @@ fn load_exporter(
     if plugin.world() != World::Exporter {
         bail_usage!(
             "{output}: `{}` is a {}, not an exporter; pass generators and benchmarks to --plugin",
-            plugin.info().name,
+            plugin.manifest().name,
             plugin.world()
         );
     }
     let mut config = None;
     // Settings for a plugin that is loaded from a file may also use the plugin's own name.
-    let names = [name, plugin.info().name.as_str()];
+    let names = [name, plugin.manifest().name.as_str()];
     for setting in settings {
         let key = names
             .iter()
@@ -225,7 +225,7 @@ fn check_settings(settings: &[Setting<'_>], outputs: &[ExportTarget]) -> anyhow:
     };
     let mut names: Vec<&str> = outputs
         .iter()
-        .map(|output| output.plugin.info().name.as_str())
+        .map(|output| output.plugin.manifest().name.as_str())
         .collect();
     if names.is_empty() {
         names.push("the name of an --output");

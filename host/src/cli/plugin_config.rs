@@ -87,7 +87,7 @@ pub(super) fn benchmark_access(
     keys: &HostKeys,
     flags: &[Grant],
 ) -> Result<Access, ExitError> {
-    let info = plugin.info();
+    let info = plugin.manifest();
     let mut grants = if is_builtin {
         parse_grants(&info.name, &info.wanted_grants)?
     } else {
@@ -182,7 +182,7 @@ pub(super) fn generator_defaults(plugin: &Plugin, sets: &[String]) -> Value {
     // The keys `verb` and `steps` are alternatives to the default `path`.
     let replaces_path =
         |set: &String| matches!(set.split(['=', '.', '[']).next(), Some("verb" | "steps"));
-    if plugin.info().name == profile::REQUEST_PLUGIN && sets.iter().any(replaces_path) {
+    if plugin.manifest().name == profile::REQUEST_PLUGIN && sets.iter().any(replaces_path) {
         return Value::Object(Map::new());
     }
     let mut defaults = plugin.default_config();

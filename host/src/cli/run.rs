@@ -280,7 +280,7 @@ impl RunArgs {
             let plugin = plugin.transpose().or_exit(Exit::Plugin)?;
             if !plugin.is_some_and(|plugin| {
                 plugin.world().is_generator()
-                    && plugin.info().config_schema["properties"][key].is_object()
+                    && plugin.manifest().config_schema["properties"][key].is_object()
             }) {
                 return Err(Exit::Usage.with_error(anyhow!(
                     "--only-user, --exclude-user and --scale-user apply only to the replay of an audit log"
@@ -304,7 +304,7 @@ impl RunArgs {
     fn generator_profile(&self, name: &str, generator: &Plugin) -> Result<Profile, ExitError> {
         let mut config = self.config.as_deref().map(read_config).transpose()?;
         let user_config = self.user_config();
-        let schema = &generator.info().config_schema;
+        let schema = &generator.manifest().config_schema;
         let sets = self.scope.generator_sets(schema, &self.sets);
         if !sets.is_empty() || !user_config.is_empty() {
             let base = config.unwrap_or_else(|| generator_defaults(generator, &sets));

@@ -386,7 +386,7 @@ pub fn declared_results(plugin: &Plugin) -> Vec<String> {
 }
 
 fn declared_formats(plugin: &Plugin) -> Vec<FormatDeclaration> {
-    let schema = &plugin.info().config_schema;
+    let schema = &plugin.manifest().config_schema;
     let declarations = schema.get("recognises").cloned().unwrap_or_default();
     serde_json::from_value(declarations).unwrap_or_default()
 }

@@ -72,14 +72,14 @@ pub fn prepare_phases(
             .iter()
             .find(|entry| entry.plugin.inspection().arrivals);
         if let Some(entry) = self_scheduled.filter(|_| generators.len() > 1) {
-            let (location, name) = (&entry.location, &entry.plugin.info().name);
+            let (location, name) = (&entry.location, &entry.plugin.manifest().name);
             return Err(anyhow!(
                 "{location}: plugin `{name}` schedules its own requests and cannot be mixed with other generators; move the plugin to a separate spec"
             ))
             .or_exit(Exit::Usage);
         }
         if let Some(entry) = self_scheduled.filter(|_| spec.shapes_arrivals()) {
-            let (location, name) = (&entry.location, &entry.plugin.info().name);
+            let (location, name) = (&entry.location, &entry.plugin.manifest().name);
             return Err(anyhow!(
                 "{location}: plugin `{name}` schedules its own requests; remove `stages` and `arrivals` from this spec"
             ))

@@ -321,7 +321,7 @@ pub fn load_tool(plugins: &mut Plugins, name: &str) -> Result<Arc<Plugin>, ExitE
 
 /// Returns the name under which a tool appears in results.
 pub fn result_name(plugin: &Plugin) -> String {
-    plugin.info().name.replace('_', "-")
+    plugin.manifest().name.replace('_', "-")
 }
 
 #[cfg(test)]

@@ -285,7 +285,7 @@ impl OpenExporter {
             .with_context(|| format!("output {}", output.name))?;
         Ok(Self {
             is_builtin: output.is_builtin,
-            writes_whole_report: output.plugin.info().name == "json",
+            writes_whole_report: output.plugin.manifest().name == "json",
             is_remote,
             is_cancelled: false,
             name: output.name,

@@ -116,8 +116,8 @@ pub fn describe_plugins<'a>(plugins: impl Iterator<Item = &'a Plugin>) -> Vec<re
         let sha256 = plugin.sha256();
         if described.iter().all(|earlier| earlier.sha256 != sha256) {
             described.push(report::Plugin {
-                name: plugin.info().name.clone(),
-                version: plugin.info().version.clone(),
+                name: plugin.manifest().name.clone(),
+                version: plugin.manifest().version.clone(),
                 sha256: sha256.to_owned(),
                 world: plugin.world().to_string(),
             });

@@ -239,7 +239,7 @@ fn collect_components(
         let digest = plugin.sha256();
         let file = format!(
             "{}-{}.wasm",
-            sanitise_key(&plugin.info().name),
+            sanitise_key(&plugin.manifest().name),
             digest.get(..12).unwrap_or(digest)
         );
         if components.iter().all(|component| component.file != file) {
@@ -299,7 +299,7 @@ fn service_account_grants(
         grants.push("impersonate:users".parse().or_exit(Exit::Usage)?);
     }
     for entry in entries.filter(|entry| entry.is_builtin) {
-        match generator_permissions::required_grant(&entry.plugin.info().name, &entry.config) {
+        match generator_permissions::required_grant(&entry.plugin.manifest().name, &entry.config) {
             Some(grant) => grants.push(
                 grant
                     .with_context(|| entry.location.clone())

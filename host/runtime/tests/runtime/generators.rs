@@ -364,7 +364,10 @@ fn rejects_decreasing_or_excess_arrival_times() {
 #[test]
 fn sanitises_plugin_summary_and_validates_config() {
     let plugin = load("generator", limits());
-    assert_eq!(plugin.info().summary, "Misbehaves\u{fffd}[31m on request");
+    assert_eq!(
+        plugin.manifest().summary,
+        "Misbehaves\u{fffd}[31m on request"
+    );
     assert_eq!(
         plugin.resolve_config(None).unwrap(),
         json!({"misbehave": "no"})

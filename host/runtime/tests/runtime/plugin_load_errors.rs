@@ -118,7 +118,7 @@ fn invalid_plugin_schema_error_names_the_plugin() {
         }
     }
     let plugin = runtime(limits()).load("x", &generator).unwrap();
-    let name = format!("{} {}", plugin.info().name, plugin.info().version);
+    let name = format!("{} {}", plugin.manifest().name, plugin.manifest().version);
     let error = plugin.check_schema().unwrap_err();
     assert_eq!(error.code(), "invalid-schema", "{error}");
     let config_error = plugin.resolve_config(None).unwrap_err().to_string();
@@ -167,9 +167,9 @@ fn loads_from_cache_and_replaces_corrupt_entry() {
     let first = load();
     let original = fs::read(entry()).unwrap();
     let second = load();
-    assert_eq!(first.info(), second.info());
+    assert_eq!(first.manifest(), second.manifest());
     fs::write(entry(), b"damaged").unwrap();
     let third = load();
-    assert_eq!(first.info(), third.info());
+    assert_eq!(first.manifest(), third.manifest());
     assert_eq!(fs::read(entry()).unwrap().len(), original.len());
 }

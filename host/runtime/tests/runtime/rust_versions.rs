@@ -22,8 +22,8 @@ fn loads_benchmarks_built_by_old_and_new_rust() {
             .load(&name, &fs::read(&path).unwrap())
             .unwrap_or_else(|error| panic!("{name}: {error}"));
         assert_eq!(plugin.world(), World::Benchmark);
-        assert_eq!(plugin.info().name, "hostile-benchmark");
-        assert!(!plugin.info().wanted_grants.is_empty());
+        assert_eq!(plugin.manifest().name, "hostile-benchmark");
+        assert!(!plugin.manifest().wanted_grants.is_empty());
         versions.push(version.to_owned());
     }
     versions.sort();

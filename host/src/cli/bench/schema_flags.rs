@@ -93,7 +93,7 @@ pub(super) fn apply_overrides(plugin: &Plugin, mut config: Value, matches: &ArgM
     let Value::Object(object) = &mut config else {
         return config;
     };
-    for flag in schema_flags(&plugin.info().config_schema) {
+    for flag in schema_flags(&plugin.manifest().config_schema) {
         let id = flag.id();
         // A key that collides with a flag of `bench` itself has no scenario flag.
         let is_set = matches.try_contains_id(&id).is_ok()

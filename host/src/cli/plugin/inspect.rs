@@ -72,7 +72,7 @@ pub(super) fn published_entry(reference: &str) -> Result<PublishedPlugin, ExitEr
     if let Some(error) = required.malformed.first() {
         return Err(anyhow!("{reference}: {error}")).or_exit(Exit::Plugin);
     }
-    let info = plugin.info();
+    let info = plugin.manifest();
     Ok(PublishedPlugin {
         name: info.name.clone(),
         version: info.version.clone(),
@@ -118,7 +118,7 @@ impl RequiredGrants {
             };
         }
         let (mut grants, mut malformed) = (Vec::new(), Vec::new());
-        for text in &plugin.info().wanted_grants {
+        for text in &plugin.manifest().wanted_grants {
             match text.parse::<Grant>() {
                 Ok(grant) => grants.push(grant),
                 Err(error) => malformed.push(error),
@@ -145,7 +145,7 @@ fn generator_grants(plugin: &Arc<Plugin>, is_builtin: bool) -> Option<Vec<Grant>
         config: plugin.resolve_config(None).ok()?,
         is_builtin,
         files: Arc::new(FileAccess::none()),
-        location: plugin.info().name.clone(),
+        location: plugin.manifest().name.clone(),
         is_from_file: false,
         // No requests are sent.
         impersonates: false,
@@ -168,7 +168,7 @@ fn describe_json(
     required: &RequiredGrants,
 ) -> Value {
     let malformed = required.malformed.iter().map(ToString::to_string);
-    let info = plugin.info();
+    let info = plugin.manifest();
     json!({
         "name": info.name,
         "version": info.version,
@@ -208,7 +208,7 @@ fn describe_text(
     component: &ResolvedComponent,
     required: &RequiredGrants,
 ) -> String {
-    let info = plugin.info();
+    let info = plugin.manifest();
     let from = match &component.reference {
         _ if component.is_builtin => "this binary",
         Some(reference) => reference,
@@ -232,7 +232,7 @@ fn describe_text(
 
 /// Describes the configuration keys, with their types and defaults.
 fn describe_config(plugin: &Plugin) -> String {
-    let schema = kperf_text::sanitise_json(&plugin.info().config_schema);
+    let schema = kperf_text::sanitise_json(&plugin.manifest().config_schema);
     let empty = serde_json::Map::new();
     let keys = schema["properties"].as_object().unwrap_or(&empty);
     let mut text = if keys.is_empty() {

@@ -27,7 +27,7 @@ pub(super) fn run(args: &TestArgs) -> Result<Exit, ExitError> {
     checks.add("loads", || {
         let plugin = plugins.load_argument(&args.plugin);
         let plugin = plugin.map_err(|error| format!("{error:#}"))?;
-        let info = plugin.info();
+        let info = plugin.manifest();
         let detail = format!("{} {}, {}", info.name, info.version, plugin.world());
         loaded = Some(plugin);
         Ok(detail)
@@ -38,7 +38,10 @@ pub(super) fn run(args: &TestArgs) -> Result<Exit, ExitError> {
         let files: Arc<dyn DataFiles> = Arc::new(files);
         plugin_checks::check_plugin(&mut checks, plugin, build_config(args, plugin)?, files);
     }
-    let name = loaded.map_or_else(|| args.plugin.clone(), |plugin| plugin.info().name.clone());
+    let name = loaded.map_or_else(
+        || args.plugin.clone(),
+        |plugin| plugin.manifest().name.clone(),
+    );
     let now = SystemTime::now();
     let run_id = run_id::new(now, run_id::random_seed());
     let exports = Exporters::start(outputs, &run_id)?;

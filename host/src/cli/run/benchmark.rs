@@ -30,7 +30,7 @@ pub(super) fn run(
     if let Some(flag) = args.load.first_set_flag().or(expect) {
         bail_usage!(
             "{flag} applies only to load tests; {} is a benchmark, so configure it with --config and --set",
-            plugin.info().name
+            plugin.manifest().name
         );
     }
     let file = args.config.as_deref();

@@ -108,7 +108,7 @@ impl RunArgs {
         let Workload {
             variables, paths, ..
         } = workload;
-        let properties = plugin.info().config_schema["properties"].as_object();
+        let properties = plugin.manifest().config_schema["properties"].as_object();
         if paths.is_some() {
             let sets = std::mem::take(&mut self.sets);
             self.sets = sets.iter().flat_map(|set| split_assignments(set)).collect();

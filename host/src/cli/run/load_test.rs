@@ -110,8 +110,8 @@ fn warn_about_unused_namespace(profile: &Profile, phases: &[PreparedPhase], live
 fn rate_not_supported_error(args: &RunArgs, plugins: &mut Plugins) -> anyhow::Error {
     let name = args.plugin.as_deref().unwrap_or_default();
     let plugin = plugins.load(name);
-    let has_speed =
-        plugin.is_ok_and(|plugin| plugin.info().config_schema["properties"]["speed"].is_object());
+    let has_speed = plugin
+        .is_ok_and(|plugin| plugin.manifest().config_schema["properties"]["speed"].is_object());
     let hint = if has_speed {
         "use --speed instead, for example --speed 0.1 for a tenth of the speed".to_owned()
     } else {

@@ -337,7 +337,7 @@ fn check_untrusted_file(file: &GroupFile, args: &RunArgs) -> anyhow::Result<()> 
 /// send any request. Checks the loaded plugins, because a file can name a plugin in several ways.
 fn check_untrusted_load(group: &Group) -> anyhow::Result<()> {
     let mut entries = group.phases().iter().flat_map(|phase| &phase.generators);
-    match entries.find(|entry| entry.is_builtin && entry.plugin.info().name == REQUEST_PLUGIN) {
+    match entries.find(|entry| entry.is_builtin && entry.plugin.manifest().name == REQUEST_PLUGIN) {
         None => Ok(()),
         Some(entry) => bail!(
             "{}: the runner group file in the ConfigMap uses `request` or `steps`, which can send any request with your \

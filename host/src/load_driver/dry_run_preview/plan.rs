@@ -85,7 +85,7 @@ fn format_mix(phase: &PreparedPhase, samples: &[Sample]) -> Vec<String> {
         let mut prefix = format!("{percent:.0}%");
         if sample.has_plain_requests || sample.workflows.len() != 1 {
             let requests = joined(sample.intents.describe(), "no resource requests");
-            let name = entry.name.as_ref().unwrap_or(&entry.plugin.info().name);
+            let name = entry.name.as_ref().unwrap_or(&entry.plugin.manifest().name);
             lines.push(format!("{prefix} {name}: {requests}"));
             prefix = " ".to_owned();
         }

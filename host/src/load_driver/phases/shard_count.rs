@@ -32,7 +32,10 @@ pub fn choose_shards(
     };
     let mut entries = phases.iter().flat_map(|phase| &phase.generators);
     if let Some(entry) = entries.find(|entry| !supports_sharding(&entry.plugin)) {
-        let reason = format!("{} schedules its own requests", entry.plugin.info().name);
+        let reason = format!(
+            "{} schedules its own requests",
+            entry.plugin.manifest().name
+        );
         return (1, reason);
     }
     if let Some(requested) = requested {
@@ -76,7 +79,7 @@ pub fn choose_shards(
 /// schedule and its schema does not declare that it splits the schedule across shards.
 #[must_use]
 pub fn supports_sharding(plugin: &Plugin) -> bool {
-    !plugin.inspection().arrivals || plugin.info().config_schema["x-shares-schedule"] == true
+    !plugin.inspection().arrivals || plugin.manifest().config_schema["x-shares-schedule"] == true
 }
 
 /// Memory maps per plugin instance: its memory, guard pages and initial data.

@@ -83,7 +83,7 @@ pub(super) fn parse_manifest(manifest: &[u8]) -> anyhow::Result<ManifestTarget> 
 /// has the same digest.
 pub(super) fn build_config_and_manifest(plugin: &Plugin, component: &[u8]) -> (Vec<u8>, Vec<u8>) {
     let component_digest = digest(component);
-    let info = plugin.info();
+    let info = plugin.manifest();
     let config = json!({
         "created": "1970-01-01T00:00:00Z",
         "architecture": "wasm",
