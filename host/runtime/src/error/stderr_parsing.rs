@@ -17,13 +17,15 @@ pub(super) fn reason(stderr: &str) -> Option<String> {
     let (location, message) = panic.split_first()?;
     let message = message.join(" ");
     let exception = python_exception(before).or_else(|| javascript_exception(location, &message));
-    exception.or_else(|| {
-        Some(if message.is_empty() {
-            (*location).to_owned()
-        } else {
-            message
-        })
-    })
+    exception.or_else(|| rust_panic(location, &message))
+}
+
+/// `header` has the form `thread 'NAME' panicked at FILE:LINE:COLUMN:`. The location comes first, so that it remains if
+/// a long message is truncated.
+fn rust_panic(header: &str, message: &str) -> Option<String> {
+    let (_, location) = header.split_once("panicked at ")?;
+    let reason = format!("panicked at {location} {message}");
+    Some(reason.trim_end_matches([' ', ':']).to_owned())
 }
 
 /// Returns the exception and the innermost frame of its traceback.

@@ -21,7 +21,7 @@ fn error_message_includes_plugin_failed_call_stderr_and_hint() {
     assert_eq!(
         sample_error().to_string(),
         "plugin quorum_list 0.1.0 (generator, sha256 0123456789ab) failed in next: the call timed out \
-         after 250 ms; stderr: index out of range (contact the author)"
+         after 250 ms; stderr: panicked at src/lib.rs:1:1: index out of range (contact the author)"
     );
 }
 

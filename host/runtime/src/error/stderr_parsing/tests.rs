@@ -33,7 +33,7 @@ fn extracts_rust_and_go_panic_messages() {
     let rust_panic = "panicked at src/lib.rs:1:1:\nassertion failed\nleft: 1\nright: 2";
     assert_eq!(
         reason(rust_panic).unwrap(),
-        "assertion failed left: 1 right: 2"
+        "panicked at src/lib.rs:1:1: assertion failed left: 1 right: 2"
     );
     let go_panic = "panic: no pods\n\ngoroutine 1 [running]:\nmain.main()\n\t/main.go:6 +0x3";
     assert_eq!(reason(go_panic).unwrap(), "panic: no pods");
