@@ -15,6 +15,7 @@ pub use kperf_runtime::run_as_child;
 
 pub mod componentize;
 pub mod file_access;
+pub mod installed;
 pub mod lockfile;
 pub(crate) mod oci_registry;
 mod path_suggestions;
@@ -106,8 +107,8 @@ impl Plugins {
     pub fn load_argument(&mut self, name: &str) -> anyhow::Result<Arc<Plugin>> {
         let plugin = self.load(name)?;
         let unpinned_name = strip_digest(name);
-        // Any other name selects a built-in plugin, regardless of the files that exist.
-        if unpinned_name.contains('/') || unpinned_name.ends_with(".wasm") {
+        // A built-in plugin is not locked, even if a locked file has its name.
+        if !self.is_builtin(&plugin) || unpinned_name.contains(['/', '.']) {
             lockfile::check_argument(name, plugin.sha256())?;
         }
         Ok(plugin)
@@ -128,6 +129,7 @@ const DIGEST_SEPARATOR: &str = "@sha256:";
 /// | name | component |
 /// | --- | --- |
 /// | `quorum_list`, `quorum-list` | the built-in plugin, even if a file has that name |
+/// | `hot_pods`, `hot-pods` | the installed plugin, unless a built-in plugin has that name |
 /// | `quorum_list.wasm` | the file in the working directory if it exists, or else the built-in plugin |
 /// | `./mine.wasm`, `dir/mine` | the file |
 /// | `oci://ghcr.io/acme/hot-pods:1.2` | the component in that registry |
@@ -157,6 +159,12 @@ pub fn resolve(name: &str) -> anyhow::Result<ResolvedComponent> {
         }
     }
     Ok(component)
+}
+
+/// Returns whether `name` is the name of a built-in or installed plugin.
+#[must_use]
+pub fn is_known_name(name: &str) -> bool {
+    kperf_plugins::find(strip_digest(name)).is_some() || installed::is_installed(name)
 }
 
 /// Returns whether `name` refers to a plugin in a registry.
@@ -215,6 +223,15 @@ fn resolve_local(name: &str) -> anyhow::Result<ResolvedComponent> {
             bytes: builtin.wasm(),
             is_builtin: true,
             reference: None,
+        });
+    } else if let Some(directory) = installed::PluginDirectory::from_environment()
+        && let Some(plugin) = directory.find(name)?
+    {
+        return Ok(ResolvedComponent {
+            label: plugin.manifest.name.clone(),
+            bytes: directory.read_component(&plugin)?,
+            is_builtin: false,
+            reference: is_reference(&plugin.source).then_some(plugin.source),
         });
     }
     if path.is_file() {

@@ -226,6 +226,36 @@ fn search_check_compares_plugin_list_entry_with_published_plugin() {
 }
 
 #[test]
+fn plugin_installed_from_registry_or_list_runs_offline() {
+    if skip_without(&["go"]) {
+        return;
+    }
+    let kperf = kperf!();
+    let mut registry = Registry::start(&kperf.path("registry"), "");
+    let reference = registry.reference("acme/hot-pods:1.2");
+    let plugin = |args: &[&str]| run(&kperf, "a", &[&["plugin"], args].concat());
+    let pushed = plugin(&["push", &component_path(), &reference]).assert_exit_code(0);
+    let installed = plugin(&["install", &reference]).assert_exit_code(0).stdout;
+    assert!(installed.contains(pushed.stdout.trim()), "{installed}");
+    let entry = plugin(&["inspect", "--entry", &reference]).stdout;
+    let field = |key: &str| entry.split_once(key).unwrap().1.lines().next().unwrap();
+    let (name, digest) = (field("name: "), field("sha256: "));
+    plugin(&["uninstall", name]).assert_exit_code(0);
+
+    let install = ["install", name, "--list", "list.yaml"];
+    kperf.write("list.yaml", &entry.replace(digest, &"a".repeat(64)));
+    plugin(&install)
+        .assert_exit_code(5)
+        .assert_stderr_contains(&["the list of published plugins has the digest"]);
+    kperf.write("list.yaml", &entry);
+    assert_eq!(plugin(&install).assert_exit_code(0).stdout, installed);
+
+    registry.program.kill();
+    run(&kperf, "b", &["plugin", "inspect", name]).assert_exit_code(0);
+    run(&kperf, "b", &load_args(name)).assert_exit_code(0);
+}
+
+#[test]
 fn rejects_tag_whose_digest_differs_from_lock_file() {
     if skip_without(&["go"]) {
         return;

@@ -102,6 +102,7 @@ impl Kperf {
             .env_remove("KPERF_PROTECTED_CONTEXTS")
             .env_remove("RUST_LOG")
             .env("HOME", self.dir.path())
+            .env("KPERF_PLUGIN_DIR", self.path("installed-plugins"))
             .env("KPERF_CACHE_DIR", plugin_cache_dir());
         command
     }
@@ -192,7 +193,7 @@ pub fn write_runner_wrapper(dir: &Path, binary: &str) -> PathBuf {
     use std::os::unix::fs::PermissionsExt as _;
     let path = dir.join("kperf-host");
     let script = format!(
-        "#!/bin/sh\nexport KPERF_CACHE_DIR={}\nexec {binary} \"$@\"\n",
+        "#!/bin/sh\nexport KPERF_PLUGIN_DIR= KPERF_CACHE_DIR={}\nexec {binary} \"$@\"\n",
         plugin_cache_dir().display(),
     );
     std::fs::write(&path, script).expect("cannot write the wrapper script");

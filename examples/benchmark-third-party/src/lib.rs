@@ -10,7 +10,10 @@ use kperf_sdk::benchmark::prelude::*;
     deny_unknown_fields,
     default
 )]
+#[schemars(extend("x-file-types" = [{"name": "watch propagation test", "keys": ["watchPropagation"]}]))]
 struct Config {
+    /// A short description of the test. `kperf-host run FILE` recognises a file by this key.
+    watch_propagation: String,
     /// ConfigMaps to create.
     #[schemars(range(min = 1, max = 100_000))]
     objects: u64,
@@ -26,6 +29,7 @@ struct Config {
 impl Default for Config {
     fn default() -> Self {
         Self {
+            watch_propagation: "watch event latency".to_owned(),
             objects: 200,
             rate_per_second: 100.0,
             bytes: 256,
@@ -40,6 +44,7 @@ impl Benchmark for WatchPropagation {
     type Config = Config;
 
     fn run(context: RunContext, config: Config) -> Result<Verdict, Failure> {
+        run::describe(&config.watch_propagation);
         let namespace = context.name("watch-propagation");
         if context.dry_run {
             run::report_finding(

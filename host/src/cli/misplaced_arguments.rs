@@ -6,7 +6,7 @@ use kperf_text::{flag, shell_quote};
 
 use super::usage_errors::{is_url, redact_urls};
 use crate::{
-    plugins::is_reference,
+    plugins::{is_known_name, is_reference},
     process::exit_code::{ExitError, bail_usage},
 };
 
@@ -22,7 +22,7 @@ pub(super) fn check_file(file: &Path, command: &str) -> Result<(), ExitError> {
             redact_urls(&name)
         );
     }
-    if name.ends_with(".wasm") || is_reference(&name) || kperf_plugins::find(&name).is_some() {
+    if name.ends_with(".wasm") || is_reference(&name) || is_known_name(&name) {
         bail_usage!(
             "{name} is a plugin, not an input file; use `kperf-host {command} {}`",
             flag("--plugin", &name)

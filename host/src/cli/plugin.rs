@@ -2,6 +2,7 @@
 
 mod componentize;
 pub(super) mod inspect;
+mod install;
 mod list;
 mod new_project;
 mod pull_push_lock;
@@ -24,6 +25,8 @@ pub fn run(command: &PluginCommand) -> Result<Exit, ExitError> {
         PluginCommand::Test(args) => test_command::run(args),
         PluginCommand::New(args) => new_project::run(args),
         PluginCommand::Component(args) => componentize::run(args),
+        PluginCommand::Install(args) => install::install(args),
+        PluginCommand::Uninstall(args) => install::uninstall(args),
         PluginCommand::Pull(args) => pull_push_lock::pull(args),
         PluginCommand::Push(args) => pull_push_lock::push(args),
         PluginCommand::Lock(args) => pull_push_lock::lock(args),
@@ -32,7 +35,7 @@ pub fn run(command: &PluginCommand) -> Result<Exit, ExitError> {
 
 #[derive(Debug, Subcommand)]
 pub enum PluginCommand {
-    /// List the built-in plugins.
+    /// List the built-in and installed plugins.
     List(list::ListArgs),
     /// Search published and built-in plugins.
     Search(search::SearchArgs),
@@ -44,6 +47,12 @@ pub enum PluginCommand {
     New(new_project::NewArgs),
     /// Convert a core WebAssembly module from a C or Go compiler into a plugin component.
     Component(componentize::ComponentArgs),
+    /// Install a third-party plugin, so that it works by name and `run FILE` recognises its files.
+    ///
+    /// The plugin is pinned by its digest. It remains untrusted, and needs the same grants as before.
+    Install(install::InstallArgs),
+    /// Remove installed plugins.
+    Uninstall(install::UninstallArgs),
     /// Download a plugin from a registry, for offline use or to save it as a file.
     Pull(pull_push_lock::PullArgs),
     /// Publish a plugin to a registry.

@@ -243,14 +243,17 @@ impl RequestSpec {
 
     /// Returns whether a lock file can pin the plugin. Built-in plugins need no lock.
     pub fn is_lockable(&self) -> bool {
-        !matches!(self.plugin, PluginRef::Builtin(_))
+        match &self.plugin {
+            PluginRef::Builtin(name) => crate::plugins::installed::is_installed(name),
+            PluginRef::Path(_) | PluginRef::Reference(_) => true,
+        }
     }
 }
 
 /// A reference to a plugin in a profile.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PluginRef {
-    /// A built-in plugin, or any name from the command line.
+    /// A built-in or installed plugin, or any name from the command line.
     Builtin(String),
     /// A component file. Like the path of the profile, the path is relative to the working directory. It may end in the
     /// expected digest.

@@ -181,9 +181,9 @@ impl FileAccess {
     }
 
     /// Checks a plugin name without a path in a benchmark's load. An untrusted benchmark gets `denied` unless the
-    /// plugin is built in, so that the result reveals nothing about local files.
+    /// plugin is built in or installed, so that the result reveals nothing about local files.
     pub(crate) fn check_name(&self, name: &str) -> Result<(), Failure> {
-        if self.is_builtin || kperf_plugins::find(plugins::strip_digest(name)).is_some() {
+        if self.is_builtin || plugins::is_known_name(name) {
             return Ok(());
         }
         let name = name.escape_debug();

@@ -13,7 +13,7 @@ use kperf_text::file::{self, Kind};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    plugins::{ResolvedComponent, is_reference, oci_registry::Reference, strip_digest},
+    plugins::{ResolvedComponent, installed, is_reference, oci_registry::Reference, strip_digest},
     process::atomic_file,
     terminal,
 };
@@ -47,6 +47,8 @@ pub struct LockEntry {
 enum Location {
     File(PathBuf),
     Registry(Reference),
+    /// The canonical name of an installed plugin.
+    Installed(String),
 }
 
 impl Location {
@@ -54,6 +56,9 @@ impl Location {
     fn from_name(name: &str, directory: &Path) -> Option<Self> {
         if is_reference(name) {
             return name.parse().ok().map(Self::Registry);
+        }
+        if let Some(name) = installed::canonical_name(strip_digest(name)) {
+            return Some(Self::Installed(name));
         }
         let path = directory.join(strip_digest(name)).canonicalize();
         path.ok().map(Self::File)

@@ -53,7 +53,10 @@ fn load(name: &str) -> Result<(Arc<Plugin>, ResolvedComponent), ExitError> {
         terminal::warn(format_args!("{error:#}"));
     }
     // Load by digest, because a tag may move between two requests.
-    let name = component.reference.as_deref().unwrap_or(name);
+    let by_digest = component.reference.as_deref();
+    let name = by_digest
+        .filter(|_| plugins::is_reference(name))
+        .unwrap_or(name);
     let mut loader = Plugins::new().or_exit(Exit::Failure)?;
     let plugin = loader.load(name).or_exit(Exit::Plugin)?;
     plugin.check_schema().or_exit(Exit::Plugin)?;
@@ -89,7 +92,7 @@ pub(super) fn published_entry(reference: &str) -> Result<PublishedPlugin, ExitEr
   kperf-host plugin inspect quorum_list
   kperf-host plugin inspect quorum_list --output json")]
 pub struct InspectArgs {
-    /// Path, built-in plugin name, or registry reference.
+    /// Path, name of a built-in or installed plugin, or registry reference.
     pub plugin: String,
     /// Output format.
     #[arg(short, long, value_name = "FORMAT", default_value = "text")]

@@ -294,7 +294,7 @@ impl FieldReader<'_> {
     }
 
     /// A name that contains `/` is a path. A name that ends in `.wasm` is a path too, unless the file does not exist
-    /// and a built-in plugin has that name. Any other name refers to a built-in plugin.
+    /// and a built-in plugin has that name. Any other name refers to a built-in or installed plugin.
     fn plugin_ref(&self, name: &str) -> PluginRef {
         if plugins::is_reference(name) {
             return PluginRef::Reference(name.to_owned());
