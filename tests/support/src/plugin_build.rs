@@ -40,6 +40,13 @@ pub fn endless_schema() -> PathBuf {
     build(&repo_root().join("tests/fixture-plugins"), "endless_schema")
 }
 
+/// The built-in incident benchmark, built as the third-party plugin `drill`. Its files have the key `drill` instead of
+/// `incident`.
+#[track_caller]
+pub fn incident_fork() -> PathBuf {
+    build(&repo_root().join("tests/fixture-plugins/drill"), "drill")
+}
+
 /// The example third-party benchmark.
 #[track_caller]
 pub fn watch_propagation() -> PathBuf {
