@@ -3,4 +3,5 @@
 pub mod duration;
 pub mod format_detection;
 pub mod profile;
+pub mod query_formats;
 pub mod units;

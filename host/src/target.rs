@@ -81,6 +81,17 @@ impl RunTarget {
 /// Name of the context in the kubeconfig that the simulator writes.
 const SIMULATOR_CONTEXT: &str = "kperf-sim";
 
+impl TargetChoice {
+    /// Makes a simulator serve every API that it has. A benchmark's kinds are unknown until it runs.
+    #[must_use]
+    pub fn with_simulator_addons(mut self) -> Self {
+        if let Self::Sim(config) = &mut self {
+            config.seed_objects.install_addons();
+        }
+        self
+    }
+}
+
 /// Reads the kubeconfig and credentials, or starts the simulator. This is the only way to reach a cluster, so every
 /// command rejects a protected context and prints its target before the first request.
 pub fn resolve(choice: &TargetChoice) -> Result<RunTarget, ExitError> {

@@ -115,6 +115,30 @@ impl BeginContext {
     pub fn label(&self, key: &str) -> Option<&str> {
         find_label(&self.labels, key)
     }
+
+    /// Converts another tool's file for `--queries`, if the host called [`Exporter::begin`] for that purpose. Returns
+    /// whether it did; the host then calls nothing else.
+    ///
+    /// The exporter declares its files with the schema keyword `x-query-files`. `convert` receives the parsed file, and
+    /// returns a queries file or a description of the problem.
+    ///
+    /// # Errors
+    ///
+    /// Fails with the code `invalid-queries` if `convert` fails.
+    pub fn convert_queries(
+        &self,
+        convert: impl FnOnce(&serde_json::Value) -> Result<serde_json::Value, String>,
+    ) -> Result<bool, Failure> {
+        let Some(file) = self.label("convert-queries") else {
+            return Ok(false);
+        };
+        let queries = convert(&serde_json::from_str(file)?)
+            .map_err(|reason| Failure::new("invalid-queries", reason))?;
+        let mut output = crate::sink::Output::open(&self.sink)?;
+        serde_json::to_writer(&mut output, &queries)?;
+        output.finish()?;
+        Ok(true)
+    }
 }
 
 /// A type-erased [`Exporter`]. A component stores its single instance in a static, and statics cannot be generic.

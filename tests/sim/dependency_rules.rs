@@ -6,12 +6,12 @@ use std::{
     path::{Path, PathBuf},
 };
 
-fn host_directory() -> PathBuf {
+pub(crate) fn host_directory() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../host")
 }
 
 /// Reads all Rust sources and manifests under a directory.
-fn read_sources(root: &Path) -> Vec<(PathBuf, String)> {
+pub(crate) fn read_sources(root: &Path) -> Vec<(PathBuf, String)> {
     let mut pending = vec![root.to_owned()];
     let mut sources = Vec::new();
     while let Some(directory) = pending.pop() {

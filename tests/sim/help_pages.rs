@@ -6,8 +6,7 @@ use std::os::unix::process::CommandExt as _;
 
 use clap::{Arg, Command, CommandFactory as _};
 use kperf_host::cli::{
-    Cli,
-    bench::{self, SCENARIOS},
+    Cli, bench,
     help::{GROUPS, PAGE_WIDTH},
 };
 use kperf_tests::{Kperf, kperf};
@@ -43,8 +42,8 @@ fn scenario(kperf: &Kperf, name: &str) -> Command {
 }
 
 fn commands_and_scenarios(kperf: &Kperf) -> Vec<(Vec<String>, Command)> {
-    let scenarios = SCENARIOS.iter().map(|name| {
-        let path = vec!["bench".to_owned(), (*name).to_owned()];
+    let scenarios = bench::scenarios().into_iter().map(|name| {
+        let path = vec!["bench".to_owned(), name.to_owned()];
         (path, scenario(kperf, name))
     });
     commands().into_iter().chain(scenarios).collect()

@@ -12,6 +12,7 @@ mod backward_compatibility;
 mod basic_load;
 mod benchmarks;
 mod breakdown_outputs;
+mod builtin_plugin_names;
 mod capacity_search;
 mod cleanup_list;
 mod clusterloader2;

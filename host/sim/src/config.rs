@@ -113,6 +113,13 @@ pub struct Seed {
     pub kubevirt: bool,
 }
 
+impl Seed {
+    /// Installs every add-on that the simulator has, in addition to the APIs of Kubernetes.
+    pub fn install_addons(&mut self) {
+        self.kubevirt = true;
+    }
+}
+
 impl Default for Seed {
     fn default() -> Self {
         Self {

@@ -18,7 +18,6 @@ use kperf_runtime::{
     Failure,
     benchmark::{BenchmarkHost, Kind},
 };
-use kperf_sim::SimConfig;
 use tracing::subscriber::NoSubscriber;
 
 use super::{
@@ -167,9 +166,7 @@ impl DryRun {
                 Err(failed) => return Err(failed),
             }
         }
-        let mut config = Box::<SimConfig>::default();
-        config.seed_objects.kubevirt = true;
-        job.target = TargetChoice::Sim(config);
+        job.target = TargetChoice::Sim(Box::default()).with_simulator_addons();
         Ok((target::resolve(&job.target)?, dry_run))
     }
 

@@ -16,6 +16,7 @@ use kperf_cluster::provisioning::nodepool::KWOK_IMAGE;
 use kperf_runtime::{Plugin, World};
 
 pub use self::{args::BenchArgs, schema_flags::command};
+pub use crate::plugins::role::scenarios;
 use crate::{
     benchmark::{self, Benchmark, KperfResult, PoolPlacement},
     cli::{
@@ -30,7 +31,7 @@ use crate::{
         server_metrics_flags::ServerArgs,
     },
     output::{live_progress::LiveView, run_exporters::ExportTarget, sink::Destination},
-    plugins::{Plugins, suggest_only},
+    plugins::{Plugins, shorthands, suggest_only},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     run::prepared_run::Job,
 };
@@ -38,20 +39,19 @@ use crate::{
 pub fn run(args: &BenchArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let name = &args.scenario;
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
-    let plugin = plugins
-        .load_argument(name)
+    let manifest = plugins
+        .manifest(name)
         .map_err(|error| suggest_only(error, |world| world == World::Benchmark))
         .or_exit(Exit::Plugin)?;
-    if plugin.world() != World::Benchmark {
+    if manifest.world != World::Benchmark {
         bail_usage!(
             "`{name}` is {}, not a benchmark; available scenarios: {}",
-            plugin.world().with_article(),
-            SCENARIOS.join(", ")
+            manifest.world.with_article(),
+            scenarios().join(", ")
         );
     }
-    let info = plugin.manifest();
     let argv = std::iter::once("bench".into()).chain(args.flags.iter().cloned());
-    let mut command = command(name, &info.summary, &info.config_schema);
+    let mut command = command(name, &manifest.summary, &manifest.config_schema);
     let matches = match command.try_get_matches_from_mut(argv) {
         Ok(matches) => matches,
         Err(mut error) => {
@@ -62,6 +62,7 @@ pub fn run(args: &BenchArgs, live: &LiveView) -> Result<Exit, ExitError> {
     for flag in schema_flags::ignored_flags(&matches) {
         live.warn(format_args!("--{flag} has no effect on {name}"));
     }
+    let plugin = plugins.load_argument(name).or_exit(Exit::Plugin)?;
     run_scenario(&plugin, &matches, plugins, live)
 }
 
@@ -93,12 +94,12 @@ fn run_scenario(
     let job = Job {
         labels: plugin_config::parse_labels(&common.labels)?,
         server: common.server.scrape_schedule()?,
-        prometheus: common.prometheus.source()?,
+        prometheus: common.prometheus.source(&mut plugins)?,
         timeout: common.benchmark.timeout,
         thresholds: [keys.thresholds, flag_thresholds].concat(),
         summary_on_stderr: kperf.destination.is_stdout(),
         outputs,
-        ..Job::new(target, access, load, engine.seed()?)
+        ..Job::new(target.with_simulator_addons(), access, load, engine.seed()?)
     };
     let benchmark = Benchmark {
         pools: PoolPlacement {
@@ -115,19 +116,6 @@ fn run_scenario(
     };
     benchmark::run(job, benchmark, plugins, live).map(|finished| finished.exit)
 }
-
-/// kperf's scenarios. All are built in.
-pub const SCENARIOS: [&str; 9] = [
-    "node10_job1_pod100",
-    "node10_job1_pod1k",
-    "node100_job1_pod3k",
-    "node100_job10_pod10k",
-    "node100_pod10k",
-    "list_configmaps",
-    "cilium_cr_list",
-    "read_update",
-    "timeseries_replay",
-];
 
 /// Flags common to all scenarios. They may appear before or after the scenario name.
 #[derive(Clone, Debug, Args)]
@@ -235,7 +223,9 @@ fn prepare_kperf_result(
         .map_err(|failure| anyhow!("--result: {}", failure.message))
         .or_exit(Exit::Usage)?;
     Ok(KperfResult {
-        exporter: plugins.load("kperf_json").or_exit(Exit::Plugin)?,
+        exporter: plugins
+            .load(shorthands::KPERF_RESULT)
+            .or_exit(Exit::Plugin)?,
         destination,
         node_affinity: node_affinity_flags::to_map(&common.runners.rg_affinity),
         raw_data: common.output.raw_data,

@@ -35,7 +35,7 @@ use crate::{
     },
     load_driver::{kind_discovery, object_hints, phases::PreparedPhase, setup::Setup},
     output::live_progress::LiveView,
-    plugins::{Plugins, file_access::FileAccess, suggest_only},
+    plugins::{Plugins, file_access::FileAccess, shorthands, suggest_only},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     run::{
         PlannedLoad,
@@ -46,7 +46,7 @@ use crate::{
 
 pub fn run(args: &SearchArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
-    let search = plugins.load("search").or_exit(Exit::Plugin)?;
+    let search = plugins.load(shorthands::SEARCH).or_exit(Exit::Plugin)?;
     args.check_load_flags().or_exit(Exit::Usage)?;
     let operator = args.read_operator_file(&mut plugins)?;
     let (config, setup) = args.search_config(operator.as_ref(), &mut plugins, live)?;
@@ -296,7 +296,9 @@ impl SearchArgs {
                 "{flag} does not apply to an operator file: the search varies the rate at which this process creates the objects"
             );
         }
-        let plugin = plugins.load("operator").or_exit(Exit::Plugin)?;
+        let plugin = plugins
+            .load(shorthands::SEARCH_OPERATOR)
+            .or_exit(Exit::Plugin)?;
         let (config, keys) = benchmark_config(&plugin, Some(path), &self.sets, |config| config)?;
         Ok(Some(OperatorFile {
             plugin,

@@ -11,7 +11,7 @@ use crate::{
         EngineArgs, LoadArgs, TargetArgs, grant_flags::GrantArgs, server_metrics_flags::ServerArgs,
     },
     output::{live_progress::LiveView, run_exporters::ExportTarget, sink::Destination},
-    plugins::Plugins,
+    plugins::{Plugins, shorthands},
     process::exit_code::{Exit, ExitError, OrExit as _},
     run::{PlannedLoad, prepared_run},
     runner_group::runner_process,
@@ -26,7 +26,9 @@ pub fn run(command: RunnerCommand, mut live: LiveView) -> Result<Exit, ExitError
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
     let mut profile = prepared_run::read_profile(&args.config, args.lenient, &live)?;
     profile.flags = args.load.to_spec();
-    let plugin = plugins.load("kperf_json").or_exit(Exit::Plugin)?;
+    let plugin = plugins
+        .load(shorthands::KPERF_RESULT)
+        .or_exit(Exit::Plugin)?;
     let config = plugin
         .resolve_config(Some(json!({
             "format": if args.flat { "flat" } else { "envelope" },
@@ -56,7 +58,7 @@ pub fn run(command: RunnerCommand, mut live: LiveView) -> Result<Exit, ExitError
     job.summary_on_stderr = true;
     job.timeout = args.timeout;
     job.outputs = vec![ExportTarget {
-        name: "kperf-json".to_owned(),
+        name: shorthands::KPERF_RESULT.replace('_', "-"),
         plugin,
         config,
         destination: args

@@ -34,10 +34,11 @@ pub fn run(args: &MergeArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
     let outputs = output_flags::prepare(&args.output, &mut plugins)?;
     let files = expand_paths(&args.files)?;
-    // The merged report may replace one of its inputs, so that results can accumulate in one file.
+    // The merged report may replace one of its inputs, so that results can accumulate in one file. A third-party
+    // exporter receives only part of the report, and its role does not entitle it to overwrite an input.
     let conversions = outputs
         .iter()
-        .filter(|output| output.plugin.manifest().name != "json");
+        .filter(|output| !(output.is_builtin && output.writes_whole_report()));
     output_flags::protect_inputs(conversions, &files)?;
     let merged = merge_files(&files, args, live)?;
     let inputs = merged.conclusion_inputs.clone();

@@ -19,7 +19,7 @@ use crate::{
         run_exporters::ExportTarget,
         sink::{Destination, is_job_summary},
     },
-    plugins::{Plugins, is_reference, suggest_only},
+    plugins::{Plugins, is_reference, shorthands, suggest_only},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
 };
 
@@ -82,20 +82,10 @@ impl OutputArgs {
     }
 }
 
-/// The exporter for a file with each extension.
-const EXTENSIONS: [(&str, &str); 6] = [
-    ("json", "json"),
-    ("html", "html"),
-    ("htm", "html"),
-    ("csv", "csv"),
-    ("xml", "junit"),
-    ("md", "markdown"),
-];
-
 /// Rewrites `report.html` as `html=report.html`, and leaves any other output unchanged.
 fn add_exporter_for_extension(text: &str) -> Result<String, Infallible> {
     let extension = Path::new(text).extension().unwrap_or_default();
-    let exporter = EXTENSIONS
+    let exporter = shorthands::EXPORTER_BY_EXTENSION
         .iter()
         .find(|(known, _)| extension.eq_ignore_ascii_case(known));
     Ok(match exporter {
@@ -169,7 +159,7 @@ fn load_exporter(
             if is_plugin_name || text.contains('=') {
                 return output.clone();
             }
-            let example = flag("--output", format!("json={name}"));
+            let example = flag("--output", format!("{}={name}", shorthands::REPORT));
             format!(
                 "{output}: if this is the destination, add the exporter's name, as in {example}"
             )

@@ -12,6 +12,7 @@ use serde_json::{Map, Value};
 use crate::{
     cli::{output_flags, run::read_yaml},
     input::{format_detection::uses_kubernetes_yaml_rules, profile, units},
+    plugins::shorthands,
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
 };
 
@@ -182,7 +183,7 @@ pub(super) fn generator_defaults(plugin: &Plugin, sets: &[String]) -> Value {
     // The keys `verb` and `steps` are alternatives to the default `path`.
     let replaces_path =
         |set: &String| matches!(set.split(['=', '.', '[']).next(), Some("verb" | "steps"));
-    if plugin.manifest().name == profile::REQUEST_PLUGIN && sets.iter().any(replaces_path) {
+    if plugin.manifest().name == shorthands::REQUEST && sets.iter().any(replaces_path) {
         return Value::Object(Map::new());
     }
     let mut defaults = plugin.default_config();

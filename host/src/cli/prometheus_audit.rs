@@ -24,13 +24,13 @@ use crate::{
 };
 
 pub fn run(args: &AuditArgs) -> Result<Exit, ExitError> {
-    let source = args.prometheus.source()?;
+    let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
+    let source = args.prometheus.source(&mut plugins)?;
     let source = source
         .filter(|source| !source.queries.queries.is_empty())
         .context("audit requires --prometheus and --queries")
         .or_exit(Exit::Usage)?;
     let window = args.window().or_exit(Exit::Usage)?;
-    let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
     let facts = RunMetadata {
         run_id: run_id::new(window.start, run_id::random_seed()),
         description: "Prometheus audit of a time window".to_owned(),

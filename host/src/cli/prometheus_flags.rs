@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use clap::Args;
 
 use crate::{
+    plugins::Plugins,
     process::exit_code::{Exit, ExitError, OrExit as _},
     server_metrics::prometheus::{ClientConfig, PrometheusSource, Queries},
 };
@@ -70,13 +71,13 @@ impl PrometheusArgs {
     }
 
     /// Returns `None` without `--prometheus`. Without `--queries`, only benchmarks run queries.
-    pub fn source(&self) -> Result<Option<PrometheusSource>, ExitError> {
+    pub fn source(&self, plugins: &mut Plugins) -> Result<Option<PrometheusSource>, ExitError> {
         let Some(access) = self.access() else {
             return Ok(None);
         };
         let mut queries = Queries::default();
         if let Some(file) = &self.queries {
-            queries = Queries::read(file).or_exit(Exit::Usage)?;
+            queries = Queries::read(file, plugins).or_exit(Exit::Usage)?;
             for warning in &queries.warnings {
                 let flag = kperf_text::flag("--queries", file.display());
                 tracing::warn!("{flag}: {warning}");

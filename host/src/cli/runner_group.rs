@@ -11,6 +11,7 @@ use crate::{
         server_metrics_flags::ServerArgs, table::ListFormat,
     },
     output::live_progress::LiveView,
+    plugins::shorthands,
     process::exit_code::{Exit, ExitError},
 };
 
@@ -226,7 +227,8 @@ fn outputs_for_group(args: &OutputArgs, group: &str) -> OutputArgs {
     for text in &args.outputs {
         let name = text.split_once('=').map_or(text.as_str(), |(name, _)| name);
         let format = format!("{name}.format=");
-        let is_kperf_json = name.trim_end_matches(".wasm").replace('-', "_") == "kperf_json";
+        let is_kperf_json =
+            name.trim_end_matches(".wasm").replace('-', "_") == shorthands::KPERF_RESULT;
         if is_kperf_json && !sets.iter().any(|set| set.starts_with(&format)) {
             sets.push(format + "flat");
         }

@@ -24,7 +24,7 @@ use crate::{
         table::{self, ListFormat},
         user_selection_flags::UserSelectionArgs,
     },
-    plugins::Plugins,
+    plugins::{Plugins, shorthands},
     process::exit_code::{Exit, ExitError, OrExit as _},
 };
 
@@ -93,7 +93,7 @@ pub fn run(args: &TopArgs) -> Result<Exit, ExitError> {
 
 fn summarise(args: &TopArgs) -> Result<TrafficSummary, ExitError> {
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
-    let plugin = plugins.load("replay").or_exit(Exit::Plugin)?;
+    let plugin = plugins.load(shorthands::TOP).or_exit(Exit::Plugin)?;
     let name = match args.logs.as_slice() {
         [log] if log != Path::new("-") => log.display().to_string(),
         _ => "the input".to_owned(),

@@ -79,7 +79,7 @@ fn validate(
     }
     match kind {
         FileKind::RunnerGroup => validate_runner_group(file, args.lenient, plugins, result, live),
-        FileKind::Rules => validate_queries(file, result, live),
+        FileKind::Rules => validate_queries(file, plugins, result, live),
         FileKind::Suite(tests) => {
             validate_by_dry_run(file, args, "suite", live)?;
             Ok(format!(
@@ -121,10 +121,11 @@ fn validate_runner_group(
 
 fn validate_queries(
     file: &Path,
+    plugins: &mut Plugins,
     result: &mut FileResult,
     live: &LiveView,
 ) -> Result<String, ExitError> {
-    let queries = Queries::read(file).or_exit(Exit::Usage)?;
+    let queries = Queries::read(file, plugins).or_exit(Exit::Usage)?;
     for warning in &queries.warnings {
         result.warn(warning, live);
     }

@@ -24,7 +24,7 @@ use crate::{
         table::{self, ListFormat},
     },
     output::live_progress::LiveView,
-    plugins::{Plugins, file_access::FileAccess},
+    plugins::{Plugins, file_access::FileAccess, shorthands},
     process::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _},
@@ -179,7 +179,7 @@ impl WarmupArgs {
         live: &LiveView,
     ) -> Result<FinishedRun, ExitError> {
         let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
-        let plugin = plugins.load("warmup").or_exit(Exit::Plugin)?;
+        let plugin = plugins.load(shorthands::WARMUP).or_exit(Exit::Plugin)?;
         let config = plugin
             .resolve_config(Some(json!({
                 "rate": self.rate, "total": self.total, "runners": self.runners,

@@ -37,7 +37,7 @@ use kperf_engine::config::{ArrivalProcess, Stage};
 use kperf_formats::status_pattern::StatusPattern;
 use kperf_text::file::{self, Kind};
 pub use parse::{PROFILE_KEYS, SPEC_KEYS};
-pub use request_entry::{REQUEST_PLUGIN, WORKFLOW_KEYS, request_keys};
+pub use request_entry::{WORKFLOW_KEYS, request_keys};
 pub use request_kind::{REQUEST_KINDS, RequestKind};
 pub use run_scope::RunScope;
 pub use runner_group_spec::{

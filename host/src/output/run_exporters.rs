@@ -14,6 +14,7 @@ use tokio::sync::mpsc;
 
 use crate::{
     output::sink::{Destination, ExporterSink, is_job_summary},
+    plugins::role::Role,
     process::{
         atomic_file,
         blocking_runtime::BlockingRuntime,
@@ -43,6 +44,10 @@ pub struct ExportTarget {
 }
 
 impl ExportTarget {
+    pub fn writes_whole_report(&self) -> bool {
+        Role::from_manifest(self.plugin.manifest()) == Some(Role::ReportExporter)
+    }
+
     /// Returns whether the exporter can run twice without side effects, with the second result replacing the first.
     fn supports_checkpoints(&self) -> bool {
         let Destination::File(path) = &self.destination else {
@@ -266,6 +271,7 @@ impl OpenExporter {
             sink_kind: output.destination.kind().to_owned(),
             labels: facts.collect(),
         };
+        let writes_whole_report = output.writes_whole_report();
         let is_remote = matches!(output.destination, Destination::Http(_));
         let mut sinks = ExporterSink::new(output.destination);
         if !output.is_builtin {
@@ -285,7 +291,7 @@ impl OpenExporter {
             .with_context(|| format!("output {}", output.name))?;
         Ok(Self {
             is_builtin: output.is_builtin,
-            writes_whole_report: output.plugin.manifest().name == "json",
+            writes_whole_report,
             is_remote,
             is_cancelled: false,
             name: output.name,
@@ -434,7 +440,10 @@ async fn finish(exporters: Vec<OpenExporter>, reports: Vec<report::Report>) -> E
     let mut failures = Vec::new();
     let mut is_saved = false;
     for output in local.into_iter().chain(remote) {
-        let (name, writes_whole_report) = (output.name.clone(), output.writes_whole_report);
+        let name = output.name.clone();
+        // A report from which the server's messages were withheld does not replace the fallback file.
+        let saves_report =
+            output.writes_whole_report && (output.is_builtin || Arc::ptr_eq(&reports, &redacted));
         let reports = if output.is_builtin {
             &reports
         } else {
@@ -447,7 +456,7 @@ async fn finish(exporters: Vec<OpenExporter>, reports: Vec<report::Report>) -> E
             output.finish(reports).await
         };
         match finished {
-            Ok(()) => is_saved |= writes_whole_report,
+            Ok(()) => is_saved |= saves_report,
             Err(message) => failures.push((name, message)),
         }
     }

@@ -23,7 +23,7 @@ use super::local_processes::TEMP_DIR_PREFIX;
 use crate::{
     load_driver::{phases::PreparedPhase, setup::Setup},
     output::{live_progress::LiveView, run_exporters::ExportTarget, sink::Destination},
-    plugins::{Plugins, file_access::FileAccess},
+    plugins::{Plugins, file_access::FileAccess, shorthands},
     process::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _, bail_usage},
@@ -222,9 +222,9 @@ fn build_job(
     for entry in phases.iter_mut().flat_map(|phase| &mut phase.generators) {
         entry.runner = Some((runner.index, plan.count));
     }
-    let exporter = plugins.load("json").or_exit(Exit::Plugin)?;
+    let exporter = plugins.load(shorthands::REPORT).or_exit(Exit::Plugin)?;
     job.outputs = vec![ExportTarget {
-        name: "json".to_owned(),
+        name: shorthands::REPORT.to_owned(),
         config: exporter
             .resolve_config(Some(minimal_json_config(plan.count)))
             .or_exit(Exit::Failure)?,

@@ -11,9 +11,7 @@
 
 mod client;
 mod evaluate;
-mod kube_burner_profiles;
 mod le_quantile_matchers;
-mod perfscale_audit;
 mod queries_file;
 
 use std::{

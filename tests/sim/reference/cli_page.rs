@@ -44,7 +44,10 @@ fn cli_page_is_current() {
     add_subcommands(&cli, &cli, "", &mut commands);
     let shared = shared_groups(&commands);
     let bench = cli.find_subcommand("bench").unwrap();
-    let scenarios = bench::SCENARIOS.map(|name| scenario_section(name, bench));
+    let scenarios: Vec<Section> = bench::scenarios()
+        .into_iter()
+        .map(|name| scenario_section(name, bench))
+        .collect();
     let shared_by_scenarios = shared_groups(&scenarios);
     let exit_codes: Vec<_> = Exit::TABLE
         .iter()

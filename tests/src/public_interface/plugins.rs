@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use kperf_host::cli::bench::{self, SCENARIOS};
+use kperf_host::cli::bench;
 use serde_json::Value;
 
 use super::{ANY_TEXT, InterfaceSnapshot, REQUIRED, choice, commands};
@@ -26,7 +26,7 @@ pub fn snapshot<'a>(kperf: &Kperf, names: impl IntoIterator<Item = &'a str>) -> 
             snapshot: &mut snapshot,
         }
         .add_keys(schema, name, &mut Vec::new());
-        if SCENARIOS.contains(&name) {
+        if inspected["role"] == "scenario" {
             let command = bench::command(name, "", schema);
             commands::add_scenario(&mut snapshot, name, command);
         }

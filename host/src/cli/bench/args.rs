@@ -7,7 +7,7 @@ use clap::{
     parser::ValueSource,
 };
 
-use super::{BenchFlags, SCENARIOS};
+use super::{BenchFlags, scenarios};
 
 #[derive(Clone, Debug)]
 pub struct BenchArgs {
@@ -37,11 +37,23 @@ impl BenchArgs {
             ),
             None => format!(
                 "missing scenario name; available scenarios: {} (if you use --sim, put it after the scenario name)",
-                SCENARIOS.join(", ")
+                scenarios().join(", ")
             ),
         };
         command.error(ErrorKind::MissingRequiredArgument, message)
     }
+}
+
+/// Inserts the list of scenarios before the text that ends each help page.
+fn list_scenarios(command: Command) -> Command {
+    let list = format!("Scenarios:\n  {}", scenarios().join("\n  "));
+    let short = match command.get_after_help() {
+        Some(footer) => format!("{list}\n\n{footer}"),
+        None => list.clone(),
+    };
+    command
+        .after_help(short)
+        .after_long_help(format!("{list}\n\n{EXAMPLES}"))
 }
 
 impl Args for BenchArgs {
@@ -55,15 +67,15 @@ impl Args for BenchArgs {
             .value_parser(ValueParser::os_string())
             .help("A scenario or the path of a benchmark component, followed by its flags")
             .long_help(
-                "A kperf scenario or the path of a benchmark component, followed by its flags \
+                "A scenario or the path of a benchmark component, followed by its flags \
                  (see `bench NAME --help`) and any of the options below. These options may also \
                  precede the name.",
             );
-        let scenarios = format!("Scenarios:\n  {}", SCENARIOS.join("\n  "));
         let command = command
             .arg(trailing_args)
-            .after_long_help(format!("{scenarios}\n\n{EXAMPLES}"))
-            .after_help(scenarios);
+            .after_long_help(EXAMPLES)
+            // Deferred, so that other commands do not read the manifests of all plugins.
+            .defer(list_scenarios);
         BenchFlags::augment_args(command)
     }
 

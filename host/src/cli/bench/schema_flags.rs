@@ -9,10 +9,13 @@ use kperf_runtime::Plugin;
 use kperf_text as text;
 use serde_json::{Map, Value};
 
-use super::{BenchFlags, SCENARIOS};
-use crate::cli::{
-    help::{self, CommandExt as _},
-    plugin::inspect::default_suffix,
+use super::BenchFlags;
+use crate::{
+    cli::{
+        help::{self, CommandExt as _},
+        plugin::inspect::default_suffix,
+    },
+    plugins::role::Role,
 };
 
 /// Builds the `bench NAME` command from the common flags and the scenario's configuration schema.
@@ -36,7 +39,7 @@ pub fn command(name: &str, summary: &str, schema: &Value) -> Command {
         .with_standalone_help_page();
     let ignored = KPERF_COMMON_FLAGS
         .into_iter()
-        .filter(|_| SCENARIOS.contains(&name));
+        .filter(|_| Role::from_schema(schema) == Some(Role::Scenario));
     ignored.fold(command, |command, long| {
         if has_flag(&command, long) {
             return command;

@@ -19,7 +19,7 @@ use crate::{
     load_driver::{generator_request_source::WeightedGenerator, required_grants},
     plugins::{
         self, Plugins, ResolvedComponent, file_access::FileAccess, interfaces, lockfile,
-        plugin_index::PublishedPlugin,
+        plugin_index::PublishedPlugin, role::Role,
     },
     process::exit_code::{Exit, ExitError, OrExit as _},
     terminal,
@@ -177,6 +177,7 @@ fn describe_json(
         "version": info.version,
         "summary": info.summary,
         "world": plugin.world().to_string(),
+        "role": Role::from_manifest(info).map(Role::as_str),
         "bundled": component.is_builtin,
         "reference": component.reference,
         "sha256": plugin.sha256(),
@@ -220,8 +221,11 @@ fn describe_text(
     let mut lines = requirement_lines(plugin.world().as_str(), required.merged().as_deref());
     lines.extend(required.malformed.iter().map(ToString::to_string));
     let requirements = join_indented(&lines);
+    let role = Role::from_manifest(info).map_or_else(String::new, |role| {
+        format!("role       {}\n", role.as_str())
+    });
     format!(
-        "{} {}\n  {}\n\nworld      {}\nfrom       {from}\nsha256     {}\nsize       {}\nexports    {}\nimports    {}\nrequires   {requirements}\n",
+        "{} {}\n  {}\n\nworld      {}\n{role}from       {from}\nsha256     {}\nsize       {}\nexports    {}\nimports    {}\nrequires   {requirements}\n",
         info.name,
         info.version,
         info.summary,

@@ -16,7 +16,6 @@ use crate::{
     plugins::Plugins,
     process::exit_code::{Exit, ExitError, bail_usage},
     run::prepared_run::Job,
-    target::TargetChoice,
 };
 
 pub(super) fn run(
@@ -42,16 +41,16 @@ pub(super) fn run(
         .to_engine_config(args.load.user_agent.as_deref())?;
     load.raw = args.output.raw_data;
     let outputs = output_flags::prepare(&args.output, &mut plugins)?;
-    let mut target = args.target.choice_for(args.benchmark.dry_run)?;
-    if let TargetChoice::Sim(config) = &mut target {
-        config.seed_objects.kubevirt = true;
-    }
+    let target = args
+        .target
+        .choice_for(args.benchmark.dry_run)?
+        .with_simulator_addons();
     let flag_thresholds = parse_thresholds("--threshold", &args.thresholds)?;
     let job = Job {
         labels,
         setup: Setup::in_namespace(args.scope.namespace.clone()),
         server: args.server.scrape_schedule()?,
-        prometheus: args.prometheus.source()?,
+        prometheus: args.prometheus.source(&mut plugins)?,
         timeout: args.benchmark.timeout,
         thresholds: [keys.thresholds, flag_thresholds].concat(),
         summary_on_stderr: args.summary_on_stderr,

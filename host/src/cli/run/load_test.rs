@@ -71,7 +71,7 @@ pub(super) fn run(
     }
     job.thresholds
         .extend(parse_load_thresholds(&args.thresholds)?);
-    job.prometheus = args.prometheus.source()?;
+    job.prometheus = args.prometheus.source(&mut plugins)?;
     check_thresholds(&job, &specs).or_exit(Exit::Usage)?;
     job.access.policy.grants.extend(args.grants.grants);
     job.labels = labels;

@@ -15,10 +15,10 @@ use super::{
 };
 use crate::{
     cli::{cluster_connection::ClusterConnection, node_affinity_flags, plugin_config::parse_each},
-    input::profile::{GroupFile, REQUEST_PLUGIN},
+    input::profile::GroupFile,
     load_driver::{dry_run_preview::countdown, required_grants},
     output::live_progress::LiveView,
-    plugins::{Plugins, file_access::FileAccess},
+    plugins::{Plugins, file_access::FileAccess, shorthands},
     process::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _, bail_usage},
@@ -337,7 +337,9 @@ fn check_untrusted_file(file: &GroupFile, args: &RunArgs) -> anyhow::Result<()> 
 /// send any request. Checks the loaded plugins, because a file can name a plugin in several ways.
 fn check_untrusted_load(group: &Group) -> anyhow::Result<()> {
     let mut entries = group.phases().iter().flat_map(|phase| &phase.generators);
-    match entries.find(|entry| entry.is_builtin && entry.plugin.manifest().name == REQUEST_PLUGIN) {
+    match entries
+        .find(|entry| entry.is_builtin && entry.plugin.manifest().name == shorthands::REQUEST)
+    {
         None => Ok(()),
         Some(entry) => bail!(
             "{}: the runner group file in the ConfigMap uses `request` or `steps`, which can send any request with your \

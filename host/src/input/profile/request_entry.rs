@@ -12,10 +12,8 @@ use super::{
     source_map,
     yaml_fields::{FieldReader, get_non_null},
 };
-use crate::plugins;
+use crate::plugins::{self, shorthands};
 
-/// The built-in plugin behind the keys `request` and `steps`.
-pub const REQUEST_PLUGIN: &str = "request";
 /// Maximum length of an entry's `name`, which labels its metrics.
 const MAX_NAME_BYTES: usize = 200;
 
@@ -222,7 +220,7 @@ impl FieldReader<'_> {
             config: Some(self.json(&config_path, value)?),
             path: path.to_owned(),
             config_path,
-            ..RequestSpec::new(EntryForm::Request, REQUEST_PLUGIN)
+            ..RequestSpec::new(EntryForm::Request, shorthands::REQUEST)
         })
     }
 
@@ -250,7 +248,7 @@ impl FieldReader<'_> {
             config: Some(Value::Object(config)),
             path: path.to_owned(),
             config_path: path.to_owned(),
-            ..RequestSpec::new(EntryForm::Steps, REQUEST_PLUGIN)
+            ..RequestSpec::new(EntryForm::Steps, shorthands::REQUEST)
         })
     }
 

@@ -7,7 +7,8 @@ use std::borrow::Cow;
 
 use serde_json::Value;
 
-use super::{PluginRef, Profile, REQUEST_PLUGIN, RequestSpec};
+use super::{PluginRef, Profile, RequestSpec};
+use crate::plugins::shorthands;
 
 /// Keys whose free text may contain `$namespace` or `$run` literally. They do not enable substitution.
 const FREE_TEXT_KEYS: [&str; 2] = ["body", "placeholder"];
@@ -78,7 +79,7 @@ impl Profile {
 
 impl RequestSpec {
     fn has_own_variables(&self) -> bool {
-        matches!(&self.plugin, PluginRef::Builtin(name) if name == REQUEST_PLUGIN)
+        matches!(&self.plugin, PluginRef::Builtin(name) if name == shorthands::REQUEST)
     }
 
     fn needs_namespace(&self) -> bool {

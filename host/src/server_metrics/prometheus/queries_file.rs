@@ -6,19 +6,34 @@ use serde::Deserialize;
 use serde_json::Value;
 use thiserror::Error;
 
-use super::{Window, kube_burner_profiles, perfscale_audit};
+use super::Window;
 use kperf_results::threshold::ThresholdSpec;
-use kperf_text::file::{self, Kind};
+use kperf_text::{
+    file::{self, Kind},
+    one_line,
+};
 
-use crate::input::{duration::parse_duration, profile};
+use crate::{
+    input::{duration::parse_duration, profile, query_formats},
+    plugins::Plugins,
+};
 
-/// The same default as in perfscale-audit.
 const DEFAULT_SCRAPE_INTERVAL: Duration = Duration::from_secs(30);
 /// A longer interval or wait indicates a wrong unit.
-pub(super) const MAX_INTERVAL: Duration = Duration::from_secs(24 * 3600);
+const MAX_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 const MAX_STEP: Duration = Duration::from_secs(366 * 24 * 3600);
 /// The number of scrape intervals in `$rate`, which is always enough to compute a rate.
 const RATE_INTERVALS: u32 = 4;
+const MAX_WARNINGS: usize = 100;
+
+/// Where the queries come from.
+#[derive(Clone, Copy)]
+enum Origin<'a> {
+    /// A queries file with this text.
+    File(&'a str),
+    /// A plugin's conversion. Other tools allow any text as a name, and the same name for several queries.
+    Plugin,
+}
 
 #[derive(Debug, Error)]
 #[error("{}: {reason}", kperf_text::flag("--queries", file))]
@@ -53,8 +68,7 @@ pub enum OnEmpty {
     Pass,
     /// The thresholds are evaluated on the value 0.
     Zero,
-    /// Like `Pass`, but without a finding. Used for queries that the user did not request.
-    #[serde(skip)]
+    /// Like `pass`, but without a finding.
     Silent,
 }
 
@@ -153,25 +167,42 @@ struct QueryEntry {
 }
 
 impl Queries {
-    /// Reads a queries file, a perfscale-audit input file or a kube-burner profile.
-    pub fn read(path: &Path) -> Result<Self, QueriesError> {
+    /// Reads a queries file, or another tool's file that a plugin converts.
+    pub fn read(path: &Path, plugins: &mut Plugins) -> Result<Self, QueriesError> {
         let to_error = |reason: String| QueriesError {
             file: path.display().to_string(),
             reason,
         };
         let text =
             file::read(path, Kind::QUERIES).map_err(|error| to_error(error.problem.to_string()))?;
-        Self::parse(&text).map_err(to_error)
+        let value = profile::yaml_to_json(&text).map_err(|error| to_error(error.to_string()))?;
+        let Some(exporter) = query_formats::find_converter(&value) else {
+            return Self::from_value(value, Origin::File(&text)).map_err(to_error);
+        };
+        let converted = query_formats::convert(exporter, &value, plugins)
+            .map_err(|error| to_error(format!("{error:#}")))?;
+        Self::from_converted(converted).map_err(|reason| {
+            to_error(format!(
+                "as converted by plugin {exporter}: {}",
+                one_line(&reason, 1000)
+            ))
+        })
     }
 
-    fn parse(text: &str) -> Result<Self, String> {
-        let value = profile::yaml_to_json(text).map_err(|error| error.to_string())?;
-        if perfscale_audit::is_input_file(&value) {
-            return perfscale_audit::to_queries(&value);
-        }
-        if kube_burner_profiles::is_profile(&value) {
-            return kube_burner_profiles::to_queries(value);
-        }
+    /// A converted file has the additional key `warnings`.
+    fn from_converted(mut value: Value) -> Result<Self, String> {
+        let warnings = value
+            .as_object_mut()
+            .and_then(|keys| keys.remove("warnings"));
+        let warnings = warnings.iter().filter_map(Value::as_array).flatten();
+        let warnings = warnings.filter_map(Value::as_str).take(MAX_WARNINGS);
+        Ok(Self {
+            warnings: warnings.map(|warning| one_line(warning, 1000)).collect(),
+            ..Self::from_value(value, Origin::Plugin)?
+        })
+    }
+
+    fn from_value(value: Value, origin: Origin<'_>) -> Result<Self, String> {
         let file: QueriesFile = serde_json::from_value(value).map_err(|error| error.to_string())?;
         let parse_field = |key: &str, text: Option<String>| {
             text.map(|text| parse_duration(&text).map_err(|error| format!("{key}: {error}")))
@@ -194,13 +225,19 @@ impl Queries {
         let mut queries: Vec<Query> = Vec::new();
         for (index, value) in file.queries.into_iter().enumerate() {
             let name = value["name"].as_str().unwrap_or("unnamed").to_owned();
-            let query = Query::from_value(value).map_err(|EntryError { key, reason }| {
-                let path = format!("queries[{index}].{key}");
-                let line = yaml::locate(text, path.trim_end_matches('.'));
-                let line = line.map_or(0, |(line, _)| line);
-                format!("line {line}: queries[{index}] ({name}): {reason}")
-            })?;
-            if queries.iter().any(|other| other.name == query.name) {
+            let query =
+                Query::from_value(value, origin).map_err(|EntryError { key, reason }| {
+                    let Origin::File(text) = origin else {
+                        return format!("queries[{index}] ({name}): {reason}");
+                    };
+                    let path = format!("queries[{index}].{key}");
+                    let line = yaml::locate(text, path.trim_end_matches('.'));
+                    let line = line.map_or(0, |(line, _)| line);
+                    format!("line {line}: queries[{index}] ({name}): {reason}")
+                })?;
+            if matches!(origin, Origin::File(_))
+                && queries.iter().any(|other| other.name == query.name)
+            {
                 return Err(format!("queries[{index}]: duplicate query name {name}"));
             }
             queries.push(query);
@@ -260,10 +297,11 @@ impl Query {
         }
     }
 
-    fn from_value(value: Value) -> Result<Self, EntryError> {
+    fn from_value(value: Value, origin: Origin<'_>) -> Result<Self, EntryError> {
         let entry: QueryEntry = serde_path_to_error::deserialize(value)
             .map_err(|error| EntryError::new(&error.path().to_string(), error.inner()))?;
-        if entry.name.is_empty() || !entry.name.chars().all(is_name_char) {
+        let is_valid_name = !entry.name.is_empty() && entry.name.chars().all(is_name_char);
+        if matches!(origin, Origin::File(_)) && !is_valid_name {
             return Err(EntryError::new(
                 "name",
                 "must consist of letters, digits and the characters `_-.:/`",

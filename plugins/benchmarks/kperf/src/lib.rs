@@ -12,6 +12,7 @@ pub mod config_maps;
 pub mod jobs;
 pub mod load_profile;
 pub mod node_pool;
+mod scenario_config;
 pub mod scenario_result;
 mod scenarios;
 
@@ -20,6 +21,7 @@ use std::marker::PhantomData;
 use kperf_sdk::benchmark::prelude::*;
 use kperf_sdk::serde::de::DeserializeOwned;
 use multi_plugin::benchmark::{self, Benchmarks};
+use scenario_config::ScenarioConfig;
 
 /// The size and duration of the load.
 #[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
@@ -77,6 +79,8 @@ impl LoadConfig {
 pub(crate) trait Scenario: 'static {
     type Config: DeserializeOwned + JsonSchema;
 
+    /// The position in the list of `bench`. `None` if the scenario has a command of its own.
+    const ORDER: Option<u32>;
     const GRANTS: &'static [&'static str];
 
     /// Describes the environment and the workload. A dry run prints this description.
@@ -89,13 +93,13 @@ pub(crate) trait Scenario: 'static {
 struct ScenarioBenchmark<S>(PhantomData<S>);
 
 impl<S: Scenario> Benchmark for ScenarioBenchmark<S> {
-    type Config = S::Config;
+    type Config = ScenarioConfig<S>;
 
     fn wanted_grants() -> Vec<String> {
         S::GRANTS.iter().map(|&grant| grant.to_owned()).collect()
     }
 
-    fn run(context: RunContext, config: S::Config) -> Result<Verdict, Failure> {
+    fn run(context: RunContext, ScenarioConfig(config): Self::Config) -> Result<Verdict, Failure> {
         let description = S::describe(&config)?;
         run::describe(&description);
         if context.dry_run {

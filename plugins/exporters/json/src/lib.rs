@@ -11,6 +11,7 @@ use pretty_print::IndentWriter;
 /// Writes the report (`kperf-host/report/v1`) to a file or standard output.
 #[derive(Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
+#[schemars(extend("x-role" = "report-exporter"))]
 struct Config {
     /// Write a single line without spaces instead of an indented document.
     compact: bool,

@@ -2,9 +2,12 @@
 //!
 //! Input: the report of a `kube_burner` benchmark run. Output: kube-burner's documents, either in a directory as its
 //! local indexer writes them, or in an OpenSearch or Elasticsearch index. See [`documents`].
+//!
+//! The exporter also converts kube-burner's alert and metrics profiles for `--queries`; see [`queries`].
 
 mod alerts;
 mod documents;
+mod queries;
 
 use std::time::Duration;
 
@@ -16,6 +19,7 @@ use serde_json::Value;
 /// type and job, or to an OpenSearch or Elasticsearch index (`kube-burner-json=https://HOST:9200/INDEX`).
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
+#[schemars(extend("x-query-files" = {"anyItemKey": ["expr", "query", "metricName"]}))]
 struct Config {}
 
 struct KubeBurnerJson {
@@ -27,7 +31,8 @@ impl Exporter for KubeBurnerJson {
     type Config = Config;
 
     fn begin(context: BeginContext, _: Config) -> Result<Self, Failure> {
-        if !matches!(&*context.sink_kind, "directory" | "http") {
+        let is_conversion = context.convert_queries(queries::from_profile)?;
+        if !is_conversion && !matches!(&*context.sink_kind, "directory" | "http") {
             let message = "the kube_burner_json exporter cannot write to a file or standard output: expected a directory or an index URL (Elasticsearch or OpenSearch)";
             return Err(Failure::new("wrong-kind", message).hint(
                 "next",

@@ -2,13 +2,27 @@ use std::time::SystemTime;
 
 use super::*;
 
+fn parse(text: &str) -> Result<Queries, String> {
+    let value = profile::yaml_to_json(text).map_err(|error| error.to_string())?;
+    Queries::from_value(value, Origin::File(text))
+}
+
+#[test]
+fn converted_queries_may_share_free_text_names() {
+    let query = serde_json::json!({"name": "etcd is down", "expr": "up", "thresholds": ["<= 0"]});
+    let converted = serde_json::json!({"queries": [query, query], "warnings": ["a\u{1b}[2J"]});
+    let queries = Queries::from_converted(converted).unwrap();
+    assert_eq!(queries.queries.len(), 2);
+    assert!(!queries.warnings[0].contains('\u{1b}'));
+}
+
 #[test]
 fn threshold_unit_must_be_compatible_with_query_unit() {
     let parsed = |unit: &str, threshold: &str| {
         let text = format!(
             "queries: [{{name: a, expr: up, unit: '{unit}', thresholds: ['{threshold}']}}]"
         );
-        Queries::parse(&text)
+        parse(&text)
     };
     for (unit, threshold) in [("percent", "<= 0.1%"), ("ms", "< 1s"), ("cores", "<= 2")] {
         assert!(parsed(unit, threshold).is_ok(), "{unit} {threshold}");
@@ -33,7 +47,7 @@ fn threshold_unit_must_be_compatible_with_query_unit() {
 
 #[test]
 fn parses_queries_file_and_expands_placeholders() {
-    let queries = Queries::parse(
+    let queries = parse(
         "scrapeInterval: 1s\nqueries:\n\
          - {name: a, expr: 'rate(x[$window])', unit: seconds, thresholds: ['<= 500ms']}\n\
          - {name: b, expr: 'y[$rate]', aggregate: max, step: 2s, severity: warning, empty: pass, thresholds: ['< 5', '>= 1']}\n",
@@ -57,7 +71,7 @@ fn parses_queries_file_and_expands_placeholders() {
     assert_eq!(queries.expression(a, &window), "rate(x[42s])");
     assert_eq!(queries.expression(b, &window), "y[4s]");
     // The defaults match perfscale-audit.
-    let plain = Queries::parse("queries: [{name: a, expr: up}]").unwrap();
+    let plain = parse("queries: [{name: a, expr: up}]").unwrap();
     assert_eq!(
         (plain.scrape_interval, plain.settle),
         (DEFAULT_SCRAPE_INTERVAL, DEFAULT_SCRAPE_INTERVAL)
@@ -123,7 +137,7 @@ fn parse_errors_name_the_query_and_key() {
             "scrapeInterval: ",
         ),
     ] {
-        let error = Queries::parse(text).unwrap_err();
+        let error = parse(text).unwrap_err();
         assert!(error.contains(reason), "{text}: {error}");
     }
 }

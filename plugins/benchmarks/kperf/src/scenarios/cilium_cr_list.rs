@@ -230,6 +230,7 @@ pub(crate) struct CiliumCrList;
 impl Scenario for CiliumCrList {
     type Config = Config;
 
+    const ORDER: Option<u32> = Some(7);
     const GRANTS: &'static [&'static str] = &[
         "create:customresourcedefinitions.apiextensions.k8s.io",
         "create,list:ciliumidentities.cilium.io",

@@ -54,6 +54,7 @@ pub(crate) struct ListConfigmaps;
 impl Scenario for ListConfigmaps {
     type Config = Config;
 
+    const ORDER: Option<u32> = Some(6);
     const GRANTS: &'static [&'static str] = &["list:configmaps"];
 
     fn describe(config: &Config) -> Result<String, Failure> {

@@ -66,6 +66,7 @@ pub(crate) struct Node100Job10Pod10k;
 impl Scenario for Node100Job10Pod10k {
     type Config = Config;
 
+    const ORDER: Option<u32> = Some(4);
     const GRANTS: &'static [&'static str] = READ_MIX_GRANTS;
 
     fn describe(config: &Config) -> Result<String, Failure> {

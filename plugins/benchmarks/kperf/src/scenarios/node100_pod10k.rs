@@ -75,6 +75,7 @@ pub(crate) struct Node100Pod10k;
 impl Scenario for Node100Pod10k {
     type Config = Config;
 
+    const ORDER: Option<u32> = Some(5);
     const GRANTS: &'static [&'static str] = &["create:nodes", "list:pods"];
 
     fn describe(config: &Config) -> Result<String, Failure> {

@@ -98,6 +98,7 @@ pub(crate) struct ReadUpdate;
 impl Scenario for ReadUpdate {
     type Config = Config;
 
+    const ORDER: Option<u32> = Some(8);
     const GRANTS: &'static [&'static str] = &[];
 
     fn describe(config: &Config) -> Result<String, Failure> {

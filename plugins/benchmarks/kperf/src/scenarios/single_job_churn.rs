@@ -49,6 +49,7 @@ pub(crate) struct Defaults {
 }
 
 pub(crate) trait OneJob: 'static {
+    const ORDER: Option<u32>;
     const GRANTS: &'static [&'static str] = &["create:nodes", "list:pods", "list:events"];
     const DEFAULTS: Defaults;
 }
@@ -64,6 +65,7 @@ const fn size(rate: u32, clients: u32) -> RunnerSize {
 pub(crate) struct Node10Job1Pod100;
 
 impl OneJob for Node10Job1Pod100 {
+    const ORDER: Option<u32> = Some(1);
     const DEFAULTS: Defaults = Defaults {
         pool: "node10job1pod100",
         nodes: 10,
@@ -81,6 +83,7 @@ impl OneJob for Node10Job1Pod100 {
 pub(crate) struct Node10Job1Pod1k;
 
 impl OneJob for Node10Job1Pod1k {
+    const ORDER: Option<u32> = Some(2);
     const GRANTS: &'static [&'static str] = READ_MIX_GRANTS;
     const DEFAULTS: Defaults = Defaults {
         pool: "node10job1pod1k",
@@ -99,6 +102,7 @@ impl OneJob for Node10Job1Pod1k {
 pub(crate) struct Node100Job1Pod3k;
 
 impl OneJob for Node100Job1Pod3k {
+    const ORDER: Option<u32> = Some(3);
     const DEFAULTS: Defaults = Defaults {
         pool: "node100job1pod3k",
         nodes: 100,
@@ -116,6 +120,7 @@ impl OneJob for Node100Job1Pod3k {
 pub(crate) struct Warmup;
 
 impl OneJob for Warmup {
+    const ORDER: Option<u32> = None;
     const DEFAULTS: Defaults = Defaults {
         pool: "warmup",
         nodes: 100,
@@ -136,6 +141,7 @@ const JOB_NAME: &str = "batchjobs";
 impl<S: OneJob> Scenario for S {
     type Config = Config;
 
+    const ORDER: Option<u32> = <S as OneJob>::ORDER;
     const GRANTS: &'static [&'static str] = <S as OneJob>::GRANTS;
 
     fn describe(config: &Config) -> Result<String, Failure> {

@@ -76,6 +76,7 @@ pub(crate) struct TimeseriesReplay;
 impl Scenario for TimeseriesReplay {
     type Config = Config;
 
+    const ORDER: Option<u32> = Some(9);
     const GRANTS: &'static [&'static str] = &["list:pods"];
 
     fn describe(config: &Config) -> Result<String, Failure> {

@@ -1,5 +1,3 @@
-use serde_json::json;
-
 use super::*;
 
 #[test]
@@ -16,31 +14,29 @@ fn perfscale_threshold_expectations_become_queries_with_thresholds() {
             "Running-phase-count": {"value": 100},
         },
     });
-    assert!(is_input_file(&input));
-    let parsed = to_queries(&input).unwrap();
-    assert_eq!(parsed.scrape_interval, Duration::from_secs(1));
-    let with_thresholds = parsed
-        .queries
+    let converted = from_input_file(&input).unwrap();
+    assert_eq!(converted["scrapeInterval"], "1000000000ns");
+    let queries = converted["queries"].as_array().unwrap();
+    let with_thresholds = queries
         .iter()
-        .filter(|query| !query.thresholds.is_empty());
+        .filter(|query| query["thresholds"] != json!([]));
     assert_eq!(with_thresholds.count(), 5);
-    let find_query = |name: &str| {
-        parsed
-            .queries
-            .iter()
-            .find(|query| query.name == name)
-            .unwrap()
-    };
-    let creation = find_query("vmiCreationToRunningSecondsP50");
-    assert!(
-        creation.expr.starts_with("histogram_quantile(0.5, "),
-        "{}",
-        creation.expr
-    );
-    assert!(creation.thresholds[0].expression().ends_with("<= 45"));
-    let ratio = find_query("PATCH-virtualmachineinstances-count/CREATE-pods-count");
-    assert!(ratio.expr.contains(") / (sum"), "{}", ratio.expr);
-    assert!(ratio.thresholds[0].expression().ends_with("<= 2.5"));
+    for (name, expr, threshold) in [
+        (
+            "vmiCreationToRunningSecondsP50",
+            "histogram_quantile(0.5, ",
+            "<= 45",
+        ),
+        (
+            "PATCH-virtualmachineinstances-count/CREATE-pods-count",
+            ") / (sum",
+            "<= 2.5",
+        ),
+    ] {
+        let query = queries.iter().find(|query| query["name"] == name).unwrap();
+        assert!(query["expr"].as_str().unwrap().contains(expr), "{query}");
+        assert_eq!(query["thresholds"], json!([threshold]));
+    }
 }
 
 #[test]
@@ -58,19 +54,19 @@ fn includes_default_queries_without_duplicates() {
     let input = json!({"prometheusURL": "", "thresholdExpectations": {
         "avgVirtAPICPUUsage": {"value": 1}, "Running-phase-count": {"value": 1},
     }});
-    assert!(is_input_file(&input) && is_input_file(&json!({"prometheusURL": ""})));
-    let parsed = to_queries(&input).unwrap().queries;
+    let converted = from_input_file(&input).unwrap();
+    let parsed = converted["queries"].as_array().unwrap();
     assert_eq!(parsed.len(), RESULT_NAMES.len() + 3);
-    let silent = parsed.iter().filter(|query| query.empty == OnEmpty::Silent);
+    let silent = parsed.iter().filter(|query| query["empty"] == "silent");
     assert_eq!(silent.count(), RESULT_NAMES.len() + 1);
-    let phases = &parsed.last().unwrap().expr;
+    let phases = parsed.last().unwrap()["expr"].as_str().unwrap();
     let both = "(node:kubevirt_vmi_phase:sum or kubevirt_vmi_phase_count)";
     assert!(phases.contains(both), "{phases}");
 }
 
 #[test]
 fn warns_about_ignored_keys_without_leaking_values() {
-    let parsed = to_queries(&json!({
+    let parsed = from_input_file(&json!({
         "startTime": "2026-11-28T19:00:00Z",
         "endTime": null,
         "duration": "10m",
@@ -82,10 +78,11 @@ fn warns_about_ignored_keys_without_leaking_values() {
         "thresholdExpectations": {"Running-phase-count": {"value": 100}},
     }))
     .unwrap();
-    let named: Vec<&str> = parsed
-        .warnings
+    let named: Vec<&str> = parsed["warnings"]
+        .as_array()
+        .unwrap()
         .iter()
-        .filter_map(|warning| Some(warning.split_once(": ignored; ")?.0))
+        .filter_map(|warning| Some(warning.as_str()?.split_once(": ignored; ")?.0))
         .collect();
     assert_eq!(
         named,
@@ -98,7 +95,7 @@ fn warns_about_ignored_keys_without_leaking_values() {
             "startTime"
         ]
     );
-    assert!(!parsed.warnings.concat().contains("s3cret"));
+    assert!(!parsed.to_string().contains("s3cret"));
 }
 
 #[test]
@@ -126,7 +123,7 @@ fn rejects_invalid_input_and_unknown_metrics() {
             "to 86400000000000",
         ),
     ] {
-        let error = to_queries(&input).unwrap_err();
+        let error = from_input_file(&input).unwrap_err();
         assert!(error.contains(reason), "{input}: {error}");
     }
     for name in [

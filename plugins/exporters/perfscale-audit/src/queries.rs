@@ -1,18 +1,17 @@
 //! Converts the input files of KubeVirt's perfscale-audit to queries.
 //!
 //! perfscale-audit has hard-coded queries and sends all of them, with or without expectations. This module does the
-//! same, and the `perfscale_audit` exporter writes perfscale-audit's results file. Three behaviours differ, because
-//! they are bugs in perfscale-audit: a failed threshold changes the exit code, a ratio is a threshold of
-//! `other metric × ratio`, and an empty result is not treated as 0.
+//! same. Three behaviours differ, because they are bugs in perfscale-audit: a failed threshold changes the exit code, a
+//! ratio is a threshold of `other metric × ratio`, and an empty result is not treated as 0.
 //!
 //! The URL, credentials, TLS settings and window come from the command line. For each such key in the file, a warning
 //! names the flag to use. Unknown keys are rejected.
 
 use std::time::Duration;
 
-use serde_json::Value;
+use kperf_sdk::exporter::prelude::*;
 
-use super::queries_file::{MAX_INTERVAL, OnEmpty, Queries, Query};
+const MAX_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 
 const SUPPORTED_KEYS: [&str; 2] = ["prometheusScrapeInterval", "thresholdExpectations"];
 
@@ -62,14 +61,29 @@ const RESULT_NAMES: [&str; 26] = [
     "virtControllerWorkqueueP99Latency",
 ];
 
-pub(super) fn is_input_file(value: &Value) -> bool {
-    value.as_object().is_some_and(|keys| {
-        let has = |key: &str| keys.contains_key(key);
-        !has("queries") && (has("thresholdExpectations") || has("prometheusURL"))
-    })
+/// An entry of a queries file.
+#[derive(Serialize)]
+struct Query {
+    name: String,
+    expr: String,
+    unit: &'static str,
+    thresholds: Vec<String>,
+    empty: &'static str,
 }
 
-pub(super) fn to_queries(input: &Value) -> Result<Queries, String> {
+impl Query {
+    fn new(name: &str, expr: String, unit: &'static str) -> Self {
+        Self {
+            name: name.to_owned(),
+            expr,
+            unit,
+            thresholds: Vec::new(),
+            empty: "fail",
+        }
+    }
+}
+
+pub(crate) fn from_input_file(input: &Value) -> Result<Value, String> {
     let mut warnings = Vec::new();
     for (key, value) in input.as_object().into_iter().flatten() {
         match IGNORED_KEYS.iter().find(|(ignored, _)| ignored == key) {
@@ -103,12 +117,11 @@ pub(super) fn to_queries(input: &Value) -> Result<Queries, String> {
             queries.push(query);
         }
     }
-    Ok(Queries {
-        scrape_interval,
-        settle: scrape_interval,
-        queries,
-        warnings,
-    })
+    Ok(json!({
+        "scrapeInterval": format!("{}ns", scrape_interval.as_nanos()),
+        "queries": queries,
+        "warnings": warnings,
+    }))
 }
 
 /// Returns all of perfscale-audit's queries. Empty results are omitted silently, because most clusters lack some
@@ -130,7 +143,7 @@ fn default_queries() -> impl Iterator<Item = Query> {
             Query::new("phase-count", phases, "objects"),
         ])
         .map(|query| Query {
-            empty: OnEmpty::Silent,
+            empty: "silent",
             ..query
         })
 }
@@ -159,12 +172,10 @@ fn expectation_queries(expectations: &Value) -> Result<Vec<Query>, String> {
                 .ok_or_else(|| with_key("ratio: expected a number"))?;
             query.expr = format!("({}) / ({})", query.expr, lookup(other)?.expr);
             query.name = format!("{name}/{other}");
-            query.unit = String::new();
+            query.unit = "";
             ratio
         };
-        query
-            .thresholds
-            .push(query.parse_threshold(&format!("<= {limit}"))?);
+        query.thresholds.push(format!("<= {limit}"));
         queries.push(query);
     }
     Ok(queries)

@@ -4,15 +4,10 @@
 //! has no thresholds: the report contains the mean of each metric over the window, or for an `instant` metric the value
 //! at the end.
 
-use std::time::Duration;
-
-use serde::Deserialize;
-use serde_json::Value;
-
-use super::queries_file::{Aggregate, OnEmpty, Queries, Query};
+use kperf_sdk::exporter::prelude::*;
 
 /// The step of kube-burner's range queries.
-const STEP: Duration = Duration::from_secs(30);
+const STEP: &str = "30s";
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -31,30 +26,19 @@ struct ProfileEntry {
     instant: bool,
 }
 
-pub(super) fn is_profile(value: &Value) -> bool {
-    let first = value.as_array().and_then(|entries| entries.first());
-    first.is_some_and(|entry| entry.get("expr").or_else(|| entry.get("query")).is_some())
-}
-
-pub(super) fn to_queries(profile: Value) -> Result<Queries, String> {
-    let entries: Vec<Value> = serde_json::from_value(profile).map_err(|error| error.to_string())?;
+pub(crate) fn from_profile(profile: &Value) -> Result<Value, String> {
     let mut queries = Vec::new();
-    for (index, entry) in entries.into_iter().enumerate() {
+    for (index, entry) in profile.as_array().into_iter().flatten().enumerate() {
         let with_entry = |reason: String| format!("kube-burner profile, entry {index}: {reason}");
         let entry: ProfileEntry =
-            serde_json::from_value(entry).map_err(|error| with_entry(error.to_string()))?;
+            serde_json::from_value(entry.clone()).map_err(|error| with_entry(error.to_string()))?;
         queries.push(match (&entry.expr, &entry.query) {
-            (Some(expr), _) => alert_query(index, expr, &entry).map_err(with_entry)?,
+            (Some(expr), _) => alert_query(index, expr, &entry),
             (None, Some(query)) => metric_query(query, &entry),
             (None, None) => return Err(with_entry("expected `expr` or `query`".to_owned())),
         });
     }
-    Ok(Queries {
-        scrape_interval: STEP,
-        settle: STEP,
-        queries,
-        warnings: Vec::new(),
-    })
+    Ok(json!({"scrapeInterval": STEP, "queries": queries}))
 }
 
 /// Replaces kube-burner's placeholder for the window length with `$window`.
@@ -63,32 +47,31 @@ fn convert_placeholders(text: &str) -> String {
         .replace("{{ .elapsed }}", "$window")
 }
 
-fn alert_query(index: usize, expr: &str, entry: &ProfileEntry) -> Result<Query, String> {
+fn alert_query(index: usize, expr: &str, entry: &ProfileEntry) -> Value {
     let description = without_placeholders(&entry.description);
     let name = match description.as_str() {
         "" => format!("alert {index}"),
         description => description.to_owned(),
     };
-    let mut query = Query {
-        aggregate: Some(Aggregate::Max),
-        empty: OnEmpty::Zero,
-        ..Query::new(&name, format!("count({})", convert_placeholders(expr)), "")
-    };
-    let threshold = query.parse_threshold("<= 0")?;
-    match entry.severity.as_str() {
-        "error" | "critical" => query.thresholds.push(threshold),
-        // As in kube-burner, an alert without a severity is only informational.
-        _ => query.warn_only.push(threshold),
-    }
-    Ok(query)
+    // As in kube-burner, an alert without a severity is only informational.
+    let is_error = matches!(entry.severity.as_str(), "error" | "critical");
+    json!({
+        "name": name,
+        "expr": format!("count({})", convert_placeholders(expr)),
+        "aggregate": "max",
+        "empty": "zero",
+        "thresholds": ["<= 0"],
+        "severity": if is_error { "error" } else { "warning" },
+    })
 }
 
-fn metric_query(query: &str, entry: &ProfileEntry) -> Query {
-    Query {
-        aggregate: (!entry.instant).then_some(Aggregate::Avg),
-        empty: OnEmpty::Pass,
-        ..Query::new(&entry.metric_name, convert_placeholders(query), "")
-    }
+fn metric_query(query: &str, entry: &ProfileEntry) -> Value {
+    json!({
+        "name": entry.metric_name,
+        "expr": convert_placeholders(query),
+        "aggregate": (!entry.instant).then_some("avg"),
+        "empty": "pass",
+    })
 }
 
 /// Removes the placeholders from a description, because their values are only known when the alert fires.

@@ -1,0 +1,27 @@
+//! Adds a scenario's role to its configuration schema. Several scenarios share one configuration type.
+
+use std::borrow::Cow;
+
+use kperf_sdk::benchmark::prelude::*;
+use schemars::{Schema, SchemaGenerator};
+
+use crate::Scenario;
+
+#[derive(Deserialize)]
+#[serde(crate = "kperf_sdk::serde", transparent, bound = "")]
+pub(crate) struct ScenarioConfig<S: Scenario>(pub(crate) S::Config);
+
+impl<S: Scenario> JsonSchema for ScenarioConfig<S> {
+    fn schema_name() -> Cow<'static, str> {
+        S::Config::schema_name()
+    }
+
+    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
+        let mut schema = S::Config::json_schema(generator);
+        if let Some(order) = S::ORDER {
+            schema.insert("x-role".to_owned(), "scenario".into());
+            schema.insert("x-order".to_owned(), order.into());
+        }
+        schema
+    }
+}
