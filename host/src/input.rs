@@ -1,6 +1,7 @@
 //! User input: file format detection, load profiles, durations and other values with units.
 
 pub mod duration;
+pub mod file_types;
 pub mod format_detection;
 pub mod profile;
 pub mod query_formats;

@@ -29,6 +29,7 @@ mod documentation;
 mod exporters;
 mod external_tool_compatibility;
 mod file_encodings;
+mod file_types;
 mod golden_output;
 mod help_pages;
 mod html_gateway_response;

@@ -5,7 +5,7 @@ use kperf_results::threshold::ThresholdSpec;
 use kperf_runtime::Plugin;
 
 use super::retry_report;
-use crate::{input::format_detection::declared_results, terminal::did_you_mean::closest_match};
+use crate::terminal::did_you_mean::closest_match;
 
 /// Fails if the plugin declares its results, and a threshold names neither one of them nor a result of the host.
 pub(super) fn check(plugin: &Plugin, thresholds: &[ThresholdSpec]) -> anyhow::Result<()> {
@@ -37,4 +37,10 @@ pub(super) fn check(plugin: &Plugin, thresholds: &[ThresholdSpec]) -> anyhow::Re
         );
     }
     Ok(())
+}
+
+/// The keyword `x-results`: the names of all metrics and distributions that the plugin reports. Empty if undeclared.
+fn declared_results(plugin: &Plugin) -> Vec<String> {
+    let declaration = plugin.manifest().config_schema.get("x-results").cloned();
+    serde_json::from_value(declaration.unwrap_or_default()).unwrap_or_default()
 }

@@ -23,6 +23,9 @@ pub struct BenchmarkArgs {
     /// A second directory that a built-in plugin may read.
     #[arg(skip)]
     pub working_directory: Option<PathBuf>,
+    /// The FILE of `run`, which a third-party plugin may read without `--files`.
+    #[arg(skip)]
+    pub input_file: Option<PathBuf>,
     /// Local program that the benchmark may run (kube-burner hooks), named as in the benchmark's files. Repeatable.
     #[arg(long, value_name = "PROGRAM", hide_short_help = true)]
     pub allow: Vec<String>,
@@ -73,8 +76,14 @@ impl BenchmarkArgs {
         }
     }
 
-    /// Builds the [`Benchmark`]. Without `--files`, a built-in plugin may read the directory of its configuration file,
-    /// `file`.
+    /// Without `--files`, a built-in plugin may read the directory of its configuration file, `file`.
+    pub(super) fn file_access(&self, file: Option<&Path>, is_builtin: bool) -> FileAccess {
+        FileAccess::new(self.files.as_deref(), file, is_builtin)
+            .with_working_directory(self.working_directory.clone())
+            .with_input_file(self.input_file.clone())
+    }
+
+    /// Builds the [`Benchmark`], whose configuration file is `file`.
     pub(super) fn to_benchmark(
         &self,
         plugin: Arc<Plugin>,
@@ -82,8 +91,7 @@ impl BenchmarkArgs {
         file: Option<&Path>,
         is_builtin: bool,
     ) -> Benchmark {
-        let files = FileAccess::new(self.files.as_deref(), file, is_builtin)
-            .with_working_directory(self.working_directory.clone());
+        let files = self.file_access(file, is_builtin);
         Benchmark {
             keep: self.keep,
             allowed_programs: self.allow.clone(),

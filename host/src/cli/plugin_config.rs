@@ -11,7 +11,7 @@ use serde_json::{Map, Value};
 
 use crate::{
     cli::{output_flags, run::read_yaml},
-    input::{format_detection::uses_kubernetes_yaml_rules, profile, units},
+    input::{file_types::file_types, profile, units},
     plugins::shorthands,
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
 };
@@ -40,6 +40,14 @@ pub(super) fn benchmark_config(
         .map_err(|error| add_error_locations(error, file, sets))
         .or_exit(Exit::Usage)?;
     Ok((config, keys))
+}
+
+/// Returns whether the plugin's configuration is also the input file of a tool that parses YAML by Kubernetes' rules.
+fn uses_kubernetes_yaml_rules(plugin: &Plugin) -> bool {
+    let types = file_types(plugin.manifest()).unwrap_or_default();
+    types.iter().any(|file_type| {
+        file_type.file.is_none() && file_type.yaml_rules() == yaml::Rules::Kubernetes
+    })
 }
 
 fn read_with_host_keys(plugin: &Plugin, file: &Path) -> Result<(Value, HostKeys), ExitError> {

@@ -45,14 +45,16 @@ pub fn run(mut args: RunArgs, live: LiveView) -> Result<Exit, ExitError> {
     if let Some(name) = &args.plugin {
         misplaced_arguments::check_plugin(name, "run")?;
     }
-    if let Some(runs) = args.split_runs(&mut plugins)? {
+    let kind = args.detect_input(&mut plugins)?;
+    if let Some(runs) = args.split_runs(kind.as_ref())? {
         return multiple_runs::run(runs, &live);
     }
     if let Some(speed) = args.speed {
         args.sets.push(format!("speed={speed}"));
     }
-    if let Some(file) = args.inputs.pop() {
-        args.apply_file(file, &mut plugins).or_exit(Exit::Usage)?;
+    if let Some((file, kind)) = args.inputs.pop().zip(kind) {
+        args.apply_file(file, kind, &mut plugins)
+            .or_exit(Exit::Usage)?;
     }
     args.check_user_flags(&mut plugins)?;
     let Some(name) = &args.plugin else {
@@ -107,9 +109,10 @@ pub struct RunArgs {
     /// Load profiles, workloads or audit logs to run, in order.
     ///
     /// The format is detected automatically: a load profile, a perfscale-load-generator workload, a ClusterLoader2 test
-    /// config or suite, a kube-burner configuration, or an API server audit log. With several files, each file's name
-    /// is appended to the names of its result files.
-    #[arg(value_name = "FILE", conflicts_with_all = ["plugin", "profile"])]
+    /// config or suite, a kube-burner configuration, an API server audit log, or a file type of an installed plugin.
+    /// With --plugin, only that plugin's file types are detected. With several files, each file's name is appended to
+    /// the names of its result files.
+    #[arg(value_name = "FILE", conflicts_with_all = ["config", "profile"])]
     pub inputs: Vec<PathBuf>,
     /// Generator or benchmark to run (see `plugin list`).
     ///

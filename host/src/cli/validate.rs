@@ -66,9 +66,9 @@ fn validate(
     result: &mut FileResult,
     live: &LiveView,
 ) -> Result<String, ExitError> {
-    let kind = detect_file_kind(file, plugins).or_exit(Exit::Usage)?;
+    let kind = detect_file_kind(file).or_exit(Exit::Usage)?;
     result.set_kind(&kind);
-    let has_templates = matches!(kind, FileKind::Suite(_) | FileKind::Workload(_));
+    let has_templates = matches!(kind, FileKind::Suite { .. } | FileKind::Workload(_));
     let has_variables = !args.sets.is_empty() || !args.variables.is_empty();
     if has_variables && !has_templates {
         return Err(anyhow!(
@@ -80,7 +80,7 @@ fn validate(
     match kind {
         FileKind::RunnerGroup => validate_runner_group(file, args.lenient, plugins, result, live),
         FileKind::Rules => validate_queries(file, plugins, result, live),
-        FileKind::Suite(tests) => {
+        FileKind::Suite { tests, .. } => {
             validate_by_dry_run(file, args, "suite", live)?;
             Ok(format!(
                 "a suite of {}",
@@ -88,7 +88,7 @@ fn validate(
             ))
         }
         FileKind::Workload(workload) => {
-            let name = workload.name;
+            let name = workload.file_type.name;
             validate_by_dry_run(file, args, &name, live)?;
             Ok(with_article(&name))
         }

@@ -15,7 +15,10 @@ use kperf_runtime::{
 use serde_json::Value;
 
 use crate::{
-    plugins::{Plugins, catalog::catalog},
+    plugins::{
+        Plugins,
+        catalog::{CatalogEntry, catalog},
+    },
     process::blocking_runtime::BlockingRuntime,
 };
 
@@ -31,32 +34,32 @@ pub fn find_converter(file: &Value) -> Option<&'static str> {
         |key| file.get(key).is_some(),
         |key| first_item.is_some_and(|item| item.get(key).is_some()),
     )
+    .map(|entry| entry.name.as_str())
 }
 
-/// Returns whether an exporter converts a file with these top-level keys, which need not be valid YAML.
-pub fn is_convertible(keys: &[String], text: &str) -> bool {
+/// Returns the exporter that converts a file with these top-level keys, which need not be valid YAML.
+pub fn detect_converter(keys: &[String], text: &str) -> Option<&'static CatalogEntry> {
     let has_key = |key: &str| keys.iter().any(|candidate| candidate == key);
     let item_keys: Vec<&str> = text
         .lines()
         .filter_map(|line| Some(line.strip_prefix("- ")?.split_once(':')?.0))
         .collect();
-    find_declaration(has_key, |key| item_keys.iter().any(|item| *item == key)).is_some()
+    find_declaration(has_key, |key| item_keys.iter().any(|item| *item == key))
 }
 
 /// Built-in plugins come first in the catalog, so an installed plugin cannot take over their files.
 fn find_declaration(
     has_key: impl Fn(&str) -> bool,
     has_item_key: impl Fn(&str) -> bool,
-) -> Option<&'static str> {
-    let entry = catalog().iter().find(|entry| {
+) -> Option<&'static CatalogEntry> {
+    catalog().iter().find(|entry| {
         let declared = |list: &str| {
             let keys = entry.manifest.config_schema["x-query-files"][list].as_array();
             keys.into_iter().flatten().filter_map(Value::as_str)
         };
         entry.manifest.world == World::Exporter
             && (declared("anyKey").any(&has_key) || declared("anyItemKey").any(&has_item_key))
-    });
-    entry.map(|entry| entry.name.as_str())
+    })
 }
 
 /// Returns the queries file that `exporter` writes for `file`.

@@ -38,6 +38,8 @@ pub struct FileAccess {
     default_root: Option<PathBuf>,
     /// A built-in plugin may also read below this directory, by absolute paths.
     working_directory: Option<PathBuf>,
+    /// The file that the user passed to `run`. Any plugin may read it by its file name.
+    input_file: Option<PathBuf>,
     is_builtin: bool,
     group: Option<GroupRole>,
 }
@@ -51,6 +53,7 @@ impl FileAccess {
             explicit_root: directory.map(Path::to_owned),
             default_root: Some(parent_dir(config.unwrap_or(Path::new("")))),
             working_directory: None,
+            input_file: None,
             is_builtin,
             group: None,
         }
@@ -64,12 +67,18 @@ impl FileAccess {
         }
     }
 
+    #[must_use]
+    pub fn with_input_file(self, input_file: Option<PathBuf>) -> Self {
+        Self { input_file, ..self }
+    }
+
     /// Allows no files.
     pub fn none() -> Self {
         Self {
             explicit_root: None,
             default_root: None,
             working_directory: None,
+            input_file: None,
             is_builtin: true,
             group: None,
         }
@@ -125,8 +134,13 @@ impl FileAccess {
         }
     }
 
-    /// Resolves a path below the root directory.
+    /// Resolves the name of the input file, or a path below the root directory.
     fn resolve(&self, path: &Path, label: &str) -> Result<PathBuf, Failure> {
+        if let Some(file) = &self.input_file
+            && file.file_name() == Some(path.as_os_str())
+        {
+            return canonicalize(file, label);
+        }
         let root = self.root(label)?;
         let is_plain =
             |part: Component<'_>| matches!(part, Component::Normal(_) | Component::CurDir);

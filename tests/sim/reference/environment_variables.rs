@@ -15,7 +15,7 @@ fn documented_variables_are_those_that_the_product_reads() {
     add_from_sources(&repo_root().join("host"), &mut read);
     for format in PLUGINS
         .values()
-        .flat_map(|plugin| elements(&plugin.schema["recognises"]))
+        .flat_map(|plugin| elements(&plugin.schema["x-file-types"]))
     {
         let environment = &format["environment"];
         read.extend(elements(&environment["names"]).map(|name| name.as_str().unwrap().to_owned()));

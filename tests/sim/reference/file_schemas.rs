@@ -68,7 +68,8 @@ fn incident() -> Value {
 /// The schema of the `operator` plugin, with the keys that the host reads from any benchmark's configuration.
 pub(super) fn operator() -> Value {
     let mut schema = PLUGINS["operator"].schema.clone();
-    schema.as_object_mut().unwrap().remove("recognises");
+    let keywords = schema.as_object_mut().unwrap();
+    keywords.retain(|keyword, _| !keyword.starts_with("x-"));
     let properties = &mut schema["properties"];
     properties["thresholds"] = profile_schema::strings(
         "Thresholds, like `--threshold`. A search applies them to each step.",

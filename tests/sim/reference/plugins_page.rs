@@ -40,17 +40,18 @@ fn plugin_section(plugin: &Plugin) -> String {
     if !plugin.aliases.is_empty() {
         text += &format!(" Also named {}.", code_list(plugin.aliases));
     }
-    let detected_keys: Vec<String> = elements(&schema["recognises"])
-        .map(|format| {
-            let keys = elements(&format["keys"]).map(|key| code(key.as_str().unwrap()));
-            keys.collect::<Vec<_>>().join(" and ")
+    let file_types: Vec<String> = elements(&schema["x-file-types"])
+        .filter(|file_type| file_type["error"].is_null())
+        .map(|file_type| {
+            let keys = elements(&file_type["keys"]).map(|key| code(key.as_str().unwrap()));
+            match keys.collect::<Vec<_>>().join(" and ") {
+                keys if keys.is_empty() => format!("a {}", file_type["name"].as_str().unwrap()),
+                keys => format!("a file with {keys}"),
+            }
         })
         .collect();
-    if !detected_keys.is_empty() {
-        text += &format!(
-            " `run FILE` selects it for a file with {}.",
-            detected_keys.join(", or with ")
-        );
+    if !file_types.is_empty() {
+        text += &format!(" `run FILE` selects it for {}.", file_types.join(", or "));
     }
     if schema["properties"]
         .as_object()

@@ -16,6 +16,7 @@ use serde_json::{Value, json};
 
 use super::{Format, print_json};
 use crate::{
+    input::file_types::file_type_names,
     load_driver::{generator_request_source::WeightedGenerator, required_grants},
     plugins::{
         self, Plugins, ResolvedComponent, file_access::FileAccess, interfaces, lockfile,
@@ -37,7 +38,9 @@ pub(super) fn run(args: &InspectArgs) -> Result<Exit, ExitError> {
     match args.output {
         Format::Json => print_json(&describe_json(&plugin, &component, &required))?,
         Format::Text => {
-            let text = describe_text(&plugin, &component, &required) + &describe_config(&plugin);
+            let text = describe_text(&plugin, &component, &required)
+                + &describe_file_types(&plugin)
+                + &describe_config(&plugin);
             terminal::print(&text, false)?;
         }
     }
@@ -187,6 +190,7 @@ fn describe_json(
         "wasi_imports": plugin.inspection().wasi_imports,
         "wanted_grants": required.grants,
         "malformed_grants": malformed.collect::<Vec<_>>(),
+        "file_types": file_type_names(info).ok(),
         "config_schema": info.config_schema,
     })
 }
@@ -235,6 +239,15 @@ fn describe_text(
         join_indented(&interfaces(plugin, true)),
         join_indented(&interfaces(plugin, false)),
     )
+}
+
+/// Lists the file types that `run FILE` hands to the plugin, if it declares any.
+fn describe_file_types(plugin: &Plugin) -> String {
+    match file_type_names(plugin.manifest()) {
+        Ok(names) if names.is_empty() => String::new(),
+        Ok(names) => format!("file types {}\n", join_indented(&names)),
+        Err(reason) => format!("file types {reason}\n"),
+    }
 }
 
 /// Describes the configuration keys, with their types and defaults.

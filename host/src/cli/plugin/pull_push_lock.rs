@@ -144,7 +144,7 @@ fn lock_argument(name: &str, plugins: &mut Plugins) -> Result<(), ExitError> {
 
 /// Pins the third-party plugins of a file and returns their number.
 fn lock_file_plugins(file: &Path, plugins: &mut Plugins) -> Result<usize, ExitError> {
-    let profile = match detect_file_kind(file, plugins).or_exit(Exit::Usage)? {
+    let profile = match detect_file_kind(file).or_exit(Exit::Usage)? {
         FileKind::RunnerGroup => {
             let group = profile::read_group(file, true).or_exit(Exit::Usage)?;
             group.profile

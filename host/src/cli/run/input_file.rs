@@ -13,20 +13,47 @@ use yaml::{Node, Rules};
 
 use super::{RunArgs, template_env_vars};
 use crate::{
-    input::format_detection::{Environment, FileKind, Workload, detect_file_kind},
+    input::{
+        file_types::{Environment, FileType},
+        format_detection::{FileKind, PluginFileType, detect_file_kind, detect_plugin_file_kind},
+    },
     plugins::{Plugins, file_access::parent_dir},
+    process::exit_code::{Exit, ExitError, OrExit as _},
+    terminal,
 };
 
 impl RunArgs {
+    /// Detects the format of FILE. Returns `None` unless there is exactly one file.
+    pub(super) fn detect_input(
+        &self,
+        plugins: &mut Plugins,
+    ) -> Result<Option<FileKind>, ExitError> {
+        let [file] = self.inputs.as_slice() else {
+            return Ok(None);
+        };
+        let kind = match &self.plugin {
+            Some(name) => {
+                let plugin = plugins
+                    .load_argument(name)
+                    .with_context(|| flag("--plugin", name))
+                    .or_exit(Exit::Plugin)?;
+                detect_plugin_file_kind(file, name, plugin.manifest(), plugins.is_builtin(&plugin))
+            }
+            None => detect_file_kind(file),
+        };
+        kind.map(Some).or_exit(Exit::Usage)
+    }
+
     /// Translates `run FILE` into flags: `--profile FILE`, or `--plugin` and `--set` for another tool's file.
     pub(super) fn apply_file(
         &mut self,
         file: PathBuf,
+        kind: FileKind,
         plugins: &mut Plugins,
     ) -> anyhow::Result<()> {
         let path = file.display();
-        match detect_file_kind(&file, plugins)? {
-            FileKind::Workload(workload) => self.apply_workload(workload, file, plugins),
+        match kind {
+            FileKind::Workload(workload) => self.apply_workload(*workload, file, plugins),
             FileKind::Profile => {
                 let flags = [
                     (!self.sets.is_empty(), "--set"),
@@ -49,7 +76,7 @@ impl RunArgs {
                 "{path} is a runner group file; run it with `kperf-host rg run {}`, and add --local N to run it with N runners on this machine",
                 flag("--runnergroup", &path)
             ),
-            FileKind::Suite(_) => bail!("{path} is a suite, and suites cannot be nested"),
+            FileKind::Suite { .. } => bail!("{path} is a suite, and suites cannot be nested"),
             FileKind::Rules => bail!(
                 "{path} contains Prometheus queries; evaluate them with `kperf-host audit {}`",
                 flag("--queries", &path)
@@ -59,28 +86,33 @@ impl RunArgs {
 
     fn apply_workload(
         &mut self,
-        workload: Workload,
+        workload: PluginFileType,
         file: PathBuf,
         plugins: &mut Plugins,
     ) -> anyhow::Result<()> {
+        let mut file_type = workload.file_type;
         let plugin = plugins.load(&workload.plugin)?;
-        self.qualify_sets(&workload, &plugin);
+        if !workload.is_builtin {
+            restrict_to_named_file(&mut file_type, &workload.plugin);
+        }
+        self.qualify_sets(&file_type, &plugin);
         // Later settings take precedence: --set overrides --variables, and both override the environment.
-        let environment = workload.environment;
+        let environment = file_type.environment.take();
         let mut sets: Vec<String> = environment
             .and_then(|environment| set_from_environment(environment, &file))
             .into_iter()
             .collect();
         for path in &self.variables {
-            let Some(prefix) = &workload.variables else {
+            let Some(prefix) = &file_type.variables else {
                 bail!(
                     "--variables is not supported for a {}: this format has no templates",
-                    workload.name
+                    file_type.name
                 );
             };
-            sets.extend(sets_from_file(path, prefix, workload.rules)?);
+            sets.extend(sets_from_file(path, prefix, file_type.yaml_rules())?);
         }
-        if let (Some(key), Ok(directory)) = (&workload.working_directory, std::env::current_dir()) {
+        if let (Some(key), Ok(directory)) = (&file_type.working_directory, std::env::current_dir())
+        {
             sets.push(format!(
                 "{key}={}",
                 Value::from(directory.to_string_lossy())
@@ -91,9 +123,15 @@ impl RunArgs {
             }
         }
         sets.append(&mut self.sets);
-        if let Some(key) = workload.key {
-            let path = self.relative_to_files(&file, plugin.world())?;
-            sets.push(format!("{key}={path}"));
+        if let Some(key) = file_type.file {
+            let path = if workload.is_builtin || self.benchmark.files.is_some() {
+                self.relative_to_files(&file, plugin.world())?
+            } else {
+                let name = file.file_name().unwrap_or_default().display().to_string();
+                self.benchmark.input_file = Some(file);
+                name
+            };
+            sets.push(format!("{key}={}", Value::from(path)));
         } else {
             self.config = Some(file);
         }
@@ -104,10 +142,10 @@ impl RunArgs {
 
     /// Prefixes settings whose first segment is not a key of the plugin's configuration, so that they apply to the
     /// workload.
-    fn qualify_sets(&mut self, workload: &Workload, plugin: &Plugin) {
-        let Workload {
+    fn qualify_sets(&mut self, file_type: &FileType, plugin: &Plugin) {
+        let FileType {
             variables, paths, ..
-        } = workload;
+        } = file_type;
         let properties = plugin.manifest().config_schema["properties"].as_object();
         if paths.is_some() {
             let sets = std::mem::take(&mut self.sets);
@@ -127,19 +165,34 @@ impl RunArgs {
     }
 
     /// Returns the workload's path relative to `--files`, as the plugin sees it. Sets `--files` if the user did not.
-    fn relative_to_files(&mut self, file: &Path, world: World) -> anyhow::Result<Value> {
+    fn relative_to_files(&mut self, file: &Path, world: World) -> anyhow::Result<String> {
         let directory = self.benchmark.files.get_or_insert_with(|| {
             let directory = parent_dir(file);
-            // ClusterLoader2 tests reference files in sibling directories.
+            // The workloads of benchmarks reference files in sibling directories.
             let parent = parent_directory(&directory).filter(|_| world == World::Benchmark);
             parent.unwrap_or(directory)
         });
-        let canonical = (file.canonicalize()?, directory.canonicalize()?);
-        let relative = canonical.0.strip_prefix(&canonical.1).map_err(|_| {
-            let directory = flag("--files", directory.display());
-            anyhow!("{} is not inside {directory}", file.display())
-        })?;
-        Ok(Value::from(relative.to_string_lossy()))
+        relative_path(file, directory)
+    }
+}
+
+/// Returns the path of `file` relative to `directory`, the value of `--files`.
+pub(super) fn relative_path(file: &Path, directory: &Path) -> anyhow::Result<String> {
+    let canonical = (file.canonicalize()?, directory.canonicalize()?);
+    let relative = canonical.0.strip_prefix(&canonical.1).map_err(|_| {
+        let directory = flag("--files", directory.display());
+        anyhow!("{} is not inside {directory}", file.display())
+    })?;
+    Ok(relative.to_string_lossy().into_owned())
+}
+
+/// Removes the declarations that would give a third-party plugin access to more than the file that the user named.
+fn restrict_to_named_file(file_type: &mut FileType, plugin: &str) {
+    file_type.working_directory = None;
+    if let Some(Environment { into, .. }) = file_type.environment.take() {
+        terminal::warn(format_args!(
+            "plugin {plugin} requests environment variables, which third-party plugins do not receive; pass values with --set {into}.NAME=VALUE"
+        ));
     }
 }
 
@@ -178,7 +231,7 @@ fn set_from_environment(environment: Environment, workload: &Path) -> Option<Str
     (!variables.is_empty()).then(|| format!("{key}={}", Value::from(variables)))
 }
 
-/// Infers the type of a value as ClusterLoader2 does: integer, float, Go boolean, or else string.
+/// Infers the type of a value: integer, float, Go boolean, or else string.
 fn infer_type(text: String) -> Value {
     if let Ok(number) = text.parse::<i64>() {
         return number.into();

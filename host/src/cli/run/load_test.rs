@@ -11,7 +11,7 @@ use crate::{
     input::profile::Profile,
     load_driver::phases::PreparedPhase,
     output::live_progress::LiveView,
-    plugins::{Plugins, file_access::FileAccess},
+    plugins::Plugins,
     process::exit_code::{Exit, ExitError, OrExit as _},
     run::{
         self, PlannedLoad,
@@ -36,12 +36,8 @@ pub(super) fn run(
         .or_exit(Exit::Usage);
     }
     let source_file = args.profile.as_deref().or(args.config.as_deref());
-    profile.files = Some(FileAccess::new(
-        args.benchmark.files.as_deref(),
-        source_file,
-        true,
-    ));
-    if args.benchmark.files.is_some() {
+    profile.files = Some(args.benchmark.file_access(source_file, true));
+    if args.benchmark.files.is_some() || args.benchmark.input_file.is_some() {
         register_credentials(&args);
     }
     profile.flags = args.load.to_spec();
@@ -122,7 +118,7 @@ fn rate_not_supported_error(args: &RunArgs, plugins: &mut Plugins) -> anyhow::Er
 
 /// Registers the run's credentials before the first plugin is opened. Plugins may read files immediately, and files
 /// that contain credentials must be withheld from them. Errors are reported later, when the credentials are used.
-fn register_credentials(args: &RunArgs) {
+pub(super) fn register_credentials(args: &RunArgs) {
     let target = args.target.choice();
     target.and_then(|target| target.read_credentials()).ok();
     let prometheus = args.prometheus.access();

@@ -5,13 +5,14 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use anyhow::{Context as _, anyhow};
 use clap::{Arg, ArgAction, Args as _, Command, FromArgMatches as _};
 
-use super::RunArgs;
+use super::{RunArgs, input_file::relative_path, load_test::register_credentials};
 use crate::{
-    input::format_detection::{FileKind, detect_file_kind},
+    input::format_detection::{FileKind, SuiteTest},
     output::live_progress::LiveView,
-    plugins::Plugins,
+    plugins::file_access::FileAccess,
     process::{
         exit_code::{Exit, ExitError, OrExit as _},
         shutdown,
@@ -43,7 +44,7 @@ impl RunArgs {
     /// Splits the command into one run per file or per test of a suite. Returns `None` for a single run.
     pub(super) fn split_runs(
         &self,
-        plugins: &mut Plugins,
+        kind: Option<&FileKind>,
     ) -> Result<Option<Vec<(String, Self)>>, ExitError> {
         let [file] = self.inputs.as_slice() else {
             let runs = self.inputs.iter().map(|file| {
@@ -55,26 +56,46 @@ impl RunArgs {
             });
             return Ok((!self.inputs.is_empty()).then(|| runs.collect()));
         };
-        let FileKind::Suite(tests) = detect_file_kind(file, plugins).or_exit(Exit::Usage)? else {
+        let Some(FileKind::Suite { tests, is_builtin }) = kind else {
             return Ok(None);
         };
-        let runs = tests.into_iter().map(|test| {
+        if !is_builtin {
+            self.check_third_party_suite(tests)
+                .with_context(|| file.display().to_string())
+                .or_exit(Exit::Usage)?;
+        }
+        let runs = tests.iter().cloned().map(|test| {
             // The label becomes the test's name in the JUnit report, unless the user overrides it.
-            let label = (!test.identifier.is_empty()).then(|| format!("test={}", test.identifier));
-            let name = match test.identifier {
-                empty if empty.is_empty() => test.config_path.display().to_string(),
-                identifier => identifier,
-            };
+            let label = test.name.as_ref().map(|name| format!("test={name}"));
+            let name = test.name.unwrap_or_else(|| test.file.display().to_string());
             let args = Self {
-                inputs: vec![test.config_path],
+                inputs: vec![test.file],
                 // The tests of a suite differ in their overrides, so these take precedence over the user's variables.
-                variables: [self.variables.clone(), test.override_paths].concat(),
+                variables: [self.variables.clone(), test.variable_files].concat(),
                 labels: label.into_iter().chain(self.labels.clone()).collect(),
                 ..self.clone()
             };
             (name, args)
         });
         Ok(Some(runs.collect()))
+    }
+
+    /// The plugin's declaration selects the values of a suite that are paths, so the plugin must be allowed to read
+    /// each of these files itself.
+    fn check_third_party_suite(&self, tests: &[SuiteTest]) -> anyhow::Result<()> {
+        let directory = self.benchmark.files.as_deref().context(
+            "the suite of a third-party plugin requires --files DIR, a directory that contains the files of all tests",
+        )?;
+        register_credentials(self);
+        let files = FileAccess::new(Some(directory), None, false);
+        for test in tests {
+            for path in std::iter::once(&test.file).chain(&test.variable_files) {
+                files
+                    .read(&relative_path(path, directory)?)
+                    .map_err(|failure| anyhow!(failure.message))?;
+            }
+        }
+        Ok(())
     }
 }
 

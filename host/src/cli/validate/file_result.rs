@@ -71,7 +71,7 @@ impl FileResult {
             FileKind::Profile => "profile",
             FileKind::RunnerGroup => "runner-group",
             FileKind::Rules => "queries",
-            FileKind::Suite(_) => "suite",
+            FileKind::Suite { .. } => "suite",
             FileKind::Workload(_) => "workload",
         });
     }

@@ -17,11 +17,17 @@ use crate::measurements::pod_startup::transition_latencies::Definition;
     rename_all = "camelCase",
     deny_unknown_fields
 )]
-#[schemars(extend("recognises" = [{
-    "name": "ClusterLoader2 test config", "keys": ["steps"], "file": "testConfig",
-    "environment": {"prefix": "CL2_", "into": "overrides"},
-    "variables": "overrides", "yes_is_true": true,
-}]))]
+#[schemars(extend("x-file-types" = [
+    {
+        "name": "ClusterLoader2 test config", "keys": ["steps"], "file": "testConfig",
+        "environment": {"prefix": "CL2_", "into": "overrides"},
+        "variables": "overrides", "yes_is_true": true,
+    },
+    {
+        "name": "ClusterLoader2 test suite",
+        "suite": {"name": "identifier", "file": "configPath", "variables": "overridePaths"},
+    },
+]))]
 pub struct Config {
     /// Path to a ClusterLoader2 test config, relative to the configuration file's directory. Template paths are
     /// relative to the test config. If omitted, `workload` defines the pods to create.

@@ -22,7 +22,7 @@ const MAX_SAFE_BYTES: u64 = 256 << 20;
 /// in the file.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[schemars(extend("recognises" = [
+#[schemars(extend("x-file-types" = [
     {"name": "incident", "keys": ["incident", "quiet"], "variables": "variables"},
 ], "$defs" = nested_schemas()))]
 pub(crate) struct Config {

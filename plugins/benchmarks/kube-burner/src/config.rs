@@ -9,7 +9,7 @@ use serde_json::{Map, Value};
 /// Runs a kube-burner configuration file.
 #[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[schemars(extend("recognises" = [
+#[schemars(extend("x-file-types" = [
     {
         "name": "kube-burner configuration", "keys": ["jobs"], "file": "config",
         "environment": {"into": "environment"}, "variables": "variables", "paths": "set",

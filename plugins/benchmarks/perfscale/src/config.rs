@@ -15,7 +15,7 @@ use crate::validated_workload::Workload;
 /// Set either `workloads` (with `globalConfig`) or a single workload (`type`, `count` and `object`), but not both.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[schemars(extend("recognises" = [
+#[schemars(extend("x-file-types" = [
     {
         "name": "perfscale-load-generator workload", "keys": ["workloads"], "yes_is_true": true,
         "environment": {"names": ["DOCKER_PREFIX", "DOCKER_TAG"], "into": "environment"},

@@ -17,6 +17,7 @@
 
 mod audit_event_extraction;
 mod cost_table;
+mod file_types;
 mod line_parser;
 mod line_reader;
 mod namespace_mapping;
@@ -47,9 +48,7 @@ use user_selection::UserSelection;
 /// Which requests to replay, and how.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[schemars(extend("recognises" = [
-    {"name": "Kubernetes audit log", "keys": ["auditID", "requestURI"], "file": "log"},
-], "x-shares-schedule" = true))]
+#[schemars(extend("x-file-types" = file_types::declarations(), "x-shares-schedule" = true))]
 pub struct Config {
     /// The log file: `audit.k8s.io/v1` events, one per line, also in the export formats of cloud providers; or lines of
     /// the form `TIME METHOD PATH [SECONDS [BODY]]`. The file may be compressed with gzip.

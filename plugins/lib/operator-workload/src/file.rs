@@ -13,17 +13,16 @@ const MAX_COUNT: u64 = 100_000;
 /// Objects that an operator reconciles, and the rate at which they are created, updated and deleted.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[schemars(extend("recognises" = [
+#[schemars(extend("x-file-types" = [
     {
         "name": "operator benchmark", "keys": ["operator"], "variables": "variables",
         "typical_keys": ["manifest", "file", "ready", "update"],
-        "results": [
-            "create_to_ready", "update_to_reconciled", "delete_to_gone", "reconcile_throughput",
-            "controller_cpu", "controller_cpu_per_object", "controller_peak_memory", "controller_peak_queue_depth",
-            "controller_queue_wait", "controller_queue_retries", "controller_reconciles",
-            "controller_reconcile_errors", "controller_requests_per_object",
-        ],
     },
+], "x-results" = [
+    "create_to_ready", "update_to_reconciled", "delete_to_gone", "reconcile_throughput",
+    "controller_cpu", "controller_cpu_per_object", "controller_peak_memory", "controller_peak_queue_depth",
+    "controller_queue_wait", "controller_queue_retries", "controller_reconciles",
+    "controller_reconcile_errors", "controller_requests_per_object",
 ]))]
 pub struct OperatorFile {
     /// A short description of the benchmark.

@@ -6,7 +6,18 @@ use kperf_sdk::benchmark::prelude::*;
 
 #[derive(Deserialize, JsonSchema, Default)]
 #[serde(crate = "kperf_sdk::serde", default)]
+#[schemars(extend("x-file-types" = [
+    {
+        "name": "script", "keys": ["script"], "file": "input", "working_directory": "directory",
+        "environment": {"prefix": "SCRIPT_", "into": "environment"},
+    },
+    {"name": "script suite", "suite": {"file": "scriptPath", "variables": "with"}},
+]))]
 struct Config {
+    /// Values that the host sets for `run FILE`.
+    input: String,
+    directory: String,
+    environment: Value,
     /// One object per step: `op` is the operation, and the other keys are its arguments. `$RUN` expands to the run ID.
     steps: Vec<Value>,
     /// Injects forged output through the schema description.
@@ -46,6 +57,10 @@ impl Benchmark for Scripted {
     }
 
     fn run(context: RunContext, config: Config) -> Result<Verdict, Failure> {
+        if !config.input.is_empty() {
+            let (input, directory) = (&config.input, &config.directory);
+            kperf_sdk::warn!("input {input} in [{directory}] with {}", config.environment);
+        }
         for step in &config.steps {
             let step = step.to_string().replace("$RUN", &context.run_id);
             let step: Value = serde_json::from_str(&step)?;

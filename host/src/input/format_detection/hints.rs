@@ -1,0 +1,138 @@
+//! Error messages for a file that matches no file type, or several.
+
+use std::{cmp::Reverse, path::Path};
+
+use kperf_text::flag;
+
+use super::{FileHead, HostFormat, PluginFileType, with_article};
+use crate::input::file_types::FileType;
+
+/// The keys that identify the host's input files.
+const HOST_KEYS: [(&str, HostFormat); 2] = [
+    ("specs", HostFormat::Profile),
+    ("loadProfile", HostFormat::RunnerGroup),
+];
+
+pub(super) fn is_kubernetes_manifest(head: &FileHead) -> bool {
+    head.has_key("apiVersion") && head.has_key("kind")
+}
+
+/// Names the closest format, or else all formats.
+pub(super) fn unknown_format(types: &[PluginFileType], head: &FileHead, path: &Path) -> String {
+    let path = path.display();
+    if is_kubernetes_manifest(head) {
+        return format!(
+            "{path} is a Kubernetes manifest: create it with `kubectl apply -f`; to benchmark many such objects, use it as the \
+             template of a workload (see examples/workloads)"
+        );
+    }
+    if let Some(hint) = missing_key(types, head).or_else(|| misspelt_key(types, head)) {
+        return format!("cannot detect the format of {path}; {hint}");
+    }
+    if !head.keys().is_empty() && head.keys().iter().all(|key| is_variable(key)) {
+        return format!(
+            "{path} contains template variables: pass it with `{}`, together with the file whose templates use them",
+            flag("--variables", &path)
+        );
+    }
+    let mut formats =
+        Vec::from(HOST_KEYS.map(|(key, format)| format!("`{key}` ({})", format.name())));
+    formats.extend(describe(types));
+    format!(
+        "cannot detect the format of {path}: expected {}; for another format, install its plugin with `kperf-host plugin install`",
+        formats.join(", ")
+    )
+}
+
+/// For a file that has none of the types of the plugin that the user selected.
+pub(super) fn not_declared(plugin: &str, types: &[PluginFileType], path: &Path) -> String {
+    let formats = describe(types);
+    let reason = if formats.is_empty() {
+        "it declares no file types".to_owned()
+    } else {
+        format!("expected {}", formats.join(", "))
+    };
+    format!(
+        "plugin {plugin} does not recognise {}: {reason}; pass a configuration file with {}",
+        path.display(),
+        flag("--config", path.display())
+    )
+}
+
+/// For a file that several installed plugins recognise.
+pub(super) fn ambiguous(matches: &[&PluginFileType], path: &Path) -> String {
+    let plugins: Vec<_> = matches
+        .iter()
+        .map(|declared| format!("{} ({})", declared.plugin, declared.file_type.name))
+        .collect();
+    format!(
+        "several installed plugins recognise {}: {}; select one with `kperf-host run --plugin NAME {}`",
+        path.display(),
+        plugins.join(" and "),
+        kperf_text::shell_quote(path.display())
+    )
+}
+
+fn supported(types: &[PluginFileType]) -> impl Iterator<Item = &FileType> {
+    types
+        .iter()
+        .map(|declared| &declared.file_type)
+        .filter(|file_type| file_type.error.is_none())
+}
+
+/// Describes each type by its keys. Types without keys come last.
+fn describe(types: &[PluginFileType]) -> Vec<String> {
+    let mut types: Vec<_> = supported(types).collect();
+    types.sort_by_key(|file_type| file_type.keys.is_empty());
+    types
+        .into_iter()
+        .map(|FileType { name, keys, .. }| {
+            if keys.is_empty() {
+                with_article(name)
+            } else {
+                format!("`{}` ({name})", keys.join("` and `"))
+            }
+        })
+        .collect()
+}
+
+/// Names a missing key of the type that shares the most keys with the file.
+fn missing_key(types: &[PluginFileType], head: &FileHead) -> Option<String> {
+    let count_present = |keys: &[String]| keys.iter().filter(|key| head.has_key(key)).count();
+    supported(types)
+        .filter_map(|file_type| {
+            let missing = file_type.keys.iter().find(|key| !head.has_key(key))?;
+            // A single typical key, such as `count`, may belong to any format.
+            let typical = count_present(&file_type.typical_keys);
+            let score = count_present(&file_type.keys) + if typical > 1 { typical } else { 0 };
+            (score > 0).then_some((score, &file_type.name, missing))
+        })
+        .min_by_key(|(score, ..)| Reverse(*score))
+        .map(|(_, name, missing)| format!("{} also needs `{missing}`", with_article(name)))
+}
+
+/// Suggests a correction for a misspelt top-level key.
+fn misspelt_key(types: &[PluginFileType], head: &FileHead) -> Option<String> {
+    let mut known: Vec<(&str, &str)> = HOST_KEYS.map(|(key, format)| (key, format.name())).into();
+    for FileType { name, keys, .. } in supported(types) {
+        known.extend(keys.iter().map(|key| (key.as_str(), name.as_str())));
+    }
+    head.keys()
+        .iter()
+        .flat_map(|key| known.iter().map(move |known| (key, known)))
+        .map(|(key, known)| (strsim::damerau_levenshtein(key, known.0), key, known))
+        .filter(|(distance, key, _)| (1..=2).contains(distance) && key.len() > 3)
+        .min_by_key(|(distance, ..)| *distance)
+        .map(|(_, key, (suggestion, name))| {
+            format!(
+                "did you mean `{suggestion}` (as in {}) instead of `{}`?",
+                with_article(name),
+                kperf_text::line(key)
+            )
+        })
+}
+
+/// Returns whether `key` looks like a variable name, such as `NODE_COUNT`.
+fn is_variable(key: &str) -> bool {
+    key.chars().any(char::is_uppercase) && !key.chars().any(char::is_lowercase)
+}
