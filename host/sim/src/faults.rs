@@ -1,6 +1,6 @@
 //! Fault injection. The faults can be changed while the simulator runs.
 //!
-//! [`Faults::from_str`] parses comma-separated terms. Each term may occur once.
+//! [`Faults::from_str`] parses comma-separated terms. Each term except `respond` may occur once.
 //!
 //! | term | meaning |
 //! | --- | --- |
@@ -13,10 +13,13 @@
 //! | `reset=0.001` | resets the TCP connection for this fraction of requests, half of the time in the middle of the body |
 //! | `goaway=50` | sends a GOAWAY after this many requests on a connection, and finishes those in flight |
 //! | `truncate=0.01` | truncates this fraction of bodies halfway (HTTP/2 RST_STREAM, HTTP/1.1 short body) |
+//! | `respond=409:update:widgets:2` | responds with 409 to the first two updates of widgets; without the count, to all of them |
 //! | `seed=7` | sets the seed for all random choices |
 //!
 //! Durations are a number followed by `ns`, `us`, `ms`, `s` or `m`; fractions range from 0 to 1 (or 0% to 100%). With the same seed,
 //! the i-th request gets the same fault in every run. Health checks are exempt from faults.
+
+mod scripted_response;
 
 use std::{
     str::FromStr,
@@ -29,10 +32,14 @@ use std::{
 
 use kperf_formats::go_duration;
 use kperf_splitmix::SplitMix64;
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
+
+pub(crate) use self::scripted_response::ScriptedRequest;
+pub use self::scripted_response::ScriptedResponse;
+use crate::status_errors::Status;
 
 /// The faults to inject, and how often they occur. By default there are none.
-#[derive(Clone, Copy, Debug, Default, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct Faults {
     /// Delay of every response.
     pub latency: Duration,
@@ -54,6 +61,8 @@ pub struct Faults {
     pub goaway_every: u64,
     /// Fraction of responses whose body is truncated halfway.
     pub truncate_ratio: f64,
+    /// A request gets the first response that matches and is not used up.
+    pub scripted_responses: Vec<ScriptedResponse>,
     /// Seed for all random choices.
     pub seed: u64,
 }
@@ -77,7 +86,7 @@ pub struct Stall {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FaultsError {
     #[error(
-        "unknown fault {0:?}; expected latency, jitter, capacity, stall, 429, 5xx, reset, goaway, truncate or seed"
+        "unknown fault {0:?}; expected latency, jitter, capacity, stall, 429, 5xx, reset, goaway, truncate, respond or seed"
     )]
     UnknownKey(String),
     #[error("the fault `{0}` is specified more than once")]
@@ -98,7 +107,7 @@ impl FromStr for Faults {
         let mut seen = Vec::new();
         for term in text.split(',').map(str::trim).filter(|t| !t.is_empty()) {
             let (key, value) = term.split_once('=').unwrap_or((term, ""));
-            if seen.contains(&key) {
+            if key != "respond" && seen.contains(&key) {
                 return Err(FaultsError::Duplicate(key.to_owned()));
             }
             seen.push(key);
@@ -162,6 +171,11 @@ impl FromStr for Faults {
                     faults.truncate_ratio = parse_ratio(value)
                         .ok_or_else(|| invalid("truncate=0.01 with a fraction from 0 to 1"))?;
                 }
+                "respond" => {
+                    let response = ScriptedResponse::parse(value);
+                    let response = response.ok_or_else(|| invalid(scripted_response::FORM))?;
+                    faults.scripted_responses.push(response);
+                }
                 "seed" => faults.seed = value.parse().map_err(|_| invalid("seed=7"))?,
                 other => return Err(FaultsError::UnknownKey(other.to_owned())),
             }
@@ -198,6 +212,14 @@ impl FaultControl {
         self.0.set(faults);
     }
 
+    /// Runs `work`, during which no request gets or uses up a scripted response.
+    pub fn without_scripted_responses<T>(&self, work: impl FnOnce() -> T) -> T {
+        let suspended = std::mem::take(&mut *self.0.script.lock());
+        let output = work();
+        *self.0.script.lock() = suspended;
+        output
+    }
+
     /// Stalls all responses for `duration`, starting now.
     pub fn stall(&self, duration: Duration) {
         let until = self.0.nanos_since_epoch(Instant::now() + duration);
@@ -213,6 +235,8 @@ pub(crate) struct FaultState {
     /// False if no fault is configured. A request then reads only this flag.
     active: AtomicBool,
     faults: RwLock<Faults>,
+    /// The scripted responses, with their remaining counts.
+    script: Mutex<Vec<ScriptedResponse>>,
     requests: AtomicU64,
     /// Start and end of the configured stall; set by the first request.
     stall_window: RwLock<OnceLock<(Instant, Instant)>>,
@@ -241,6 +265,7 @@ impl FaultState {
             epoch: Instant::now(),
             active: AtomicBool::new(false),
             faults: RwLock::default(),
+            script: Mutex::default(),
             requests: AtomicU64::new(0),
             stall_window: RwLock::default(),
             stalled_until_ns: AtomicU64::new(0),
@@ -251,7 +276,7 @@ impl FaultState {
     }
 
     fn set(&self, faults: Faults) {
-        *self.faults.write() = faults;
+        self.faults.write().clone_from(&faults);
         *self.stall_window.write() = OnceLock::new();
         let no_faults = Faults {
             seed: faults.seed,
@@ -259,6 +284,16 @@ impl FaultState {
             ..Faults::default()
         };
         self.active.store(faults != no_faults, Ordering::SeqCst);
+        *self.script.lock() = faults.scripted_responses;
+    }
+
+    /// Returns the scripted response to a request, if there is one.
+    pub(crate) fn scripted_response(&self, request: &ScriptedRequest<'_>) -> Option<Status> {
+        if !self.active.load(Ordering::Relaxed) {
+            return None;
+        }
+        let mut script = self.script.lock();
+        script.iter_mut().find_map(|entry| entry.take(request))
     }
 
     fn nanos_since_epoch(&self, instant: Instant) -> u64 {
@@ -270,7 +305,7 @@ impl FaultState {
         if !self.active.load(Ordering::Relaxed) {
             return None;
         }
-        let faults = *self.faults.read();
+        let faults = self.faults.read();
         if let Some(stall) = faults.stall {
             self.stall_window.read().get_or_init(|| {
                 let start = Instant::now() + stall.after;

@@ -18,7 +18,7 @@ use crate::{
     auth::{Credentials, Identity},
     container_log::ContainerLog,
     discovery_and_health,
-    faults::{Fault, FaultState},
+    faults::{Fault, FaultState, ScriptedRequest},
     gzip::Gzip,
     metrics::{Metrics, RequestLabels},
     name_generation::new_uid,
@@ -202,7 +202,13 @@ async fn serve(
         _ => read_body(body).await?,
     };
     request_body.clone_from(&body);
-    verbs::run(verb, &call, &body)
+    let scripted = shared.faults.scripted_response(&ScriptedRequest {
+        verb,
+        resource: &call.resource,
+        subresource: call.subresource,
+        name: call.name,
+    });
+    scripted.map_or_else(|| verbs::run(verb, &call, &body), Err)
 }
 
 pub(crate) fn request_verb(

@@ -61,7 +61,7 @@ use tokio::sync::{mpsc, watch};
 use tokio_rustls::TlsAcceptor;
 
 pub use config::{Lifecycle, Seed, SeedError, SimConfig};
-pub use faults::{Capacity, FaultControl, Faults, FaultsError, Stall};
+pub use faults::{Capacity, FaultControl, Faults, FaultsError, ScriptedResponse, Stall};
 pub use kubernetes_version::{Version, VersionError};
 
 use crate::{
@@ -137,7 +137,7 @@ impl Sim {
         store.subscribe(change_sender);
         let shared = Arc::new(SharedState {
             store: Arc::clone(&store),
-            faults: Arc::new(FaultState::new(config.faults)),
+            faults: Arc::new(FaultState::new(config.faults.clone())),
             credentials,
             metrics: Metrics::new(),
             gzip: Gzip::default(),

@@ -77,6 +77,8 @@ impl fmt::Display for FieldError {
 }
 
 impl Status {
+    pub(crate) const INJECTED_CAUSE: &str = "fault injected by the simulator";
+
     fn new(code: u16, reason: &'static str, message: impl Into<String>) -> Self {
         Self {
             code,
@@ -300,9 +302,9 @@ impl Status {
         }
     }
 
-    /// An injected server error. Any code other than 500 and 503 becomes a 504 timeout.
+    /// An injected error that concerns no particular object.
     pub(crate) fn injected(code: u16) -> Self {
-        let cause = "fault injected by the simulator";
+        let cause = Self::INJECTED_CAUSE;
         match code {
             500 => Self::new(
                 500,
@@ -311,7 +313,11 @@ impl Status {
             )
             .with_details(json!({"causes": [{"message": cause}]})),
             503 => Self::new(503, "ServiceUnavailable", cause),
-            _ => Self::new(504, "Timeout", format!("Timeout: {cause}")),
+            504 => Self::new(504, "Timeout", format!("Timeout: {cause}")),
+            400 => Self::bad_request(cause),
+            410 => Self::expired(cause),
+            422 => Self::new(422, "Invalid", cause),
+            _ => Self::new(code, "", cause),
         }
     }
 

@@ -81,6 +81,9 @@ Faults (--faults, and --sim-faults), comma-separated:
   goaway=50       send GOAWAY after this many requests on a connection, and
                   finish in-flight requests
   truncate=0.01   truncate this fraction of response bodies halfway
+  respond=409:update:widgets:2
+                  respond with this status to the first 2 requests with this
+                  verb and resource, or without the count to all; repeatable
   seed=7          random seed";
 
 const EXAMPLES: &str = "Examples:

@@ -25,6 +25,7 @@ fn parses_every_fault_type() {
             reset_ratio: 0.001,
             goaway_every: 50,
             truncate_ratio: 0.02,
+            scripted_responses: Vec::new(),
             seed: 7,
         }
     );
@@ -46,6 +47,10 @@ fn parse_errors_name_key_and_expected_form() {
         ("capacity=0", "capacity=2000:0.1"),
         ("capacity=9:2", "capacity=2000:0.1"),
         ("latency=99999999999999999999999m", "latency"),
+        ("respond=409:PUT:widgets", "respond=409:update:widgets:2"),
+        ("respond=200:get:pods", "from 400 to 599"),
+        ("respond=409:update:Widget", "plural"),
+        ("respond=409:update:widgets:0", "number of requests"),
         ("seed=1,seed=2", "more than once"),
     ] {
         let error = text.parse::<Faults>().expect_err(text).to_string();
