@@ -75,3 +75,15 @@ fn pod(namespace: &str, number: u64) -> Value {
 }
 
 kperf_sdk::export_benchmark!(Plugin);
+
+// `run` calls the host, so it works only in a component. `kperf-host plugin test` runs it against the simulator.
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pods_are_numbered_within_the_namespace() {
+        let expected = json!({"namespace": "a", "name": "pod-7"});
+        assert_eq!(pod("a", 7)["metadata"], expected);
+    }
+}

@@ -65,3 +65,30 @@ impl Exporter for Plugin {
 }
 
 kperf_sdk::export_exporter!(Plugin);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kperf_sdk::testing;
+
+    #[test]
+    fn writes_one_row_per_series() {
+        let exporter = Plugin {
+            sink: "out".to_owned(),
+            separator: ",".to_owned(),
+        };
+        let series = Series {
+            name: "=GET pods".to_owned(),
+            succeeded: 98,
+            failed: 2,
+            ..Series::default()
+        };
+        let report = Report {
+            series: vec![series],
+            ..Report::default()
+        };
+        exporter.finish(report).unwrap();
+        let written = String::from_utf8(testing::sink("out").unwrap()).unwrap();
+        assert_eq!(written, "\"'=GET pods\",98,2,0.000000\r\n");
+    }
+}
