@@ -250,8 +250,8 @@
       meaning: "The plugin failed with another error code. The report has the measurements until then."
       fix: "Fix the error in the message."
     - code: plugin-test
-      severity: [error]
-      meaning: "A check of `plugin test` failed."
+      severity: [warning, error]
+      meaning: "A check of `plugin test` failed, or found a possible problem."
       fix: "Fix the plugin."
     - code: access/simulator
       severity: [info]

@@ -204,6 +204,7 @@ pub fn run(
     run.job.summary_on_stderr |= benchmark.dry_run && !outcome.is_pass();
     // Finish after the cleanup, which gives Prometheus time to scrape the end of the run.
     let mut finished = run.finish(report, window, &conclusion_inputs, &stop, live);
+    finished.missing_grants = host.session.gate().missing_grants();
     if benchmark.dry_run {
         crate::terminal::summary::discard_results();
     }

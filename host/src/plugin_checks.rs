@@ -1,10 +1,13 @@
-//! `plugin test`: finds bugs in a plugin without running it against a cluster. No requests are sent.
+//! `plugin test`: finds bugs in a plugin without a cluster. Requests go only to the simulator.
 //!
 //! Every check calls the plugin in the same way as a run, with the same limits.
 
 mod benchmark;
 mod exporter;
+mod full_run;
 mod generator;
+mod grants;
+mod simulation;
 mod tool;
 
 use std::{
@@ -14,15 +17,32 @@ use std::{
 
 use kperf_report::{EndState, Finding, Phase, Report, Severity};
 use kperf_results::report_builder::{self, ExtraResults, RunMetadata};
-use kperf_runtime::{ConfigError, DataFiles, Plugin, World};
+use kperf_runtime::{ConfigError, Plugin, World};
 use serde_json::Value;
 
-use crate::process::blocking_runtime::BlockingRuntime;
+pub use self::simulation::Simulation;
+use crate::{
+    plugins::{Plugins, file_access::FileAccess},
+    process::blocking_runtime::BlockingRuntime,
+};
 
-/// The result of a check. The text is the observation if it passed, and the reason if it was skipped or failed.
+/// The plugin under test.
+pub struct Subject {
+    /// The name or path by which `plugin` was loaded.
+    pub argument: String,
+    pub plugin: Arc<Plugin>,
+    pub is_builtin: bool,
+    /// `None` means the plugin's default configuration.
+    pub config: Option<Value>,
+    pub files: FileAccess,
+}
+
+/// The result of a check. The text is the observation if it passed, and otherwise the reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
     Passed(String),
+    /// A possible problem, which does not fail the test.
+    Warning(String),
     Skipped(String),
     Failed(String),
 }
@@ -69,7 +89,7 @@ impl Checks {
         });
     }
 
-    /// Returns whether no check failed. Skipped checks are ignored.
+    /// Returns whether no check failed. Warnings and skipped checks are ignored.
     #[must_use]
     pub fn passed(&self) -> bool {
         let mut checks = self.0.iter();
@@ -120,7 +140,7 @@ fn end_state(passed: bool) -> String {
 impl Check {
     fn phase(&self) -> Option<Phase> {
         let passed = match self.outcome {
-            Outcome::Passed(_) => true,
+            Outcome::Passed(_) | Outcome::Warning(_) => true,
             Outcome::Failed(_) => false,
             Outcome::Skipped(_) => return None,
         };
@@ -135,6 +155,11 @@ impl Check {
     fn finding(&self) -> Option<Finding> {
         let (severity, code, message) = match &self.outcome {
             Outcome::Passed(_) => return None,
+            Outcome::Warning(reason) => (
+                Severity::Warning,
+                "plugin-test",
+                format!("{}: {reason}", self.name),
+            ),
             Outcome::Failed(reason) => (
                 Severity::Error,
                 "plugin-test",
@@ -150,17 +175,29 @@ impl Check {
     }
 }
 
-/// Runs all checks for a plugin. Without a `config`, the plugin's default configuration is used.
+/// Runs all checks for a plugin that `plugins` has loaded.
 pub fn check_plugin(
     checks: &mut Checks,
-    plugin: &Arc<Plugin>,
-    config: Option<Value>,
-    files: Arc<dyn DataFiles>,
+    subject: &Subject,
+    simulation: &Simulation,
+    mut plugins: Plugins,
 ) {
+    let plugin = &subject.plugin;
+    checks.add("manifest", || check_manifest(plugin));
     if !checks.add("schema", || check_schema(plugin)) {
         return;
     }
     checks.add("unknown keys", || check_unknown_keys(plugin));
+    let mut profile = simulation.profile(&subject.argument, subject.config.clone());
+    profile.files = Some(subject.files.clone());
+    let config = if plugin.world().is_generator() {
+        // As in a run, the schema applies after `$namespace` and `$run` are substituted.
+        let profile = profile.with_variables();
+        let mut entries = profile.specs.iter().flat_map(|spec| &spec.entries);
+        entries.find_map(|entry| entry.config.clone())
+    } else {
+        subject.config.clone()
+    };
     let has_user_config = config.is_some();
     let config = match crate::input::units::resolve_config(plugin, config) {
         Ok(config) => config,
@@ -180,12 +217,40 @@ pub fn check_plugin(
             return;
         }
     };
-    match plugin.world() {
-        World::Exporter => exporter::check(checks, plugin, &config),
-        World::Benchmark => benchmark::check(checks, plugin, &config),
-        World::Tool => tool::check(checks, plugin, &config),
-        _ => generator::check(checks, plugin, &config, &files),
+    let run_namespace = profile.scope.default_namespace();
+    let needed_grants = match plugin.world() {
+        World::Exporter => {
+            return exporter::check(checks, plugin, &config, simulation, &mut plugins);
+        }
+        World::Tool => return tool::check(checks, plugin, &config),
+        World::Benchmark => {
+            benchmark::check_denied_calls(checks, plugin, &config);
+            let run = || simulation.run_benchmark(plugin, &config, subject.files.clone(), plugins);
+            full_run::check(checks, simulation, run, full_run::describe_verdict)
+        }
+        _ => {
+            let prepare = || simulation.prepare_generator(profile, plugin, &mut plugins);
+            generator::check(checks, prepare).and_then(|load| {
+                full_run::check(checks, simulation, || load.run(), full_run::describe_load)
+            })
+        }
+    };
+    if let Some(needed) = needed_grants.filter(|_| !subject.is_builtin) {
+        checks.add("grants", || {
+            grants::check(&needed, plugin.manifest(), &config, &run_namespace)
+        });
     }
+}
+
+fn check_manifest(plugin: &Plugin) -> Outcome {
+    if plugin.inspection().has_manifest {
+        return Outcome::Passed("present, and agrees with `describe`".to_owned());
+    }
+    Outcome::Warning(
+        "the component has no manifest section, so the host must compile it to read its declarations; add the section with \
+         `kperf-host plugin component FILE --output FILE`"
+            .to_owned(),
+    )
 }
 
 /// Returns whether the error concerns a value that is present in `config`. Missing keys are for the user to provide.

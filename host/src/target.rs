@@ -71,6 +71,14 @@ impl RunTarget {
         Cluster::new(&self.server).map_err(|error| anyhow!("{}: {error}", self.description))
     }
 
+    /// Runs `work`, whose requests prepare a run and must not use up the simulator's scripted responses.
+    pub fn without_scripted_responses<T>(&self, work: impl FnOnce() -> T) -> T {
+        match &self.sim {
+            Some(sim) => sim.faults().without_scripted_responses(work),
+            None => work(),
+        }
+    }
+
     /// True if the server shares this process's cores.
     #[must_use]
     pub fn in_process_server(&self) -> bool {

@@ -60,6 +60,7 @@ mod output_url_redaction;
 mod plugin_diagnostics;
 mod plugin_install;
 mod plugin_lock;
+mod plugin_test_command;
 mod plugins;
 mod preflight;
 mod reference;

@@ -44,10 +44,11 @@ fn misbehaving_generator_fails_run_but_partial_results_are_kept() {
                 "{misbehave}: `{part}` not found in\n{printed}"
             );
         }
-        // Details that only help the plugin's author are not printed.
-        for noise in ["panicked at src/", "RUST_BACKTRACE"] {
-            assert!(!printed.contains(noise), "{misbehave}: {printed}");
-        }
+        // Plugins have no environment variables, so Rust's advice would be wrong.
+        assert!(
+            !printed.contains("RUST_BACKTRACE"),
+            "{misbehave}: {printed}"
+        );
     }
     kperf
         .run(&[

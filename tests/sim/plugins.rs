@@ -389,7 +389,14 @@ fn generator_written_in_c_runs() {
 fn builtin_plugins_pass_plugin_test() {
     let kperf = kperf!();
     for plugin in kperf_plugins::all() {
-        let tested = kperf.run(&["plugin", "test", plugin.name]);
+        let tested = kperf.run(&[
+            "plugin",
+            "test",
+            plugin.name,
+            "--timeout",
+            "50ms",
+            "--sim=pods=1,configmaps=1",
+        ]);
         assert_eq!(tested.code, Some(0), "{}{}", tested.stdout, tested.stderr);
         // The summary in `plugin list` matches the plugin's own description, even if several plugins share a component.
         let inspected = kperf

@@ -369,7 +369,15 @@ fn plugin_commands_follow_the_steps_of_a_workflow_generator() {
         "name: w\nsteps: [{name: a, path: /version}, {name: b, path: /readyz}]\n",
     );
     let output = kperf
-        .run(&["plugin", "test", "request", "--config", "w.yaml"])
+        .run(&[
+            "plugin",
+            "test",
+            "request",
+            "--config",
+            "w.yaml",
+            "--timeout",
+            "60s",
+        ])
         .assert_exit_code(0);
     assert!(
         output.stdout.contains("later steps of workflows"),

@@ -48,7 +48,7 @@ pub fn conclude(report: &mut Report, inputs: &ConclusionInputs) -> Outcome {
 
 /// Codes of the findings that contain a benchmark's verdict.
 pub(crate) const BENCHMARK_PASSED: &str = "benchmark/passed";
-pub(crate) const BENCHMARK_FAILED: &str = "benchmark/failed";
+pub const BENCHMARK_FAILED: &str = "benchmark/failed";
 
 /// True if the thresholds determined the result of a concluded report, so that its message only summarises them.
 pub fn is_decided_by_thresholds(report: &Report) -> bool {

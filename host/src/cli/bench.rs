@@ -11,7 +11,7 @@ mod schema_flags;
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use anyhow::anyhow;
-use clap::{ArgMatches, Args, Command, FromArgMatches as _};
+use clap::{ArgMatches, Args, FromArgMatches as _};
 use kperf_cluster::provisioning::nodepool::KWOK_IMAGE;
 use kperf_runtime::{Plugin, World};
 
@@ -83,7 +83,7 @@ fn run_scenario(
     let outputs = output_flags::prepare(&common.output, &mut plugins)?;
     let kperf = prepare_kperf_result(&common, &outputs, &mut plugins)?;
     let runners = common.runners.placement(&common.target)?;
-    let engine = default_engine_args(common.seed)?;
+    let engine = EngineArgs::defaults(common.seed)?;
     let mut load = engine.to_engine_config(None)?;
     // kperf's result format lists every error.
     load.failures = true;
@@ -230,14 +230,4 @@ fn prepare_kperf_result(
         node_affinity: node_affinity_flags::to_map(&common.runners.rg_affinity),
         raw_data: common.output.raw_data,
     })
-}
-
-/// Returns the default engine flags. `bench` does not expose them, because the scenario controls the load.
-fn default_engine_args(seed: Option<u64>) -> Result<EngineArgs, ExitError> {
-    let matches = EngineArgs::augment_args(Command::new("engine"))
-        .try_get_matches_from(["engine"])
-        .or_exit(Exit::Failure)?;
-    let mut engine = EngineArgs::from_arg_matches(&matches).or_exit(Exit::Failure)?;
-    engine.seed = seed;
-    Ok(engine)
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Context as _, anyhow};
-use clap::{Args, ValueEnum, builder::PossibleValue};
+use clap::{Args, Command, FromArgMatches as _, ValueEnum, builder::PossibleValue};
 use http::HeaderValue;
 use jiff::SignedDuration;
 use kperf_engine::{
@@ -207,6 +207,17 @@ pub struct EngineArgs {
 }
 
 impl EngineArgs {
+    /// Returns the default flags, for a command that does not expose them.
+    pub(super) fn defaults(seed: Option<u64>) -> Result<Self, ExitError> {
+        let command = Self::augment_args(Command::new("engine"));
+        let matches = command.try_get_matches_from(["engine"]);
+        let engine = matches.and_then(|matches| Self::from_arg_matches(&matches));
+        Ok(Self {
+            seed,
+            ..engine.or_exit(Exit::Failure)?
+        })
+    }
+
     /// Returns the validated seed. Plugins can only represent seeds below 2^53.
     pub fn seed(&self) -> Result<Option<u64>, ExitError> {
         self.seed

@@ -41,7 +41,7 @@ pub enum PluginCommand {
     Search(search::SearchArgs),
     /// Show a plugin's identity, world, interfaces and configuration.
     Inspect(inspect::InspectArgs),
-    /// Test a plugin without a server, to find problems before a run.
+    /// Test a plugin against the simulator, to find problems before a run on a cluster.
     Test(test_command::TestArgs),
     /// Create a plugin project that is ready to build.
     New(new_project::NewArgs),

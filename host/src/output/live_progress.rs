@@ -42,6 +42,7 @@ struct IntervalSummary {
 #[derive(Debug)]
 pub struct LiveView {
     on_terminal: bool,
+    is_silent: bool,
     wants_dashboard: bool,
     dashboard: Option<Dashboard>,
     bar: Option<Bar>,
@@ -56,12 +57,21 @@ impl LiveView {
     pub fn new(plain: bool) -> Self {
         Self {
             on_terminal: has_colours(plain),
+            is_silent: false,
             wants_dashboard: false,
             dashboard: None,
             bar: None,
             started: 0,
             failed: 0,
             elapsed: Duration::ZERO,
+        }
+    }
+
+    /// A view that prints neither messages nor intervals.
+    pub fn silent() -> Self {
+        Self {
+            is_silent: true,
+            ..Self::new(true)
         }
     }
 
@@ -79,6 +89,7 @@ impl LiveView {
     pub fn print_message(&self, text: &str) {
         match &self.bar {
             Some(bar) => bar.print_message(text),
+            None if self.is_silent => {}
             None => print_message(text),
         }
     }
@@ -188,7 +199,7 @@ impl LiveView {
                 bar.set_done(done);
                 bar.set_text(&text);
             }
-            None => print_message(format_args!(
+            None => self.print_message(&format!(
                 "{} {:>5.0}s  {text}  {} in flight",
                 phase.name,
                 self.elapsed.as_secs_f64(),

@@ -23,7 +23,7 @@ use super::{Checks, Outcome, new_waiter};
 /// Sleeps return immediately in this test, so the timeout limits only computation.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-pub(super) fn check(checks: &mut Checks, plugin: &Arc<Plugin>, config: &Value) {
+pub(super) fn check_denied_calls(checks: &mut Checks, plugin: &Arc<Plugin>, config: &Value) {
     checks.add("refused", || {
         let runtime = match new_waiter() {
             Ok(runtime) => runtime,
@@ -62,10 +62,6 @@ pub(super) fn check(checks: &mut Checks, plugin: &Arc<Plugin>, config: &Value) {
             Ok(Ok(verdict)) => Outcome::Passed(format!("reports a failure: {}", verdict.message)),
         }
     });
-    checks.skip(
-        "full run",
-        "not covered by `plugin test`; use `kperf-host run --sim --plugin FILE`",
-    );
 }
 
 const DENIAL_MESSAGE: &str = "denied by `plugin test`";

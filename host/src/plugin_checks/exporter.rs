@@ -1,27 +1,37 @@
-//! Tests an exporter: it writes a small report to every kind of destination, and then to a full disk.
+//! Tests an exporter: it writes the report of a real run to every kind of destination, and then to a full disk.
 
 use std::sync::{
     Arc,
     atomic::{AtomicUsize, Ordering},
 };
 
-use kperf_report::{EndState, Interval, LoadGeneratorStatus, Phase, Report, Series};
-use kperf_results::histogram::histogram;
+use kperf_report::Report;
 use kperf_runtime::{
     BeginContext, BoxFuture, Delivery, Failure, OpenFile, Plugin, PluginError, Receipt, Reports,
     Sinks, failure,
 };
 use serde_json::Value;
 
-use super::{Checks, new_waiter};
+use super::{Checks, Simulation, new_waiter};
+use crate::plugins::Plugins;
 
 /// The destination kinds that `--output` supports.
 const DESTINATION_KINDS: [&str; 4] = ["file", "directory", "stdout", "http"];
 
-pub(super) fn check(checks: &mut Checks, plugin: &Arc<Plugin>, config: &Value) {
+pub(super) fn check(
+    checks: &mut Checks,
+    plugin: &Arc<Plugin>,
+    config: &Value,
+    simulation: &Simulation,
+    plugins: &mut Plugins,
+) {
     let runtime = match new_waiter() {
         Ok(runtime) => runtime,
         Err(reason) => return checks.skip("output", &reason),
+    };
+    let report = match simulation.run_sample_load(plugins) {
+        Ok(finished) => finished.report.unwrap_or_default(),
+        Err(error) => return checks.skip("output", &format!("the sample load failed: {error}")),
     };
     let mut writable_kind = None;
     checks.add("output", || {
@@ -29,7 +39,7 @@ pub(super) fn check(checks: &mut Checks, plugin: &Arc<Plugin>, config: &Value) {
         let mut rejections = Vec::new();
         for kind in DESTINATION_KINDS {
             let sinks = Arc::new(CountingSinks::default());
-            let exported = export(plugin, config, kind, Arc::clone(&sinks));
+            let exported = export(plugin, config, &report, kind, Arc::clone(&sinks));
             match runtime.block_on(exported) {
                 // An exporter may reject some kinds.
                 Err(ExportError::Begin(error)) => rejections.push(format!("{kind}: {error}")),
@@ -66,7 +76,7 @@ pub(super) fn check(checks: &mut Checks, plugin: &Arc<Plugin>, config: &Value) {
             is_full: true,
             ..CountingSinks::default()
         });
-        match runtime.block_on(export(plugin, config, kind, sinks)) {
+        match runtime.block_on(export(plugin, config, &report, kind, sinks)) {
             Ok(()) => Err(
                 "the exporter reports success although every write failed; propagate the errors from `sink`"
                     .to_owned(),
@@ -86,77 +96,31 @@ enum ExportError {
 async fn export(
     plugin: &Arc<Plugin>,
     config: &Value,
+    report: &Report,
     kind: &str,
     sinks: Arc<CountingSinks>,
 ) -> Result<(), ExportError> {
+    let labels = report.labels.iter();
+    let labels = labels.map(|(name, value)| (format!("label/{name}"), value.clone()).into());
     let context = BeginContext {
-        run_id: "test".to_owned(),
+        run_id: report.run_id.clone(),
         sink: DESTINATION.to_owned(),
         sink_kind: kind.to_owned(),
-        labels: Vec::new(),
+        labels: labels.collect(),
     };
     let mut exporter = plugin
         .open_exporter(context, config, sinks)
         .await
         .map_err(ExportError::Begin)?;
-    let report = sample_report();
     exporter
         .intervals(&report.intervals)
         .await
         .map_err(ExportError::Write)?;
-    let reports = Reports::new(vec![report]).unwrap_or_default();
+    let reports = Reports::new(vec![report.clone()]).unwrap_or_default();
     exporter
         .finish(&Arc::new(reports))
         .await
         .map_err(ExportError::Write)
-}
-
-fn sample_report() -> Report {
-    const START_UNIX_US: u64 = 1_767_225_600_000_000;
-    const SECOND_NS: u64 = 1_000_000_000;
-    let times = histogram(&(1..=98).map(|ms| ms * 1_000_000).collect());
-    let series = Series {
-        name: "GET pods".to_owned(),
-        sent: 100,
-        succeeded: 98,
-        failed: 2,
-        received_bytes: 98_000,
-        errors: kperf_report::counts([("timeout", 2)]),
-        response_time: times.clone(),
-        service_time: times,
-        ..Series::default()
-    };
-    let interval = Interval {
-        phase: "load".to_owned(),
-        start_unix_us: START_UNIX_US,
-        length_ns: SECOND_NS,
-        series: vec![series.clone()],
-        ..Interval::default()
-    };
-    Report {
-        schema: kperf_report::SCHEMA.to_owned(),
-        run_id: "test".to_owned(),
-        host_version: env!("CARGO_PKG_VERSION").to_owned(),
-        start: "2026-01-01T00:00:00Z".to_owned(),
-        start_unix_us: START_UNIX_US,
-        length_ns: SECOND_NS,
-        ended: EndState::Completed.to_string(),
-        verdict: LoadGeneratorStatus::Ok.to_string(),
-        server: "https://127.0.0.1:6443".to_owned(),
-        overall: series.clone(),
-        series: vec![series.clone()],
-        phases: vec![Phase {
-            name: "load".to_owned(),
-            start_unix_us: START_UNIX_US,
-            length_ns: SECOND_NS,
-            ended: EndState::Completed.to_string(),
-            overall: series.clone(),
-            series: vec![series],
-            ..Phase::default()
-        }],
-        intervals: vec![interval],
-        ..Report::default()
-    }
 }
 
 fn check_name(name: &str) -> Result<(), Failure> {

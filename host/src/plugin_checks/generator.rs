@@ -1,4 +1,4 @@
-//! Tests a generator: compares the first requests of two instances with the same seed.
+//! Tests a generator without responses: compares the first requests of two instances with the same seed.
 
 use std::{
     sync::Arc,
@@ -6,12 +6,17 @@ use std::{
 };
 
 use bytes::Bytes;
-use kperf_engine::request::{Batch, Outcomes, Template, parse_path};
-use kperf_runtime::{DataFiles, Generator, Limits, OpenContext, Plugin, PluginError};
-use serde_json::Value;
+use kperf_engine::request::parse_path;
+use kperf_runtime::{Generator, Limits, OpenContext, PluginError, SharedInstances};
 
-use super::Checks;
-use crate::load_driver::{phases::supports_sharding, workflow_sampling::complete_iterations};
+use super::{
+    Checks,
+    simulation::{PreparedLoad, SEED},
+};
+use crate::{
+    load_driver::{generator_request_source::WeightedGenerator, phases::supports_sharding},
+    process::exit_code::ExitError,
+};
 
 const MAX_REQUESTS: u32 = 10_000;
 const BATCH_SIZE: u32 = 256;
@@ -21,14 +26,11 @@ const MAX_ARRIVALS: usize = 4096;
 const MAX_DURATION: Duration = Duration::from_secs(10);
 /// A generator that waits for responses may return empty batches for a while.
 const MAX_EMPTY_BATCHES: u32 = 100;
-const SEED: u64 = 1;
 
 #[derive(Default)]
 struct SampleStats {
     requests: u32,
     batches: u32,
-    /// The requests that followed the first step of a workflow.
-    later_steps: u64,
     is_deterministic: bool,
     /// The last batches were empty, but none was marked as `done`.
     never_finishes: bool,
@@ -36,38 +38,22 @@ struct SampleStats {
     max_call_time: Duration,
 }
 
+/// Returns the prepared load, unless the generator cannot produce requests.
 pub(super) fn check(
     checks: &mut Checks,
-    plugin: &Arc<Plugin>,
-    config: &Value,
-    files: &Arc<dyn DataFiles>,
-) {
-    let open_as = |shard, shards| {
-        let context = OpenContext {
-            seed: SEED,
-            shard,
-            shards,
-            deadline: Duration::from_secs(60),
-            labels: vec![("run-id", "test").into(), ("phase", "load").into()],
-            files: Some(Arc::clone(files)),
-            ..OpenContext::default()
-        };
-        plugin.open_generator(context, config)
-    };
-    let open = || open_as(0, 1);
+    prepare: impl FnOnce() -> Result<PreparedLoad, ExitError>,
+) -> Option<PreparedLoad> {
     let mut opened = None;
     checks.add("configuration", || {
-        let pair = (open().map_err(error_text)?, open().map_err(error_text)?);
-        let templates = pair.0.templates().len();
-        opened = Some(pair);
-        Ok(format!(
-            "accepted, {}",
-            kperf_text::count(templates, "template")
-        ))
+        let load = prepare().map_err(|error| error.to_string())?;
+        let mut entries = load.phases.iter().flat_map(|phase| &phase.generators);
+        let entry = entries.next().ok_or("the load has no generator")?.clone();
+        let pair = (open(&entry, 0, 1)?, open(&entry, 0, 1)?);
+        let templates = kperf_text::count(pair.0.templates().len(), "template");
+        opened = Some((load, entry, pair));
+        Ok::<_, String>(format!("accepted, {templates}"))
     });
-    let Some((mut first, mut second)) = opened else {
-        return;
-    };
+    let (load, entry, (mut first, mut second)) = opened?;
     let mut stats = SampleStats::default();
     let passed = checks.add("requests", || {
         stats = sample_requests(&mut first, &mut second)?;
@@ -77,7 +63,7 @@ pub(super) fn check(
         summarise(&stats)
     });
     if !passed {
-        return;
+        return None;
     }
     checks.add("same seed", || {
         if stats.is_deterministic {
@@ -89,13 +75,27 @@ pub(super) fn check(
                 .to_owned(),
         )
     });
-    if first.owns_arrivals() && supports_sharding(plugin) {
+    if first.owns_arrivals() && supports_sharding(&entry.plugin) {
         checks.add("shared times", || {
-            let times =
-                |shard, shards| first_arrivals(&mut open_as(shard, shards).map_err(error_text)?);
+            let times = |shard, shards| first_arrivals(&mut open(&entry, shard, shards)?);
             compare_arrivals([times(0, 1)?, times(0, 2)?, times(1, 2)?])
         });
     }
+    Some(load)
+}
+
+fn open(entry: &WeightedGenerator, shard: u32, shards: u32) -> Result<Generator, String> {
+    let context = OpenContext {
+        seed: SEED,
+        shard,
+        shards,
+        deadline: Duration::from_secs(60),
+        labels: vec![("run-id", "test").into(), ("phase", "load").into()],
+        files: Some(Arc::clone(&entry.files)),
+        ..OpenContext::default()
+    };
+    let opened = entry.open(context, &mut SharedInstances::default());
+    opened.map_err(error_text)
 }
 
 /// Returns the first arrival times of an instance, and the time up to which the list is complete.
@@ -110,9 +110,6 @@ fn first_arrivals(source: &mut Generator) -> Result<(Vec<u64>, u64), String> {
             return Ok((times, u64::MAX));
         }
         let batch = source.next(scheduled.len() as u32).map_err(error_text)?;
-        if source.wants_outcomes() {
-            source.observe(fake_outcomes(&batch)).map_err(error_text)?;
-        }
         times.extend(scheduled);
         if batch.done {
             return Ok((times, u64::MAX));
@@ -159,10 +156,6 @@ fn summarise(stats: &SampleStats) -> Result<String, String> {
         kperf_text::time(each_ns),
         kperf_text::time(stats.max_call_time.as_nanos() as u64)
     );
-    if stats.later_steps > 0 {
-        let steps = kperf_text::count(stats.later_steps, "later step");
-        summary.push_str(&format!("; {steps} of workflows after simulated responses"));
-    }
     let warn_after = Limits::default().slow_call_warning;
     if stats.max_call_time > warn_after {
         summary.push_str(&format!(
@@ -179,6 +172,9 @@ fn sample_requests(first: &mut Generator, second: &mut Generator) -> Result<Samp
         is_deterministic: true,
         ..SampleStats::default()
     };
+    let mut templates = first.templates().iter();
+    let awaits_responses =
+        templates.any(|template| template.workflow.is_some()) || first.wants_outcomes();
     let mut empty = 0;
     while stats.requests < MAX_REQUESTS
         && started.elapsed() < MAX_DURATION
@@ -198,64 +194,17 @@ fn sample_requests(first: &mut Generator, second: &mut Generator) -> Result<Samp
             parse_path(&row, &arena).map_err(|error| error.to_string())?;
         }
         stats.is_deterministic &= batch == second.next(limit).map_err(error_text)?;
-        let steps = later_steps(first, &batch)?;
-        stats.is_deterministic = stats.is_deterministic && steps == later_steps(second, &batch)?;
-        stats.later_steps += steps.len() as u64;
         stats.total_call_time += elapsed;
         stats.max_call_time = stats.max_call_time.max(elapsed);
         stats.batches += 1;
         stats.requests += batch.count;
         empty = if batch.count == 0 { empty + 1 } else { 0 };
-        // A generator that observes outcomes may be waiting for an outcome that this test does not produce.
-        stats.never_finishes = empty == MAX_EMPTY_BATCHES && !first.wants_outcomes();
-        if first.wants_outcomes() {
-            first.observe(fake_outcomes(&batch)).map_err(error_text)?;
-            second.observe(fake_outcomes(&batch)).map_err(error_text)?;
-        }
+        stats.never_finishes = empty == MAX_EMPTY_BATCHES && !awaits_responses;
         if batch.done {
             break;
         }
     }
     Ok(stats)
-}
-
-/// Completes the workflows that a batch starts, and returns the template index and the path of each later step.
-fn later_steps(generator: &mut Generator, batch: &Batch) -> Result<Vec<(usize, String)>, String> {
-    let mut steps = Vec::new();
-    let on_step =
-        &mut |index: usize, _: &Template, path: &str| steps.push((index, path.to_owned()));
-    complete_iterations(generator, batch, on_step).map_err(|error| error.message)?;
-    Ok(steps)
-}
-
-/// Simulates the outcomes of a batch. Every third request times out.
-fn fake_outcomes(batch: &Batch) -> Outcomes {
-    let count = batch.count as usize;
-    let times_out = |index: usize| index % 3 == 2;
-    let column = |values: &[u64]| match values {
-        [] => vec![0; count],
-        values => values.to_vec(),
-    };
-    let indexes = 0..count;
-    Outcomes {
-        count: batch.count,
-        tag: column(&batch.tag),
-        template: match batch.template.as_slice() {
-            [] => vec![0; count],
-            templates => templates.to_vec(),
-        },
-        status: indexes
-            .clone()
-            .map(|index| if times_out(index) { 0 } else { 200 })
-            .collect(),
-        failure: indexes
-            .map(|index| if times_out(index) { "timeout" } else { "" })
-            .collect(),
-        service_ns: vec![1_000_000; count],
-        size: vec![0; count],
-        capture_len: vec![0; count],
-        arena: Vec::new(),
-    }
 }
 
 #[cfg(test)]

@@ -39,7 +39,8 @@ pub fn apply_setup(
     let session = Arc::new(session.without_grant_checks());
     session.expect_unlabelled_updates(setup.existing_namespace());
     let progress = live.step_progress();
-    let applied = runtime.block_on(setup.apply(&session, target.is_simulator, &progress));
+    let apply = setup.apply(&session, target.is_simulator, &progress);
+    let applied = target.without_scripted_responses(|| runtime.block_on(apply));
     drop(progress);
     if applied.is_err() && session.objects().may_exist() {
         delete_objects(&session, options, runtime, live).print(live);

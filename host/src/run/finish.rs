@@ -2,6 +2,7 @@
 
 use std::time::SystemTime;
 
+use kperf_cluster::access::authorization_gate::MissingGrants;
 use kperf_engine::StopSignal;
 use kperf_report::{Metric, Report};
 use kperf_results::overall_result::{self, ConclusionInputs};
@@ -20,6 +21,10 @@ pub struct FinishedRun {
     /// Number of requests that the run's loads sent.
     pub requests: u64,
     pub metrics: Vec<Metric>,
+    /// The requests that were allowed only because the target is a simulator.
+    pub missing_grants: MissingGrants,
+    /// Set if the job has [`returns_report`](super::prepared_run::Job::returns_report).
+    pub report: Option<Report>,
 }
 
 impl Run {
@@ -65,10 +70,19 @@ impl Run {
         evaluate_thresholds(&mut report, &self.job.thresholds, query_thresholds);
         let (requests, metrics) = (report.overall.sent, report.metrics.clone());
         let on_stderr = self.job.summary_on_stderr;
+        let (exit, report) = if self.job.returns_report {
+            let outcome = overall_result::conclude(&mut report, inputs);
+            (Exit::from(outcome), Some(report))
+        } else {
+            let exit = conclude_and_export(report, inputs, self.exporters, on_stderr);
+            (exit, None)
+        };
         FinishedRun {
-            exit: conclude_and_export(report, inputs, self.exporters, on_stderr),
+            exit,
             requests,
             metrics,
+            missing_grants: MissingGrants::default(),
+            report,
         }
     }
 }

@@ -16,7 +16,7 @@ use kperf_results::{
     report_builder::{self, ExtraResults, MeasuredPhase, RunMetadata},
 };
 
-use super::{AppliedSetup, Run, live_thresholds::LiveThresholds};
+use super::{AppliedSetup, FinishedRun, Run, live_thresholds::LiveThresholds};
 use crate::{
     load_driver::{
         dry_run_preview::countdown,
@@ -37,7 +37,7 @@ use crate::{
 /// Returns an error only if nothing was measured.
 pub fn run_load(job: Job, phases: &[PreparedPhase], live: LiveView) -> Result<Exit, ExitError> {
     let stop = signals::new_stop();
-    run_load_with(job, phases, live, &stop, None)
+    run_load_with(job, phases, live, &stop, None).map(|finished| finished.exit)
 }
 
 /// A server may close connections that have been idle for this long, so they are reopened before the start.
@@ -63,7 +63,7 @@ pub fn run_load_with(
     mut live: LiveView,
     stop: &StopSignal,
     member: Option<GroupMember<'_>>,
-) -> Result<Exit, ExitError> {
+) -> Result<FinishedRun, ExitError> {
     let (mut ready, mut environment, mut run_id) = (None, Vec::new(), None);
     if let Some(member) = member {
         ready = Some(member.ready);
@@ -77,7 +77,8 @@ pub fn run_load_with(
     let applied = AppliedSetup::apply(&run.job.setup, &run.target, run.job.cleanup, stop, &live)?;
     // Skip the preflight in runner groups: every runner would repeat the same requests.
     if ready.is_none() {
-        preflight::check(phases, &run.target, stop, &live)?;
+        let check = || preflight::check(phases, &run.target, stop, &live);
+        run.target.without_scripted_responses(check)?;
     }
     if let Some(granted) = &run.granted {
         live.print_message(&format!("granted to plugins: {granted}"));
@@ -162,7 +163,10 @@ pub fn run_load_with(
     // A runner only measures for the thresholds of its group.
     run.job.thresholds.retain(|_| common_start.is_none());
     let inputs = applied.finish(&run, &mut report, &live);
-    Ok(run.finish(report, (start, end), &inputs, stop, &live).exit)
+    Ok(FinishedRun {
+        missing_grants: gate.missing_grants(),
+        ..run.finish(report, (start, end), &inputs, stop, &live)
+    })
 }
 
 /// Resolves the target, checks the load's kinds on it, and shows the countdown if it is required. Changes nothing.

@@ -47,6 +47,8 @@ pub struct Job {
     pub outputs: Vec<ExportTarget>,
     /// Always true for a run with an output on stdout.
     pub summary_on_stderr: bool,
+    /// Whether the caller gets the report, instead of the summary and the outputs.
+    pub returns_report: bool,
 }
 
 impl Job {
@@ -73,6 +75,7 @@ impl Job {
             thresholds: Vec::new(),
             outputs: Vec::new(),
             summary_on_stderr: false,
+            returns_report: false,
         }
     }
 }

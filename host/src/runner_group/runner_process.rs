@@ -193,7 +193,7 @@ fn measure(
         ],
         ready: &mut ready,
     };
-    run::run_load_with(job, &phases, live, stop, Some(member))
+    run::run_load_with(job, &phases, live, stop, Some(member)).map(|finished| finished.exit)
 }
 
 /// Builds the job for this runner's part of the load. The report is its only output.

@@ -14,7 +14,7 @@ fn released_wasm_components_pass_plugin_test() {
     for component in release_files("components") {
         let component = component.to_str().unwrap();
         let _ = kperf
-            .run(&["plugin", "test", component])
+            .run(&["plugin", "test", component, "--timeout", "1s"])
             .assert_exit_code(0);
         let args = ["plugin", "inspect", component, "--output", "json"];
         let inspected: Value =

@@ -1,25 +1,40 @@
-//! `plugin test`: checks a plugin without a server and prints one line per check.
+//! `plugin test`: checks a plugin without a cluster and prints one line per check.
 
-use std::{path::PathBuf, sync::Arc, time::SystemTime};
+use std::{
+    path::{Path, PathBuf},
+    time::{Duration, SystemTime},
+};
 
+use anyhow::Context as _;
 use clap::Args;
 use kperf_results::overall_result::{self, ConclusionInputs};
-use kperf_runtime::{DataFiles, Plugin};
+use kperf_runtime::Plugin;
+use kperf_text::file::{self, Kind};
 use serde_json::Value;
 
 use crate::{
     cli::{
+        EngineArgs,
         output_flags::{self, OutputArgs},
         plugin_config::{apply_sets, read_config},
+        sim,
+    },
+    input::{
+        duration::parse_seconds_or_duration,
+        profile::{ManifestSource, SetupEntry, SetupObjects},
     },
     output::run_exporters::Exporters,
-    plugin_checks::{self, Checks, Outcome},
+    plugin_checks::{self, Checks, Outcome, Simulation, Subject},
     plugins::{Plugins, file_access::FileAccess},
-    process::exit_code::{Exit, ExitError, OrExit as _},
+    process::{
+        exit_code::{Exit, ExitError, OrExit as _, bail_usage},
+        shutdown,
+    },
     run_id, terminal,
 };
 
 pub(super) fn run(args: &TestArgs) -> Result<Exit, ExitError> {
+    let simulation = args.to_simulation()?;
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
     let outputs = output_flags::prepare(&args.output, &mut plugins)?;
     let mut checks = Checks::default();
@@ -32,16 +47,22 @@ pub(super) fn run(args: &TestArgs) -> Result<Exit, ExitError> {
         loaded = Some(plugin);
         Ok(detail)
     });
-    if let Some(plugin) = &loaded {
-        let is_builtin = plugins.is_builtin(plugin);
-        let files = FileAccess::new(args.files.as_deref(), args.config.as_deref(), is_builtin);
-        let files: Arc<dyn DataFiles> = Arc::new(files);
-        plugin_checks::check_plugin(&mut checks, plugin, build_config(args, plugin)?, files);
+    let mut name = args.plugin.clone();
+    if let Some(plugin) = loaded {
+        name.clone_from(&plugin.manifest().name);
+        let is_builtin = plugins.is_builtin(&plugin);
+        let subject = Subject {
+            argument: args.plugin.clone(),
+            config: build_config(args, &plugin)?,
+            files: FileAccess::new(args.files.as_deref(), args.config.as_deref(), is_builtin),
+            is_builtin,
+            plugin,
+        };
+        plugin_checks::check_plugin(&mut checks, &subject, &simulation, plugins);
     }
-    let name = loaded.map_or_else(
-        || args.plugin.clone(),
-        |plugin| plugin.manifest().name.clone(),
-    );
+    if shutdown::is_requested() {
+        return Ok(Exit::Interrupted);
+    }
     let now = SystemTime::now();
     let run_id = run_id::new(now, run_id::random_seed());
     let exports = Exporters::start(outputs, &run_id)?;
@@ -61,11 +82,14 @@ pub(super) fn run(args: &TestArgs) -> Result<Exit, ExitError> {
 
 #[derive(Debug, Args)]
 #[command(after_long_help = "\
-No requests are sent. The exit code is 5 if a check fails.
+Generators and benchmarks run against the simulator, and exporters get the
+report of such a run. The exit code is 5 if a check fails; warnings and skipped
+checks do not change it.
 
 Examples:
   kperf-host plugin test stale_get
-  kperf-host plugin test stale_get --set name=node-1 --output junit=plugin.xml")]
+  kperf-host plugin test stale_get --set name=node-1 --output junit=plugin.xml
+  kperf-host plugin test stale_get --sim-faults respond=404:get:pods:2")]
 pub struct TestArgs {
     /// Plugin to test: a path or the name of a built-in plugin.
     pub plugin: String,
@@ -75,11 +99,69 @@ pub struct TestArgs {
     /// Plugin configuration file (YAML or JSON); --set overrides it.
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
-    /// Directory from which a generator may read files.
+    /// Directory from which the plugin may read files.
     #[arg(long, value_name = "DIR")]
     pub files: Option<PathBuf>,
+    /// Manifests to create in the simulator first, such as a CRD and its objects. Repeatable.
+    ///
+    /// As in the `setup` of a load profile, objects without a namespace are created in the run's namespace, which is
+    /// `$namespace` in a generator's configuration.
+    #[arg(long, value_name = "FILE")]
+    pub setup: Vec<PathBuf>,
+    /// Initial objects of the simulator, such as nodes=100,pods=1000 (see `sim --help`).
+    #[arg(long, value_name = "OBJECTS", num_args = 0..=1, require_equals = true, default_missing_value = "")]
+    pub sim: Option<String>,
+    /// Faults and scripted responses, such as respond=409:update:widgets:2 (see `sim --help`).
+    #[arg(long, value_name = "FAULTS")]
+    pub sim_faults: Option<String>,
+    /// Stop the run against the simulator after this time, with a warning.
+    #[arg(long, value_name = "TIME", default_value = "5s", value_parser = parse_seconds_or_duration)]
+    pub timeout: Duration,
     #[command(flatten)]
     pub output: OutputArgs,
+}
+
+impl TestArgs {
+    fn to_simulation(&self) -> Result<Simulation, ExitError> {
+        let objects = ("--sim", self.sim.as_deref().unwrap_or_default());
+        let faults = (
+            "--sim-faults",
+            self.sim_faults.as_deref().unwrap_or_default(),
+        );
+        let mut setup = Vec::new();
+        for path in &self.setup {
+            setup.extend(read_setup(path)?);
+        }
+        let simulation = Simulation {
+            simulator: sim::parse_config(objects, faults).or_exit(Exit::Usage)?,
+            setup,
+            engine: EngineArgs::defaults(None)?.to_engine_config(None)?,
+            timeout: self.timeout,
+        };
+        simulation.validate()?;
+        Ok(simulation)
+    }
+}
+
+/// Returns an entry for each document of a file.
+fn read_setup(path: &Path) -> Result<Vec<SetupEntry>, ExitError> {
+    let flag = kperf_text::flag("--setup", path.display());
+    let text = file::read(path, Kind::WORKLOAD).or_exit(Exit::Usage)?;
+    let documents = yaml::documents(&text).with_context(|| flag.clone());
+    let documents = documents.or_exit(Exit::Usage)?;
+    if documents.is_empty() {
+        bail_usage!("{flag}: the file contains no manifest");
+    }
+    let entries = (1..).zip(documents).map(|(number, manifest)| {
+        SetupEntry::Objects(SetupObjects {
+            source: ManifestSource::Inline(manifest),
+            count: 1,
+            payload_bytes: 0,
+            rate_per_sec: 0.0,
+            path: format!("{flag}, document {number}"),
+        })
+    });
+    Ok(entries.collect())
 }
 
 /// Builds the configuration from the flags. `None` means the plugin's default configuration.
@@ -96,6 +178,7 @@ fn render_checks(checks: &Checks) -> String {
     let lines = checks.0.iter().map(|check| {
         let (status, detail) = match &check.outcome {
             Outcome::Passed(detail) => ("ok", detail),
+            Outcome::Warning(reason) => ("warning", reason),
             Outcome::Skipped(reason) => ("skipped", reason),
             Outcome::Failed(error) => ("FAILED", error),
         };

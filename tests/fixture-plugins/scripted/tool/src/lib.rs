@@ -23,6 +23,7 @@ impl Tool for Scripted {
     type Config = Config;
 
     fn plan(context: &PlanContext, config: Config) -> Result<Plan, Failure> {
+        assert!(config.client != ["panic"], "the client is `panic`");
         let server = command(&config.server, &context.server_host);
         let mut client = command(&config.client, &context.server_host);
         if let Some((key, value)) = config.environment {
