@@ -43,6 +43,13 @@ impl Access {
         }
     }
 
+    /// Sets the namespace that the host creates for the load, if any.
+    #[must_use]
+    pub fn with_run_namespace(mut self, namespace: Option<String>) -> Self {
+        self.policy.run_namespace = namespace;
+        self
+    }
+
     /// Access for a benchmark and the loads that it starts.
     pub fn for_benchmark(grants: Vec<Grant>, run: &RunId, is_builtin: bool) -> Self {
         let ownership = Ownership {
@@ -53,7 +60,7 @@ impl Access {
             policy: Policy {
                 grants,
                 ownership: Some(ownership),
-                reserved_namespace: None,
+                ..Policy::default()
             },
             // The user's configuration determines what a built-in benchmark sends through built-in generators.
             trusts_builtin: is_builtin,
@@ -235,7 +242,7 @@ impl Gate {
         {
             // The response to a DELETE contains the deleted secrets.
             let reveals_secrets = targets_secrets(request) && request.verb != Verb::Create;
-            return if reveals_secrets && !policy.grants.iter().any(|grant| grant.covers(request)) {
+            return if reveals_secrets && !policy.is_granted(request) {
                 deny(
                     "without a grant, a load may only create secrets, not update or delete them; a benchmark can delete secrets with the `delete` function",
                 )

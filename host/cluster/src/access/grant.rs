@@ -6,6 +6,7 @@
 //! | --- | --- |
 //! | `list,watch:nodes` | two verbs on nodes, a resource of the core group |
 //! | `*:pods@kube-system` | every verb on pods in one namespace |
+//! | `*:widgets.example.com@_run` | every verb on widgets in the namespaces that the run created |
 //! | `create,delete:customresourcedefinitions.apiextensions.k8s.io` | a resource of a named group |
 //! | `update:virtualmachines/start.subresources.kubevirt.io` | one subresource, but not its parent resource |
 //! | `get:pods/*` | `pods/status` and `pods/scale`, but not pods |
@@ -85,7 +86,7 @@ pub struct Grant {
     resource: String,
     /// Empty = the resource itself, `*` = every subresource.
     subresource: String,
-    /// `None` = all namespaces.
+    /// `None` = all namespaces, [`RUN_SCOPE`] = the run's namespaces.
     namespace: Option<String>,
     /// Empty = all objects. The grant syntax cannot name objects; only code that knows the requests in advance sets
     /// this.
@@ -107,6 +108,8 @@ pub struct Request<'a> {
     pub name: Option<&'a str>,
 }
 
+/// Stands for the namespaces that the run created. It is not a valid namespace name, so no request can name it.
+pub(super) const RUN_SCOPE: &str = "_run";
 /// Subresources that `*` covers.
 const WILDCARD_SUBRESOURCES: &[&str] = &["status", "scale"];
 pub(super) const RBAC_GROUP: &str = "rbac.authorization.k8s.io";
@@ -187,6 +190,20 @@ impl Grant {
         self.namespace.as_deref()
     }
 
+    /// Returns whether the grant applies to the namespaces that the run created.
+    pub fn is_run_scoped(&self) -> bool {
+        self.namespace() == Some(RUN_SCOPE)
+    }
+
+    /// Replaces the scope `_run` with a namespace. Other grants stay unchanged.
+    #[must_use]
+    pub fn with_run_namespace(mut self, namespace: &str) -> Self {
+        if self.is_run_scoped() {
+            self.namespace = Some(namespace.to_owned());
+        }
+        self
+    }
+
     /// Expands the grant into the individual requests that it allows.
     pub fn requests(&self) -> impl Iterator<Item = Request<'_>> {
         let namespace = self.namespace.as_deref();
@@ -253,6 +270,7 @@ impl Grant {
         Some(rule)
     }
 
+    /// Treats `_run` as a literal name: only the policy knows which namespaces it stands for.
     pub fn covers(&self, request: &Request<'_>) -> bool {
         let matches_pattern = |pattern: &str, text: &str, is_sensitive: bool| {
             pattern == text || pattern == "*" && !is_sensitive

@@ -13,7 +13,8 @@ use std::{collections::BTreeSet, fmt};
 use serde::{Deserialize, Serialize};
 
 use super::grant::{
-    Grant, RBAC_GROUP, Request, Verb, effective_namespace, targets_namespaces, targets_secrets,
+    Grant, RBAC_GROUP, RUN_SCOPE, Request, Verb, effective_namespace, targets_namespaces,
+    targets_secrets,
 };
 use crate::api::{ApiFailure, Code, is_namespace_name, is_resource_name};
 
@@ -27,15 +28,82 @@ pub struct Policy {
     /// The namespace in which a runner group stores its reports and its start signal. No grant gives access to it.
     #[serde(rename = "closed_namespace")]
     pub reserved_namespace: Option<String>,
+    /// The namespace that the host creates for a standalone load. It gives no default permissions, but grants with the
+    /// scope `_run` apply in it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub run_namespace: Option<String>,
 }
 
 impl Policy {
+    /// Returns the namespaces that the scope `_run` stands for.
+    pub fn run_namespaces(&self) -> impl Iterator<Item = &str> {
+        let owned = self.ownership.iter();
+        let owned = owned.flat_map(|ownership| &ownership.namespaces);
+        owned.chain(&self.run_namespace).map(String::as_str)
+    }
+
+    fn is_run_namespace(&self, namespace: &str) -> bool {
+        let mut ownership = self.ownership.iter();
+        self.run_namespace.as_deref() == Some(namespace)
+            || ownership.any(|ownership| ownership.namespaces.contains(namespace))
+    }
+
     fn is_named_after_run(&self, namespace: &str) -> bool {
         let run = self
             .ownership
             .as_ref()
             .and_then(|ownership| ownership.untrusted_run_id.as_deref());
         run.is_some_and(|run| namespace.contains(run))
+            || self.run_namespace.as_deref() == Some(namespace)
+    }
+
+    /// Returns the request with the namespace `_run`, if it is for objects inside one of the run's namespaces.
+    fn to_run_scope<'a>(&self, request: &Request<'a>) -> Option<Request<'a>> {
+        let is_inside = self.is_run_namespace(request.namespace?) && !targets_namespaces(request);
+        is_inside.then_some(Request {
+            namespace: Some(RUN_SCOPE),
+            ..*request
+        })
+    }
+
+    /// Returns whether a grant covers a well-formed request, regardless of the default permissions.
+    pub(super) fn is_granted(&self, request: &Request<'_>) -> bool {
+        let covers = |request: &Request<'_>| self.grants.iter().any(|grant| grant.covers(request));
+        covers(request) || self.to_run_scope(request).as_ref().is_some_and(covers)
+    }
+
+    /// Returns the grants, one for each verb, that the user must add before a plugin can use the grants that it
+    /// declares. This is a prediction: it assumes that the run creates the namespaces that are named after it.
+    pub fn missing_grants(&self, declared: &[Grant]) -> BTreeSet<Grant> {
+        let mut predicted = self.clone();
+        if let Some(ownership) = &mut predicted.ownership {
+            ownership.namespaces.insert(RUN_SCOPE.to_owned());
+        }
+        let requests = declared.iter().flat_map(Grant::requests);
+        let missing = requests.filter_map(|mut request| {
+            if request.namespace.is_some_and(|namespace| {
+                self.is_named_after_run(namespace) && !targets_namespaces(&request)
+            }) {
+                request.namespace = Some(RUN_SCOPE);
+            }
+            (!predicted.allows(&request)).then(|| self.suggest_grant(&request))
+        });
+        missing.collect()
+    }
+
+    fn allows(&self, request: &Request<'_>) -> bool {
+        let mut ownership = self.ownership.iter();
+        self.is_granted(request) || ownership.any(|ownership| ownership.covers(request))
+    }
+
+    /// Returns the narrowest grant that allows the request in later runs too, whose namespaces have other names.
+    fn suggest_grant(&self, request: &Request<'_>) -> Grant {
+        let namespace = match self.to_run_scope(request) {
+            Some(_) => Some(RUN_SCOPE),
+            None => effective_namespace(request)
+                .filter(|namespace| *namespace == RUN_SCOPE || !self.is_named_after_run(namespace)),
+        };
+        Grant::from_request(request, namespace)
     }
 }
 
@@ -56,8 +124,8 @@ pub struct Denied {
     request: String,
     /// The reason why no grant can allow the request; empty if a grant can.
     ungrantable_reason: &'static str,
-    /// Whether the namespace name contains the run ID, so that a grant for later runs cannot name it.
-    is_named_after_run: bool,
+    /// Whether the missing grant is for all namespaces, although the request is for one.
+    is_widened: bool,
     /// The grant that would have allowed the request.
     pub missing: Option<Box<Grant>>,
 }
@@ -66,7 +134,13 @@ impl fmt::Display for Denied {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "the run is not allowed to {}; ", self.request)?;
         match &self.missing {
-            Some(grant) if self.is_named_after_run => {
+            Some(grant) if grant.is_run_scoped() => {
+                write!(
+                    f,
+                    "to allow it in the run's namespaces, add --grant '{grant}'"
+                )
+            }
+            Some(grant) if self.is_widened => {
                 write!(f, "to allow it in all namespaces, add --grant '{grant}'")
             }
             Some(grant) => write!(f, "to allow it, add --grant '{grant}'"),
@@ -151,29 +225,19 @@ pub fn authorize(policy: &Policy, request: &Request<'_>) -> Result<(), Denied> {
         return Err(Denied {
             request: describe(&request),
             ungrantable_reason,
-            is_named_after_run: false,
+            is_widened: false,
             missing: None,
         });
     }
-    if policy.grants.iter().any(|grant| grant.covers(&request))
-        || policy
-            .ownership
-            .as_ref()
-            .is_some_and(|ownership| ownership.covers(&request))
-    {
+    if policy.allows(&request) {
         return Ok(());
     }
-    let namespace = effective_namespace(&request);
-    let is_named_after_run =
-        namespace.is_some_and(|namespace| policy.is_named_after_run(namespace));
+    let missing = policy.suggest_grant(&request);
     Err(Denied {
         request: describe(&request),
         ungrantable_reason,
-        is_named_after_run,
-        missing: Some(Box::new(Grant::from_request(
-            &request,
-            namespace.filter(|_| !is_named_after_run),
-        ))),
+        is_widened: effective_namespace(&request).is_some() && missing.namespace().is_none(),
+        missing: Some(Box::new(missing)),
     })
 }
 

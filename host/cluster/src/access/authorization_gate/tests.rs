@@ -9,7 +9,7 @@ fn gate(grants: &[&str], owned_namespaces: Option<&[&str]>, targets_simulator: b
         policy: Policy {
             grants: grants.iter().map(|text| text.parse().unwrap()).collect(),
             ownership,
-            reserved_namespace: None,
+            ..Policy::default()
         },
         trusts_builtin: true,
         targets_simulator,

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, fmt, str::FromStr};
 
-use super::{Grant, Verb};
+use super::{Grant, RUN_SCOPE, Verb};
 use crate::api::{is_namespace_name, is_resource_name};
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -38,8 +38,10 @@ fn parse(text: &str) -> Result<Grant, String> {
         Some((_, "")) => {
             return Err("missing namespace after '@' (omit '@' for all namespaces)".into());
         }
-        Some((_, namespace)) if !is_namespace_name(namespace) => {
-            return Err(format!("invalid namespace {namespace:?}"));
+        Some((_, namespace)) if namespace != RUN_SCOPE && !is_namespace_name(namespace) => {
+            return Err(format!(
+                "invalid namespace {namespace:?} (use a namespace name, or {RUN_SCOPE} for the run's namespaces)"
+            ));
         }
         Some((rest, namespace)) => (rest, Some(namespace.to_owned())),
         None => (rest, None),
@@ -56,6 +58,11 @@ fn parse(text: &str) -> Result<Grant, String> {
     };
     if resource.is_empty() {
         return Err("missing resource".into());
+    }
+    if (group, resource, namespace.as_deref()) == ("", "namespaces", Some(RUN_SCOPE)) {
+        return Err(format!(
+            "@{RUN_SCOPE} covers only the objects inside the run's namespaces"
+        ));
     }
     for part in [resource, subresource] {
         if !part.is_empty() && part != "*" {
@@ -135,14 +142,15 @@ impl Grant {
             "*" => format!("`status` and `scale` of {resource}{group}"),
             subresource => format!("`{subresource}` of {resource}{group}"),
         };
-        match &self.namespace {
+        match self.namespace() {
+            Some(RUN_SCOPE) => format!("{verbs} {target} in the run's namespaces"),
             Some(namespace) => format!("{verbs} {target} in namespace {namespace}"),
             None => format!("{verbs} {target} in the whole cluster"),
         }
     }
 }
 
-/// The output contains only lower-case letters, digits and `*,:/.@-`, so a quoted grant is safe to paste into a shell.
+/// The output contains only lower-case letters, digits and `*,:/.@-_`, so a quoted grant is safe to paste into a shell.
 impl fmt::Display for Grant {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let verbs: Vec<&str> = self.verbs.iter().map(|verb| verb.as_str()).collect();

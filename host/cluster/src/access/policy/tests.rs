@@ -1,3 +1,5 @@
+mod run_scope;
+
 use super::*;
 use crate::access::grant::merge_grants;
 
@@ -36,7 +38,7 @@ fn policy(grants: &str, namespaces: &str) -> Policy {
             namespaces: namespaces.split_whitespace().map(str::to_owned).collect(),
             untrusted_run_id: None,
         }),
-        reserved_namespace: None,
+        ..Policy::default()
     }
 }
 
@@ -138,56 +140,56 @@ fn denies_ungranted_requests_and_suggests_grant() {
         ("", "mine", "deletecollection pods", "deletecollection:pods"),
         ("list:pods@mine", "mine", "list pods", "list:pods"),
         // Secrets, credentials, RBAC and sensitive subresources.
-        ("", "mine", "get secrets@mine", "get:secrets@mine"),
-        ("", "mine", "list secrets@mine", "list:secrets@mine"),
-        ("", "mine", "watch secrets@mine", "watch:secrets@mine"),
-        ("", "mine", "patch secrets@mine", "patch:secrets@mine"),
-        ("", "mine", "update secrets@mine", "update:secrets@mine"),
+        ("", "mine", "get secrets@mine", "get:secrets@_run"),
+        ("", "mine", "list secrets@mine", "list:secrets@_run"),
+        ("", "mine", "watch secrets@mine", "watch:secrets@_run"),
+        ("", "mine", "patch secrets@mine", "patch:secrets@_run"),
+        ("", "mine", "update secrets@mine", "update:secrets@_run"),
         (
             "",
             "mine",
             "create serviceaccounts/token@mine",
-            "create:serviceaccounts/token@mine",
+            "create:serviceaccounts/token@_run",
         ),
         (
             "",
             "mine",
             "create rolebindings.rbac.authorization.k8s.io@mine",
-            "create:rolebindings.rbac.authorization.k8s.io@mine",
+            "create:rolebindings.rbac.authorization.k8s.io@_run",
         ),
         (
             "",
             "mine",
             "get roles.rbac.authorization.k8s.io@mine",
-            "get:roles.rbac.authorization.k8s.io@mine",
+            "get:roles.rbac.authorization.k8s.io@_run",
         ),
-        ("", "mine", "create pods/exec@mine", "create:pods/exec@mine"),
-        ("", "mine", "get pods/exec@mine", "get:pods/exec@mine"),
+        ("", "mine", "create pods/exec@mine", "create:pods/exec@_run"),
+        ("", "mine", "get pods/exec@mine", "get:pods/exec@_run"),
         (
             "",
             "mine",
             "create pods/attach@mine",
-            "create:pods/attach@mine",
+            "create:pods/attach@_run",
         ),
         (
             "",
             "mine",
             "create pods/portforward@mine",
-            "create:pods/portforward@mine",
+            "create:pods/portforward@_run",
         ),
-        ("", "mine", "get pods/proxy@mine", "get:pods/proxy@mine"),
+        ("", "mine", "get pods/proxy@mine", "get:pods/proxy@_run"),
         (
             "",
             "mine",
             "get services/proxy@mine",
-            "get:services/proxy@mine",
+            "get:services/proxy@_run",
         ),
         ("", "mine", "get nodes/proxy#n", "get:nodes/proxy"),
         (
             "",
             "mine",
             "get virtualmachineinstances/vnc.subresources.kubevirt.io@mine",
-            "get:virtualmachineinstances/vnc.subresources.kubevirt.io@mine",
+            "get:virtualmachineinstances/vnc.subresources.kubevirt.io@_run",
         ),
         // Namespaces.
         (
