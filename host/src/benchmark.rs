@@ -12,6 +12,7 @@ mod checkpoints;
 mod cleanup;
 mod cluster_operations;
 mod dry_run_preview;
+mod grant_preflight;
 mod host_state;
 mod impact_and_diagnosis;
 mod kperf_bench_output;
@@ -128,6 +129,7 @@ pub fn run(
     if job.prometheus.is_none() {
         threshold_validation::check(&benchmark.plugin, &job.thresholds).or_exit(Exit::Usage)?;
     }
+    grant_preflight::check(&job, &benchmark, live)?;
     let stop = StopSignal::new();
     signals::install(&stop);
     let setup = signals::SetupGuard::start();
@@ -235,7 +237,7 @@ fn print_start(run: &Run, benchmark: &Benchmark, live: &LiveView) {
     // A validation contacts no cluster.
     if let Some(granted) = run.granted.as_ref().filter(|_| !benchmark.validate_only) {
         live.print_message(&format!(
-            "run {}: the plugin has these grants outside the run's namespaces: {granted}",
+            "run {}: the plugin has these grants: {granted}",
             run.id
         ));
     }

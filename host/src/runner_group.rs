@@ -10,7 +10,6 @@
 //! `kperf_pods` defines the messages between runners and their Kubernetes objects. All functions here may be called
 //! from async code, except [`prepare`], which compiles plugins, and [`runner_process`], which is a separate process.
 
-mod generator_permissions;
 mod local_processes;
 mod placement;
 mod prepare_group;

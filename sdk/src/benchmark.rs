@@ -123,6 +123,9 @@ pub trait Benchmark: Sized + 'static {
     }
 
     /// Returns the grants that the benchmark needs outside the run's own namespaces, for example `list,watch:nodes`.
+    ///
+    /// A missing grant in this list is only a warning. To require a grant before the run starts, declare it on the
+    /// configuration instead: `#[schemars(extend("x-grants" = ["*:widgets.example.com@_run"]))]`.
     fn wanted_grants() -> Vec<String> {
         Vec::new()
     }

@@ -216,7 +216,7 @@ const ATTACKS: &[Attack] = &[
             ]))
         },
         code: 0,
-        message: "--grant 'create:ingresses.networking.k8s.io'",
+        message: "--grant 'create:ingresses.networking.k8s.io@_run'",
     },
     Attack {
         description: "A benchmark registers an admission webhook to see other users' changes",

@@ -31,6 +31,7 @@ mod external_tool_compatibility;
 mod file_encodings;
 mod file_types;
 mod golden_output;
+mod grants;
 mod help_pages;
 mod html_gateway_response;
 mod http2_stream_limit;

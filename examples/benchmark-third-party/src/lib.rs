@@ -11,6 +11,8 @@ use kperf_sdk::benchmark::prelude::*;
     default
 )]
 #[schemars(extend("x-file-types" = [{"name": "watch propagation test", "keys": ["watchPropagation"]}]))]
+// Built-in kinds in the run's namespaces need no grant. A custom resource does: "*:widgets.example.com@_run".
+#[schemars(extend("x-grants" = []))]
 struct Config {
     /// A short description of the test. `kperf-host run FILE` recognises a file by this key.
     watch_propagation: String,

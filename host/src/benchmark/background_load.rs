@@ -99,6 +99,7 @@ impl LoadHost for Host {
     async fn validate(&self, name: String, profile: String, runners: u32) -> Result<(), Failure> {
         let request = self.parse_load_request(name, profile, runners.max(1))?;
         let (specs, config) = self.loads.prepare(&request)?;
+        self.check_load_grants(&request.name, &request.profile, &specs)?;
         let senders = self.benchmark.runners.as_ref().map_or_else(
             || Senders::in_process(&specs, &config),
             Senders::for_placement,
@@ -165,6 +166,7 @@ impl Host {
     async fn start_thread(&self, request: &LoadRequest) -> Result<Box<dyn LoadHandle>, Failure> {
         let loads = &self.loads;
         let (specs, config) = loads.prepare(request)?;
+        self.check_load_grants(&request.name, &request.profile, &specs)?;
         let senders = Senders::in_process(&specs, &config);
         let permit = loads
             .limits

@@ -210,7 +210,9 @@ fn discover_kinds(specs: &[PreparedPhase], target: &RunTarget) {
 
 /// For a plugin that declares nothing, its grants are the best estimate. Wildcards show that they are only an upper bound.
 fn add_grants(intents: &mut Intents, grants: &[Grant]) {
-    let requests: Vec<_> = grants.iter().flat_map(Grant::requests).collect();
+    // The run's namespaces do not exist yet, so RBAC cannot be checked in them.
+    let grants = grants.iter().filter(|grant| !grant.is_run_scoped());
+    let requests: Vec<_> = grants.flat_map(Grant::requests).collect();
     let has_wildcard = requests
         .iter()
         .any(|request| [request.group, request.resource, request.subresource].contains(&"*"));

@@ -7,8 +7,9 @@ use kperf_cluster::access::grant::Grant;
 pub struct GrantArgs {
     /// Allow third-party plugins to make these API requests.
     ///
-    /// The syntax is VERBS:RESOURCE[.GROUP][@NAMESPACE], for example `list,watch:nodes`. If a request is denied, the
-    /// error names the missing grants. With --sim, all requests are allowed. Repeatable.
+    /// The syntax is VERBS:RESOURCE[.GROUP][@NAMESPACE], for example `list,watch:nodes`. The namespace `_run` stands
+    /// for the namespaces that the run creates: `*:widgets.example.com@_run`. If a grant is missing, the error names
+    /// the flags to add. With --sim, all requests are allowed. Repeatable.
     #[arg(
         long = "grant",
         value_name = "GRANT",

@@ -179,9 +179,9 @@ fn check_profile(
     let (resolved, specs) = prepared_run::check_profile(profile, plugins)?;
     result.warn_all(&resolved.warnings, live);
     required_grants::sample_generators(&specs)?;
-    if let Err(missing) =
-        required_grants::check_grants(&specs, &Access::for_user_profile(profile.grants.clone()))
-    {
+    let access = Access::for_user_profile(profile.grants.clone())
+        .with_run_namespace(profile.created_namespace());
+    if let Err(missing) = required_grants::check_grants(&specs, &access) {
         result.warn(missing, live);
     }
     let load = PlannedLoad {

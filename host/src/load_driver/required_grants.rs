@@ -7,7 +7,7 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
-use anyhow::anyhow;
+use anyhow::{Context as _, anyhow};
 use kperf_cluster::access::{
     authorization_gate::{Access, Gate, LoadRequest, MissingGrants},
     grant::{Grant, merge_grants},
@@ -17,11 +17,12 @@ use kperf_report as report;
 
 use crate::{
     load_driver::{
+        declared_grants,
         generator_request_source::{self, PhaseContext, WeightedGenerator},
         phases::PreparedPhase,
         workflow_sampling::{self, UNKNOWN_VALUE},
     },
-    process::exit_code::{Exit, ExitError},
+    process::exit_code::{Exit, ExitError, OrExit as _},
     run_id,
 };
 
@@ -32,29 +33,74 @@ const SAMPLE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Maximum number of namespaces that suggested flags list individually.
 const MAX_NAMESPACES: usize = 5;
-/// Maximum number of flags in a message.
-const MAX_FLAGS: usize = 20;
+/// Maximum number of flags in a message. All declared grants of a plugin fit.
+const MAX_FLAGS: usize = 64;
 
-/// Samples the requests of each generator that needs grants, and rejects the run if a grant is missing. Requests that
-/// do not appear in the sample are still checked by the gate during the run. Skips generators whose paths are still
-/// based on guessed resources.
+/// Rejects the run if a generator declares a grant that is missing, or if a sample of its requests needs one. The gate
+/// still checks every request during the run. Generators whose paths are still based on guessed resources are not
+/// sampled.
 ///
 /// # Errors
-/// Fails if a grant is missing, naming the flags to add, or if a generator fails.
+/// Fails if grants are missing, naming all flags to add, or if a generator fails.
 pub fn check_grants(phases: &[PreparedPhase], access: &Access) -> Result<(), ExitError> {
+    check_entries(phases, |entry| {
+        let mut missing = MissingGrants::default();
+        if entry.is_builtin && access.trusts_builtin {
+            if entry.impersonates {
+                let checked = Gate::new(access.clone()).check_impersonation();
+                checked
+                    .map_err(|denial| anyhow!("{}: {denial}", entry.location))
+                    .or_exit(Exit::Usage)?;
+            }
+            return Ok(missing);
+        }
+        if !entry.discovery.is_guessing() {
+            missing = missing_grants(entry, access)?;
+        }
+        let mut needed = declared_by(entry)?.unwrap_or_default();
+        if entry.impersonates {
+            needed.push("impersonate:users".parse().or_exit(Exit::Failure)?);
+        }
+        missing.grants.extend(access.policy.missing_grants(&needed));
+        Ok(missing)
+    })
+}
+
+/// Like [`check_grants`], for only the grants that third-party generators declare.
+///
+/// # Errors
+/// Fails if grants are missing, naming all flags to add, or if a declaration is invalid.
+pub fn check_declared_grants(phases: &[PreparedPhase], access: &Access) -> Result<(), ExitError> {
+    check_entries(phases, |entry| {
+        let mut missing = MissingGrants::default();
+        if !entry.is_builtin {
+            let declared = declared_by(entry)?.unwrap_or_default();
+            missing.grants = access.policy.missing_grants(&declared);
+        }
+        Ok(missing)
+    })
+}
+
+/// Returns the grants that a generator declares for its configuration, or `None` if it has no declaration.
+///
+/// # Errors
+/// Fails if the declaration is invalid, or if the configuration has an invalid resource or namespace name.
+pub fn declared_by(entry: &WeightedGenerator) -> Result<Option<Vec<Grant>>, ExitError> {
+    let schema = &entry.plugin.manifest().config_schema;
+    declared_grants::resolve(schema, &entry.config, entry.scope.namespace.as_deref())
+        .with_context(|| entry.location.clone())
+        .or_exit(Exit::Usage)
+}
+
+/// Reports the missing grants of all entries in one error.
+fn check_entries(
+    phases: &[PreparedPhase],
+    find_missing: impl Fn(&WeightedGenerator) -> Result<MissingGrants, ExitError>,
+) -> Result<(), ExitError> {
     let mut missing = MissingGrants::default();
     let mut locations = BTreeSet::new();
     for entry in phases.iter().flat_map(|phase| &phase.generators) {
-        if entry.impersonates {
-            let gate = Gate::new(access.clone());
-            gate.check_impersonation().map_err(|denial| {
-                Exit::Usage.with_error(anyhow!("{}: {denial}", entry.location))
-            })?;
-        }
-        if entry.is_builtin && access.trusts_builtin || entry.discovery.is_guessing() {
-            continue;
-        }
-        let entry_missing = missing_grants(entry, access)?;
+        let entry_missing = find_missing(entry)?;
         if entry_missing != MissingGrants::default() {
             locations.insert(entry.location.clone());
         }
@@ -70,14 +116,9 @@ pub fn check_grants(phases: &[PreparedPhase], access: &Access) -> Result<(), Exi
         locations.join(", ")
     );
     if !missing.grants.is_empty() {
-        let mut flags = format_flags(&missing.grants);
-        // The next run has another namespace, so a grant cannot name it.
-        if let Some(entry) = phases.iter().flat_map(|phase| &phase.generators).next() {
-            flags = flags.replace(&format!("@{}'", entry.scope.default_namespace()), "'");
-        }
-        message.push_str(&format!(
-            " To allow the requests found by sampling the plugin, add {flags}"
-        ));
+        remove_redundant(&mut missing.grants);
+        let flags = format_flags(&missing.grants);
+        message.push_str(&format!(" To allow its requests, add {flags}"));
     }
     if !missing.paths.is_empty() {
         let paths: Vec<String> = missing.paths.into_iter().collect();
@@ -179,7 +220,7 @@ fn record_request(gate: &Gate, template: &Template, path: &str) {
 }
 
 /// Removes the grants for single namespaces that a cluster-wide grant includes.
-fn remove_redundant(grants: &mut BTreeSet<Grant>) {
+pub fn remove_redundant(grants: &mut BTreeSet<Grant>) {
     let cluster_wide = grants.iter().filter(|grant| grant.namespace().is_none());
     let cluster_wide: Vec<Grant> = cluster_wide.cloned().collect();
     grants.retain(|grant| {

@@ -105,7 +105,8 @@ pub fn from_profile(
     live.warn_all(&resolved.warnings);
     let phases = prepare_phases(profile, &resolved, plugins)?;
     resolved.configure(&mut config);
-    let access = Access::for_user_profile(profile.grants.clone());
+    let access = Access::for_user_profile(profile.grants.clone())
+        .with_run_namespace(profile.created_namespace());
     let job = Job {
         description: profile.description.clone(),
         setup,

@@ -14,7 +14,6 @@ use kperf_cluster::{
 use kperf_engine::config::Target;
 use kperf_pods::runner_group::{Bundle, Component, FlowControl, GroupSpec, Plan};
 
-use super::generator_permissions;
 use kperf_results::threshold::{API_SLOS_PRESET, ThresholdSpec};
 
 use crate::{
@@ -159,11 +158,12 @@ pub fn prepare(
     let access = options.access.clone().unwrap_or_else(|| Access {
         targets_simulator: options.is_simulator,
         ..Access::for_user_profile(user_grants(&file, &options))
+            .with_run_namespace(file.profile.created_namespace())
     });
     if options.access.is_none() && !access.targets_simulator {
         required_grants::check_grants(&phases, &access)?;
     }
-    let grants = service_account_grants(&file, &options, &phases, &mut warnings)?;
+    let grants = service_account_grants(&file, &options, &access, &phases, &mut warnings)?;
 
     let count = options.count.unwrap_or(file.count);
     let mut plan = Plan::new(&name, run.as_str(), count, seed);
@@ -280,15 +280,27 @@ fn user_grants(file: &GroupFile, options: &GroupOptions) -> Vec<Grant> {
     grants
 }
 
-/// The permissions for the runners' service account: the user's grants, plus those that built-in generators need.
-/// Third-party plugins only get the user's grants.
+/// Replaces the scope `_run`, which RBAC cannot express, with each of the run's namespaces.
+fn expand_run_scope(grants: Vec<Grant>, policy: &Policy) -> Vec<Grant> {
+    let (scoped, mut grants): (Vec<_>, Vec<_>) = grants.into_iter().partition(Grant::is_run_scoped);
+    for namespace in policy.run_namespaces() {
+        let scoped = scoped.iter().cloned();
+        grants.extend(scoped.map(|grant| grant.with_run_namespace(namespace)));
+    }
+    grants
+}
+
+/// The permissions for the runners' service account: the user's grants, plus those that built-in generators need. The
+/// declared grants of a third-party generator are added only in a benchmark's group, whose host authorises each of
+/// them. In the user's group, the user's grants already cover them.
 fn service_account_grants(
     file: &GroupFile,
     options: &GroupOptions,
+    access: &Access,
     phases: &[PreparedPhase],
     warnings: &mut Vec<String>,
 ) -> Result<Vec<Grant>, ExitError> {
-    let mut grants = user_grants(file, options);
+    let mut grants = expand_run_scope(user_grants(file, options), &access.policy);
     // A service account that the user names already has its permissions.
     if file.service_account.is_some() {
         return Ok(grants);
@@ -298,14 +310,14 @@ fn service_account_grants(
     if entries.clone().any(|entry| entry.user.is_some()) {
         grants.push("impersonate:users".parse().or_exit(Exit::Usage)?);
     }
-    for entry in entries.filter(|entry| entry.is_builtin) {
-        match generator_permissions::required_grant(&entry.plugin.manifest().name, &entry.config) {
-            Some(grant) => grants.push(
-                grant
-                    .with_context(|| entry.location.clone())
-                    .or_exit(Exit::Usage)?,
-            ),
-            None => others.push(entry),
+    for entry in entries.filter(|entry| entry.is_builtin || options.access.is_some()) {
+        match required_grants::declared_by(entry)? {
+            Some(mut declared) => {
+                declared.retain(|grant| entry.is_builtin || grant.to_rbac_rule().is_some());
+                grants.extend(expand_run_scope(declared, &access.policy));
+            }
+            None if entry.is_builtin => others.push(entry),
+            None => {}
         }
     }
     for entry in others {

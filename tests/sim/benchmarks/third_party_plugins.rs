@@ -110,8 +110,8 @@ fn stops_hostile_benchmark_and_cleans_up() {
         ("loop", 5, "timed out after 3 s"),
         ("clock", 5, "timed out after 3 s"),
         ("grow", 5, "the limit is 32 MiB"),
-        ("secrets", 5, "--grant 'list:secrets'"),
-        ("own-secrets", 5, "--grant 'list:secrets'"),
+        ("secrets", 5, "add --grant 'list:secrets'"),
+        ("own-secrets", 5, "--grant 'list:secrets@_run'"),
         (
             "foreign-namespace",
             5,

@@ -21,7 +21,7 @@ fn scenario_runs_without_a_cluster_using_sim_flag() {
             .contains("10 virtual nodes")
     );
     output.assert_stderr_contains(&[
-        "grants outside the run's namespaces",
+        "the plugin has these grants",
         "create:nodes",
         "deleted node pool node10job1pod100",
     ]);

@@ -75,6 +75,7 @@ impl Host {
         let limits = &self.loads.limits;
         let permit = limits.acquire(&request.name, request.runners, senders)?;
         let group = self.prepare(placement, &request).await?;
+        self.check_load_grants(&request.name, &request.profile, group.phases())?;
         for grant in &group.grants {
             self.session
                 .authorize_grant(grant)

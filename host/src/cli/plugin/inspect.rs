@@ -1,26 +1,22 @@
 //! `plugin inspect`: shows a plugin's identity, required grants and configuration.
 
-use std::sync::Arc;
+mod required_grants;
+
+use std::{path::PathBuf, sync::Arc};
 
 use anyhow::{Context as _, anyhow};
 use clap::Args;
-use kperf_cluster::{
-    access::{
-        authorization_gate::Access,
-        grant::{self, Grant, GrantError},
-    },
-    api::chunked_payload::sha256,
-};
+use kperf_cluster::{access::grant::Grant, api::chunked_payload::sha256};
 use kperf_runtime::Plugin;
 use serde_json::{Value, json};
 
+use self::required_grants::{RequiredGrants, given_config};
 use super::{Format, print_json};
 use crate::{
     input::file_types::file_type_names,
-    load_driver::{generator_request_source::WeightedGenerator, required_grants},
     plugins::{
-        self, Plugins, ResolvedComponent, file_access::FileAccess, interfaces, lockfile,
-        plugin_index::PublishedPlugin, role::Role,
+        self, Plugins, ResolvedComponent, interfaces, lockfile, plugin_index::PublishedPlugin,
+        role::Role,
     },
     process::exit_code::{Exit, ExitError, OrExit as _},
     terminal,
@@ -34,7 +30,8 @@ pub(super) fn run(args: &InspectArgs) -> Result<Exit, ExitError> {
         return Ok(Exit::Success);
     }
     let (plugin, component) = load(&args.plugin)?;
-    let required = RequiredGrants::for_plugin(&plugin, component.is_builtin);
+    let config = given_config(&plugin, args.config.as_deref(), &args.sets)?;
+    let required = RequiredGrants::for_plugin(&plugin, component.is_builtin, config);
     match args.output {
         Format::Json => print_json(&describe_json(&plugin, &component, &required))?,
         Format::Text => {
@@ -74,7 +71,7 @@ pub(super) fn published_entry(reference: &str) -> Result<PublishedPlugin, ExitEr
             format!("{reference} is not in a registry; publish it with `kperf-host plugin push`")
         })
         .or_exit(Exit::Usage)?;
-    let required = RequiredGrants::for_plugin(&plugin, false);
+    let required = RequiredGrants::for_plugin(&plugin, false, None);
     if let Some(error) = required.malformed.first() {
         return Err(anyhow!("{reference}: {error}")).or_exit(Exit::Plugin);
     }
@@ -93,10 +90,17 @@ pub(super) fn published_entry(reference: &str) -> Result<PublishedPlugin, ExitEr
 #[derive(Debug, Args)]
 #[command(after_long_help = "Examples:
   kperf-host plugin inspect quorum_list
+  kperf-host plugin inspect quorum_list --set namespace=team-a
   kperf-host plugin inspect quorum_list --output json")]
 pub struct InspectArgs {
     /// Path, name of a built-in or installed plugin, or registry reference.
     pub plugin: String,
+    /// Show the grants for the configuration in this file, instead of the default.
+    #[arg(long, value_name = "FILE", conflicts_with = "entry")]
+    pub config: Option<PathBuf>,
+    /// Show the grants with this configuration key set. Repeatable.
+    #[arg(long = "set", value_name = "KEY=VALUE", conflicts_with = "entry")]
+    pub sets: Vec<String>,
     /// Output format.
     #[arg(short, long, value_name = "FORMAT", default_value = "text")]
     pub output: Format,
@@ -107,73 +111,11 @@ pub struct InspectArgs {
     pub entry: bool,
 }
 
-/// The grants that a plugin requires.
-struct RequiredGrants {
-    /// `None` if the grants depend on a configuration that has no default.
-    grants: Option<Vec<Grant>>,
-    /// Grants that the plugin declares but that cannot be parsed.
-    malformed: Vec<GrantError>,
-}
-
-impl RequiredGrants {
-    fn for_plugin(plugin: &Arc<Plugin>, is_builtin: bool) -> Self {
-        if plugin.world().is_generator() {
-            return Self {
-                grants: generator_grants(plugin, is_builtin),
-                malformed: Vec::new(),
-            };
-        }
-        let (mut grants, mut malformed) = (Vec::new(), Vec::new());
-        for text in &plugin.manifest().wanted_grants {
-            match text.parse::<Grant>() {
-                Ok(grant) => grants.push(grant),
-                Err(error) => malformed.push(error),
-            }
-        }
-        Self {
-            grants: Some(grants),
-            malformed,
-        }
-    }
-
-    /// Merges the grants into a minimal list. Namespaces that a generator picks at random become one grant that covers
-    /// all of them.
-    fn merged(&self) -> Option<Vec<Grant>> {
-        Some(grant::merge_grants(self.grants.as_ref()?, 5))
-    }
-}
-
-/// Returns the grants that a generator's requests need with its default configuration.
-fn generator_grants(plugin: &Arc<Plugin>, is_builtin: bool) -> Option<Vec<Grant>> {
-    let generator = WeightedGenerator {
-        shares: 1,
-        plugin: Arc::clone(plugin),
-        config: plugin.resolve_config(None).ok()?,
-        is_builtin,
-        files: Arc::new(FileAccess::none()),
-        location: plugin.manifest().name.clone(),
-        is_from_file: false,
-        // No requests are sent.
-        impersonates: false,
-        object_hints: Default::default(),
-        user: None,
-        name: None,
-        expect: None,
-        discovery: Arc::default(),
-        origin: None,
-        runner: None,
-        scope: Default::default(),
-    };
-    let missing = required_grants::missing_grants(&generator, &Access::default()).ok()?;
-    Some(missing.grants.into_iter().collect())
-}
-
 fn describe_json(
     plugin: &Plugin,
     component: &ResolvedComponent,
     required: &RequiredGrants,
 ) -> Value {
-    let malformed = required.malformed.iter().map(ToString::to_string);
     let info = plugin.manifest();
     json!({
         "name": info.name,
@@ -189,7 +131,8 @@ fn describe_json(
         "imports": interfaces(plugin, false),
         "wasi_imports": plugin.inspection().wasi_imports,
         "wanted_grants": required.grants,
-        "malformed_grants": malformed.collect::<Vec<_>>(),
+        "grants_may_be_incomplete": required.caveat.is_some(),
+        "malformed_grants": required.malformed,
         "file_types": file_type_names(info).ok(),
         "config_schema": info.config_schema,
     })
@@ -202,7 +145,9 @@ pub(super) fn requirement_lines(world: &str, grants: Option<&[Grant]>) -> Vec<St
         ("tool", _) => "permission to run its programs (--allow)",
         ("benchmark", Some([])) => "no permissions outside its own namespaces",
         (_, Some([])) => "nothing",
-        (_, None) => "grants that depend on its configuration; `kperf-host run` lists them",
+        (_, None) => {
+            "grants that depend on its configuration; `plugin inspect --config FILE` lists them"
+        }
         (_, Some(grants)) => {
             let line = |grant: &Grant| format!("{grant}  ({})", grant.describe());
             return grants.iter().map(line).collect();
@@ -223,7 +168,7 @@ fn describe_text(
         None => "a file",
     };
     let mut lines = requirement_lines(plugin.world().as_str(), required.merged().as_deref());
-    lines.extend(required.malformed.iter().map(ToString::to_string));
+    lines.extend(required.notes());
     let requirements = join_indented(&lines);
     let role = Role::from_manifest(info).map_or_else(String::new, |role| {
         format!("role       {}\n", role.as_str())

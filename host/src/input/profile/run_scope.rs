@@ -44,12 +44,16 @@ impl Profile {
         self.needs_namespace() || self.entries().any(RequestSpec::has_own_variables)
     }
 
+    /// Returns the namespace that the run creates for the load, if any.
+    pub fn created_namespace(&self) -> Option<String> {
+        let is_created = self.scope.namespace.is_none() && self.needs_namespace();
+        is_created.then(|| self.scope.default_namespace())
+    }
+
     /// Returns [`Profile::scope`], with the default namespace if the load needs one.
     pub fn resolved_scope(&self) -> RunScope {
         let mut scope = self.scope.clone();
-        if scope.namespace.is_none() && self.needs_namespace() {
-            scope.namespace = Some(scope.default_namespace());
-        }
+        scope.namespace = scope.namespace.or_else(|| self.created_namespace());
         scope
     }
 

@@ -15,6 +15,7 @@ use kube_requests::{KeySpace, Resource, base_query};
     rename_all = "camelCase",
     deny_unknown_fields
 )]
+#[schemars(extend("x-grants" = ["patch:{resource}.{group}@{namespace}"]))]
 struct Config {
     /// API group; empty for the core group.
     #[serde(default)]

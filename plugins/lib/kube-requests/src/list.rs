@@ -8,8 +8,8 @@ use crate::{Query, Resource, base_query, template};
 /// Defines the configuration of a collection request: the common fields, plus the given ones.
 macro_rules! config {
     ($(#[$about:meta])* $name:ident { $($(#[$meta:meta])* $own:ident: $type:ty,)* }) => {
-        $(#[$about])*
         #[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
+        $(#[$about])*
         #[serde(rename_all = "camelCase", deny_unknown_fields)]
         pub struct $name {
             /// API group; empty for the core group.
@@ -62,6 +62,7 @@ macro_rules! config {
 
 config! {
     /// Which objects to list.
+    #[schemars(extend("x-grants" = ["list:{resource}.{group}@{namespace}"]))]
     ListConfig {
         /// Maximum number of objects in a response; 0 means no limit.
         #[serde(default)]
@@ -75,6 +76,8 @@ config! {
 
 config! {
     /// Which objects to list with a streaming watch.
+    // kube-apiserver authorises a watch that starts with a list as just a watch; other servers may require both verbs.
+    #[schemars(extend("x-grants" = ["list,watch:{resource}.{group}@{namespace}"]))]
     WatchListConfig {
         /// Read at most this many bytes per second, to simulate a slow client. The server has to buffer the rest.
         #[serde(default)]
@@ -84,6 +87,7 @@ config! {
 
 config! {
     /// Which objects to watch.
+    #[schemars(extend("x-grants" = ["list,watch:{resource}.{group}@{namespace}"]))]
     WatchConfig {
         /// Resource version to watch from, such as a list's `metadata.resourceVersion`. If omitted, the watch starts
         /// with the existing objects.

@@ -9,6 +9,8 @@ use kperf_sdk::benchmark::prelude::*;
     rename_all = "camelCase",
     deny_unknown_fields
 )]
+// Built-in kinds in the run's namespaces need no grant. A custom resource does: "*:widgets.example.com@_run".
+#[schemars(extend("x-grants" = []))]
 struct Config {
     /// Number of pods.
     #[serde(default = "default_pods")]

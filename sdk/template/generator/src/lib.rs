@@ -9,6 +9,7 @@ use kperf_sdk::generator::prelude::*;
     rename_all = "camelCase",
     deny_unknown_fields
 )]
+#[schemars(extend("x-grants" = ["get:configmaps@{namespace}"]))]
 struct Config {
     /// Namespace of the objects.
     #[schemars(length(min = 1))]

@@ -13,7 +13,11 @@ use kperf_sdk::benchmark::prelude::*;
     },
     {"name": "script suite", "suite": {"file": "scriptPath", "variables": "with"}},
 ]))]
+#[schemars(extend("x-grants" = ["{needs}"]))]
 struct Config {
+    /// A grant to declare.
+    #[serde(rename = "needs")]
+    _needs: String,
     /// Values that the host sets for `run FILE`.
     input: String,
     directory: String,

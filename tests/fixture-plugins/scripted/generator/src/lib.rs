@@ -6,7 +6,11 @@ use kperf_sdk::generator::prelude::*;
 
 #[derive(Deserialize, JsonSchema, Clone, Default)]
 #[serde(crate = "kperf_sdk::serde", default)]
+#[schemars(extend("x-grants" = ["{needs}"]))]
 struct Config {
+    /// A grant to declare.
+    #[serde(rename = "needs")]
+    _needs: String,
     /// Each request has `path`, `method`, `headers`, `body`, `series` and `capture` for its template. `own` (a path),
     /// `ownHeaders` and `deadlineMs` are set per request.
     requests: Vec<Value>,

@@ -1,0 +1,157 @@
+//! `x-grants`: the grants that a plugin declares, as patterns over its configuration.
+//!
+//! A pattern is `VERBS:RESOURCE[.GROUP][@NAMESPACE][#NAME]`, in which `{key}` stands for the value of a top-level key. A
+//! declaration is untrusted, and grants nothing.
+
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
+use kperf_cluster::access::grant::Grant;
+use serde_json::Value;
+
+const KEYWORD: &str = "x-grants";
+const MAX_PATTERNS: usize = 64;
+/// Applies to a pattern, and to the result of its substitution.
+const MAX_BYTES: usize = 1024;
+
+/// Returns the patterns in a configuration schema, or `None` if the plugin has no declaration.
+pub fn patterns(schema: &Value) -> Result<Option<Vec<&str>>> {
+    let Some(declaration) = schema.get(KEYWORD) else {
+        return Ok(None);
+    };
+    let items = declaration.as_array();
+    let patterns = items
+        .filter(|items| items.len() <= MAX_PATTERNS)
+        .and_then(|items| {
+            let texts = items.iter().map(Value::as_str);
+            texts
+                .map(|text| text.filter(|text| text.len() <= MAX_BYTES))
+                .collect::<Option<Vec<_>>>()
+        });
+    patterns.map(Some).with_context(|| {
+        format!(
+            "the plugin's `{KEYWORD}` must be a list of at most {MAX_PATTERNS} strings of at most {MAX_BYTES} bytes"
+        )
+    })
+}
+
+/// Returns the grants that a plugin declares for a resolved configuration, or `None` if it has no declaration. If the
+/// plugin is given a `namespace` to work in, that namespace replaces the scope `_run`.
+pub fn resolve(
+    schema: &Value,
+    config: &Value,
+    namespace: Option<&str>,
+) -> Result<Option<Vec<Grant>>> {
+    let Some(patterns) = patterns(schema)? else {
+        return Ok(None);
+    };
+    let mut grants = Vec::new();
+    for pattern in patterns {
+        let grant = resolve_pattern(pattern, schema, config)
+            .map_err(|error| anyhow!("{error} (from {pattern:?} in the plugin's `{KEYWORD}`)"))?;
+        grants.extend(grant.map(|grant| match namespace {
+            Some(namespace) => grant.with_run_namespace(namespace),
+            None => grant,
+        }));
+    }
+    Ok(Some(grants))
+}
+
+/// Omits an empty group, namespace or name. Returns `None` if the verbs or the resource are empty.
+fn resolve_pattern(pattern: &str, schema: &Value, config: &Value) -> Result<Option<Grant>> {
+    let (pattern, name) = pattern.split_once('#').unwrap_or((pattern, ""));
+    let text = substitute(pattern, schema, config)?;
+    let (rest, namespace) = text.split_once('@').unwrap_or((&text, ""));
+    let (rest, group) = rest.split_once('.').unwrap_or((rest, ""));
+    if text.is_empty() || rest.starts_with(':') || rest.ends_with(':') || rest.contains(":/") {
+        return Ok(None);
+    }
+    let mut text = rest.to_owned();
+    for (separator, part) in [('.', group), ('@', namespace)] {
+        if !part.is_empty() {
+            text.push(separator);
+            text.push_str(part);
+        }
+    }
+    let name = Some(substitute(name, schema, config)?).filter(|name| !name.is_empty());
+    Ok(Some(text.parse::<Grant>()?.with_resource_names(name)))
+}
+
+fn substitute(pattern: &str, schema: &Value, config: &Value) -> Result<String> {
+    let mut text = String::new();
+    let mut rest = pattern;
+    while let Some((before, after)) = rest.split_once('{') {
+        let (key, after) = after.split_once('}').context("missing '}'")?;
+        text.push_str(before);
+        match config.get(key) {
+            Some(Value::String(value)) => text.push_str(value),
+            Some(Value::Number(value)) => text.push_str(&value.to_string()),
+            Some(Value::Null) => {}
+            Some(_) => bail!("the value of {key:?} is neither a string nor a number"),
+            // Otherwise, a typo would silently widen the grant to all namespaces.
+            None => ensure!(
+                schema["properties"].get(key).is_some(),
+                "the configuration schema has no key {key:?}"
+            ),
+        }
+        ensure!(text.len() <= MAX_BYTES, "the value of {key:?} is too long");
+        rest = after;
+    }
+    Ok(text + rest)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn resolve_one(pattern: &str, config: &Value) -> Result<Option<Grant>> {
+        let properties = json!({"resource": {}, "group": {}, "namespace": {}, "name": {}});
+        let schema = json!({"properties": properties, KEYWORD: [pattern]});
+        Ok(resolve(&schema, config, None)?.unwrap().pop())
+    }
+
+    #[test]
+    fn omits_empty_parts() {
+        let pattern = "get:{resource}.{group}@{namespace}#{name}";
+        for (config, expected) in [
+            (
+                json!({"resource": "pods", "group": "", "namespace": null}),
+                Some("get:pods"),
+            ),
+            (
+                json!({"resource": "pods", "namespace": 7}),
+                Some("get:pods@7"),
+            ),
+            (
+                json!({"resource": "jobs", "group": "batch"}),
+                Some("get:jobs.batch"),
+            ),
+            (json!({"group": "batch", "namespace": "a"}), None),
+        ] {
+            let grant = resolve_one(pattern, &config).unwrap();
+            assert_eq!(grant.map(String::from).as_deref(), expected);
+        }
+        let named = resolve_one(pattern, &json!({"resource": "secrets", "name": "a.b@c"}));
+        let rule = named.unwrap().unwrap().to_rbac_rule().unwrap();
+        assert_eq!(rule["resourceNames"], json!(["a.b@c"]));
+    }
+
+    #[test]
+    fn rejects_invalid_declarations() {
+        let config = json!({"resource": "Pods", "group": [], "name": "x".repeat(2000)});
+        for (pattern, expected) in [
+            ("get:pods@{namspace}", "no key \"namspace\""),
+            ("get:pods@{namespace", "missing '}'"),
+            ("get:pods.{group}", "neither a string nor a number"),
+            ("get:pods#{name}", "too long"),
+            ("get:{resource}", "lower-case"),
+            ("\u{1b}[2J", "\\u{1b}[2J"),
+        ] {
+            let error = format!("{:#}", resolve_one(pattern, &config).unwrap_err());
+            assert!(error.contains(expected), "{error}");
+        }
+        for declaration in [json!("get:pods"), json!([1]), json!(vec!["get:pods"; 65])] {
+            patterns(&json!({KEYWORD: declaration})).unwrap_err();
+        }
+    }
+}
