@@ -61,6 +61,7 @@ mod output_url_redaction;
 mod plugin_diagnostics;
 mod plugin_install;
 mod plugin_lock;
+mod plugin_roles;
 mod plugin_test_command;
 mod plugins;
 mod preflight;

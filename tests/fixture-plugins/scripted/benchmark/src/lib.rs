@@ -14,6 +14,7 @@ use kperf_sdk::benchmark::prelude::*;
     {"name": "script suite", "suite": {"file": "scriptPath", "variables": "with"}},
 ]))]
 #[schemars(extend("x-grants" = ["{needs}"]))]
+#[schemars(extend("x-role" = "scenario", "x-order" = 0))]
 struct Config {
     /// A grant to declare.
     #[serde(rename = "needs")]

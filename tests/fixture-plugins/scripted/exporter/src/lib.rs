@@ -5,6 +5,8 @@ use kperf_sdk::exporter::prelude::*;
 
 #[derive(Deserialize, JsonSchema, Default)]
 #[serde(crate = "kperf_sdk::serde", default)]
+#[schemars(extend("x-role" = "report-exporter"))]
+#[schemars(extend("x-query-files" = {"anyKey": ["probe"], "anyItemKey": ["expr"]}))]
 struct Config {
     /// One object per step: `op` is the operation, and the other keys are its arguments.
     steps: Vec<Value>,
@@ -19,6 +21,10 @@ impl Exporter for Scripted {
     type Config = Config;
 
     fn begin(context: BeginContext, config: Config) -> Result<Self, Failure> {
+        context.convert_queries(|file| {
+            let expr = file["probe"].as_str().ok_or("probe: expected a string")?;
+            Ok(json!({"queries": [{"name": "my probe", "expr": expr}]}))
+        })?;
         Ok(Self {
             steps: config.steps,
             sink: context.sink,
