@@ -1,5 +1,7 @@
 //! Validates a plugin's configuration against its JSON Schema.
 
+mod defaults;
+
 use std::{error::Error, fmt, sync::OnceLock};
 
 use boon::{
@@ -10,6 +12,7 @@ use kperf_text::one_line;
 use percent_encoding::percent_decode_str;
 use serde_json::{Map, Value, json};
 
+pub use self::defaults::is_required;
 use crate::limited_subprocess::{ProcessLimits, SubprocessError, SubprocessRunner, Task};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -141,6 +144,11 @@ impl Schema {
             .get("default")
             .cloned()
             .unwrap_or_else(|| Value::Object(Map::new()))
+    }
+
+    /// Fills in the defaults of omitted keys that are also required. Call it before the validation.
+    pub(crate) fn add_required_defaults(&self, config: &mut Value) {
+        defaults::add_required_defaults(&self.document, config);
     }
 
     /// Fills in the defaults of omitted keys. Otherwise they would apply only in plugins whose language reads the

@@ -206,8 +206,7 @@ fn describe_config(plugin: &Plugin) -> String {
         "\nconfiguration (--set KEY=VALUE, or a file with --config)\n".to_owned()
     };
     for (key, property) in keys {
-        let required = schema["required"].as_array();
-        let is_required = required.is_some_and(|names| names.iter().any(|name| name == key));
+        let is_required = kperf_runtime::is_required(&schema, &schema, key);
         let required = if is_required { "(required) " } else { "" };
         let summary = property["description"].as_str().unwrap_or_default();
         text.push_str(&format!(
