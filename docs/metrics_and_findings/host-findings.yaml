@@ -303,7 +303,11 @@
     - code: cleanup/remaining
       severity: [info]
       meaning: "The load created objects outside a namespace of the run, and the run does not delete them."
-      fix: "Run `cleanup --run ID` when you no longer need them."
+      fix: "Run `cleanup --run ID` when you no longer need them, or pass `--cleanup` next time."
+    - code: cleanup/untracked
+      severity: [info]
+      meaning: "The load created objects [without the run label](../guides/safety-and-cleanup.md#objects-that-are-not-tracked), or may have removed the label."
+      fix: "Delete them yourself, or create them in the run's namespace."
     - code: cleanup/note
       severity: [info]
       meaning: "The cleanup has a note."

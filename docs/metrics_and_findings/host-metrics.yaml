@@ -69,6 +69,16 @@
     - {name: stream_wait_mean, unit: seconds, meaning: "Mean stream wait."}
     - {name: longest_gap, unit: seconds, meaning: "Longest time without a successful response. With several threads, the lowest of their values."}
 
+- title: Objects of a load
+  reported_in: runs whose loads create objects outside the run's namespaces
+  by: [host]
+  in: [run]
+  notes: "A metric is omitted if there are no [such objects](../guides/safety-and-cleanup.md#objects-that-a-load-creates)."
+  metrics:
+    - {name: objects_remaining, unit: count, labels: [resource], meaning: "Objects with the run label that exist after the run."}
+    - {name: objects_created, unit: count, meaning: "Objects with the run label that the runners of a group created, including those that they deleted."}
+    - {name: objects_untracked, unit: count, meaning: "Upper bound of the objects that were created without the run label."}
+
 - title: Counters
   reported_in: load tests
   example: dropped == 0

@@ -11,6 +11,7 @@ pub mod cleanup;
 mod dry_run;
 mod finish;
 mod live_thresholds;
+mod load_objects;
 mod load_test;
 pub mod prepared_run;
 pub mod signals;
@@ -22,6 +23,7 @@ pub use self::{
     applied_setup::{AppliedSetup, apply_setup},
     dry_run::{preview_load, validate_load},
     finish::{FinishedRun, conclude_and_export, print_and_export},
+    load_objects::REMAINING_OBJECTS,
     load_test::{GroupMember, run_load, run_load_with},
     start::{Run, describe_plugins, environment},
     threshold_evaluation::evaluate_thresholds,

@@ -27,6 +27,7 @@ mod kubelet_load;
 mod kwok_cluster;
 mod latency_breakdown;
 mod live_view;
+mod load_cleanup;
 mod local_pod_cluster;
 mod malicious_plugins;
 mod network_benchmarks;

@@ -43,6 +43,7 @@ mod kperf_scenarios;
 mod kube_burner;
 mod large_inputs;
 mod live_thresholds;
+mod load_cleanup;
 mod load_interruptions;
 mod load_safety;
 mod load_setup;

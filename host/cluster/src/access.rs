@@ -2,7 +2,9 @@
 
 pub mod authorization_gate;
 pub mod grant;
+pub mod load_objects;
 pub mod policy;
 pub(crate) mod protected_metadata;
 pub mod rbac_preflight;
+pub mod request_body;
 pub(crate) mod run_id;

@@ -310,6 +310,13 @@ impl Source for Mix {
         Ok(next)
     }
 
+    fn on_created(&mut self, template: u32) {
+        let index = self.entry_for_template(template);
+        if let Some(entry) = index.and_then(|index| self.entries.get_mut(index)) {
+            entry.source.on_created(template - entry.first_template);
+        }
+    }
+
     fn take_counters(&mut self) -> Vec<(String, u64)> {
         let entries = self.entries.iter_mut();
         entries

@@ -131,6 +131,35 @@ impl Batch {
         }
     }
 
+    /// Replaces each body for which `new_body` returns one. Its arguments are the template, path and body of a request.
+    /// Nothing is copied unless a body is replaced.
+    pub fn replace_bodies(
+        &mut self,
+        mut new_body: impl FnMut(u32, &[u8], &[u8]) -> Option<Vec<u8>>,
+    ) {
+        let (mut arena, mut lengths, mut copied) = (Vec::new(), Vec::new(), 0);
+        for row in self.rows() {
+            if let Some(body) = new_body(row.template, self.bytes(&row.path), self.bytes(&row.body))
+            {
+                arena.extend_from_slice(self.bytes(&(copied..row.body.start)));
+                arena.extend_from_slice(&body);
+                copied = row.body.end;
+                lengths.push((row.index, body.len() as u32));
+            }
+        }
+        if lengths.is_empty() {
+            return;
+        }
+        arena.extend_from_slice(self.bytes(&(copied..self.arena.len())));
+        self.arena = arena;
+        self.body_len.resize(self.count as usize, 0);
+        for (index, length) in lengths {
+            if let Some(cell) = self.body_len.get_mut(index) {
+                *cell = length;
+            }
+        }
+    }
+
     /// Checks that the source returned at most `limit` requests.
     pub fn check_limit(&self, limit: u32) -> Result<(), MalformedBatch> {
         if self.count > limit {

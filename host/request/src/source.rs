@@ -131,6 +131,11 @@ pub trait Source {
     fn take_counters(&mut self) -> Vec<(String, u64)> {
         Vec::new()
     }
+
+    /// Called for each response with the status `201 Created`, whether or not the source wants outcomes.
+    fn on_created(&mut self, template: u32) {
+        let _ = template;
+    }
 }
 
 /// Creates the source of one shard. Called on that shard's thread before the phase starts.

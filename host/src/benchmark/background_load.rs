@@ -141,6 +141,7 @@ impl Host {
         let (mut profile, resolved) = parse_profile(&name, &text, &base_path)?;
         profile.files = Some(files.clone());
         profile.scope = self.load_scope(&profile);
+        self.session.gate().load_objects().is_deletion_requested |= profile.cleanup;
         if profile.specs.iter().any(|spec| spec.user.is_some()) {
             let checked = self.session.gate().check_impersonation();
             checked.map_err(|denial| failure("denied", denial.to_string()))?;

@@ -1,12 +1,15 @@
 //! Deletes the objects and node pools that a benchmark created.
 
-use kperf_report::Severity;
+use kperf_report::{Finding, Report, Severity};
 
 use super::host_state::Host;
 use crate::{
     output::live_progress::LiveView,
     process::blocking_runtime::BlockingRuntime,
-    run::cleanup::{CleanupOptions, delete_objects},
+    run::{
+        REMAINING_OBJECTS, Run,
+        cleanup::{CleanupOptions, delete_objects},
+    },
 };
 
 impl Host {
@@ -21,6 +24,26 @@ impl Host {
         // Delete the nodes last: a pod is only removed once the controller that simulates its node has confirmed the
         // deletion.
         runtime.block_on(self.delete_pools(live)) || outcome.has_leftovers
+    }
+
+    /// Reports or deletes the objects that loads created outside the run's namespaces. Returns whether there are
+    /// unintended leftovers.
+    pub(super) fn finish_load_objects(
+        &self,
+        run: &Run,
+        report: &mut Report,
+        live: &LiveView,
+    ) -> bool {
+        let options = self.cleanup_options();
+        let mut objects = self.session.gate().load_objects().clone();
+        objects.is_deletion_requested |= run.job.deletes_load_objects;
+        if objects.is_deletion_requested && !options.keep {
+            // Runners report their objects themselves, so the record lacks them.
+            objects.is_partial |= self.benchmark.runners.is_some();
+            let is_current = |finding: &Finding| finding.code != REMAINING_OBJECTS;
+            report.findings.retain(is_current);
+        }
+        !self.benchmark.dry_run && run.finish_load_objects(&objects, options, report, live)
     }
 
     pub(super) fn cleanup_options(&self) -> CleanupOptions {

@@ -59,7 +59,7 @@ pub fn run(args: &CleanupArgs, live: &LiveView) -> Result<Exit, ExitError> {
         return Ok(Exit::Leftovers);
     }
     if report.deleted.is_empty() && !groups.found_any && !pools.found_any {
-        live.print_message(&format!("run {id}: no leftover objects found"));
+        live.print_message(&format!("run {id}: no leftover objects found with the run label; the run's report names any objects that are not tracked"));
     }
     Ok(Exit::Success)
 }

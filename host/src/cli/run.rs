@@ -234,6 +234,17 @@ pub struct RunArgs {
     /// Label to record in the report. Repeatable.
     #[arg(long = "label", value_name = "KEY=VALUE", help_heading = "Results")]
     pub labels: Vec<String>,
+    /// Delete the objects that the load created at the end of the run.
+    ///
+    /// Without this flag, objects outside the run's own namespace remain, and the summary has the command that deletes
+    /// them. In a load profile, set `cleanup: true`.
+    #[arg(
+        long,
+        conflicts_with = "keep",
+        help_heading = "Benchmark",
+        hide_short_help = true
+    )]
+    pub cleanup: bool,
     #[command(flatten)]
     pub benchmark: BenchmarkArgs,
     #[command(flatten)]

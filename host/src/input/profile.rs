@@ -112,6 +112,8 @@ pub struct Profile {
     pub warm_up: Option<Duration>,
     /// The objects to create before the load. Not part of kperf's format.
     pub setup: Vec<SetupEntry>,
+    /// Whether the run deletes the objects that the load created outside its namespace. Not part of kperf's format.
+    pub cleanup: bool,
     /// The run ID and, if the run does not create it, the namespace. Set by the command that runs the profile.
     pub scope: RunScope,
     /// Never empty.
@@ -302,6 +304,7 @@ impl Profile {
             grants: Vec::new(),
             warm_up: None,
             setup: Vec::new(),
+            cleanup: false,
             scope: RunScope::default(),
             specs: vec![LoadSpec {
                 entries: vec![entry],

@@ -16,7 +16,10 @@ use kperf_runtime::{DataFiles, Generator, OpenContext, Plugin, PluginError, Shar
 
 use crate::{
     input::profile::RunScope,
-    load_driver::{kind_discovery::EntryDiscovery, prepare_phases::EntryOrigin},
+    load_driver::{
+        created_objects, kind_discovery::EntryDiscovery, own_objects::OwnObjects,
+        prepare_phases::EntryOrigin,
+    },
 };
 
 /// One entry of a request mix: a plugin, its configuration and its weight.
@@ -183,10 +186,19 @@ fn open_entry(
     if let Some(user) = &entry.user {
         generator.impersonate(user);
     }
-    Ok(if entry.is_builtin && context.gate.trusts_builtin() {
+    let source: Box<dyn Source> = if entry.is_builtin && context.gate.trusts_builtin() {
         Box::new(generator)
     } else {
-        Box::new(GatedSource::new(generator, Arc::clone(&context.gate)))
+        Box::new(GatedSource::new(
+            generator,
+            Arc::clone(&context.gate),
+            entry.scope.run(),
+        ))
+    };
+    Ok(if context.sends_requests {
+        created_objects::track(source, &entry.scope, &context.gate)
+    } else {
+        source
     })
 }
 
@@ -202,6 +214,7 @@ struct GatedSource {
     source: Generator,
     gate: Arc<Gate>,
     gated_templates: Vec<GatedTemplate>,
+    own_objects: OwnObjects,
 }
 
 /// The parts of a request template that the gate checks.
@@ -240,8 +253,9 @@ impl GatedTemplate {
 }
 
 impl GatedSource {
-    fn new(source: Generator, gate: Arc<Gate>) -> Self {
+    fn new(source: Generator, gate: Arc<Gate>, run: &str) -> Self {
         Self {
+            own_objects: OwnObjects::new(source.templates(), run),
             gated_templates: source
                 .templates()
                 .iter()
@@ -252,7 +266,15 @@ impl GatedSource {
         }
     }
 
-    fn check(&mut self, batch: &Batch) -> Result<(), SourceError> {
+    fn check(&mut self, batch: &mut Batch) -> Result<(), SourceError> {
+        self.own_objects.on_requests(batch);
+        self.check_requests(batch).or_else(|_| {
+            let checked = self.own_objects.exempt(batch);
+            self.check_requests(&checked)
+        })
+    }
+
+    fn check_requests(&mut self, batch: &Batch) -> Result<(), SourceError> {
         for row in batch.rows() {
             let Some(template) = self.gated_templates.get_mut(row.template as usize) else {
                 continue;
@@ -290,8 +312,8 @@ impl Source for GatedSource {
     }
 
     fn next(&mut self, limit: u32) -> Result<Batch, SourceError> {
-        let batch = self.source.next(limit)?;
-        self.check(&batch)?;
+        let mut batch = self.source.next(limit)?;
+        self.check(&mut batch)?;
         Ok(batch)
     }
 
@@ -300,6 +322,7 @@ impl Source for GatedSource {
     }
 
     fn observe(&mut self, outcomes: Outcomes) -> Result<(), SourceError> {
+        self.own_objects.on_outcomes(&outcomes);
         Ok(self.source.observe(outcomes)?)
     }
 
@@ -312,8 +335,10 @@ impl Source for GatedSource {
     }
 
     fn advance(&mut self, outcome: &StepOutcome<'_>) -> Result<NextStep, SourceError> {
-        let next = self.source.advance(outcome)?;
-        if let NextStep::Send { request, .. } = &next {
+        self.own_objects
+            .on_outcome(outcome.template, outcome.status, outcome.captured);
+        let mut next = self.source.advance(outcome)?;
+        if let NextStep::Send { request, .. } = &mut next {
             self.check(request)?;
         }
         Ok(next)

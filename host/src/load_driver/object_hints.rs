@@ -1,19 +1,14 @@
-//! Interprets the hints of templates about the objects that a load creates: whether their names conflict when the load
-//! is repeated, and whether they remain after the run.
+//! Interprets the hints of templates about object names that conflict when a load is repeated.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use http::Method;
-use kperf_report::Finding;
-use kperf_runtime::{Generator, OpenContext, SharedInstances};
+use kperf_runtime::Generator;
 use parking_lot::Mutex;
-use tracing::subscriber::NoSubscriber;
 
-use super::{generator_request_source::WeightedGenerator, phases::PreparedPhase};
+use super::phases::PreparedPhase;
 use crate::terminal::warn;
 
-/// The requests create objects with the run label.
-const RUN_LABEL_HINT: &str = "run-label";
 /// The value is a warning that applies if the requests are sent in more than one phase.
 const REPEAT_WARNING_HINT: &str = "repeat-warning";
 const MAX_WARNING_BYTES: usize = 500;
@@ -21,7 +16,6 @@ const MAX_WARNINGS: usize = 10;
 
 #[derive(Clone, Debug, Default)]
 pub struct ObjectHints {
-    creates_labelled_objects: bool,
     /// The path of a template, and its warning.
     repeat_warnings: BTreeSet<(String, String)>,
 }
@@ -43,7 +37,6 @@ impl ObjectHints {
                 (template.path.path().to_owned(), warning)
             });
         Self {
-            creates_labelled_objects: !generator.templates_with_hint(RUN_LABEL_HINT).is_empty(),
             repeat_warnings: repeat_warnings.collect(),
         }
     }
@@ -70,42 +63,4 @@ pub fn warn_about_repetition(phases: &[PreparedPhase], is_repeated: bool) {
             warn(warning);
         }
     }
-}
-
-/// Returns a finding if the load creates labelled objects outside its namespace, which the run does not delete.
-pub fn remaining_objects_finding(phases: &[PreparedPhase]) -> Option<Finding> {
-    let mut instances = SharedInstances::default();
-    let mut entries = phases
-        .iter()
-        .flat_map(|phase| &phase.generators)
-        .filter(|entry| entry.object_hints.creates_labelled_objects);
-    // The generators have already printed their warnings.
-    let entry = tracing::subscriber::with_default(NoSubscriber::new(), || {
-        entries.find(|entry| creates_outside_namespace(entry, &mut instances))
-    })?;
-    let message = format!(
-        "the objects that the load created outside a namespace of the run remain; run `kperf-host cleanup {}` to delete them",
-        kperf_text::flag("--run", entry.scope.run())
-    );
-    Some(Finding::info("cleanup/remaining", message))
-}
-
-/// Opens the generator again, because the paths of its first `open` were guesses.
-fn creates_outside_namespace(entry: &WeightedGenerator, instances: &mut SharedInstances) -> bool {
-    let Some(namespace) = &entry.scope.namespace else {
-        return true;
-    };
-    let context = OpenContext {
-        shards: 1,
-        files: Some(entry.files.clone()),
-        ..OpenContext::default()
-    };
-    let Ok(generator) = entry.open(context, instances) else {
-        return true;
-    };
-    let segments = format!("/namespaces/{namespace}/");
-    let templates = generator.templates_with_hint(RUN_LABEL_HINT);
-    templates
-        .iter()
-        .any(|(template, _)| !template.path.path().contains(&segments))
 }

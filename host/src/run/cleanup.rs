@@ -55,10 +55,7 @@ pub fn delete_objects(
         return CleanupOutcome::default();
     }
     let run = session.run();
-    let mut flags = vec![kperf_text::flag("--run", run)];
-    let namespace = objects.only_namespace();
-    flags.extend(namespace.map(|namespace| kperf_text::flag("--namespace", namespace)));
-    let cleanup_command = format!("`kperf-host cleanup {}`", flags.join(" "));
+    let cleanup_command = cleanup_command(run, objects.only_namespace());
     if options.keep {
         let message = format!("cleanup skipped; run {cleanup_command} to delete the run's objects");
         return CleanupOutcome {
@@ -74,7 +71,25 @@ pub fn delete_objects(
         |_| {},
     );
     let report = runtime.block_on(deletion);
-    print_cleanup_report(&report, run, live);
+    conclude_cleanup(&report, run, &cleanup_command, options.timeout, live)
+}
+
+/// Formats the command that deletes the objects of a run, which are all in `namespace` if there is one.
+pub(super) fn cleanup_command(run: &RunId, namespace: Option<&str>) -> String {
+    let mut flags = vec![kperf_text::flag("--run", run)];
+    flags.extend(namespace.map(|namespace| kperf_text::flag("--namespace", namespace)));
+    format!("`kperf-host cleanup {}`", flags.join(" "))
+}
+
+/// Prints the result of a cleanup, and converts it to findings.
+pub(super) fn conclude_cleanup(
+    report: &CleanupReport,
+    run: &RunId,
+    cleanup_command: &str,
+    timeout: Duration,
+    live: &LiveView,
+) -> CleanupOutcome {
+    print_cleanup_report(report, run, live);
     let mut findings = Vec::new();
     for error in &report.errors {
         findings.push(Finding::error("cleanup/error", error));
@@ -86,7 +101,7 @@ pub fn delete_objects(
         let message = format!(
             "cannot delete {} of the run within {:.0} s; run {cleanup_command} to retry",
             kperf_text::count(report.leftover_count, "object"),
-            options.timeout.as_secs_f64()
+            timeout.as_secs_f64()
         );
         findings.push(Finding::error("cleanup/left", message));
     }

@@ -21,7 +21,6 @@ use crate::{
     load_driver::{
         dry_run_preview::countdown,
         kind_discovery::{self, UnknownKind},
-        object_hints,
         phases::{PhaseListener, PhaseRunner, PreparedPhase},
         preflight, required_grants,
     },
@@ -154,15 +153,18 @@ pub fn run_load_with(
         timed_out_after,
     );
     thresholds.add_to_report(&mut report);
-    // The objects in a simulator of the run end with it.
-    if !run.target.in_process_server() && !run.job.access.targets_simulator {
-        report
-            .findings
-            .extend(object_hints::remaining_objects_finding(phases));
-    }
     // A runner only measures for the thresholds of its group.
     run.job.thresholds.retain(|_| common_start.is_none());
-    let inputs = applied.finish(&run, &mut report, &live);
+    let mut inputs = applied.finish(&run, &mut report, &live);
+    let objects = gate.load_objects().clone();
+    let mut entries = phases.iter().flat_map(|phase| &phase.generators);
+    match entries.next().filter(|_| common_start.is_some()) {
+        Some(entry) => run.report_load_objects(&objects, entry.scope.run(), &mut report),
+        None => {
+            inputs.has_leftovers |=
+                run.finish_load_objects(&objects, run.job.cleanup, &mut report, &live)
+        }
+    }
     Ok(FinishedRun {
         missing_grants: gate.missing_grants(),
         ..run.finish(report, (start, end), &inputs, stop, &live)
@@ -201,7 +203,9 @@ fn build_gate(
     if !is_member && !access.targets_simulator {
         required_grants::check_grants(phases, &access)?;
     }
-    Ok(Arc::new(Gate::new(access)))
+    let gate = Gate::new(access);
+    gate.load_objects().is_deletion_requested = job.deletes_load_objects;
+    Ok(Arc::new(gate))
 }
 
 fn connect(

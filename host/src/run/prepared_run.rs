@@ -37,6 +37,8 @@ pub struct Job {
     pub setup: Setup,
     /// The cleanup of a load. A benchmark has its own settings.
     pub cleanup: CleanupOptions,
+    /// Whether the objects that loads create outside the run's own namespaces are deleted too.
+    pub deletes_load_objects: bool,
     pub server: ServerMetrics,
     /// Prometheus queries about the run.
     pub prometheus: Option<PrometheusSource>,
@@ -69,6 +71,7 @@ impl Job {
             load,
             setup: Setup::default(),
             cleanup: CleanupOptions::default(),
+            deletes_load_objects: false,
             server: ServerMetrics::Off,
             prometheus: None,
             timeout: None,
@@ -110,6 +113,7 @@ pub fn from_profile(
     let job = Job {
         description: profile.description.clone(),
         setup,
+        deletes_load_objects: profile.cleanup,
         thresholds: parse_thresholds(profile)?,
         ..Job::new(target, access, config, seed)
     };

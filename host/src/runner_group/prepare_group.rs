@@ -100,6 +100,8 @@ pub struct Group {
     pub warnings: Vec<String>,
     /// The launcher must apply the set-up before it starts the runners.
     pub setup: Setup,
+    /// Whether the launcher must delete the objects of the load after the runners have finished.
+    pub cleanup: bool,
     phases: Vec<PreparedPhase>,
     run: RunId,
     file: GroupFile,
@@ -191,6 +193,7 @@ pub fn prepare(
         warnings,
         phases,
         setup,
+        cleanup: file.profile.cleanup,
         run,
         file,
         options,

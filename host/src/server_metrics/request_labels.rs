@@ -201,6 +201,10 @@ impl Source for ClassifyingSource {
         Ok(next)
     }
 
+    fn on_created(&mut self, template: u32) {
+        self.source.on_created(template);
+    }
+
     fn take_counters(&mut self) -> Vec<(String, u64)> {
         self.source.take_counters()
     }

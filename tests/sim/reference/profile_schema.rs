@@ -71,6 +71,10 @@ pub(super) fn profile() -> Value {
             "type": "array", "items": setup_entry(),
             "description": "Objects that are created in order before the load, and deleted after it.",
         },
+        "cleanup": {
+            "type": "boolean", "default": false,
+            "description": "Deletes the objects that the load created, also outside the run's namespace, at the end of the run.",
+        },
         "specs": {
             "type": "array", "items": reference("spec"), "minItems": 1,
             "description": "The phases, which run in order. Required, unless the profile has `spec`.",

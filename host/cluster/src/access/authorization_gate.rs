@@ -3,11 +3,12 @@
 
 use std::collections::BTreeSet;
 
-use parking_lot::{Mutex, RwLock};
+use parking_lot::{Mutex, MutexGuard, RwLock};
 use serde::{Deserialize, Serialize};
 
 use crate::access::{
     grant::{Grant, Request, RequestClass, Verb, targets_namespaces, targets_secrets},
+    load_objects::LoadObjects,
     policy::{Denied, IMPERSONATE, Ownership, PRIVILEGED_NAMESPACE, Policy, authorize},
     protected_metadata,
     run_id::RunId,
@@ -86,6 +87,7 @@ pub struct Gate {
     trusts_builtin: bool,
     /// Set only for a simulator, where missing grants are recorded instead of denying the request.
     missing: Option<Mutex<MissingGrants>>,
+    load_objects: Mutex<LoadObjects>,
 }
 
 /// Requests that were allowed on a simulator but would be denied on a real cluster.
@@ -109,11 +111,17 @@ impl Gate {
             policy: RwLock::new(access.policy),
             trusts_builtin: access.trusts_builtin,
             missing: access.targets_simulator.then(Mutex::default),
+            load_objects: Mutex::default(),
         }
     }
 
     pub fn trusts_builtin(&self) -> bool {
         self.trusts_builtin
+    }
+
+    /// Locks the record of the objects that the run's loads have created.
+    pub fn load_objects(&self) -> MutexGuard<'_, LoadObjects> {
+        self.load_objects.lock()
     }
 
     /// Returns a snapshot of the current access, for another process that executes part of the run.
@@ -224,7 +232,7 @@ impl Gate {
 
     /// Denies a write that the grants cover but whose effects go beyond them.
     ///
-    /// The writes of a load are not validated with a dry run, and the objects that it creates get no run label.
+    /// The writes of a load are not validated with a dry run, and not all objects that it creates get the run label.
     /// Therefore a benchmark's load may write only in the run's namespaces, and no load may change metadata that
     /// controls deletion or pod admission.
     fn check_change(
@@ -251,6 +259,10 @@ impl Gate {
             };
         }
         let deny_if_protected = |violation: Option<&str>| match violation {
+            Some(protected_metadata::OWNER_REFERENCES) => deny(
+                "the body contains ownerReferences; a load may set them only in a create, and only if the same generator \
+                 created each owner and captured its /metadata/uid",
+            ),
             Some(violation) => Err(format!(
                 "the body contains {violation}; a load is not allowed to change metadata that controls deletion or pod admission"
             )),
@@ -258,7 +270,7 @@ impl Gate {
         };
         match request.verb {
             Verb::Create if policy.ownership.is_some() && !is_review(request) => deny(
-                "a load may create objects only in namespaces that the run created, because objects created by a load are not labelled for \
+                "a load may create objects only in namespaces that the run created, because some objects of a load are not labelled for \
                  cleanup; create a namespace first, or create the objects with `create` or a bulk operation",
             ),
             Verb::Update | Verb::Patch if policy.ownership.is_some() => deny(
@@ -280,7 +292,7 @@ impl Gate {
     }
 
     /// Returns whether the run created the namespace and has not deleted it.
-    pub(crate) fn owns_namespace(&self, namespace: &str) -> bool {
+    pub fn owns_namespace(&self, namespace: &str) -> bool {
         let policy = self.policy.read();
         let mut ownership = policy.ownership.iter();
         ownership.any(|ownership| ownership.namespaces.contains(namespace))
@@ -302,7 +314,7 @@ impl Gate {
 
 /// Returns whether the request is a `SubjectAccessReview`, `TokenReview` or similar. Reviews use the verb `create` but
 /// store nothing.
-fn is_review(request: &Request<'_>) -> bool {
+pub(super) fn is_review(request: &Request<'_>) -> bool {
     matches!(
         request.group,
         "authorization.k8s.io" | "authentication.k8s.io"

@@ -3,12 +3,14 @@
 
 use serde_json::Value;
 
+pub(crate) const OWNER_REFERENCES: &str = "ownerReferences";
+
 /// Every body that names protected metadata contains one of these strings. The domains have no trailing slash, because
 /// JSON may escape it.
 const MARKERS: [&str; 4] = [
     "kperf-host.io",
     "kperf.io",
-    "ownerReferences",
+    OWNER_REFERENCES,
     "pod-security.kubernetes.io",
 ];
 

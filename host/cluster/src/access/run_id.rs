@@ -13,6 +13,10 @@ pub const RUN_LABEL: &str = "kperf-host.io/run";
 /// ID of that outer run. The group also has its own run ID, which is used to delete it.
 pub const OUTER_RUN_LABEL: &str = "kperf-host.io/outer-run";
 
+/// The label on objects of a load that the host has labelled. They are deleted only on request: by `cleanup`, or by a run
+/// with `--cleanup`.
+pub(crate) const CREATED_BY_LABEL: &str = "kperf-host.io/created-by";
+
 /// A valid, non-empty label value, so that a selector built from it matches exactly this run.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RunId(String);

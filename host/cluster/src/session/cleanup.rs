@@ -7,9 +7,12 @@
 //! Loads bypass the record. If the run has a set-up or uses an existing namespace, an object with a recorded UID is
 //! therefore deleted even if an update has removed its label, and the label is enough in the existing namespace.
 //!
+//! Objects that the host labelled for a load are skipped, unless there is no record or the record includes them.
+//!
 //! Finalizers are respected, and reported if they block a deletion. An unreachable server is retried until the
 //! deadline. A final pass lists the run's kinds again, to catch objects that the server was still creating.
 
+mod count_objects;
 mod delete_loop;
 mod existing_namespace;
 mod find_runner_groups;
@@ -26,6 +29,7 @@ use crate::{
 };
 
 pub use crate::session::created_objects::RunObjects;
+pub use count_objects::count_remaining;
 pub(crate) use find_runner_groups::age;
 pub use find_runner_groups::{StartedGroup, started_groups};
 pub use find_runs::{FoundRun, FoundRuns, find_runs};

@@ -5,7 +5,11 @@ use std::{
 
 use serde_json::Value;
 
-use crate::{api::Resource, object_tracking::request_timing::RequestTimings};
+use crate::{
+    access::{load_objects::LoadObjects, run_id::CREATED_BY_LABEL},
+    api::Resource,
+    object_tracking::request_timing::RequestTimings,
+};
 
 /// The kinds that a run created, and in which namespaces. The objects themselves are found by the run label; their UIDs
 /// distinguish them from other objects with that label.
@@ -23,6 +27,8 @@ pub struct RunObjects {
     existing_namespace: Option<String>,
     /// Whether an update by a load may have removed the run label from an object in `created`.
     may_lose_label: bool,
+    /// Whether the objects that the host labelled for a load are deleted too.
+    includes_load_objects: bool,
 }
 
 /// Resource, namespace and name of a requested object. The name is empty if the server generates it.
@@ -50,11 +56,25 @@ impl RunObjects {
         }
     }
 
+    /// The labelled objects of a run's loads. `None` if their record is partial, so that every kind must be searched.
+    pub fn from_loads(objects: &LoadObjects) -> Option<Self> {
+        (!objects.is_partial).then(|| Self {
+            includes_load_objects: true,
+            ..Self::from_kinds(objects.labelled.values().cloned())
+        })
+    }
+
+    /// Returns whether an object with the run label is outside the scope of this record.
+    pub(crate) fn excludes(&self, metadata: &Value) -> bool {
+        !self.includes_load_objects && !metadata["labels"][CREATED_BY_LABEL].is_null()
+    }
+
     /// For a run without a record: the objects with the run label in one namespace.
     pub fn in_namespace(namespace: &str) -> Self {
         Self {
             existing_namespace: Some(namespace.to_owned()),
             may_lose_label: true,
+            includes_load_objects: true,
             ..Self::with_timings(Arc::default())
         }
     }

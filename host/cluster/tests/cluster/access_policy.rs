@@ -150,6 +150,33 @@ async fn adding_owner_reference_requires_delete_grant() {
 }
 
 #[tokio::test]
+async fn owner_references_among_own_objects_need_no_delete_grant() {
+    let test = TestCluster::start().await;
+    let session = test.session("r1", "get,create,patch:configmaps@ns-0");
+    for name in ["owner", "dependent"] {
+        let map = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"namespace": "ns-0", "name": name}});
+        session.create(&map.to_string()).await.unwrap();
+    }
+    for (dependent, owner, is_allowed) in [
+        ("dependent", "cm-0", false),
+        ("cm-0", "owner", false),
+        ("dependent", "owner", true),
+    ] {
+        let stored = session.get("v1", "ConfigMap", "ns-0", owner).await.unwrap();
+        let reference = json!({"apiVersion": "v1", "kind": "ConfigMap", "name": owner, "uid": stored["metadata"]["uid"]});
+        let body = json!({"metadata": {"ownerReferences": [reference]}});
+        let object = ("ConfigMap", "ns-0", dependent);
+        let result = patch(&session, object, PatchType::Merge, body).await;
+        let code = result.err().map(|failure| failure.code);
+        assert_eq!(
+            code,
+            (!is_allowed).then_some(Code::Denied),
+            "{dependent} {owner}"
+        );
+    }
+}
+
+#[tokio::test]
 async fn denies_setting_node_pool_label() {
     let test = TestCluster::start().await;
     let session = test.session("r1", "get,patch:nodes");

@@ -288,6 +288,10 @@ impl Feed {
         Ok(Continuation::Send { request, delay })
     }
 
+    pub(crate) fn on_created(&mut self, template: u32) {
+        self.source.on_created(template);
+    }
+
     pub(crate) fn take_counters(&mut self) -> Vec<(String, u64)> {
         catch_panic(|| Ok(self.source.take_counters())).unwrap_or_default()
     }

@@ -31,7 +31,7 @@ enum Aggregation {
 
 fn aggregation(name: &str) -> Aggregation {
     match name {
-        "cpu" => Aggregation::Sum,
+        "cpu" | "objects_created" | "objects_untracked" => Aggregation::Sum,
         "send_lag_p50" | "send_lag_p99" | "send_lag_max" | "shard_cpu" | "shard_without_core" => {
             Aggregation::Max
         }

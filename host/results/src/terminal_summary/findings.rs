@@ -68,10 +68,12 @@ fn conclusions(report: &Report) -> Vec<&str> {
 
 /// Writes a block of errors and warnings, and a block of notes.
 pub fn write_findings<'a>(findings: impl IntoIterator<Item = &'a Finding>, out: &mut Layout) {
-    let (notes, mut warnings): (Vec<&Finding>, Vec<&Finding>) = findings
+    let (mut notes, mut warnings): (Vec<&Finding>, Vec<&Finding>) = findings
         .into_iter()
         .partition(|finding| finding.severity() == Some(Severity::Info));
     warnings.sort_by_key(|finding| !finding.is_error());
+    // Other notes must not displace those about objects that remain in the cluster.
+    notes.sort_by_key(|note| !matches!(&*note.code, "cleanup/remaining" | "cleanup/untracked"));
     if !warnings.is_empty() {
         out.heading("Warnings");
         let shown = out.limit(MAX_WARNINGS);

@@ -16,7 +16,10 @@ const MAX_METRICS_PER_NAME: usize = 4;
 const MAX_DISTRIBUTIONS: usize = 16;
 
 /// Metrics that repeat the rate of the loads, or that exist for exporters: limits, and the durations of test cases.
-const DETAIL_METRICS: [&str; 6] = [
+const DETAIL_METRICS: [&str; 9] = [
+    "objects_remaining",
+    "objects_created",
+    "objects_untracked",
     "achieved_rate",
     workflow::ITERATION_RATE,
     "received_rate",

@@ -49,6 +49,7 @@ pub(super) fn run(
     let job = Job {
         labels,
         setup: Setup::in_namespace(args.scope.namespace.clone()),
+        deletes_load_objects: args.cleanup,
         server: args.server.scrape_schedule()?,
         prometheus: args.prometheus.source(&mut plugins)?,
         timeout: args.benchmark.timeout,

@@ -77,6 +77,7 @@ pub(super) fn run(
     job.load.raw = args.output.raw_data;
     job.timeout = args.benchmark.timeout;
     job.cleanup = args.benchmark.cleanup_options();
+    job.deletes_load_objects |= args.cleanup;
     warn_about_unused_namespace(&profile, &specs, &live);
     if args.benchmark.dry_run {
         // Without `--sim`, the load is intended for a real cluster, so its grants must be checked.

@@ -119,6 +119,12 @@ fn prepare_groups(
                 file.location("loadProfile")
             );
         }
+        if file.profile.cleanup && !args.wait && args.local.is_none() {
+            bail_usage!(
+                "{}: `cleanup: true` requires --wait or --local: this process must keep running to delete the load's objects",
+                file.location("loadProfile")
+            );
+        }
         let options = GroupOptions {
             affinity: affinity.clone(),
             grants: args.grants.grants.clone(),

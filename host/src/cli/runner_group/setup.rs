@@ -1,16 +1,23 @@
 //! The launcher applies the set-up of each group once, and deletes it after the runners have finished.
 
+use kperf_cluster::session::cleanup::clean_up;
 use kperf_engine::StopSignal;
 
 use crate::{
     output::live_progress::LiveView,
-    process::exit_code::{Exit, ExitError},
-    run::{AppliedSetup, cleanup::CleanupOptions},
+    process::{
+        blocking_runtime::BlockingRuntime,
+        exit_code::{Exit, ExitError, OrExit as _},
+    },
+    run::{
+        AppliedSetup,
+        cleanup::{CleanupOptions, print_cleanup_report},
+    },
     runner_group::Group,
     target::RunTarget,
 };
 
-/// Runs `launch` between the set-up and the cleanup. `target` is only called if a group has a set-up.
+/// Runs `launch` between the set-up and the cleanup. `target` is only called if a group needs either.
 pub(super) fn with_setup(
     groups: &[Group],
     target: impl FnOnce() -> Result<RunTarget, ExitError>,
@@ -18,7 +25,10 @@ pub(super) fn with_setup(
     live: &LiveView,
     launch: impl FnOnce() -> Result<Exit, ExitError>,
 ) -> Result<Exit, ExitError> {
-    if groups.iter().all(|group| group.setup.namespace().is_none()) {
+    if groups
+        .iter()
+        .all(|group| group.setup.namespace().is_none() && !group.cleanup)
+    {
         return launch();
     }
     let target = target()?;
@@ -40,6 +50,15 @@ pub(super) fn with_setup(
         let outcome = setup.clean_up(live);
         outcome.print(live);
         has_leftovers |= outcome.has_leftovers;
+    }
+    for group in groups.iter().filter(|group| group.cleanup) {
+        // Only the runners know the kinds, so every kind is searched. The group's own objects have the same label.
+        let runtime = BlockingRuntime::with_threads(1).or_exit(Exit::Leftovers)?;
+        let cluster = target.cluster(&runtime).or_exit(Exit::Leftovers)?;
+        let timeout = CleanupOptions::default().timeout;
+        let report = runtime.block_on(clean_up(&cluster, group.run(), None, timeout, |_| {}));
+        print_cleanup_report(&report, group.run(), live);
+        has_leftovers |= !report.is_complete();
     }
     result.map(|exit| Exit::for_measurement(exit, true, has_leftovers))
 }

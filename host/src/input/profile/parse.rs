@@ -22,6 +22,7 @@ pub const PROFILE_KEYS: &[&str] = &[
     "grants",
     "warmUp",
     "setup",
+    "cleanup",
     "specs",
     "spec",
 ];
@@ -47,11 +48,12 @@ pub(super) fn from_document(
 ) -> Result<ParsedProfile, ProfileError> {
     let mut reader = FieldReader::new(&document, lenient);
     let (description, specs) = reader.top_level(&document.value);
-    let (thresholds, grants, warm_up) = match &document.value {
+    let (thresholds, grants, warm_up, cleanup) = match &document.value {
         Yaml::Mapping(top) => (
             reader.thresholds(top),
             reader.grants(top),
             reader.warm_up(top),
+            reader.boolean("", top, "cleanup").unwrap_or(false),
         ),
         _ => Default::default(),
     };
@@ -69,6 +71,7 @@ pub(super) fn from_document(
             grants,
             warm_up,
             setup,
+            cleanup,
             scope: RunScope::default(),
             specs,
             flags: LoadSpec::default(),

@@ -34,6 +34,9 @@ impl Profile {
             let entries: Vec<_> = self.setup.iter().map(SetupEntry::to_json).collect();
             top.insert("setup".into(), serde_yaml::to_value(entries)?);
         }
+        if self.cleanup {
+            top.insert("cleanup".into(), true.into());
+        }
         let specs = self
             .specs
             .iter()

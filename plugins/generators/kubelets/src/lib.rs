@@ -180,8 +180,12 @@ impl Generator for Kubelets {
         templates: &mut Templates,
     ) -> Result<Self, Failure> {
         let label = |key| context.label(key).unwrap_or_default();
-        let run = label("run-id");
-        let identity = [run, label("phase"), label("entry")].join("\n");
+        // All runners of a group label their objects with the ID of the group.
+        let run = context
+            .label("owner-run")
+            .filter(|_| !label("run-id").is_empty());
+        let run = run.unwrap_or(label("run-id"));
+        let identity = [label("run-id"), label("phase"), label("entry")].join("\n");
         let objects = ObjectBuilder::new(run, digest(identity.as_bytes()) as u32);
         let nodes: Vec<Node> = (context.shard..config.nodes)
             .step_by(context.shards.max(1) as usize)

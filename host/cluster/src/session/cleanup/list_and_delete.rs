@@ -190,7 +190,8 @@ impl Cleaner {
     /// Classifies an object as owned or foreign. Checks the label again although the server selected by it, because a
     /// server that ignores the selector must not cause a deletion.
     fn classify(&self, resource: &Resource, metadata: &Value, objects: &mut LabelledObjects) {
-        if !self.run.owns(metadata) {
+        let is_excluded = |recorded: &Arc<RunObjects>| recorded.excludes(metadata);
+        if !self.run.owns(metadata) || self.recorded.as_ref().is_some_and(is_excluded) {
             return;
         }
         let is_owned = |recorded: &Arc<RunObjects>| recorded.owns(resource, metadata);

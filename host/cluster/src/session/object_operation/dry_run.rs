@@ -8,7 +8,7 @@
 //! | change | effect |
 //! | --- | --- |
 //! | a host label | the host deletes objects by label: at the end of a run, or with a node pool or runner group |
-//! | a new owner | the server deletes an object with its owner; allowed if the run may delete the object |
+//! | a new owner | the server deletes an object with its owner; allowed if the run may delete the object, or created both |
 //! | a weaker Pod Security level | the namespace admits pods that it rejected before |
 
 use serde_json::Value;
@@ -17,8 +17,8 @@ use super::PreparedOperation;
 use crate::{
     access::{grant::Verb, run_id::changed_host_label},
     api::{
-        ApiFailure, Code,
-        json_accessors::{array_items, full_name},
+        ApiFailure, Code, Resource,
+        json_accessors::{array_items, full_name, string_or_empty},
         transport,
     },
     session::Session,
@@ -51,13 +51,14 @@ impl Session {
                 ),
             ));
         }
-        if has_new_owner(before, &after) {
+        let owners = new_owners(before, &after);
+        if !owners.is_empty() && !self.has_created_all(&operation, before, &owners).await {
             let (resource, namespace, name) =
                 (&operation.resource, &operation.namespace, &operation.name);
             self.authorize_resource(Verb::Delete, resource, "", namespace, name)
                 .map_err(|denied| ApiFailure {
                     message: format!(
-                        "adding an owner reference to {object} requires permission to delete the object, because deleting the owner would garbage-collect the object: {}",
+                        "adding an owner reference to {object} requires permission to delete the object, unless the run created both the object and its owner: {}",
                         denied.message
                     ),
                     ..denied
@@ -83,12 +84,51 @@ impl Session {
             )),
         }
     }
+
+    /// Returns whether the server created the object and all `owners` for this run, as their UIDs show.
+    async fn has_created_all(
+        &self,
+        operation: &PreparedOperation,
+        object: &Value,
+        owners: &[&Value],
+    ) -> bool {
+        let has_created = |resource: &Resource, namespace: &str, reference: &Value| {
+            let [name, uid] = ["name", "uid"].map(|key| string_or_empty(&reference[key]));
+            let timing = self.timings().get(resource, namespace, &name, &uid);
+            !uid.is_empty() && timing.is_some()
+        };
+        if !has_created(
+            &operation.resource,
+            &operation.namespace,
+            &object["metadata"],
+        ) {
+            return false;
+        }
+        for owner in owners {
+            let [api_version, kind] =
+                ["apiVersion", "kind"].map(|key| string_or_empty(&owner[key]));
+            let Ok(resource) = self.resource(&api_version, &kind).await else {
+                return false;
+            };
+            // A namespaced owner is in the namespace of its dependent.
+            let namespace = if resource.namespaced {
+                operation.namespace.as_str()
+            } else {
+                ""
+            };
+            if !has_created(&resource, namespace, owner) {
+                return false;
+            }
+        }
+        true
+    }
 }
 
-fn has_new_owner(before: &Value, after: &Value) -> bool {
+fn new_owners<'a>(before: &Value, after: &'a Value) -> Vec<&'a Value> {
     let old_owners = &before["metadata"]["ownerReferences"];
     array_items(&after["metadata"]["ownerReferences"])
-        .any(|owner| array_items(old_owners).all(|old_owner| old_owner["uid"] != owner["uid"]))
+        .filter(|owner| array_items(old_owners).all(|old_owner| old_owner["uid"] != owner["uid"]))
+        .collect()
 }
 
 #[cfg(test)]
@@ -106,6 +146,7 @@ mod tests {
                 .collect();
             json!({"metadata": {"ownerReferences": owners}})
         };
+        let has_new_owner = |before: &Value, after: &Value| !new_owners(before, after).is_empty();
         let unowned = json!({"metadata": {}});
         assert!(has_new_owner(&unowned, &owned(&["a"])));
         assert!(has_new_owner(&owned(&["a"]), &owned(&["a", "b"])));

@@ -140,6 +140,9 @@ impl Phase {
         } else if let Some(body) = completion.body.as_ref().and_then(|body| body.error_body()) {
             request.template.messages.record(completion.status, body);
         }
+        if completion.status == http::StatusCode::CREATED.as_u16() {
+            self.feed.on_created(request.fetched.template);
+        }
         if !self.feed.wants_outcomes() && request.iteration.is_none() {
             return None;
         }

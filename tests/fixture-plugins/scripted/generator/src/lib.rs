@@ -22,6 +22,8 @@ struct Config {
     read: Vec<String>,
     /// Reads a value and exfiltrates it as the suffix of another path.
     steal: Option<Theft>,
+    /// A last request, in whose body `$captured` stands for the first captured value.
+    then: Option<Value>,
 }
 
 #[derive(Deserialize, JsonSchema, Clone)]
@@ -43,6 +45,8 @@ struct Scripted {
     log_outcomes: bool,
     next: usize,
     theft: Option<(TemplateId, Theft)>,
+    /// The template and the body of the last request.
+    then: Option<(TemplateId, String)>,
     stolen: Vec<String>,
     is_done: bool,
 }
@@ -67,7 +71,13 @@ impl Generator for Scripted {
             requests.push((templates.add(read), Value::Null));
             (templates.add(Template::get("send on", "/version")), theft)
         });
+        let then = config.then.map(|mut request| {
+            let body = request["body"].take();
+            let body = body.as_str().unwrap_or_default().to_owned();
+            (templates.add(template(&request)), body)
+        });
         Ok(Self {
+            then,
             requests,
             log_outcomes: config.tell,
             next: 0,
@@ -102,6 +112,14 @@ impl Generator for Scripted {
             if !self.is_done {
                 return Ok(());
             }
+        }
+        if let Some((template, body)) = &self.then {
+            let Some(value) = self.stolen.pop().filter(|_| !self.is_done) else {
+                return Ok(());
+            };
+            let body = body.replace("$captured", &value);
+            batch.request(*template).body(body.as_str());
+            self.is_done = true;
         }
         if self.next >= self.requests.len() {
             batch.finish();
@@ -138,7 +156,8 @@ impl ReactiveGenerator for Scripted {
                     String::from_utf8_lossy(outcome.captured)
                 );
             }
-            if self.theft.is_some() && !outcome.captured.is_empty() && !self.is_done {
+            let wants_value = self.theft.is_some() || self.then.is_some();
+            if wants_value && !outcome.captured.is_empty() && !self.is_done {
                 let value = outcome.value(0);
                 let text = value
                     .as_str()

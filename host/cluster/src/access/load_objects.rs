@@ -1,0 +1,156 @@
+//! Which load requests create objects, and a record of them whose size does not depend on the number of objects.
+//!
+//! Only a `POST` to a collection gets the run label, because it fails if the object exists. An update or an apply could
+//! put the label on another user's object, which the cleanup would then delete. The objects that these requests create
+//! are counted as untracked.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    sync::Arc,
+};
+
+use super::{
+    authorization_gate::is_review,
+    grant::{RequestClass, Verb},
+};
+use crate::api::{Resource, is_namespace_name, is_resource_name};
+
+/// Maximum number of resources that are recorded.
+const MAX_RESOURCES: usize = 256;
+/// Maximum number of namespaces that are recorded per resource. Beyond it, the whole cluster is searched.
+const MAX_NAMESPACES: usize = 16;
+/// Maximum length of a path's group, version and resource together.
+const MAX_RESOURCE_BYTES: usize = 400;
+
+/// The objects of one resource in one namespace.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Collection {
+    /// Derived from the path, so it has neither a kind nor verbs.
+    pub resource: Arc<Resource>,
+    /// Empty for a cluster-scoped resource.
+    pub namespace: String,
+}
+
+/// The effect that a successful request has on the set of stored objects.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Effect {
+    /// A read, a deletion, a dry run, a review, an event, or a request for a subresource.
+    None,
+    /// Creates an object, and never changes an existing one.
+    Create(Collection),
+    /// Changes an object, or creates it if it is missing.
+    Upsert(Collection),
+    /// A write to a path that cannot be classified.
+    Unknown,
+}
+
+impl Effect {
+    /// `path` includes the query.
+    pub fn from_request(method: &str, path: &str) -> Self {
+        if !matches!(method, "POST" | "PUT" | "PATCH") {
+            return Self::None;
+        }
+        let RequestClass::Resource(request) = RequestClass::parse(method, path) else {
+            return Self::Unknown;
+        };
+        let query = path.split_once('?').map_or("", |(_, query)| query);
+        let is_dry_run = form_urlencoded::parse(query.as_bytes()).any(|(key, _)| key == "dryRun");
+        // The API server copies the labels of a Binding to the pod. Events expire, and the cleanup ignores them.
+        let is_transient = matches!(
+            (request.group, request.resource),
+            ("", "bindings") | ("" | "events.k8s.io", "events")
+        );
+        if is_dry_run || is_transient || is_review(&request) || !request.subresource.is_empty() {
+            return Self::None;
+        }
+        let version_index = if request.group.is_empty() { 2 } else { 3 };
+        let version = path.split('/').nth(version_index).unwrap_or_default();
+        let is_valid = is_resource_name(request.resource)
+            && is_resource_name(version)
+            && (request.group.is_empty() || request.group.split('.').all(is_resource_name))
+            && request.group.len() + version.len() + request.resource.len() <= MAX_RESOURCE_BYTES
+            && request.namespace.is_none_or(is_namespace_name);
+        if !is_valid {
+            return Self::Unknown;
+        }
+        let collection = Collection {
+            resource: Arc::new(Resource {
+                group: request.group.to_owned(),
+                version: version.to_owned(),
+                plural: request.resource.to_owned(),
+                namespaced: request.namespace.is_some(),
+                ..Resource::default()
+            }),
+            namespace: request.namespace.unwrap_or_default().to_owned(),
+        };
+        match (request.verb, request.name) {
+            (Verb::Create, None) => Self::Create(collection),
+            (Verb::Create, Some(_)) => Self::Unknown,
+            _ => Self::Upsert(collection),
+        }
+    }
+}
+
+/// What the loads of a run created outside the run's own namespaces.
+#[derive(Clone, Debug, Default)]
+pub struct LoadObjects {
+    /// The resources whose objects got the run label, by name, with their namespaces. An empty namespace stands for the
+    /// whole cluster.
+    pub labelled: BTreeMap<String, (Arc<Resource>, BTreeSet<String>)>,
+    /// Upper bound of the number of labelled objects that the server created.
+    pub labelled_count: u64,
+    /// The resources of which objects were created without the run label, as far as they are known.
+    pub untracked: BTreeSet<String>,
+    /// Upper bound of the number of these objects.
+    pub untracked_count: u64,
+    /// The resources whose objects were replaced by a body without the run label.
+    pub replaced: BTreeSet<String>,
+    /// Whether `labelled` may lack resources, because there are too many or because other processes sent the load.
+    pub is_partial: bool,
+    /// Whether the objects are deleted at the end of the run.
+    pub is_deletion_requested: bool,
+}
+
+impl LoadObjects {
+    pub fn add_labelled(&mut self, collection: &Collection) {
+        let name = collection.resource.to_string();
+        if self.labelled.len() >= MAX_RESOURCES && !self.labelled.contains_key(&name) {
+            self.is_partial = true;
+            return;
+        }
+        let new_entry = || (Arc::clone(&collection.resource), BTreeSet::new());
+        let (resource, namespaces) = self.labelled.entry(name).or_insert_with(new_entry);
+        if collection.resource.namespaced && !resource.namespaced {
+            // The server rejected the earlier path, which lacked the namespace.
+            *resource = Arc::clone(&collection.resource);
+        }
+        if !namespaces.contains("") {
+            namespaces.insert(collection.namespace.clone());
+        }
+        if namespaces.len() > MAX_NAMESPACES || (namespaces.len() > 1 && namespaces.contains("")) {
+            *namespaces = BTreeSet::from([String::new()]);
+        }
+    }
+
+    /// Returns the namespace if all labelled objects are in the same one.
+    pub fn only_namespace(&self) -> Option<&str> {
+        let mut namespaces = self
+            .labelled
+            .values()
+            .flat_map(|(_, namespaces)| namespaces);
+        let first = namespaces.next()?;
+        let is_only = !first.is_empty() && !self.is_partial && namespaces.all(|next| next == first);
+        is_only.then_some(first)
+    }
+}
+
+/// Adds the name of a resource to a set, unless the set has reached its limit.
+pub fn add_resource(names: &mut BTreeSet<String>, resource: impl fmt::Display) {
+    if names.len() < MAX_RESOURCES {
+        names.insert(resource.to_string());
+    }
+}
+
+#[cfg(test)]
+mod tests;

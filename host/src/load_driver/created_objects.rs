@@ -1,0 +1,285 @@
+//! Adds the run label to the objects that a generator creates, and records their resources for the cleanup.
+//!
+//! A generator that only reads or deletes is not wrapped. The requests of a generator that only updates or patches are
+//! not inspected: the engine reports the rare response `201 Created`.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use bytes::Bytes;
+use http::{Method, header::CONTENT_TYPE};
+use kperf_cluster::{
+    RunId,
+    access::{
+        authorization_gate::Gate,
+        load_objects::{Collection, Effect, add_resource},
+        request_body::Labeller,
+    },
+};
+use kperf_engine::request::{
+    Batch, NextStep, Outcomes, Source, SourceError, StepOutcome, Template,
+};
+
+use crate::input::profile::RunScope;
+
+/// Wraps `source` if it can create objects.
+pub fn track(source: Box<dyn Source>, scope: &RunScope, gate: &Arc<Gate>) -> Box<dyn Source> {
+    let writes =
+        |template: &Template| matches!(template.method, Method::POST | Method::PUT | Method::PATCH);
+    match scope.run().parse::<RunId>() {
+        Ok(run) if source.templates().iter().any(writes) => {
+            let tracker = Tracker {
+                labeller: Labeller::new(&run),
+                run_namespace: scope.default_namespace(),
+                gate: Arc::clone(gate),
+            };
+            Box::new(TrackedSource::new(source, tracker))
+        }
+        _ => source,
+    }
+}
+
+struct TrackedSource {
+    source: Box<dyn Source>,
+    tracker: Tracker,
+    /// The source's templates, with labelled default bodies.
+    templates: Vec<Template>,
+    states: Vec<TemplateState>,
+    inspects_requests: bool,
+}
+
+struct Tracker {
+    labeller: Labeller,
+    run_namespace: String,
+    gate: Arc<Gate>,
+}
+
+/// The requests of one template so far.
+struct TemplateState {
+    method: Method,
+    is_apply: bool,
+    default_path: String,
+    /// The default body as the generator wrote it.
+    default_body: Bytes,
+    /// Whether the engine's default body has labels that `default_body` lacks.
+    is_default_body_edited: bool,
+    /// The latest path and its effect, because most requests repeat the path.
+    latest: Option<(Vec<u8>, Effect)>,
+    /// The collection that was last recorded, so that most requests take no lock.
+    recorded: Option<Collection>,
+    /// Numbers of requests that may create an object with and without the label, minus the objects counted so far.
+    labelled: u64,
+    untracked: u64,
+    /// The resources of the untracked requests since the last created object.
+    untracked_resources: BTreeSet<String>,
+}
+
+impl TrackedSource {
+    fn new(source: Box<dyn Source>, tracker: Tracker) -> Self {
+        let mut templates = source.templates().to_vec();
+        let mut states: Vec<_> = templates.iter().map(TemplateState::new).collect();
+        let inspects_requests = states
+            .iter()
+            .any(|state| state.method == Method::POST || state.is_apply);
+        for (template, state) in templates.iter_mut().zip(&mut states) {
+            let effect = tracker.effect(&state.method, &state.default_path);
+            if !inspects_requests || !state.is_inspected() {
+                // The template stands for all of its requests.
+                tracker.record_write(state, &effect, &template.body);
+                state.untracked = state.untracked.saturating_mul(u64::MAX);
+            } else if matches!(effect, Effect::Create(_))
+                && !tracker.labeller.is_labelled(&template.body)
+                && let Some(body) = tracker.labeller.label(&template.body)
+            {
+                template.body = body.into();
+                state.is_default_body_edited = true;
+            }
+        }
+        Self {
+            source,
+            tracker,
+            templates,
+            states,
+            inspects_requests,
+        }
+    }
+
+    fn label(&mut self, batch: &mut Batch) {
+        if self.inspects_requests {
+            batch.replace_bodies(|template, path, body| {
+                let state = self.states.get_mut(template as usize)?;
+                self.tracker.inspect(state, path, body)
+            });
+        }
+    }
+}
+
+impl TemplateState {
+    fn new(template: &Template) -> Self {
+        let content_type = template.headers.get(CONTENT_TYPE);
+        let content_type = content_type.and_then(|value| value.to_str().ok());
+        Self {
+            method: template.method.clone(),
+            is_apply: content_type.is_some_and(|value| value.contains("apply-patch")),
+            default_path: template.path.as_str().to_owned(),
+            default_body: template.body.clone(),
+            is_default_body_edited: false,
+            latest: None,
+            recorded: None,
+            labelled: 0,
+            untracked: 0,
+            untracked_resources: BTreeSet::new(),
+        }
+    }
+
+    /// Returns whether each request is inspected, provided that the source has a `POST` or an apply.
+    fn is_inspected(&self) -> bool {
+        matches!(self.method, Method::POST | Method::PUT) || self.is_apply
+    }
+}
+
+impl Tracker {
+    /// Ignores requests in the run's own namespaces, which are deleted with all their objects.
+    fn effect(&self, method: &Method, path: &str) -> Effect {
+        match Effect::from_request(method.as_str(), path) {
+            Effect::Create(Collection { namespace, .. })
+            | Effect::Upsert(Collection { namespace, .. })
+                if namespace == self.run_namespace || self.gate.owns_namespace(&namespace) =>
+            {
+                Effect::None
+            }
+            effect => effect,
+        }
+    }
+
+    /// Records a request, and returns its new body if it needs one. An empty `path` or `body` stands for the default.
+    fn inspect(&self, state: &mut TemplateState, path: &[u8], body: &[u8]) -> Option<Vec<u8>> {
+        if !state.is_inspected() {
+            return None;
+        }
+        let (path, effect) = match state.latest.take() {
+            Some(latest) if latest.0 == path => latest,
+            _ if path.is_empty() => (Vec::new(), self.effect(&state.method, &state.default_path)),
+            _ => {
+                let text = String::from_utf8_lossy(path);
+                (path.to_vec(), self.effect(&state.method, &text))
+            }
+        };
+        let default_body = state.default_body.clone();
+        let uses_edited_body = body.is_empty() && state.is_default_body_edited;
+        let body = if body.is_empty() { &default_body } else { body };
+        let mut new_body = None;
+        if let Effect::Create(collection) = &effect {
+            let is_labelled = uses_edited_body || self.labeller.is_labelled(body) || {
+                new_body = self.labeller.label(body);
+                new_body.is_some()
+            };
+            self.record_creation(state, collection, is_labelled);
+        } else {
+            self.record_write(state, &effect, body);
+            // The label must not reach an existing object, for example through a Binding.
+            new_body = uses_edited_body.then(|| body.to_vec());
+        }
+        state.latest = Some((path, effect));
+        new_body
+    }
+
+    /// Records a request that is not a plain creation.
+    fn record_write(&self, state: &mut TemplateState, effect: &Effect, body: &[u8]) {
+        match effect {
+            Effect::None | Effect::Create(_) => {}
+            Effect::Unknown => state.untracked += 1,
+            Effect::Upsert(collection) => {
+                let is_labelled = self.labeller.is_labelled(body);
+                let is_first = state.untracked == 0 || state.recorded.as_ref() != Some(collection);
+                if state.method == Method::PUT && !is_labelled && is_first {
+                    add_resource(&mut self.gate.load_objects().replaced, &collection.resource);
+                }
+                self.record_creation(state, collection, is_labelled);
+            }
+        }
+    }
+
+    /// Records a request before it is sent, because it may create an object even if no response arrives.
+    fn record_creation(
+        &self,
+        state: &mut TemplateState,
+        collection: &Collection,
+        is_labelled: bool,
+    ) {
+        let is_new = state.recorded.as_ref() != Some(collection);
+        if is_new {
+            state.recorded = Some(collection.clone());
+        }
+        if is_labelled {
+            if is_new || state.labelled == 0 || state.untracked > 0 {
+                self.gate.load_objects().add_labelled(collection);
+            }
+            state.labelled += 1;
+        } else {
+            if is_new || state.untracked_resources.is_empty() {
+                add_resource(&mut state.untracked_resources, &collection.resource);
+            }
+            state.untracked += 1;
+        }
+    }
+}
+
+impl Source for TrackedSource {
+    fn templates(&self) -> &[Template] {
+        &self.templates
+    }
+
+    fn next(&mut self, limit: u32) -> Result<Batch, SourceError> {
+        let mut batch = self.source.next(limit)?;
+        self.label(&mut batch);
+        Ok(batch)
+    }
+
+    fn wants_outcomes(&self) -> bool {
+        self.source.wants_outcomes()
+    }
+
+    fn observe(&mut self, outcomes: Outcomes) -> Result<(), SourceError> {
+        self.source.observe(outcomes)
+    }
+
+    fn owns_arrivals(&self) -> bool {
+        self.source.owns_arrivals()
+    }
+
+    fn schedule(&mut self, limit: u32) -> Result<Vec<u64>, SourceError> {
+        self.source.schedule(limit)
+    }
+
+    fn advance(&mut self, outcome: &StepOutcome<'_>) -> Result<NextStep, SourceError> {
+        let mut next = self.source.advance(outcome)?;
+        if let NextStep::Send { request, .. } = &mut next {
+            self.label(request);
+        }
+        Ok(next)
+    }
+
+    fn take_counters(&mut self) -> Vec<(String, u64)> {
+        self.source.take_counters()
+    }
+
+    /// If a template has both labelled and untracked requests, an object may count as both.
+    fn on_created(&mut self, template: u32) {
+        let state = self.states.get_mut(template as usize);
+        let Some(state) = state.filter(|state| state.labelled > 0 || state.untracked > 0) else {
+            return;
+        };
+        let mut objects = self.tracker.gate.load_objects();
+        if state.labelled > 0 {
+            state.labelled -= 1;
+            objects.labelled_count += 1;
+        }
+        if state.untracked > 0 {
+            state.untracked -= 1;
+            objects.untracked_count += 1;
+            for resource in std::mem::take(&mut state.untracked_resources) {
+                add_resource(&mut objects.untracked, resource);
+            }
+        }
+    }
+}

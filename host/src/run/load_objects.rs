@@ -1,0 +1,188 @@
+//! Reports the objects that the loads of a run created outside its own namespaces, and deletes them on request.
+
+use std::{collections::BTreeSet, time::Duration};
+
+use kperf_cluster::{
+    RunId,
+    access::load_objects::LoadObjects,
+    api::{Cluster, count_objects},
+    session::cleanup::{self, RunObjects},
+};
+use kperf_report::{Finding, Metric, Report};
+
+use super::{
+    Run,
+    cleanup::{CleanupOptions, cleanup_command, conclude_cleanup},
+    signals::CleanupGuard,
+};
+use crate::{output::live_progress::LiveView, process::blocking_runtime::BlockingRuntime};
+
+/// The code of the finding that names the remaining objects.
+pub const REMAINING_OBJECTS: &str = "cleanup/remaining";
+/// Counting must not delay the report for long.
+const COUNT_TIMEOUT: Duration = Duration::from_secs(10);
+const MAX_LISTED_RESOURCES: usize = 10;
+
+impl Run {
+    /// Adds the objects of the run's loads to the report, or deletes them. Call it after the rest of the cleanup. Returns
+    /// whether a requested deletion failed.
+    pub fn finish_load_objects(
+        &self,
+        objects: &LoadObjects,
+        options: CleanupOptions,
+        report: &mut Report,
+        live: &LiveView,
+    ) -> bool {
+        let Some(run) = self.label_value() else {
+            return false;
+        };
+        add_untracked(objects, report);
+        let deletes = objects.is_deletion_requested && !options.keep;
+        if objects.labelled.is_empty() && !(deletes && objects.is_partial) {
+            return false;
+        }
+        let connection = BlockingRuntime::with_threads(1)
+            .and_then(|runtime| Ok((self.target.cluster(&runtime)?, runtime)));
+        let Ok((cluster, runtime)) = connection else {
+            add_created(&run, objects, report);
+            return deletes;
+        };
+        if !deletes {
+            runtime.block_on(add_remaining(&cluster, &run, objects, report));
+            return false;
+        }
+        let _guard = CleanupGuard::for_run(run.as_str());
+        self.checkpoint(report, "the cleanup");
+        let recorded = RunObjects::from_loads(objects);
+        let deletion =
+            cleanup::clean_up(&cluster, &run, recorded.as_ref(), options.timeout, |_| {});
+        let deleted = runtime.block_on(deletion);
+        let command = cleanup_command(&run, objects.only_namespace());
+        let outcome = conclude_cleanup(&deleted, &run, &command, options.timeout, live);
+        report.findings.extend(outcome.findings);
+        outcome.has_leftovers
+    }
+
+    /// Like [`Self::finish_load_objects`], for a runner. It sends no request, because all runners of a group share one
+    /// label, and because the launcher deletes the objects.
+    pub(super) fn report_load_objects(
+        &self,
+        objects: &LoadObjects,
+        run: &str,
+        report: &mut Report,
+    ) {
+        if let Some(run) = self.label_value().and(run.parse().ok()) {
+            add_untracked(objects, report);
+            if !objects.labelled.is_empty() && !objects.is_deletion_requested {
+                add_created(&run, objects, report);
+            }
+        }
+    }
+
+    /// Returns `None` if the target is a simulator of the run, whose objects end with it.
+    fn label_value(&self) -> Option<RunId> {
+        let is_temporary = self.target.in_process_server() || self.job.access.targets_simulator;
+        self.id.parse().ok().filter(|_| !is_temporary)
+    }
+}
+
+async fn add_remaining(cluster: &Cluster, run: &RunId, objects: &LoadObjects, report: &mut Report) {
+    let (mut parts, mut first_failure) = (Vec::new(), None);
+    for (resource, count) in cleanup::count_remaining(cluster, run, objects, COUNT_TIMEOUT).await {
+        match count {
+            Ok(0) => {}
+            Ok(count) => {
+                parts.push(count_objects(count, &resource));
+                let mut metric = Metric::new("objects_remaining", count as f64, "count");
+                metric.labels.insert("resource".to_owned(), resource);
+                report.metrics.push(metric);
+            }
+            Err(failure) => {
+                parts.push(format!("an unknown number of {resource}"));
+                first_failure.get_or_insert(failure);
+            }
+        }
+    }
+    if parts.is_empty() && !objects.is_partial {
+        return;
+    }
+    parts.extend(
+        objects
+            .is_partial
+            .then(|| "possibly other objects".to_owned()),
+    );
+    let mut message = format!(
+        "the load left {} behind; run {} to delete them",
+        join(parts.iter()),
+        cleanup_command(run, objects.only_namespace())
+    );
+    if let Some(failure) = first_failure {
+        let failure = kperf_text::one_line(&failure.to_string(), 300);
+        message.push_str(&format!("; cannot count them: {failure}"));
+    }
+    report
+        .findings
+        .push(Finding::info(REMAINING_OBJECTS, message));
+}
+
+/// Reports the labelled objects without asking the server.
+fn add_created(run: &RunId, objects: &LoadObjects, report: &mut Report) {
+    let count = objects.labelled_count;
+    let message = format!(
+        "the load created {}, which remain unless it deleted them; run {} to delete them",
+        describe(count, &objects.labelled.keys().cloned().collect()),
+        cleanup_command(run, objects.only_namespace())
+    );
+    report
+        .findings
+        .push(Finding::info(REMAINING_OBJECTS, message));
+    let metric = Metric::new("objects_created", count as f64, "count");
+    report.metrics.push(metric);
+}
+
+fn add_untracked(objects: &LoadObjects, report: &mut Report) {
+    let mut add = |message| {
+        report
+            .findings
+            .push(Finding::info("cleanup/untracked", message))
+    };
+    let replaced = objects.replaced.iter();
+    let mut replaced = replaced
+        .filter(|resource| objects.labelled.contains_key(*resource))
+        .peekable();
+    if replaced.peek().is_some() {
+        add(format!(
+            "the load updated {} without the run label; if it had created them, they are not tracked, so delete them yourself",
+            join(replaced)
+        ));
+    }
+    let count = objects.untracked_count;
+    if count > 0 {
+        add(format!(
+            "not tracked: up to {} that the load created with an apply, an update or a body other than JSON; \
+             `cleanup` cannot find them, so delete them yourself",
+            describe(count, &objects.untracked)
+        ));
+        let metric = Metric::new("objects_untracked", count as f64, "count");
+        report.metrics.push(metric);
+    }
+}
+
+/// Formats a total over several resources: `3 pods`, `5 objects (pods, secrets)`.
+fn describe(count: u64, resources: &BTreeSet<String>) -> String {
+    let objects = kperf_text::count(count, "object");
+    match (resources.first(), resources.len()) {
+        (None, _) => objects,
+        (Some(resource), 1) => count_objects(count, resource),
+        _ => format!("{objects} ({})", join(resources.iter())),
+    }
+}
+
+fn join<'a>(mut parts: impl Iterator<Item = &'a String>) -> String {
+    let listed = parts.by_ref().take(MAX_LISTED_RESOURCES);
+    let text = listed.map(String::as_str).collect::<Vec<_>>().join(", ");
+    match parts.count() {
+        0 => text,
+        more => format!("{text} and {}", kperf_text::count(more, "more resource")),
+    }
+}

@@ -1,0 +1,94 @@
+//! The objects of a third-party generator on a real API server, with and without the permission to list them.
+
+use kperf_control_plane::{ControlPlane, Options};
+use kperf_tests::{ClusterCli, eventually, kperf, plugin_build::scripted};
+use serde_json::{Value, json};
+
+use crate::admin_kubeconfig;
+
+const MAPS: &str = "/api/v1/namespaces/default/configmaps";
+
+#[test]
+fn objects_of_a_generator_are_reported_without_the_list_permission_and_deleted() {
+    let Some(plane) = ControlPlane::start_or_skip(Options::api_server().dedicated()).unwrap()
+    else {
+        return;
+    };
+    let client = plane.client().unwrap();
+    let rbac = "/apis/rbac.authorization.k8s.io/v1/namespaces/default";
+    let metadata = json!({"name": "writer"});
+    let rules =
+        json!([{"apiGroups": [""], "resources": ["configmaps"], "verbs": ["create", "update"]}]);
+    let binding = json!({
+        "metadata": metadata, "roleRef": {"kind": "Role", "name": "writer"},
+        "subjects": [{"kind": "User", "name": "writer"}],
+    });
+    for (resource, object) in [
+        ("roles", json!({"metadata": metadata, "rules": rules})),
+        ("rolebindings", binding),
+    ] {
+        let response = client.post(&format!("{rbac}/{resource}"), &object).unwrap();
+        response.error_for_status().unwrap();
+    }
+    let kperf = kperf!();
+    let admin_config = &admin_kubeconfig(&plane);
+    let mut config: Value =
+        serde_json::from_str(&std::fs::read_to_string(admin_config).unwrap()).unwrap();
+    config["users"][0]["user"]["as"] = json!("writer");
+    kperf.write("writer.kubeconfig", &config.to_string());
+    let cli = |kubeconfig| ClusterCli {
+        kperf: &kperf,
+        kubeconfig,
+    };
+    let (admin, writer) = (cli(admin_config.as_str()), cli("writer.kubeconfig"));
+
+    let request = |method: &str, path: &str, body: &str, capture: &str| json!({"method": method, "path": path, "body": body, "capture": [capture], "headers": {"content-type": "application/json"}});
+    let write_profile = |first: Value, then: Value| {
+        let entry = json!({"shares": 1, "plugin": scripted("generator"), "config": {"requests": [first], "then": then}});
+        let profile = json!({"version": 1, "grants": ["create,update:configmaps"], "specs": [{"total": 5, "client": 1, "conns": 1, "requests": [entry]}]});
+        kperf.write("p.yaml", &profile.to_string());
+    };
+    let owner = r#"{"metadata": {"generateName": "owner-"}}"#;
+    let dependent = r#"{"metadata": {"generateName": "dependent-", "ownerReferences": [
+        {"apiVersion": "v1", "kind": "ConfigMap", "name": "owner", "uid": "$captured"}]}}"#;
+    write_profile(
+        request("POST", MAPS, owner, "/metadata/uid"),
+        request("POST", MAPS, dependent, "/kind"),
+    );
+    let count = |report: &Value| {
+        let run = report["run_id"].as_str().unwrap();
+        let list = client.get(&format!("{MAPS}?labelSelector=kperf-host.io/run%3D{run}"));
+        list.unwrap().json()["items"].as_array().unwrap().len()
+    };
+
+    let report = eventually("the binding takes effect", || {
+        let output = writer.run("run p.yaml --output json");
+        let report: Value = serde_json::from_str(&output.stdout).unwrap_or_default();
+        (output.code == Some(0) && report["overall"]["succeeded"] == 2)
+            .then_some(report)
+            .ok_or(output.text())
+    });
+    let findings = report["findings"].to_string();
+    assert!(
+        findings.contains("an unknown number of configmaps"),
+        "{findings}"
+    );
+    assert_eq!(count(&report), 2);
+    let cleanup = format!("cleanup --run {}", report["run_id"].as_str().unwrap());
+    admin.run(&cleanup).assert_exit_code(0);
+    assert_eq!(count(&report), 0);
+
+    let report = admin.run_json("run p.yaml --cleanup");
+    assert_eq!(
+        (report["overall"]["succeeded"].as_u64(), count(&report)),
+        (Some(2), 0)
+    );
+
+    // A real server also names the host's labels in `managedFields`.
+    let update = request("PUT", &format!("{MAPS}/a"), "$captured", "/kind");
+    write_profile(
+        request("POST", MAPS, r#"{"metadata": {"name": "a"}}"#, ""),
+        update,
+    );
+    assert_eq!(admin.run_json("run p.yaml")["overall"]["succeeded"], 2);
+}

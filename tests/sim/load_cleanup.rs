@@ -1,0 +1,249 @@
+//! The objects that generators create: how a run reports them, and what `cleanup` deletes.
+
+use kperf_control_plane::Client;
+use kperf_tests::{ClusterCli, Kperf, SimServer, eventually, kperf, plugin_build::scripted};
+use serde_json::{Value, json};
+
+const MAPS: &str = "/api/v1/namespaces/ns-0/configmaps";
+const PODS: &str = "/api/v1/namespaces/ns-0/pods";
+
+struct Fixture {
+    kperf: Kperf,
+    server: SimServer,
+    client: Client,
+}
+
+impl Fixture {
+    fn start() -> Self {
+        let kperf = kperf!();
+        let server = kperf.start_sim(&["--objects", "nodes=1,namespaces=1,pods=1,configmaps=1"]);
+        let client = Client::from_kubeconfig(&server.kubeconfig).unwrap();
+        Self {
+            kperf,
+            server,
+            client,
+        }
+    }
+
+    fn cli(&self) -> ClusterCli<'_> {
+        ClusterCli {
+            kperf: &self.kperf,
+            kubeconfig: self.server.kubeconfig(),
+        }
+    }
+
+    fn objects(&self, path: &str) -> Vec<Value> {
+        let list = self.client.get(path).unwrap().json();
+        list["items"].as_array().cloned().unwrap_or_default()
+    }
+
+    /// Writes a profile for the third-party generator to `p.yaml`.
+    fn write_profile(&self, config: &Value, cleanup: bool) -> Value {
+        let entry = json!({"shares": 1, "plugin": scripted("generator"), "config": config});
+        let profile = json!({
+            "version": 1, "grants": ["*:configmaps@ns-0"], "cleanup": cleanup,
+            "specs": [{"total": 20, "client": 1, "conns": 1, "requests": [entry]}],
+        });
+        self.kperf.write("p.yaml", &profile.to_string());
+        profile
+    }
+
+    /// Runs the command that the report suggests.
+    fn clean_up(&self, report: &Value) {
+        let message = finding(report, "cleanup/remaining");
+        let command = message
+            .split('`')
+            .nth(1)
+            .unwrap()
+            .strip_prefix("kperf-host ")
+            .unwrap();
+        self.cli().run(command).assert_exit_code(0);
+    }
+}
+
+/// Returns an empty string if there is no such finding.
+fn finding<'a>(report: &'a Value, code: &str) -> &'a str {
+    let mut findings = report["findings"].as_array().into_iter().flatten();
+    let finding = findings.find(|finding| finding["code"] == code);
+    finding.map_or("", |finding| finding["message"].as_str().unwrap())
+}
+
+fn metric<'a>(report: &'a Value, name: &str) -> &'a Value {
+    let mut metrics = report["metrics"].as_array().unwrap().iter();
+    metrics.find(|metric| metric["name"] == name).unwrap()
+}
+
+fn map(metadata: &Value) -> String {
+    json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata}).to_string()
+}
+
+fn create(metadata: &Value) -> Value {
+    json!({"method": "POST", "path": MAPS, "body": map(metadata), "headers": {"content-type": "application/json"}})
+}
+
+fn apply(name: &str) -> Value {
+    json!({
+        "method": "PATCH", "path": format!("{MAPS}/{name}?fieldManager=test"), "body": map(&json!({"name": name})),
+        "headers": {"content-type": "application/apply-patch+yaml"},
+    })
+}
+
+#[test]
+fn cleanup_deletes_only_the_objects_that_a_third_party_generator_created() {
+    let fixture = Fixture::start();
+    let mut dry_run = create(&json!({"name": "dry"}));
+    dry_run["own"] = format!("{MAPS}?dryRun=All").into();
+    let requests = [
+        create(&json!({"name": "named", "labels": {"a": "b"}})),
+        create(&json!({"generateName": "generated-"})),
+        create(&json!({"name": "cm-0"})),
+        dry_run,
+        apply("cm-0"),
+        apply("applied"),
+    ];
+    fixture.write_profile(&json!({"requests": requests}), false);
+    // The objects also remain in the namespace of `--namespace`.
+    let report = fixture.cli().run_json("run p.yaml --namespace ns-0");
+    assert_eq!(fixture.objects(MAPS).len(), 4);
+    let remaining = finding(&report, "cleanup/remaining");
+    assert!(
+        remaining.contains("left 2 configmaps behind"),
+        "{remaining}"
+    );
+    assert_eq!(metric(&report, "objects_remaining")["value"], 2.0);
+    assert_eq!(
+        metric(&report, "objects_remaining")["labels"]["resource"],
+        "configmaps"
+    );
+    let untracked = finding(&report, "cleanup/untracked");
+    assert!(untracked.contains("up to 1 configmap "), "{untracked}");
+
+    fixture.clean_up(&report);
+    let maps = fixture.objects(MAPS);
+    let names: Vec<_> = maps.iter().map(|map| &map["metadata"]["name"]).collect();
+    assert_eq!(names, ["applied", "cm-0"]);
+}
+
+#[test]
+fn flag_and_profile_key_delete_the_objects_at_the_end() {
+    let fixture = Fixture::start();
+    let config = json!({"requests": [create(&json!({"generateName": "a-"}))]});
+    let profile = fixture.write_profile(&config, true);
+    let group = json!({"count": 2, "loadProfile": profile});
+    fixture.kperf.write("g.yaml", &group.to_string());
+    for (key, command, remaining) in [
+        (true, "run p.yaml", 0),
+        (true, "rg run --local --runnergroup g.yaml", 0),
+        (false, "run p.yaml --cleanup", 0),
+        (true, "run p.yaml --keep", 1),
+    ] {
+        fixture.write_profile(&config, key);
+        let report = fixture.cli().run_json(command);
+        assert!(
+            report["overall"]["succeeded"].as_u64() > Some(0),
+            "{command}"
+        );
+        assert_eq!(fixture.objects(MAPS).len(), 1 + remaining, "{command}");
+        assert_eq!(
+            finding(&report, "cleanup/remaining").is_empty(),
+            remaining == 0
+        );
+    }
+}
+
+#[test]
+fn pods_of_post_del_in_a_runner_group_have_the_id_of_the_group() {
+    let fixture = Fixture::start();
+    let entry =
+        "{shares: 1, postDel: {version: v1, resource: pods, namespace: ns-0, deleteRatio: 0}}";
+    let group = format!(
+        "{{count: 2, loadProfile: {{version: 1, specs: [{{total: 3, requests: [{entry}]}}]}}}}"
+    );
+    fixture.kperf.write("g.yaml", &group);
+    let report = fixture
+        .cli()
+        .run_json("rg run --local --runnergroup g.yaml");
+    assert_eq!(metric(&report, "objects_created")["value"], 6.0);
+    assert_eq!(fixture.objects(PODS).len(), 7);
+    fixture.clean_up(&report);
+    assert_eq!(fixture.objects(PODS).len(), 1);
+}
+
+#[test]
+fn generator_may_use_only_its_own_objects_as_owners() {
+    let fixture = Fixture::start();
+    let owners =
+        json!([{"apiVersion": "v1", "kind": "ConfigMap", "name": "owner", "uid": "$captured"}]);
+    let dependent = create(&json!({"generateName": "dependent-", "ownerReferences": owners}));
+    let foreign = json!({"path": format!("{MAPS}/cm-0")});
+    for (mut owner, exit_code, maps) in [(foreign, 5, 1), (create(&json!({"name": "owner"})), 0, 3)]
+    {
+        owner["capture"] = json!(["/metadata/uid"]);
+        fixture.write_profile(&json!({"requests": [owner], "then": dependent}), false);
+        let output = fixture.cli().run("run p.yaml").assert_exit_code(exit_code);
+        assert_eq!(output.text().contains("ownerReferences"), exit_code != 0);
+        assert_eq!(fixture.objects(MAPS).len(), maps);
+    }
+    let maps = fixture.objects(MAPS);
+    assert_eq!(
+        maps[1]["metadata"]["ownerReferences"][0]["uid"],
+        maps[2]["metadata"]["uid"]
+    );
+}
+
+#[test]
+fn generator_may_send_back_an_object_that_the_host_labelled() {
+    let fixture = Fixture::start();
+    let mut first = create(&json!({"name": "a"}));
+    first["capture"] = json!([""]);
+    let update = json!({
+        "method": "PUT", "path": format!("{MAPS}/a"), "body": "$captured",
+        "headers": {"content-type": "application/json"},
+    });
+    fixture.write_profile(&json!({"requests": [first], "then": update}), false);
+    let report = fixture.cli().run_json("run p.yaml");
+    assert_eq!(report["overall"]["succeeded"], 2);
+    let untracked = finding(&report, "cleanup/untracked");
+    assert!(untracked.contains("updated configmaps"), "{untracked}");
+}
+
+#[test]
+fn interrupted_benchmark_reports_or_deletes_the_objects_of_its_loads() {
+    let fixture = Fixture::start();
+    let post = format!(
+        "{{request: {{method: POST, path: {MAPS}, body: {{metadata: {{name: a-$run}}}}, expect: [201, 409]}}}}"
+    );
+    let load = |name: &str| format!("[{{name: {name}, rate: 2, requests: [{post}]}}]");
+    let incident = format!(
+        "incident: x\nquiet: {}\nhappens: {}\n",
+        load("q"),
+        load("h")
+    );
+    fixture.kperf.write("i.yaml", &incident);
+    for (flags, remaining) in [(&["--cleanup"][..], 0), (&[], 1)] {
+        let command = [
+            "run",
+            "i.yaml",
+            "-o",
+            "r.json",
+            "--kubeconfig",
+            fixture.server.kubeconfig(),
+        ];
+        let mut run = fixture.kperf.start(&[&command, flags].concat());
+        eventually("the load has created its object", || {
+            (fixture.objects(MAPS).len() == 2)
+                .then_some(())
+                .ok_or(String::new())
+        });
+        run.interrupt();
+        let output = run.wait().assert_exit_code(130);
+        assert_eq!(
+            fixture.objects(MAPS).len(),
+            1 + remaining,
+            "{}",
+            output.text()
+        );
+    }
+    let report = fixture.kperf.json("r.json");
+    assert_eq!(metric(&report, "objects_remaining")["value"], 1.0);
+}
