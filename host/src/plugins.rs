@@ -8,11 +8,12 @@ use std::{
 
 use anyhow::{Context as _, bail};
 use kperf_cluster::api::chunked_payload::sha256;
-use kperf_runtime::{Limits, Plugin, Runtime, RuntimeConfig};
+use kperf_runtime::{Compiler, Limits, Plugin, PluginManifest, Runtime, RuntimeConfig};
 
 /// Third-party plugins are compiled and validated in child processes of this program, so `main` calls this first.
 pub use kperf_runtime::run_as_child;
 
+pub mod catalog;
 pub mod componentize;
 pub mod file_access;
 pub mod installed;
@@ -34,6 +35,8 @@ pub struct Plugins {
     loaded: HashMap<String, Arc<Plugin>>,
     /// Digests of the loaded built-in plugins.
     builtin_digests: HashSet<String>,
+    /// The compiler of built-in generators.
+    generator_compiler: Compiler,
 }
 
 /// A component that has been resolved but not loaded.
@@ -51,6 +54,14 @@ impl Plugins {
     /// Uses the default limits and the user's cache of compiled code.
     pub fn new() -> anyhow::Result<Self> {
         Self::with_limits(Limits::default())
+    }
+
+    /// For commands that send no load, where the speed of generators does not matter.
+    pub fn for_validation() -> anyhow::Result<Self> {
+        Ok(Self {
+            generator_compiler: Compiler::Baseline,
+            ..Self::new()?
+        })
     }
 
     /// Uses the default limits, except for the memory limit of each plugin.
@@ -77,6 +88,7 @@ impl Plugins {
             runtime,
             loaded: HashMap::new(),
             builtin_digests: HashSet::new(),
+            generator_compiler: Compiler::Optimizing,
         })
     }
 
@@ -93,8 +105,15 @@ impl Plugins {
             ));
         }
         let plugin = if component.is_builtin {
+            let is_generator = catalog::builtin_manifest(&component.label)
+                .is_some_and(|manifest| manifest.world.is_generator());
+            let compiler = if is_generator {
+                self.generator_compiler
+            } else {
+                Compiler::Baseline
+            };
             self.runtime
-                .load_builtin(&component.label, &component.bytes)
+                .load_builtin(&component.label, &component.bytes, compiler)
         } else {
             self.runtime.load(&component.label, &component.bytes)
         }?;
@@ -103,6 +122,30 @@ impl Plugins {
         }
         self.loaded.insert(name.to_owned(), Arc::clone(&plugin));
         Ok(plugin)
+    }
+
+    /// Returns the manifest of the plugin that `name` refers to. Compiles the plugin only if it has no manifest section.
+    pub fn manifest(&mut self, name: &str) -> anyhow::Result<Arc<PluginManifest>> {
+        // With `.wasm`, a local file takes precedence.
+        if let Some(manifest) = catalog::builtin_manifest(name).filter(|_| !name.ends_with(".wasm"))
+        {
+            return Ok(manifest);
+        }
+        let component = resolve(name)?;
+        Ok(Arc::new(
+            match kperf_runtime::inspect(&component.label, &component.bytes)?.manifest {
+                Some(manifest) => manifest,
+                None => self.load(name)?.manifest().clone(),
+            },
+        ))
+    }
+
+    /// Returns the component with an up-to-date manifest section. This compiles it, and later runs find the code in the
+    /// cache.
+    pub fn add_manifest(&self, label: &str, component: &[u8]) -> anyhow::Result<Vec<u8>> {
+        let component = kperf_runtime::without_manifest(component);
+        let plugin = self.runtime.load(label, &component)?;
+        Ok(kperf_runtime::with_manifest(&component, plugin.manifest()))
     }
 
     /// Loads a plugin that is named on the command line, unless a lock file pins it to other content.

@@ -1,5 +1,5 @@
-//! Builds the built-in plugins for `wasm32-wasip2` and writes the files that `src/lib.rs` embeds: the components, and
-//! the sources that `plugin new` copies into projects.
+//! Builds the built-in plugins for `wasm32-wasip2` and writes the files that `src/lib.rs` embeds: the components, their
+//! manifests, and the sources that `plugin new` copies into projects.
 //!
 //! A plugin is any package in `plugins/` with a `cdylib` target. It is bundled under `[package.metadata.kperf] name`,
 //! or else under its package name, and can also be found by its `aliases`. A package with a `plugins` key there
@@ -9,8 +9,8 @@
 //! The package on crates.io ships the output in `compiled` and builds nothing. In the repository, `compiled` is a
 //! symlink to the copy that each build leaves in the target directory, and `cargo package` follows that symlink.
 
-#[path = "build/plugin_name_placeholder.rs"]
-mod plugin_name_placeholder;
+#[path = "build/manifests.rs"]
+mod manifests;
 #[path = "build/project_templates.rs"]
 mod project_templates;
 
@@ -36,8 +36,8 @@ const PROFILE: &str = "plugin";
 
 struct Component {
     package: String,
-    /// The name (in snake case) and summary of each plugin in the component.
-    plugins: Vec<(String, String)>,
+    /// The name of each plugin in the component, in snake case.
+    plugins: Vec<String>,
     /// Alternative names of the plugin, in snake case.
     aliases: Vec<String>,
     /// The name of the file that cargo produces, without its extension.
@@ -112,20 +112,19 @@ fn compile(root: &Path, target_dir: &Path) -> Result<Artifacts> {
             "static {static_name}: &[u8] = include_bytes!({file_name:?});"
         )?;
         compiled.insert(file_name, compress(&wasm)?);
-        let name_offset = match component.plugins.as_slice() {
-            [_] => None,
-            plugins => Some(
-                find_name_offset(&wasm, plugins)
-                    .map_err(|error| format!("{}: {error}", component.package))?,
-            ),
-        };
-        bundled.extend(component.plugins.iter().map(|(name, summary)| {
-            format!(
-                "BuiltinPlugin {{ name: {name:?}, summary: {summary:?}, aliases: &{:?}, size_bytes: {}, name_offset: {name_offset:?}, deflated: {static_name} }},\n",
-                component.aliases,
-                wasm.len(),
-            )
-        }));
+        let module = manifests::CoreModule::from_component(&wasm)
+            .map_err(|error| format!("{}: {error}", component.package))?;
+        for name in &component.plugins {
+            let manifest = module
+                .describe(name)
+                .map_err(|error| format!("cannot describe the plugin {name}: {error}"))?;
+            let manifest_file = format!("{name}.json.z");
+            bundled.push(format!(
+                "BuiltinPlugin {{ name: {name:?}, summary: {:?}, aliases: &{:?}, deflated_manifest: include_bytes!({manifest_file:?}), deflated_component: {static_name} }},\n",
+                manifest.summary, component.aliases,
+            ));
+            compiled.insert(manifest_file, compress(manifest.json.as_bytes())?);
+        }
     }
     bundled.sort();
     let bundled = bundled.concat();
@@ -218,14 +217,8 @@ fn discover(root: &Path) -> Result<Vec<Component>> {
         let package_name = text(&package["name"]);
         let kperf = &package["metadata"]["kperf"];
         let plugins = match (&kperf["plugins"], &kperf["name"]) {
-            (Value::Object(plugins), _) => plugins
-                .iter()
-                .map(|(name, summary)| (name.clone(), text(summary)))
-                .collect(),
-            (_, name) => {
-                let name = name.as_str().unwrap_or(&package_name).replace('-', "_");
-                vec![(name, text(&package["description"]))]
-            }
+            (Value::Null, name) => vec![name.as_str().unwrap_or(&package_name).replace('-', "_")],
+            (plugins, _) => texts(plugins),
         };
         components.push(Component {
             aliases: texts(&kperf["aliases"]),
@@ -235,33 +228,6 @@ fn discover(root: &Path) -> Result<Vec<Component>> {
         });
     }
     Ok(components)
-}
-
-/// Returns the offset at which a multi-plugin component stores the name and summary of the selected plugin.
-fn find_name_offset(wasm: &[u8], plugins: &[(String, String)]) -> Result<usize> {
-    let is_too_long = |(name, summary): &&(String, String)| {
-        name.len() + summary.len() >= plugin_name_placeholder::TEXT_BYTES
-    };
-    if let Some((name, _)) = plugins.iter().find(is_too_long) {
-        return Err(format!(
-            "the name and summary of {name} exceed the limit of {} bytes",
-            plugin_name_placeholder::TEXT_BYTES
-        )
-        .into());
-    }
-    let is_mark = |(_, bytes): &(usize, &[u8])| *bytes == plugin_name_placeholder::MARK;
-    let marks = wasm
-        .windows(plugin_name_placeholder::MARK.len())
-        .enumerate()
-        .filter(is_mark);
-    match marks.collect::<Vec<_>>().as_slice() {
-        [(mark, _)] => Ok(mark + plugin_name_placeholder::MARK.len()),
-        marks => Err(format!(
-            "expected exactly one plugin name marker in the WebAssembly component, found {}",
-            marks.len()
-        )
-        .into()),
-    }
 }
 
 fn build(root: &Path, target_dir: &Path, components: &[Component]) -> Result<()> {

@@ -38,7 +38,7 @@ use crate::{
     error::{Phase, PluginError},
     inspect::World,
     instance_state::Guest,
-    plugin_loader::Plugin,
+    plugin::Plugin,
     wasi::Seed,
     wasmtime_engine::to_epochs,
 };
@@ -92,7 +92,7 @@ impl Plugin {
             run: context.seed,
             ..Seed::default()
         };
-        let mut guest = Guest::new(&identity.name, limits, Some(seed));
+        let mut guest = Guest::new(identity, limits, Some(seed));
         guest.benchmark = Some(BenchmarkState {
             host,
             compute_epochs: Arc::default(),

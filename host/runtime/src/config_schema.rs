@@ -121,7 +121,7 @@ impl Schema {
         Ok(Self::new(document))
     }
 
-    fn new(document: Value) -> Self {
+    pub(crate) fn new(document: Value) -> Self {
         Self {
             document,
             validator: OnceLock::new(),

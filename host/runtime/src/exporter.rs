@@ -16,7 +16,7 @@ use crate::{
     host_call_failure::Failure,
     inspect::World,
     instance_state::Guest,
-    plugin_loader::Plugin,
+    plugin::Plugin,
 };
 
 #[derive(Clone, Debug, Default)]
@@ -61,7 +61,7 @@ impl Plugin {
             _ => return Err(identity.wrong_world(Phase::Begin, "an exporter")),
         };
         let limits = &self.limits;
-        let mut guest = Guest::new(&identity.name, limits, None);
+        let mut guest = Guest::new(identity, limits, None);
         guest.sinks = Some(sinks);
         let mut store = guest.into_store(&self.engine, limits.exporter_call_bytes);
         store.set_epoch_deadline(1);

@@ -27,7 +27,7 @@ use crate::{
     data_files::DataFiles,
     discovery::Discovery,
     error::{Phase, PluginError},
-    plugin_loader::Plugin,
+    plugin::Plugin,
     request_batch::{self, check_schedule},
     template_validation,
     wasmtime_engine::to_epochs,

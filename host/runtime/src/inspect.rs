@@ -1,5 +1,5 @@
-//! Inspects a component without compiling or running it: its world, imports and interface versions. Validating its code
-//! is left to the compiler.
+//! Inspects a component without compiling or running it: its world, imports, interface versions and manifest. Validating
+//! its code is left to the compiler.
 
 use std::fmt;
 
@@ -11,6 +11,7 @@ use wasmparser::{ComponentExternalKind, Encoding, Parser, Payload};
 use crate::{
     error::{DRAFT_INTERFACE_MESSAGE, Phase, PluginError, PluginErrorDetails, REBUILD_HINT},
     limits::Limits,
+    manifest::{Parts, PluginManifest, UPDATE_HINT},
 };
 
 /// The kind of a plugin, recognised by the interfaces that it exports.
@@ -30,6 +31,21 @@ pub enum World {
 }
 
 impl World {
+    const ALL: [Self; 8] = [
+        Self::Generator,
+        Self::ReactiveGenerator,
+        Self::ReplayGenerator,
+        Self::ReactiveReplayGenerator,
+        Self::WorkflowGenerator,
+        Self::Exporter,
+        Self::Benchmark,
+        Self::Tool,
+    ];
+
+    pub(crate) fn from_name(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|world| world.as_str() == name)
+    }
+
     /// The world's name in the WIT.
     #[must_use]
     pub fn as_str(self) -> &'static str {
@@ -88,6 +104,11 @@ pub struct Inspection {
     pub size_bytes: u64,
     /// SHA-256 of the component in lower-case hexadecimal.
     pub sha256: String,
+    /// SHA-256 of the component without its manifest section. Components that differ only in that section share their
+    /// compiled code.
+    pub code_sha256: String,
+    /// The content of the manifest section, if the component has one.
+    pub manifest: Option<PluginManifest>,
 }
 
 /// A `kperf:` interface that a component imports or exports.
@@ -201,7 +222,14 @@ pub fn inspect_with_limits(
             ),
         ));
     }
-    let sha256 = hex(&Sha256::digest(bytes));
+    let parts = Parts::new(bytes);
+    let [before, after] = parts.code;
+    let common = Sha256::new_with_prefix(before);
+    let code_sha256 = hex(&common.clone().chain_update(after).finalize());
+    let sha256 = hex(&common
+        .chain_update(parts.section)
+        .chain_update(after)
+        .finalize());
     let signature = Signature::read(&errors, bytes)?;
     let (world, feedback, arrivals) = find_world(&errors, &signature)?;
     let mut interfaces = Vec::new();
@@ -227,6 +255,21 @@ pub fn inspect_with_limits(
             ),
         ));
     }
+    let manifest = parts
+        .json
+        .map(|json| PluginManifest::from_json(label, json))
+        .transpose()
+        .map_err(|error| error.with_hint(UPDATE_HINT))?;
+    if let Some(manifest) = manifest.as_ref().filter(|manifest| manifest.world != world) {
+        let message = format!(
+            "the plugin is {}, but its manifest describes {}",
+            world.with_article(),
+            manifest.world.with_article()
+        );
+        return Err(errors
+            .build("invalid-manifest", message)
+            .with_hint(UPDATE_HINT));
+    }
     Ok(Inspection {
         world,
         feedback,
@@ -236,6 +279,8 @@ pub fn inspect_with_limits(
         wasi_imports,
         size_bytes,
         sha256,
+        code_sha256,
+        manifest,
     })
 }
 

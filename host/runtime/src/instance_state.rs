@@ -29,6 +29,7 @@ use crate::{
     limits::Limits,
     plugin_log::Log,
     wasi::{self, CapturedStream, Clock, Seed, Tail},
+    wasmtime_errors::PluginIdentity,
 };
 
 /// The data that wasmtime stores with an instance.
@@ -59,7 +60,19 @@ pub(crate) struct Guest {
 
 impl Guest {
     /// `seed` is `None` for exporters; see [`wasi::context`].
-    pub(crate) fn new(plugin: &str, limits: &Arc<Limits>, seed: Option<Seed>) -> Self {
+    pub(crate) fn new(plugin: &PluginIdentity, limits: &Arc<Limits>, seed: Option<Seed>) -> Self {
+        // A component with several plugins selects one by its program name, as BusyBox does.
+        let manifest = plugin.inspection.manifest.as_ref();
+        let program_name = manifest.map(|manifest| manifest.name.as_str());
+        Self::with_names(&plugin.name, program_name, limits, seed)
+    }
+
+    pub(crate) fn with_names(
+        plugin: &str,
+        program_name: Option<&str>,
+        limits: &Arc<Limits>,
+        seed: Option<Seed>,
+    ) -> Self {
         let log = Log::new(plugin, limits);
         let stderr = Tail::new(limits.stderr_bytes);
         let printed = |tail| CapturedStream {
@@ -67,7 +80,12 @@ impl Guest {
             tail,
         };
         Self {
-            wasi: wasi::context(seed, printed(None), printed(Some(stderr.clone()))),
+            wasi: wasi::context(
+                program_name,
+                seed,
+                printed(None),
+                printed(Some(stderr.clone())),
+            ),
             clock: Clock::default(),
             table: ResourceTable::new(),
             log,

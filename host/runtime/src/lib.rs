@@ -1,6 +1,6 @@
 //! Loads, inspects, sandboxes and calls plugin components. This is the only crate that depends on wasmtime.
 //!
-//! 1. [`inspect`] reports the world, versions and imports without compiling anything.
+//! 1. [`inspect`] reports the world, versions, imports and manifest without compiling anything.
 //! 2. [`Runtime::load`] compiles the component or reads it from the compilation cache, links it against its world and a
 //!    WASI without files or sockets, and queries its identity and configuration schema.
 //! 3. [`Plugin::resolve_config`] validates a configuration against the schema.
@@ -34,6 +34,8 @@ mod instance_state;
 mod key_synonyms;
 mod limited_subprocess;
 mod limits;
+mod manifest;
+mod plugin;
 mod plugin_loader;
 mod plugin_log;
 mod request_batch;
@@ -60,10 +62,13 @@ pub use inspect::{
 pub use key_synonyms::key_for_synonym;
 pub use limited_subprocess::{ProcessLimits, run_as_child};
 pub use limits::Limits;
-pub use plugin_loader::{Plugin, PluginManifest, Runtime, RuntimeConfig};
+pub use manifest::{PluginManifest, with_manifest, without_manifest};
+pub use plugin::Plugin;
+pub use plugin_loader::{Runtime, RuntimeConfig};
 pub use tool_plugin::{
     ParsedOutput, Tool, ToolCommand, ToolOutput, ToolPlan, ToolPort, ToolReading,
 };
+pub use wasmtime_engine::Compiler;
 pub use wasmtime_wasi::async_trait;
 
 impl From<Label> for (String, String) {

@@ -16,7 +16,7 @@ use nix::sys::resource::{UsageWho, getrusage};
 
 use crate::{
     config_schema::Schema,
-    wasmtime_engine::{compile, new_engine},
+    wasmtime_engine::{Compiler, compile, new_engine},
 };
 
 const SUBCOMMAND: &str = "work-on-plugin";
@@ -66,7 +66,8 @@ impl Task {
     fn run(self, input: &[u8]) -> Result<Vec<u8>, String> {
         match self {
             Self::Compile => {
-                let engine = new_engine().map_err(|error| format!("{error:#}"))?;
+                let engine =
+                    new_engine(Compiler::Optimizing).map_err(|error| format!("{error:#}"))?;
                 compile(&engine, input)
             }
             Self::CheckConfig => Schema::run_validation_task(input),

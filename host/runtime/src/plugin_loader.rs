@@ -1,30 +1,31 @@
 //! [`Runtime`] turns the bytes of a component into a [`Plugin`]: it inspects, compiles and links the component, and
 //! queries its identity.
 
-use std::{fmt, path::PathBuf, sync::Arc};
+use std::{
+    fmt,
+    path::PathBuf,
+    sync::{Arc, OnceLock},
+};
 
-use kperf_text::one_line;
-use serde_json::Value;
 use wasmtime::{
     Engine,
     component::{Component, Linker},
 };
 
 use crate::{
-    bindings_v0_1::{
-        exports::kperf::{benchmark::benchmark, core::identity},
-        kperf::core::vocabulary,
-    },
+    bindings_v0_1::exports::kperf::{benchmark::benchmark, core::identity},
     compilation_cache::{Cache, load_code},
-    config_schema::{ConfigError, ConfigProblem, Schema},
+    config_schema::Schema,
     denied_imports,
     error::{Phase, PluginError, PluginErrorDetails},
     inspect::{Inspection, World, inspect_with_limits},
     instance_state::{self, Guest, LinkedComponent},
     limited_subprocess::{SubprocessError, SubprocessRunner, Task},
     limits::Limits,
+    manifest::{PluginManifest, UPDATE_HINT},
+    plugin::Plugin,
     wasi::Seed,
-    wasmtime_engine::{compile, new_engine, to_epochs},
+    wasmtime_engine::{Compiler, compile, new_engine, to_epochs},
     wasmtime_errors::PluginIdentity,
 };
 
@@ -42,14 +43,35 @@ pub struct RuntimeConfig {
 }
 
 pub struct Runtime {
-    engine: Engine,
     limits: Arc<Limits>,
-    cache: Option<Cache>,
+    cache_dir: Option<PathBuf>,
     subprocess_runner: Option<SubprocessRunner>,
     before_long_compilation: Option<fn(&str, usize)>,
+    /// Each backend is started when a plugin first needs it.
+    optimizing: OnceLock<Result<Backend, PluginError>>,
+    baseline: OnceLock<Result<Backend, PluginError>>,
+}
+
+/// The wasmtime engine of one compiler, and everything that is tied to that engine.
+struct Backend {
+    engine: Engine,
+    cache: Option<Cache>,
     sync_linker: Linker<Guest>,
     exporter_linker: Linker<Guest>,
     benchmark_linker: Linker<Guest>,
+}
+
+impl Backend {
+    fn start(compiler: Compiler, cache_dir: Option<PathBuf>) -> wasmtime::Result<Self> {
+        let engine = new_engine(compiler)?;
+        Ok(Self {
+            cache: cache_dir.and_then(|dir| Cache::open(dir, &engine)),
+            sync_linker: instance_state::sync_linker(&engine)?,
+            exporter_linker: instance_state::exporter_linker(&engine)?,
+            benchmark_linker: instance_state::benchmark_linker(&engine)?,
+            engine,
+        })
+    }
 }
 
 impl fmt::Debug for Runtime {
@@ -63,62 +85,96 @@ impl Runtime {
     ///
     /// Fails if this machine cannot run WebAssembly.
     pub fn new(config: RuntimeConfig) -> Result<Self, PluginError> {
-        let start = || {
-            let engine = new_engine()?;
-            Ok::<_, wasmtime::Error>((
-                instance_state::sync_linker(&engine)?,
-                instance_state::exporter_linker(&engine)?,
-                instance_state::benchmark_linker(&engine)?,
-                engine,
-            ))
+        let mut runtime = Self {
+            cache_dir: config.cache_dir,
+            subprocess_runner: config
+                .child_program
+                .map(|program| SubprocessRunner { program }),
+            before_long_compilation: config.before_long_compilation,
+            limits: Arc::new(config.limits),
+            optimizing: OnceLock::new(),
+            baseline: OnceLock::new(),
         };
-        let (sync_linker, exporter_linker, benchmark_linker, engine) =
-            start().map_err(|error| {
+        if runtime.backend(Compiler::Optimizing)?.cache.is_none() {
+            // The other backend would repeat the warning about an unusable directory.
+            runtime.cache_dir = None;
+        }
+        Ok(runtime)
+    }
+
+    fn backend(&self, compiler: Compiler) -> Result<&Backend, PluginError> {
+        let backend = match compiler {
+            Compiler::Optimizing => &self.optimizing,
+            Compiler::Baseline => &self.baseline,
+        };
+        let started = backend.get_or_init(|| {
+            Backend::start(compiler, self.cache_dir.clone()).map_err(|error| {
                 PluginError::new(PluginErrorDetails {
                     plugin: "runtime".to_owned(),
                     code: "engine",
                     message: format!("cannot start the WebAssembly runtime: {error:#}"),
                     ..PluginErrorDetails::default()
                 })
-            })?;
-        Ok(Self {
-            cache: config.cache_dir.and_then(|dir| Cache::open(dir, &engine)),
-            subprocess_runner: config
-                .child_program
-                .map(|program| SubprocessRunner { program }),
-            before_long_compilation: config.before_long_compilation,
-            limits: Arc::new(config.limits),
-            engine,
-            sync_linker,
-            exporter_linker,
-            benchmark_linker,
-        })
+            })
+        });
+        started.as_ref().map_err(Clone::clone)
     }
 
     /// Loads a third-party component. `label` identifies its origin in error messages.
     pub fn load(&self, label: &str, bytes: &[u8]) -> Result<Arc<Plugin>, PluginError> {
-        self.load_with(label, bytes, self.subprocess_runner.clone())
+        let inspection = Arc::new(inspect_with_limits(label, bytes, &self.limits)?);
+        let backend = self.backend(Compiler::Optimizing)?;
+        self.load_with(
+            backend,
+            label,
+            bytes,
+            inspection,
+            self.subprocess_runner.clone(),
+        )
     }
 
     /// Loads a built-in component. It is trusted, so no child process is needed.
-    pub fn load_builtin(&self, name: &str, bytes: &[u8]) -> Result<Arc<Plugin>, PluginError> {
-        self.load_with(name, bytes, None)
+    pub fn load_builtin(
+        &self,
+        name: &str,
+        bytes: &[u8],
+        compiler: Compiler,
+    ) -> Result<Arc<Plugin>, PluginError> {
+        let inspection = Arc::new(inspect_with_limits(name, bytes, &self.limits)?);
+        let load = |compiler| {
+            self.load_with(
+                self.backend(compiler)?,
+                name,
+                bytes,
+                Arc::clone(&inspection),
+                None,
+            )
+        };
+        match load(compiler) {
+            // Winch supports fewer CPUs than Cranelift.
+            Err(error) if compiler == Compiler::Baseline => {
+                tracing::debug!("the baseline compiler failed: {error}");
+                load(Compiler::Optimizing)
+            }
+            result => result,
+        }
     }
 
     fn load_with(
         &self,
+        backend: &Backend,
         label: &str,
         bytes: &[u8],
+        inspection: Arc<Inspection>,
         subprocess_runner: Option<SubprocessRunner>,
     ) -> Result<Arc<Plugin>, PluginError> {
-        let inspection = Arc::new(inspect_with_limits(label, bytes, &self.limits)?);
         let mut identity = PluginIdentity {
             name: label.to_owned(),
             version: None,
             world: inspection.world,
-            inspection: Arc::clone(&inspection),
+            inspection,
         };
-        let component = self.compile(&identity, bytes, subprocess_runner.as_ref())?;
+        let component = self.compile(backend, &identity, bytes, subprocess_runner.as_ref())?;
         let link = |linker: &Linker<Guest>, denied_prefixes: &[&str]| {
             let linker = instance_state::with_denied_imports(linker, &component, denied_prefixes)
                 .map_err(|error| {
@@ -131,21 +187,35 @@ impl Runtime {
             prepared.map_err(|error| identity.interface_mismatch(Phase::Compile, &error))
         };
         // Also used to run generators and tools, because `describe` may use everything in their worlds.
-        let sync_component = link(&self.sync_linker, denied_imports::DENIED_IN_DESCRIBE)?;
-        let async_component = match inspection.world {
-            World::Exporter => Some(link(&self.exporter_linker, denied_imports::ALWAYS_DENIED)?),
-            World::Benchmark => Some(link(&self.benchmark_linker, denied_imports::ALWAYS_DENIED)?),
+        let sync_component = link(&backend.sync_linker, denied_imports::DENIED_IN_DESCRIBE)?;
+        let async_component = match identity.world {
+            World::Exporter => Some(link(
+                &backend.exporter_linker,
+                denied_imports::ALWAYS_DENIED,
+            )?),
+            World::Benchmark => Some(link(
+                &backend.benchmark_linker,
+                denied_imports::ALWAYS_DENIED,
+            )?),
             _ => None,
         };
-        let (info, schema) = self.describe(&identity, &sync_component)?;
-        identity.name.clone_from(&info.name);
-        identity.version = Some(info.version.clone());
+        let manifest = self.describe(backend, &identity, &sync_component)?;
+        if let Some(section) = &identity.inspection.manifest
+            && !section.is_snapshot_of(&manifest)
+        {
+            let message = "the plugin's manifest differs from what its code returns";
+            return Err(identity
+                .error(Phase::Describe, "invalid-manifest", message)
+                .with_hint(UPDATE_HINT));
+        }
+        identity.name.clone_from(&manifest.name);
+        identity.version = Some(manifest.version.clone());
         Ok(Arc::new(Plugin {
             identity,
-            info,
-            schema,
+            schema: Schema::new(manifest.config_schema.clone()),
+            manifest,
             subprocess_runner,
-            engine: self.engine.clone(),
+            engine: backend.engine.clone(),
             limits: Arc::clone(&self.limits),
             sync_component,
             async_component,
@@ -154,13 +224,14 @@ impl Runtime {
 
     fn compile(
         &self,
+        backend: &Backend,
         identity: &PluginIdentity,
         bytes: &[u8],
         subprocess_runner: Option<&SubprocessRunner>,
     ) -> Result<Component, PluginError> {
-        let sha256 = &identity.inspection.sha256;
-        if let Some(cache) = &self.cache
-            && let Some(component) = cache.load(&self.engine, sha256)
+        let sha256 = &identity.inspection.code_sha256;
+        if let Some(cache) = &backend.cache
+            && let Some(component) = cache.load(&backend.engine, sha256)
         {
             return Ok(component);
         }
@@ -175,7 +246,7 @@ impl Runtime {
             self.limits.compile_seconds_per_mib * (bytes.len() >> 20) as u64;
         let code = match subprocess_runner {
             Some(runner) => runner.run(Task::Compile, bytes, process_limits),
-            None => compile(&self.engine, bytes).map_err(SubprocessError::InvalidInput),
+            None => compile(&backend.engine, bytes).map_err(SubprocessError::InvalidInput),
         };
         let compile_error = |code, message| identity.error(Phase::Compile, code, message);
         let code = code.map_err(|error| match error {
@@ -199,7 +270,7 @@ impl Runtime {
             ),
             SubprocessError::Failed(reason) => compile_error("no-compiler", reason),
         })?;
-        let component = load_code(&self.engine, &code).map_err(|error| {
+        let component = load_code(&backend.engine, &code).map_err(|error| {
             identity.engine_error(
                 Phase::Compile,
                 "invalid-code",
@@ -207,7 +278,7 @@ impl Runtime {
                 &error,
             )
         })?;
-        if let Some(cache) = &self.cache {
+        if let Some(cache) = &backend.cache {
             cache.store(sha256, &code);
         }
         Ok(component)
@@ -215,13 +286,14 @@ impl Runtime {
 
     fn describe(
         &self,
+        backend: &Backend,
         identity: &PluginIdentity,
         prepared: &LinkedComponent,
-    ) -> Result<(PluginManifest, Schema), PluginError> {
+    ) -> Result<PluginManifest, PluginError> {
         let phase = Phase::Describe;
         let deadline = self.limits.describe_timeout;
-        let mut store = Guest::new(&identity.name, &self.limits, Some(Seed::default()))
-            .into_store(&self.engine, self.limits.generator_call_bytes);
+        let mut store = Guest::new(identity, &self.limits, Some(Seed::default()))
+            .into_store(&backend.engine, self.limits.generator_call_bytes);
         store.set_epoch_deadline(to_epochs(deadline));
         let instance = prepared
             .instantiate(&mut store)
@@ -232,232 +304,16 @@ impl Runtime {
         let raw_info = identity_exports
             .call_describe(&mut store)
             .map_err(|error| identity.trap(phase, &error, store.data(), deadline))?;
-        let (mut info, schema) = self
-            .check_info(raw_info)
-            .map_err(|(code, message)| identity.error(phase, code, message))?;
         instance_state::check_exports(&identity.inspection, prepared, &mut store, &instance)
             .map_err(|error| identity.interface_mismatch(phase, &error))?;
-        if identity.world == World::Benchmark {
-            let wanted_grants = benchmark::GuestIndices::new(prepared)
+        let wanted_grants = match identity.world {
+            World::Benchmark => benchmark::GuestIndices::new(prepared)
                 .and_then(|benchmark| benchmark.load(&mut store, &instance))
                 .and_then(|benchmark| benchmark.call_wanted_grants(&mut store))
-                .map_err(|error| identity.trap(phase, &error, store.data(), deadline))?;
-            let grants = wanted_grants.iter().take(64);
-            info.wanted_grants = grants.map(|grant| one_line(grant, 300)).collect();
-        }
-        Ok((info, schema))
-    }
-
-    fn check_info(
-        &self,
-        raw_info: vocabulary::PluginInfo,
-    ) -> Result<(PluginManifest, Schema), (&'static str, String)> {
-        if !is_plugin_name(&raw_info.name) {
-            return Err((
-                "malformed-identity",
-                format!(
-                    "invalid plugin name `{}`: use lower-case words joined by `-` or `_`, at most 64 bytes in total",
-                    one_line(&raw_info.name, 80)
-                ),
-            ));
-        }
-        if raw_info.version.len() > 64 || semver::Version::parse(&raw_info.version).is_err() {
-            return Err((
-                "malformed-identity",
-                format!(
-                    "invalid plugin version `{}`: expected a semantic version such as 1.2.3",
-                    one_line(&raw_info.version, 80)
-                ),
-            ));
-        }
-        if raw_info.config_schema.len() > self.limits.schema_bytes {
-            return Err((
-                "invalid-schema",
-                format!(
-                    "the configuration schema has {} bytes, which exceeds the limit of {}",
-                    raw_info.config_schema.len(),
-                    kperf_text::bytes(self.limits.schema_bytes as u64)
-                ),
-            ));
-        }
-        let schema = Schema::parse(&raw_info.config_schema).map_err(|reason| {
-            let reason = one_line(&reason, 300);
-            (
-                "invalid-schema",
-                format!("the configuration schema is {reason}"),
-            )
-        })?;
-        Ok((
-            PluginManifest {
-                name: raw_info.name,
-                version: raw_info.version,
-                summary: one_line(&raw_info.summary, 300),
-                config_schema: schema.document().clone(),
-                wanted_grants: Vec::new(),
-            },
-            schema,
-        ))
+                .map_err(|error| identity.trap(phase, &error, store.data(), deadline))?,
+            _ => Vec::new(),
+        };
+        PluginManifest::from_description(raw_info, identity.world, &wanted_grants, &self.limits)
+            .map_err(|(code, message)| identity.error(phase, code, message))
     }
 }
-
-/// Lower-case words of letters and digits, joined by single `-` or `_`.
-fn is_plugin_name(name: &str) -> bool {
-    name.len() <= 64
-        && name.starts_with(|c: char| c.is_ascii_lowercase())
-        && name.split(['-', '_']).all(|word| {
-            !word.is_empty()
-                && word
-                    .bytes()
-                    .all(|b| b.is_ascii_lowercase() || b.is_ascii_digit())
-        })
-}
-
-/// A plugin's description of itself, validated and safe to print.
-#[derive(Clone, Debug, PartialEq)]
-pub struct PluginManifest {
-    /// Lower-case words joined by `-` or `_`.
-    pub name: String,
-    /// Semantic version.
-    pub version: String,
-    pub summary: String,
-    /// JSON Schema.
-    pub config_schema: Value,
-    /// The grants that a benchmark requests, unparsed.
-    pub wanted_grants: Vec<String>,
-}
-
-/// A loaded plugin. Instantiating it is cheap and can be done on any thread.
-pub struct Plugin {
-    pub(crate) identity: PluginIdentity,
-    info: PluginManifest,
-    schema: Schema,
-    /// Validates configurations against a third-party schema in a child process; `None` = validate in this process.
-    subprocess_runner: Option<SubprocessRunner>,
-    pub(crate) engine: Engine,
-    pub(crate) limits: Arc<Limits>,
-    pub(crate) sync_component: LinkedComponent,
-    pub(crate) async_component: Option<LinkedComponent>,
-}
-
-impl fmt::Debug for Plugin {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Plugin")
-            .field("info", &self.info)
-            .field("inspection", &self.identity.inspection)
-            .finish_non_exhaustive()
-    }
-}
-
-impl Plugin {
-    #[must_use]
-    pub fn manifest(&self) -> &PluginManifest {
-        &self.info
-    }
-
-    #[must_use]
-    pub fn inspection(&self) -> &Inspection {
-        &self.identity.inspection
-    }
-
-    /// SHA-256 of the component, in lower-case hexadecimal digits.
-    #[must_use]
-    pub fn sha256(&self) -> &str {
-        &self.identity.inspection.sha256
-    }
-
-    #[must_use]
-    pub fn world(&self) -> World {
-        self.identity.world
-    }
-
-    /// The default from the schema, or an empty object. Required values may be missing.
-    #[must_use]
-    pub fn default_config(&self) -> Value {
-        self.schema.default_config()
-    }
-
-    /// Fails if the plugin's schema is invalid. In that case [`Plugin::resolve_config`] also fails, for every configuration.
-    pub fn check_schema(&self) -> Result<(), PluginError> {
-        self.validate_config(&self.default_config())
-            .map(|_| ())
-            .map_err(|reason| {
-                self.identity
-                    .error(Phase::Describe, "invalid-schema", one_line(&reason, 300))
-            })
-    }
-
-    fn validate_config(&self, config: &Value) -> Result<Vec<ConfigProblem>, String> {
-        match &self.subprocess_runner {
-            Some(runner) => {
-                self.schema
-                    .validate_in_subprocess(config, runner, self.limits.check_config)
-            }
-            None => self.schema.validate(config),
-        }
-    }
-
-    /// Validates the user's configuration, or the default configuration if there is none, and fills in defaults.
-    pub fn resolve_config(&self, config: Option<Value>) -> Result<Value, ConfigError> {
-        let is_default = config.is_none();
-        let mut config = config.unwrap_or_else(|| self.schema.default_config());
-        let mut problems = self.validate_config(&config).unwrap_or_else(|message| {
-            vec![ConfigProblem {
-                pointer: String::new(),
-                message,
-            }]
-        });
-        if problems.is_empty() {
-            self.schema.add_defaults(&mut config);
-            let properties = &self.info.config_schema["properties"];
-            let is_free_form = |key: &str| properties[key]["additionalProperties"] == true;
-            let Value::Object(object) = config else {
-                return Ok(normalise_integers(config));
-            };
-            // Templates distinguish floats from integers, so free-form values are left unchanged.
-            let entries = object
-                .into_iter()
-                .map(|(key, value)| match is_free_form(&key) {
-                    true => (key, value),
-                    false => (key, normalise_integers(value)),
-                });
-            return Ok(entries.collect());
-        }
-        if is_default && let Some(first) = problems.first_mut() {
-            first.message.push_str(" (no configuration was given)");
-        }
-        Err(ConfigError {
-            plugin: self.info.name.clone(),
-            version: self.info.version.clone(),
-            problems,
-        })
-    }
-}
-
-/// Converts numbers such as `1.0` to integers. JSON Schema accepts them as integers, but not every language can parse
-/// them as such.
-fn normalise_integers(mut config: Value) -> Value {
-    const MAX_EXACT_INTEGER: f64 = 9e15;
-    match &mut config {
-        Value::Number(number) if number.is_f64() => {
-            let value = number.as_f64().unwrap_or_default();
-            if value.fract() == 0.0 && value.abs() < MAX_EXACT_INTEGER {
-                return Value::from(value as i64);
-            }
-        }
-        Value::Array(items) => {
-            for item in items {
-                *item = normalise_integers(item.take());
-            }
-        }
-        Value::Object(object) => {
-            for value in object.values_mut() {
-                *value = normalise_integers(value.take());
-            }
-        }
-        _ => {}
-    }
-    config
-}
-
-#[cfg(test)]
-mod tests;

@@ -17,7 +17,7 @@ use crate::{
     host_call_failure::{Failure, failure},
     inspect::World,
     instance_state::Guest,
-    plugin_loader::Plugin,
+    plugin::Plugin,
     wasi::Seed,
     wasmtime_engine::to_epochs,
 };
@@ -119,7 +119,7 @@ impl Tool {
         let plugin = &self.plugin;
         let limits = &plugin.limits;
         let deadline = limits.tool_timeout;
-        let mut store = Guest::new(&plugin.identity.name, limits, Some(Seed::default()))
+        let mut store = Guest::new(&plugin.identity, limits, Some(Seed::default()))
             .into_store(&plugin.engine, limits.generator_call_bytes);
         store.set_epoch_deadline(to_epochs(deadline));
         let result = plugin

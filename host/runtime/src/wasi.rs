@@ -1,5 +1,5 @@
-//! WASI 0.2 for plugins: wasmtime's implementation, without environment variables, arguments or stdin. Files and
-//! sockets are not available; see `denied_imports.rs`.
+//! WASI 0.2 for plugins: wasmtime's implementation, without environment variables or stdin. Files and sockets are not
+//! available; see `denied_imports.rs`.
 
 use std::time::Duration;
 
@@ -48,12 +48,16 @@ impl Seed {
 /// With a seed, runs are reproducible: the seed determines the random numbers, and the wall clock is fixed at the Unix
 /// epoch. Without a seed, random numbers and time are real.
 pub(crate) fn context(
+    program_name: Option<&str>,
     seed: Option<Seed>,
     stdout: CapturedStream,
     stderr: CapturedStream,
 ) -> WasiCtx {
     let mut builder = WasiCtxBuilder::new();
-    builder.stdout(stdout).stderr(stderr);
+    builder
+        .args(program_name.as_slice())
+        .stdout(stdout)
+        .stderr(stderr);
     if let Some(seed) = seed {
         let mut rng = seed.to_rng();
         builder

@@ -1,23 +1,41 @@
 //! The wasmtime configuration, and the epoch ticker that enforces call timeouts.
 
-use std::{thread, time::Duration};
+use std::{
+    sync::{Mutex, PoisonError},
+    thread,
+    time::Duration,
+};
 
 use kperf_text::one_line;
-use wasmtime::{Config, Engine};
+use wasmtime::{Config, Engine, EngineWeak, Strategy};
 
 use crate::limits::Limits;
 
+/// The compiler that translates a component to machine code.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Compiler {
+    /// Cranelift: for generators, which run between requests, and for all third-party plugins, because more users have
+    /// tested its sandbox.
+    Optimizing,
+    /// Winch, which compiles several times faster and produces slower code.
+    Baseline,
+}
+
 /// Changing these settings does not require a new cache version, because cache keys include wasmtime's hash of the
 /// settings.
-pub(crate) fn new_engine() -> Result<Engine, wasmtime::Error> {
+pub(crate) fn new_engine(compiler: Compiler) -> Result<Engine, wasmtime::Error> {
     let mut config = Config::new();
     config
+        .strategy(match compiler {
+            Compiler::Optimizing => Strategy::Cranelift,
+            Compiler::Baseline => Strategy::Winch,
+        })
         .wasm_component_model(true)
         // No world has async WIT functions, and support for them would cost 0.7 µs per call.
         .concurrency_support(false)
         .epoch_interruption(true);
     let engine = Engine::new(&config)?;
-    start_ticker(&engine)?;
+    add_to_ticker(&engine)?;
     Ok(engine)
 }
 
@@ -28,22 +46,30 @@ pub(crate) fn compile(engine: &Engine, component: &[u8]) -> Result<Vec<u8>, Stri
         .map_err(|error| one_line(&error.root_cause().to_string(), 500))
 }
 
-/// Starts a thread that advances wasmtime's epoch every [`Limits::EPOCH`], until the engine is dropped.
-fn start_ticker(engine: &Engine) -> Result<(), wasmtime::Error> {
-    let weak = engine.weak();
-    thread::Builder::new()
-        .name("plugin-epoch".to_owned())
-        // The thread only sleeps and increments the epoch, so a small stack is enough.
-        .stack_size(64 << 10)
-        .spawn(move || {
-            loop {
-                thread::sleep(Limits::EPOCH);
-                match weak.upgrade() {
-                    Some(engine) => engine.increment_epoch(),
-                    None => break,
+/// Advances the engine's epoch every [`Limits::EPOCH`] until it is dropped. All engines share one thread, which ends with
+/// the last of them.
+fn add_to_ticker(engine: &Engine) -> Result<(), wasmtime::Error> {
+    static ENGINES: Mutex<Vec<EngineWeak>> = Mutex::new(Vec::new());
+    let lock = || ENGINES.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut engines = lock();
+    if engines.is_empty() {
+        thread::Builder::new()
+            .name("plugin-epoch".to_owned())
+            // The thread only sleeps and increments epochs, so a small stack is enough.
+            .stack_size(64 << 10)
+            .spawn(move || {
+                loop {
+                    thread::sleep(Limits::EPOCH);
+                    let mut engines = lock();
+                    engines
+                        .retain(|weak| weak.upgrade().inspect(Engine::increment_epoch).is_some());
+                    if engines.is_empty() {
+                        break;
+                    }
                 }
-            }
-        })?;
+            })?;
+    }
+    engines.push(engine.weak());
     Ok(())
 }
 

@@ -45,7 +45,7 @@ pub enum PluginCommand {
     Test(test_command::TestArgs),
     /// Create a plugin project that is ready to build.
     New(new_project::NewArgs),
-    /// Convert a core WebAssembly module from a C or Go compiler into a plugin component.
+    /// Add the manifest to a plugin, converting a core module to a component if needed.
     Component(componentize::ComponentArgs),
     /// Install a third-party plugin, so that it works by name and `run FILE` recognises its files.
     ///

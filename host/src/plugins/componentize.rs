@@ -7,11 +7,17 @@ use wasi_preview1_component_adapter_provider::{
     WASI_SNAPSHOT_PREVIEW1_ADAPTER_NAME, WASI_SNAPSHOT_PREVIEW1_REACTOR_ADAPTER,
 };
 use wasm_encoder::{CustomSection, Section as _};
-use wasmparser::{Encoding, Parser, Payload};
+use wasmparser::{Parser, Payload};
 use wit_component::ComponentEncoder;
 
 /// Name prefix of the custom section that declares the world of a core module.
 const WORLD_SECTION: &str = "component-type";
+
+/// True if the bytes start like a component rather than a core module.
+#[must_use]
+pub fn is_component(bytes: &[u8]) -> bool {
+    Parser::is_component(bytes)
+}
 
 /// Converts a core module to a component. The module's exports determine its world. The world's type is read from
 /// `project` if it is there.
@@ -52,10 +58,6 @@ impl ModuleInfo {
         let mut info = Self::default();
         for payload in Parser::new(0).parse_all(module) {
             match payload.context("not a WebAssembly module")? {
-                Payload::Version {
-                    encoding: Encoding::Component,
-                    ..
-                } => bail!("already a component"),
                 Payload::ExportSection(section) => {
                     for export in section {
                         info.exports.push(export?.name.to_owned());

@@ -8,6 +8,7 @@ mod scaffold;
 use std::io::Read as _;
 
 use flate2::read::DeflateDecoder;
+use wasm_encoder::{CustomSection, Section as _};
 
 pub use scaffold::{Template, templates, world, world_file};
 
@@ -19,34 +20,42 @@ pub struct BuiltinPlugin {
     pub summary: &'static str,
     /// Alternative names of the plugin.
     pub aliases: &'static [&'static str],
-    pub size_bytes: usize,
-    /// The offset of the name and summary in the component, if several plugins share the component.
-    name_offset: Option<usize>,
-    deflated: &'static [u8],
+    deflated_manifest: &'static [u8],
+    /// Several plugins may share a component; the manifest selects one of them.
+    deflated_component: &'static [u8],
 }
 
 impl BuiltinPlugin {
+    /// The content of the plugin's manifest section.
+    #[must_use]
+    pub fn manifest_json(&self) -> Vec<u8> {
+        inflate(self.deflated_manifest)
+    }
+
+    /// The component, with its manifest section.
     #[must_use]
     pub fn wasm(&self) -> Vec<u8> {
-        let mut wasm = Vec::with_capacity(self.size_bytes);
-        // The build script produced this data, so decompression cannot fail. If it did, the host would reject the
-        // truncated plugin as corrupt.
-        DeflateDecoder::new(self.deflated)
-            .read_to_end(&mut wasm)
-            .ok();
-        if let Some(slot) = self.name_offset.and_then(|offset| wasm.get_mut(offset..)) {
-            let text = format!("{}\n{}", self.name, self.summary);
-            for (byte, text_byte) in slot.iter_mut().zip(text.bytes()) {
-                *byte = text_byte;
-            }
-        }
+        let mut wasm = inflate(self.deflated_component);
+        let section = CustomSection {
+            name: "kperf:manifest".into(),
+            data: self.manifest_json().into(),
+        };
+        section.append_to(&mut wasm);
         wasm
     }
 }
 
+fn inflate(deflated: &[u8]) -> Vec<u8> {
+    let mut bytes = Vec::with_capacity(4 * deflated.len());
+    // The build script produced this data, so decompression cannot fail. If it did, the host would reject the truncated
+    // plugin as corrupt.
+    DeflateDecoder::new(deflated).read_to_end(&mut bytes).ok();
+    bytes
+}
+
 impl std::fmt::Debug for BuiltinPlugin {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "BuiltinPlugin({}, {} bytes)", self.name, self.size_bytes)
+        write!(f, "BuiltinPlugin({})", self.name)
     }
 }
 
@@ -78,7 +87,6 @@ mod tests {
         for plugin in all() {
             let wasm = plugin.wasm();
             assert_eq!(wasm[..8], COMPONENT_PREAMBLE, "{}", plugin.name);
-            assert_eq!(wasm.len(), plugin.size_bytes, "{}", plugin.name);
             // Benchmarks that read templates include a template engine, a YAML parser and schemas.
             assert!(wasm.len() < 2 << 20, "{plugin:?}");
         }

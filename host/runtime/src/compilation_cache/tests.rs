@@ -1,7 +1,7 @@
 use std::os::unix::fs::{PermissionsExt, symlink};
 
 use super::*;
-use crate::wasmtime_engine::{compile, new_engine};
+use crate::wasmtime_engine::{Compiler, compile, new_engine};
 
 const KEY: &str = "00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff";
 
@@ -13,7 +13,7 @@ struct Fixture {
 }
 
 fn fixture() -> Fixture {
-    let engine = new_engine().unwrap();
+    let engine = new_engine(Compiler::Optimizing).unwrap();
     let directory = tempfile::tempdir().unwrap();
     let cache = Cache::open(directory.path().join("code"), &engine).unwrap();
     let code = compile(&engine, &wat::parse_str("(component)").unwrap()).unwrap();

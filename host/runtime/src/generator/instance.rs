@@ -17,7 +17,7 @@ use crate::{
     error::{Phase, PluginError},
     host_call_failure::Failure,
     instance_state::Guest,
-    plugin_loader::Plugin,
+    plugin::Plugin,
     template_validation,
     wasi::Seed,
     wasmtime_engine::to_epochs,
@@ -65,7 +65,7 @@ impl Instance {
             phase: u64::from(context.phase) + 1,
             shard: context.shard.into(),
         };
-        let mut guest = Guest::new(&identity.name, limits, Some(seed));
+        let mut guest = Guest::new(identity, limits, Some(seed));
         guest.data.files.clone_from(&context.files);
         let mut store = guest.into_store(&plugin.engine, limits.generator_call_bytes);
         store.set_epoch_deadline(to_epochs(limits.open_timeout));

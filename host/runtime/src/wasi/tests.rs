@@ -8,7 +8,7 @@ use crate::limits::Limits;
 /// The random bytes that an instance receives, in UUID-sized chunks.
 fn random_chunks(run: u64, phase: u64, shard: u64) -> Vec<Vec<u8>> {
     let seed = Seed { run, phase, shard };
-    let mut guest = Guest::new("x", &Arc::new(Limits::default()), Some(seed));
+    let mut guest = Guest::with_names("x", None, &Arc::new(Limits::default()), Some(seed));
     let mut next_chunk = || guest.wasi.random().get_random_bytes(16).unwrap();
     (0..1000).map(|_| next_chunk()).collect()
 }

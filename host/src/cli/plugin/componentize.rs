@@ -1,4 +1,5 @@
-//! `plugin component`: converts a core module from a C or Go compiler into a plugin component.
+//! `plugin component`: adds the manifest to a plugin, after converting the core module of a C or Go compiler into a
+//! component.
 
 use std::{
     fs,
@@ -10,7 +11,7 @@ use clap::Args;
 use kperf_runtime::Limits;
 
 use crate::{
-    plugins::componentize,
+    plugins::{Plugins, componentize},
     process::{
         exit_code::{Exit, ExitError, OrExit as _},
         untrusted_file,
@@ -23,9 +24,12 @@ use crate::{
   # Compile the C example with Zig, and convert the module
   zig cc -target wasm32-wasi -std=gnu23 -O2 -mexec-model=reactor \\
     examples/languages/c-generator/*.c -o core.wasm
-  kperf-host plugin component core.wasm --output hot-pods.wasm")]
+  kperf-host plugin component core.wasm --output hot-pods.wasm
+
+  # Add or update the manifest of a component
+  kperf-host plugin component hot-pods.wasm --output hot-pods.wasm")]
 pub struct ComponentArgs {
-    /// Core WebAssembly module to convert.
+    /// WebAssembly component or core module.
     #[arg(value_name = "FILE")]
     pub module: PathBuf,
     /// File to write the plugin component to.
@@ -39,9 +43,22 @@ pub(super) fn run(args: &ComponentArgs) -> Result<Exit, ExitError> {
         .with_context(|| format!("cannot read {module}"))
         .or_exit(Exit::Usage)?;
     let project = args.module.parent().unwrap_or(Path::new(""));
-    let component = componentize::from_core_module(&bytes, project)
-        .with_context(|| format!("cannot convert {module} into a plugin component"))
-        .or_exit(Exit::Plugin)?;
+    let plugins = Plugins::new().or_exit(Exit::Plugin)?;
+    let label = module.to_string();
+    let component = if componentize::is_component(&bytes) {
+        plugins.add_manifest(&label, &bytes).or_exit(Exit::Plugin)?
+    } else {
+        let component = componentize::from_core_module(&bytes, project)
+            .with_context(|| format!("cannot convert {module} into a plugin component"))
+            .or_exit(Exit::Plugin)?;
+        // The conversion is useful by itself: `plugin test` explains why the component does not load.
+        plugins
+            .add_manifest(&label, &component)
+            .unwrap_or_else(|error| {
+                tracing::warn!("the component has no manifest: {error:#}");
+                component
+            })
+    };
     fs::write(&args.output, &component)
         .with_context(|| format!("cannot write {}", args.output.display()))
         .or_exit(Exit::Failure)?;

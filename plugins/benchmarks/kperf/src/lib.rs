@@ -112,24 +112,55 @@ impl<S: Scenario> Benchmark for ScenarioBenchmark<S> {
 
 struct Scenarios;
 
-const fn scenario_benchmark<S: Scenario>(name: &'static str) -> benchmark::Benchmark {
-    benchmark::Benchmark::new::<ScenarioBenchmark<S>>(name)
+const fn scenario_benchmark<S: Scenario>(
+    name: &'static str,
+    summary: &'static str,
+) -> benchmark::Benchmark {
+    benchmark::Benchmark::new::<ScenarioBenchmark<S>>(name, summary)
 }
 
 impl Benchmarks for Scenarios {
     const ALL: &'static [benchmark::Benchmark] = &[
-        scenario_benchmark::<scenarios::cilium_cr_list::CiliumCrList>("cilium_cr_list"),
-        scenario_benchmark::<scenarios::list_configmaps::ListConfigmaps>("list_configmaps"),
-        scenario_benchmark::<scenarios::single_job_churn::Node10Job1Pod100>("node10_job1_pod100"),
-        scenario_benchmark::<scenarios::single_job_churn::Node10Job1Pod1k>("node10_job1_pod1k"),
-        scenario_benchmark::<scenarios::single_job_churn::Node100Job1Pod3k>("node100_job1_pod3k"),
+        scenario_benchmark::<scenarios::cilium_cr_list::CiliumCrList>(
+            "cilium_cr_list",
+            "kperf's scenario: lists pre-created Cilium identities and endpoints.",
+        ),
+        scenario_benchmark::<scenarios::list_configmaps::ListConfigmaps>(
+            "list_configmaps",
+            "kperf's scenario: lists all ConfigMaps, after creating a set of them.",
+        ),
+        scenario_benchmark::<scenarios::single_job_churn::Node10Job1Pod100>(
+            "node10_job1_pod100",
+            "kperf's scenario: lists all pods and events during a repeating Job of 100 pods on 10 virtual nodes.",
+        ),
+        scenario_benchmark::<scenarios::single_job_churn::Node10Job1Pod1k>(
+            "node10_job1_pod1k",
+            "kperf's scenario: gets single objects during a repeating Job of 1000 pods on 10 virtual nodes.",
+        ),
+        scenario_benchmark::<scenarios::single_job_churn::Node100Job1Pod3k>(
+            "node100_job1_pod3k",
+            "kperf's scenario: lists all pods and events during a repeating Job of 3000 pods on 100 virtual nodes.",
+        ),
         scenario_benchmark::<scenarios::node100_job10_pod10k::Node100Job10Pod10k>(
             "node100_job10_pod10k",
+            "kperf's scenario: gets single objects during 10 Jobs of 1000 pods on 100 virtual nodes.",
         ),
-        scenario_benchmark::<scenarios::node100_pod10k::Node100Pod10k>("node100_pod10k"),
-        scenario_benchmark::<scenarios::read_update::ReadUpdate>("read_update"),
-        scenario_benchmark::<scenarios::timeseries_replay::TimeseriesReplay>("timeseries_replay"),
-        scenario_benchmark::<scenarios::single_job_churn::Warmup>("warmup"),
+        scenario_benchmark::<scenarios::node100_pod10k::Node100Pod10k>(
+            "node100_pod10k",
+            "kperf's scenario: lists pods during rolling restarts of Deployments with 10000 pods on 100 virtual nodes.",
+        ),
+        scenario_benchmark::<scenarios::read_update::ReadUpdate>(
+            "read_update",
+            "kperf's scenario: lists and patches ConfigMaps, with a watch on each.",
+        ),
+        scenario_benchmark::<scenarios::timeseries_replay::TimeseriesReplay>(
+            "timeseries_replay",
+            "kperf's scenario: baseline, spike and recovery phases.",
+        ),
+        scenario_benchmark::<scenarios::single_job_churn::Warmup>(
+            "warmup",
+            "kperf's warm-up: lists all pods and events during a repeating Job of 3000 pods on 100 virtual nodes.",
+        ),
     ];
 }
 

@@ -24,18 +24,19 @@ pub trait Benchmarks: 'static {
 #[derive(Clone, Copy, Debug)]
 pub struct Benchmark {
     name: &'static str,
+    summary: &'static str,
     schema: fn() -> Value,
     wanted_grants: fn() -> Vec<String>,
     run: fn(RunContext, String) -> Result<Verdict, Failure>,
 }
 
 impl Benchmark {
-    /// Registers the benchmark `B` under a name from the manifest's `package.metadata.kperf.plugins`, which also holds
-    /// the summary.
+    /// Registers the benchmark `B` under one of the names in `package.metadata.kperf.plugins` of `Cargo.toml`.
     #[must_use]
-    pub const fn new<B: benchmark::Benchmark>(name: &'static str) -> Self {
+    pub const fn new<B: benchmark::Benchmark>(name: &'static str, summary: &'static str) -> Self {
         Self {
             name,
+            summary,
             schema: || config::schema::<B::Config>(B::default_config()),
             wanted_grants: B::wanted_grants,
             run: |context, config| B::run(context, config::parse(&config)?),
@@ -66,7 +67,7 @@ fn selected<B: Benchmarks>() -> &'static Benchmark {
 impl<B: Benchmarks, I: Identity> identity::Guest for Component<B, I> {
     fn describe() -> PluginInfo {
         let benchmark = selected::<B>();
-        info::<I>(benchmark.name, &(benchmark.schema)())
+        info::<I>(benchmark.name, benchmark.summary, &(benchmark.schema)())
     }
 }
 

@@ -24,18 +24,19 @@ pub trait Tools: 'static {
 #[derive(Clone, Copy, Debug)]
 pub struct Tool {
     name: &'static str,
+    summary: &'static str,
     schema: fn() -> Value,
     plan: fn(PlanContext, String) -> Result<Plan, Failure>,
     parse: fn(Output) -> Result<Vec<Reading>, Failure>,
 }
 
 impl Tool {
-    /// Registers the tool `T` under a name from the manifest's `package.metadata.kperf.plugins`, which also holds the
-    /// summary.
+    /// Registers the tool `T` under one of the names in `package.metadata.kperf.plugins` of `Cargo.toml`.
     #[must_use]
-    pub const fn new<T: tool::Tool>(name: &'static str) -> Self {
+    pub const fn new<T: tool::Tool>(name: &'static str, summary: &'static str) -> Self {
         Self {
             name,
+            summary,
             schema: || config::schema::<T::Config>(T::default_config()),
             plan: |context, config| T::plan(&context, config::parse(&config)?),
             parse: |output| T::parse(&output),
@@ -66,7 +67,7 @@ fn selected<T: Tools>() -> &'static Tool {
 impl<T: Tools, I: Identity> identity::Guest for Component<T, I> {
     fn describe() -> PluginInfo {
         let tool = selected::<T>();
-        info::<I>(tool.name, &(tool.schema)())
+        info::<I>(tool.name, tool.summary, &(tool.schema)())
     }
 }
 

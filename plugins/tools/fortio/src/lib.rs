@@ -75,8 +75,14 @@ struct Fortio;
 
 impl Tools for Fortio {
     const ALL: &'static [Tool] = &[
-        Tool::new::<Component<FortioHttp>>("fortio_http"),
-        Tool::new::<Component<FortioTcp>>("fortio_tcp"),
+        Tool::new::<Component<FortioHttp>>(
+            "fortio_http",
+            "Measures HTTP requests between two hosts with fortio.",
+        ),
+        Tool::new::<Component<FortioTcp>>(
+            "fortio_tcp",
+            "Measures TCP round trips between two hosts with fortio.",
+        ),
     ];
 }
 

@@ -23,8 +23,14 @@ struct Netperf;
 
 impl Tools for Netperf {
     const ALL: &'static [Tool] = &[
-        Tool::new::<Component<TcpRr>>("netperf_tcp_rr"),
-        Tool::new::<Component<TcpStream>>("netperf_tcp_stream"),
+        Tool::new::<Component<TcpRr>>(
+            "netperf_tcp_rr",
+            "Measures transaction rate and latency between two hosts with netperf.",
+        ),
+        Tool::new::<Component<TcpStream>>(
+            "netperf_tcp_stream",
+            "Measures bandwidth between two hosts with netperf.",
+        ),
     ];
 }
 

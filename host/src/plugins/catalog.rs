@@ -1,0 +1,57 @@
+//! The plugins that work by name, with their manifests. Reading the catalog compiles nothing.
+
+use std::sync::{Arc, LazyLock};
+
+use kperf_plugins::BuiltinPlugin;
+use kperf_runtime::PluginManifest;
+
+#[derive(Clone, Debug)]
+pub struct CatalogEntry {
+    /// The name that [`super::resolve`] accepts.
+    pub name: String,
+    pub manifest: Arc<PluginManifest>,
+    pub is_builtin: bool,
+}
+
+/// Returns the built-in plugins, sorted by name.
+pub fn catalog() -> &'static [CatalogEntry] {
+    static CATALOG: LazyLock<Vec<CatalogEntry>> = LazyLock::new(|| {
+        kperf_plugins::all()
+            .iter()
+            .filter_map(builtin_entry)
+            .collect()
+    });
+    &CATALOG
+}
+
+/// Returns the manifest of the built-in plugin with this name or alias, without reading the whole catalog.
+pub fn builtin_manifest(name: &str) -> Option<Arc<PluginManifest>> {
+    builtin_entry(kperf_plugins::find(name)?).map(|entry| entry.manifest)
+}
+
+/// The build generates the manifests, and a test checks that all of them are valid.
+fn builtin_entry(builtin: &BuiltinPlugin) -> Option<CatalogEntry> {
+    let manifest = PluginManifest::from_json(builtin.name, &builtin.manifest_json()).ok()?;
+    Some(CatalogEntry {
+        name: builtin.name.to_owned(),
+        manifest: Arc::new(manifest),
+        is_builtin: true,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn catalog_has_the_manifest_section_of_every_builtin_plugin() {
+        for builtin in kperf_plugins::all() {
+            let section = kperf_runtime::inspect(builtin.name, &builtin.wasm())
+                .unwrap()
+                .manifest;
+            let entry = builtin_entry(builtin).unwrap();
+            assert_eq!(section.as_ref(), Some(&*entry.manifest));
+            assert_eq!(entry.manifest.name.replace('-', "_"), builtin.name);
+        }
+    }
+}

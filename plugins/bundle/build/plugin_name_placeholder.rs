@@ -1,1 +1,0 @@
-../../lib/multi-plugin/src/plugin_name_placeholder.rs
