@@ -38,6 +38,26 @@ fn plugin_list_includes_builtin_plugins() {
 }
 
 #[test]
+fn required_key_with_a_default_may_be_omitted() {
+    let kperf = kperf!();
+    let plugin = kperf_tests::plugin_build::scripted("workflow");
+    let plugin = plugin.to_str().unwrap();
+    let inspected = kperf
+        .run(&["plugin", "inspect", plugin])
+        .assert_exit_code(0);
+    assert!(
+        !inspected.stdout.contains("(required)"),
+        "{}",
+        inspected.stdout
+    );
+    let run = [
+        "run", "--plugin", plugin, "--sim", "--total", "1", "-o", "r.json",
+    ];
+    kperf.run(&run).assert_exit_code(0);
+    assert_eq!(kperf.json("r.json")["overall"]["succeeded"], 2);
+}
+
+#[test]
 fn inspect_shows_wit_world_and_config_schema() {
     let kperf = kperf!();
     let output = kperf

@@ -91,6 +91,7 @@ impl Plugin {
     pub fn resolve_config(&self, config: Option<Value>) -> Result<Value, ConfigError> {
         let is_default = config.is_none();
         let mut config = config.unwrap_or_else(|| self.schema.default_config());
+        self.schema.add_required_defaults(&mut config);
         let mut problems = self.validate_config(&config).unwrap_or_else(|message| {
             vec![ConfigProblem {
                 pointer: String::new(),

@@ -5,7 +5,8 @@ use kperf_sdk::generator::prelude::*;
 #[derive(Deserialize, JsonSchema)]
 #[serde(crate = "kperf_sdk::serde", deny_unknown_fields)]
 struct Config {
-    /// The path of the second step, which expects 404.
+    /// The path of the second step, which expects 404. The schema requires it, and has a default.
+    #[schemars(extend("default" = "/api/v1/namespaces/ns-0/configmaps/missing"))]
     then: String,
 }
 
