@@ -18,6 +18,7 @@ fn main() -> ExitCode {
         return exit;
     }
     open_file_limit::raise_limit();
+    plugins::installed::enable();
     let exit = match usage_errors::parse(std::env::args_os()).map_or_else(Ok, dispatch) {
         Ok(exit) => exit,
         Err(error) => {

@@ -269,7 +269,7 @@ fn resolve_local(name: &str) -> anyhow::Result<ResolvedComponent> {
             is_builtin: true,
             reference: None,
         });
-    } else if let Some(directory) = installed::PluginDirectory::from_environment()
+    } else if let Some(directory) = installed::directory()
         && let Some(plugin) = directory.find(name)?
     {
         return Ok(ResolvedComponent {

@@ -13,13 +13,16 @@ pub struct CatalogEntry {
     pub is_builtin: bool,
 }
 
-/// Returns the built-in plugins, sorted by name.
+/// Returns the built-in plugins and then the installed plugins, each sorted by name.
 pub fn catalog() -> &'static [CatalogEntry] {
     static CATALOG: LazyLock<Vec<CatalogEntry>> = LazyLock::new(|| {
-        kperf_plugins::all()
-            .iter()
-            .filter_map(builtin_entry)
-            .collect()
+        let builtin = kperf_plugins::all().iter().filter_map(builtin_entry);
+        let installed = super::installed::all().iter().map(|plugin| CatalogEntry {
+            name: plugin.manifest.name.clone(),
+            manifest: Arc::clone(&plugin.manifest),
+            is_builtin: false,
+        });
+        builtin.chain(installed).collect()
     });
     &CATALOG
 }

@@ -9,6 +9,7 @@ use std::{
     fs::{self, File},
     io::{self, ErrorKind},
     path::{Path, PathBuf},
+    sync::{LazyLock, OnceLock},
 };
 
 use anyhow::{Context as _, anyhow, ensure};
@@ -28,9 +29,27 @@ const MAX_RECORD_BYTES: u64 = 4 << 20;
 #[derive(Debug)]
 pub struct PluginDirectory(PathBuf);
 
-/// Returns the installed plugins, sorted by name. Warns about each plugin that cannot be used.
-pub(super) fn all() -> Vec<InstalledPlugin> {
-    let Some(directory) = PluginDirectory::from_environment() else {
+static DIRECTORY: OnceLock<Option<PluginDirectory>> = OnceLock::new();
+
+/// Makes the user's installed plugins available. Only `main` calls this, so that tests which call the host in their own
+/// process do not depend on what the developer has installed.
+pub fn enable() {
+    DIRECTORY.get_or_init(PluginDirectory::from_environment);
+}
+
+/// Returns `None` if installed plugins are disabled.
+pub fn directory() -> Option<&'static PluginDirectory> {
+    DIRECTORY.get()?.as_ref()
+}
+
+/// Returns the installed plugins, sorted by name. The first call warns about each plugin that cannot be used.
+pub fn all() -> &'static [InstalledPlugin] {
+    static INSTALLED: LazyLock<Vec<InstalledPlugin>> = LazyLock::new(read_all);
+    &INSTALLED
+}
+
+fn read_all() -> Vec<InstalledPlugin> {
+    let Some(directory) = directory() else {
         return Vec::new();
     };
     let names = directory.names().unwrap_or_else(|error| {
@@ -62,7 +81,7 @@ pub(super) fn all() -> Vec<InstalledPlugin> {
 pub fn is_installed(name: &str) -> bool {
     let name = super::strip_digest(name);
     kperf_plugins::find(name).is_none()
-        && PluginDirectory::from_environment()
+        && directory()
             .and_then(|directory| directory.record_path(name))
             .is_some_and(|path| path.exists())
 }
@@ -77,11 +96,7 @@ pub fn canonical_name(name: &str) -> Option<String> {
 impl PluginDirectory {
     /// Uses `$KPERF_PLUGIN_DIR`, where an empty value disables installed plugins. The default is `kperf-host/plugins` in
     /// `$XDG_DATA_HOME` or `~/.local/share`.
-    pub fn from_environment() -> Option<Self> {
-        // Unit tests must not depend on what the developer has installed.
-        if cfg!(test) {
-            return None;
-        }
+    fn from_environment() -> Option<Self> {
         if let Some(path) = std::env::var_os("KPERF_PLUGIN_DIR") {
             return (!path.is_empty()).then(|| Self(path.into()));
         }

@@ -1,9 +1,10 @@
-//! The error for a name that is no built-in plugin, with suggestions of the kind that the user needs.
+//! The error for a name that is no built-in or installed plugin, with suggestions of the kind that the user needs.
 
 use std::fmt;
 
 use kperf_runtime::World;
 
+use super::catalog::catalog;
 use crate::terminal::did_you_mean::closest_match;
 
 const MAX_SUGGESTIONS: usize = 3;
@@ -32,20 +33,20 @@ impl UnknownPlugin {
 
     /// The closest name, or else the shortest names that contain the unknown name or a similar word.
     fn suggestions(&self) -> Vec<&'static str> {
-        let mut names: Vec<&'static str> = kperf_plugins::all()
+        let mut names: Vec<&'static str> = catalog()
             .iter()
-            .filter(|builtin| {
-                kperf_runtime::inspect(builtin.name, &builtin.wasm())
-                    .is_ok_and(|inspection| (self.is_expected)(inspection.world))
-            })
-            .map(|builtin| builtin.name)
+            .filter(|entry| (self.is_expected)(entry.manifest.world))
+            .map(|entry| entry.name.as_str())
             .collect();
         let name = self.name.strip_suffix(".wasm").unwrap_or(&self.name);
         let name = name.to_lowercase().replace('-', "_");
         if let Some(closest) = closest_match(&name, names.iter().copied()) {
             return vec![closest];
         }
-        let words = names.iter().copied().flat_map(|name| name.split('_'));
+        let words = names
+            .iter()
+            .copied()
+            .flat_map(|name| name.split(['_', '-']));
         let part = closest_match(&name, words.filter(|word| word.len() > 4)).unwrap_or(&name);
         names.retain(|candidate| part.len() > 2 && candidate.contains(part));
         names.sort_by_key(|candidate| candidate.len());
@@ -61,6 +62,9 @@ impl fmt::Display for UnknownPlugin {
             [] => write!(f, "no such file or built-in plugin;")?,
             names => write!(f, "did you mean `{}`?", names.join("` or `"))?,
         }
-        write!(f, " `kperf-host plugin list` lists the built-in plugins")
+        write!(
+            f,
+            " `kperf-host plugin list` lists the built-in and installed plugins"
+        )
     }
 }

@@ -165,11 +165,10 @@ fn describe_text(
     let from = match &component.reference {
         _ if component.is_builtin => "this binary",
         Some(reference) => reference,
+        None if plugins::installed::is_installed(&component.label) => "an installed file",
         None => "a file",
     };
-    let mut lines = requirement_lines(plugin.world().as_str(), required.merged().as_deref());
-    lines.extend(required.notes());
-    let requirements = join_indented(&lines);
+    let requirements = describe_requirements(plugin, required);
     let role = Role::from_manifest(info).map_or_else(String::new, |role| {
         format!("role       {}\n", role.as_str())
     });
@@ -184,6 +183,19 @@ fn describe_text(
         join_indented(&interfaces(plugin, true)),
         join_indented(&interfaces(plugin, false)),
     )
+}
+
+fn describe_requirements(plugin: &Plugin, required: &RequiredGrants) -> String {
+    let mut lines = requirement_lines(plugin.world().as_str(), required.merged().as_deref());
+    lines.extend(required.notes());
+    join_indented(&lines)
+}
+
+/// Describes the file types of a third-party plugin, and the grants that its default configuration needs.
+pub(super) fn describe_use(plugin: &Arc<Plugin>) -> String {
+    let required = RequiredGrants::for_plugin(plugin, false, None);
+    let requirements = describe_requirements(plugin, &required);
+    format!("{}requires   {requirements}\n", describe_file_types(plugin))
 }
 
 /// Lists the file types that `run FILE` hands to the plugin, if it declares any.

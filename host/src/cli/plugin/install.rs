@@ -15,7 +15,7 @@ use crate::{
     input::{file_types::file_type_names, format_detection::conflicting_builtin_type},
     plugins::{
         self, Plugins, ResolvedComponent,
-        installed::{InstalledPlugin, PluginDirectory, canonical_name},
+        installed::{self, InstalledPlugin, PluginDirectory, canonical_name},
         plugin_index::{self, PublishedPlugin},
     },
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
@@ -61,7 +61,7 @@ pub(super) fn install(args: &InstallArgs) -> Result<Exit, ExitError> {
     let mut loader = Plugins::new().or_exit(Exit::Failure)?;
     let plugin = loader.load_argument(source).or_exit(Exit::Plugin)?;
     plugin.check_schema().or_exit(Exit::Plugin)?;
-    let file_types = check_installable(&plugin, &component, listed.as_ref())
+    check_installable(&plugin, &component, listed.as_ref())
         .with_context(|| format!("cannot install {}", args.plugin))
         .or_exit(Exit::Plugin)?;
     let record = InstalledPlugin {
@@ -72,19 +72,14 @@ pub(super) fn install(args: &InstallArgs) -> Result<Exit, ExitError> {
         sha256: plugin.sha256().to_owned(),
         manifest: Arc::new(plugin.manifest().clone()),
     };
-    let outcome = store(&directory, &record, &component.bytes, args.force)?;
-    let file_types = if file_types.is_empty() {
-        "none".to_owned()
-    } else {
-        file_types.join(", ")
-    };
+    let outcome = store(directory, &record, &component.bytes, args.force)?;
     let text = format!(
-        "{outcome}\n  {}\n\nworld      {}\nfrom       {}\nsha256     {}\nfile types {file_types}\nrequires   {}\n",
+        "{outcome}\n  {}\n\nworld      {}\nfrom       {}\nsha256     {}\n{}",
         record.manifest.summary,
         plugin.world(),
         record.source,
         record.sha256,
-        inspect::describe_requirements(&plugin),
+        inspect::describe_use(&plugin),
     );
     terminal::print(&text, false)?;
     Ok(Exit::Success)
@@ -107,8 +102,8 @@ pub(super) fn uninstall(args: &UninstallArgs) -> Result<Exit, ExitError> {
     Ok(Exit::Success)
 }
 
-fn plugin_directory() -> Result<PluginDirectory, ExitError> {
-    PluginDirectory::from_environment()
+fn plugin_directory() -> Result<&'static PluginDirectory, ExitError> {
+    installed::directory()
         .context("there is no directory for installed plugins; set KPERF_PLUGIN_DIR to a directory")
         .or_exit(Exit::Usage)
 }
@@ -145,12 +140,11 @@ fn find_published(args: &InstallArgs) -> anyhow::Result<Option<PublishedPlugin>>
 }
 
 /// Rejects a plugin that would shadow a built-in plugin, or that differs from its entry in the list of published plugins.
-/// Returns the names of the plugin's file types.
 fn check_installable(
     plugin: &Plugin,
     component: &ResolvedComponent,
     listed: Option<&PublishedPlugin>,
-) -> anyhow::Result<Vec<String>> {
+) -> anyhow::Result<()> {
     let manifest = plugin.manifest();
     let (name, digest) = (&manifest.name, plugin.sha256());
     ensure!(
@@ -165,16 +159,16 @@ fn check_installable(
             entry.reference
         );
     }
-    let remedy = "it can still be used by its path or reference, as in --plugin";
+    let remedy = "use the plugin by its path or reference instead";
     ensure!(
         kperf_plugins::find(name).is_none(),
         "a built-in plugin already has the name `{name}`; {remedy}"
     );
-    let file_types = file_type_names(manifest).map_err(|reason| anyhow!(reason))?;
+    file_type_names(manifest).map_err(|reason| anyhow!(reason))?;
     if let Some(conflict) = conflicting_builtin_type(manifest) {
         bail!("{conflict}; {remedy}");
     }
-    Ok(file_types)
+    Ok(())
 }
 
 /// Stores the plugin, and describes the change.

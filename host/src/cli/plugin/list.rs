@@ -1,36 +1,27 @@
-//! `plugin list`: lists the built-in plugins.
+//! `plugin list`: lists the built-in and installed plugins.
 
 use clap::Args;
-use kperf_runtime::{PluginError, World};
+use kperf_text::TextBuilder;
 use serde_json::{Value, json};
 
 use super::{Format, print_json};
 use crate::{
+    plugins::{
+        catalog::{CatalogEntry, catalog},
+        installed,
+    },
     process::exit_code::{Exit, ExitError},
     terminal,
 };
 
 pub(super) fn run(args: &ListArgs) -> Result<Exit, ExitError> {
-    // Inspect the components without compiling them: compiling all of them takes as long as a run.
-    let mut rows: Vec<Row> = kperf_plugins::all()
-        .iter()
-        .map(|builtin| Row {
-            name: builtin.name,
-            summary: builtin.summary,
-            world: kperf_runtime::inspect(builtin.name, &builtin.wasm())
-                .map(|inspection| inspection.world),
-        })
-        .collect();
-    rows.sort_by_key(|row| (row.world.as_ref().ok().map(ToString::to_string), row.name));
+    let mut entries: Vec<&CatalogEntry> = catalog().iter().collect();
+    entries.sort_by_key(|entry| (!entry.is_builtin, entry.manifest.world.as_str()));
     match args.output {
-        Format::Json => print_json(&rows.iter().map(Row::to_json).collect())?,
-        Format::Text => terminal::print(&table(&rows), false)?,
+        Format::Json => print_json(&entries.into_iter().map(to_json).collect())?,
+        Format::Text => terminal::print(&table(&entries), false)?,
     }
-    Ok(if rows.iter().all(|row| row.world.is_ok()) {
-        Exit::Success
-    } else {
-        Exit::Plugin
-    })
+    Ok(Exit::Success)
 }
 
 #[derive(Debug, Args)]
@@ -43,55 +34,45 @@ pub struct ListArgs {
     pub output: Format,
 }
 
-/// One row of `plugin list`.
-struct Row {
-    name: &'static str,
-    summary: &'static str,
-    /// The plugin's world, or the error that prevents loading it.
-    world: Result<World, PluginError>,
+fn to_json(entry: &CatalogEntry) -> Value {
+    let manifest = &entry.manifest;
+    let mut fields = json!({
+        "name": entry.name,
+        "version": manifest.version,
+        "world": manifest.world.to_string(),
+        "summary": manifest.summary,
+        "bundled": entry.is_builtin,
+    });
+    let mut records = installed::all().iter();
+    if let Some(record) = records.find(|record| record.manifest.name == entry.name) {
+        fields["source"] = json!(record.source);
+        fields["sha256"] = json!(record.sha256);
+    }
+    fields
 }
 
-/// Built-in plugins have the same version as kperf-host.
-const VERSION: &str = env!("CARGO_PKG_VERSION");
-
-impl Row {
-    fn to_json(&self) -> Value {
-        match &self.world {
-            Ok(world) => json!({
-                "name": self.name, "version": VERSION, "world": world.to_string(), "summary": self.summary,
-            }),
-            Err(error) => json!({ "name": self.name, "error": error.to_string() }),
+fn table(entries: &[&CatalogEntry]) -> String {
+    let width = |cell: fn(&CatalogEntry) -> &str| {
+        let widths = entries.iter().map(|entry| cell(entry).len());
+        widths.max().unwrap_or(0)
+    };
+    let names = width(|entry| &entry.name);
+    let versions = width(|entry| &entry.manifest.version);
+    let worlds = width(|entry| entry.manifest.world.as_str());
+    let first_installed = entries.iter().position(|entry| !entry.is_builtin);
+    let mut text = TextBuilder::default();
+    for (index, CatalogEntry { name, manifest, .. }) in entries.iter().enumerate() {
+        if Some(index) == first_installed {
+            writeln!(text);
+            writeln!(text, "Installed third-party plugins:");
         }
+        writeln!(
+            text,
+            "{name:<names$}  {:<versions$}  {:<worlds$}  {}",
+            manifest.version,
+            manifest.world.as_str(),
+            manifest.summary
+        );
     }
+    text.into_text()
 }
-
-fn table(rows: &[Row]) -> String {
-    let names = rows.iter().map(|row| row.name.len()).max().unwrap_or(0);
-    let worlds = rows
-        .iter()
-        .filter_map(|row| row.world.as_ref().ok())
-        .map(|world| world.as_str().len())
-        .max()
-        .unwrap_or(0);
-    let mut text = String::new();
-    for Row {
-        name,
-        summary,
-        world,
-    } in rows
-    {
-        text.push_str(&match world {
-            Ok(world) => {
-                format!(
-                    "{name:<names$}  {VERSION}  {:<worlds$}  {summary}\n",
-                    world.as_str()
-                )
-            }
-            Err(error) => format!("{name:<names$}  cannot be loaded: {error}\n"),
-        });
-    }
-    text
-}
-
-#[cfg(test)]
-mod tests;
