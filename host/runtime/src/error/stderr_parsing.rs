@@ -9,8 +9,7 @@ pub(super) fn reason(stderr: &str) -> Option<String> {
         .filter(|line| !line.starts_with("note:"))
         .collect();
     let Some(panic_index) = lines.iter().position(|line| line.contains("panicked at")) else {
-        let go_panic = lines.iter().find(|line| line.starts_with("panic: "));
-        return go_panic.or(lines.last()).map(|line| (*line).to_owned());
+        return go_panic(&lines).or_else(|| lines.last().map(|line| (*line).to_owned()));
     };
     // The Python and JavaScript interpreters are wrapped in Rust code, which panics after an exception.
     let (before, panic) = lines.split_at(panic_index);
@@ -26,6 +25,33 @@ fn rust_panic(header: &str, message: &str) -> Option<String> {
     let (_, location) = header.split_once("panicked at ")?;
     let reason = format!("panicked at {location} {message}");
     Some(reason.trim_end_matches([' ', ':']).to_owned())
+}
+
+/// Returns the panic, and the location of the innermost frame in the plugin's own code.
+fn go_panic(lines: &[&str]) -> Option<String> {
+    let start = lines
+        .iter()
+        .position(|line| line.starts_with("panic: ") || line.starts_with("fatal error: "))?;
+    let (message, traceback) = lines.get(start..)?.split_first()?;
+    // A frame's second line is `\tFILE:LINE +OFFSET`.
+    let locations: Vec<&str> = traceback
+        .iter()
+        .skip_while(|line| !line.starts_with("goroutine "))
+        .filter_map(|line| line.strip_prefix('\t')?.split(" +0x").next())
+        .collect();
+    // The host calls the plugin through the bindings, whose path reveals the root of the project.
+    let root = locations
+        .iter()
+        .find_map(|location| Some(location.rsplit_once("/wit_exports/")?.0));
+    let own_location = root.and_then(|root| {
+        locations
+            .iter()
+            .find_map(|location| location.strip_prefix(root)?.strip_prefix('/'))
+    });
+    Some(match own_location.or(locations.first().copied()) {
+        Some(location) => format!("{message} at {location}"),
+        None => (*message).to_owned(),
+    })
 }
 
 /// Returns the exception and the innermost frame of its traceback.

@@ -36,6 +36,18 @@ fn extracts_rust_and_go_panic_messages() {
         "panicked at src/lib.rs:1:1: assertion failed left: 1 right: 2"
     );
     let go_panic = "panic: no pods\n\ngoroutine 1 [running]:\nmain.main()\n\t/main.go:6 +0x3";
-    assert_eq!(reason(go_panic).unwrap(), "panic: no pods");
+    assert_eq!(reason(go_panic).unwrap(), "panic: no pods at /main.go:6");
     assert_eq!(reason(" \n"), None);
+}
+
+#[test]
+fn go_panic_location_skips_library_frames() {
+    let stderr = "panic: invalid argument to IntN\n\ngoroutine 17 [running, locked to thread]:\n\
+         math/rand/v2.(*Rand).IntN(...)\n\tmath/rand/v2/rand.go:190\n\
+         mine/source.(*Source).Next(0x1, 0x40)\n\tmine/source/generator.go:46 +0x2a\n\
+         mine/wit_exports.next(0x1)\n\tmine/wit_exports/wit_exports.go:80 +0x5";
+    assert_eq!(
+        reason(stderr).unwrap(),
+        "panic: invalid argument to IntN at source/generator.go:46"
+    );
 }
