@@ -7,3 +7,9 @@ EXPORTS =
 hot-pods.wasm: Makefile plugin.c schema.json generator.c generator.h
 	$(CC) $(CFLAGS) $(EXPORTS) -mexec-model=reactor -s -Wl,-z,stack-size=65536 plugin.c generator.c -o core.wasm
 	kperf-host plugin component core.wasm --output $@
+
+# The bindings assume 32-bit pointers only where they call the host, so their warnings do not apply to the tests.
+.PHONY: test
+test:
+	python-zig cc -std=gnu23 -w $(EXPORTS) plugin_test.c generator.c -o plugin_test
+	./plugin_test

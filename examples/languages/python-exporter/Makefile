@@ -1,11 +1,20 @@
 WORLD = exporter
+WIT = $(wildcard wit/*.wit wit/deps/*/*.wit)
 
-hot-pods.wasm: Makefile plugin.py $(wildcard wit/*.wit wit/deps/*/*.wit)
+.DELETE_ON_ERROR:
+.PHONY: check test
+
+hot-pods.wasm: Makefile $(filter-out test_%,$(wildcard *.py)) $(WIT)
 	componentize-py --wit-path wit --world $(WORLD) componentize plugin --output $@
+	kperf-host plugin component $@ --output $@
 
-# Generates the bindings that plugin.py imports, for mypy and editors, and type-checks the plugin.
-.PHONY: check
-check:
-	rm -rf .types
-	componentize-py --wit-path wit --world $(WORLD) bindings .types
-	MYPYPATH=.types mypy --strict --follow-imports silent plugin.py
+check: .types
+	MYPYPATH=.types mypy --strict --follow-imports silent *.py
+
+test: .types
+	PYTHONPATH=.types python3 -m unittest
+
+# The bindings that plugin.py imports, for mypy, editors and unit tests.
+.types: Makefile $(WIT)
+	rm -rf $@
+	componentize-py --wit-path wit --world $(WORLD) bindings $@

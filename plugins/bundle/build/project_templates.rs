@@ -9,7 +9,8 @@ use serde_json::Value;
 
 use crate::{Result, read};
 
-/// The directory of the examples in languages other than Rust. Each has a subdirectory `LANGUAGE-WORLD`.
+/// The directory of the examples in languages other than Rust. Each has a subdirectory `LANGUAGE-WORLD`, with
+/// symlinks to the files in `shared` that several examples have in common.
 pub(crate) const LANGUAGES_DIR: &str = "examples/languages";
 
 /// File contents by relative path, with `/` as the separator. Each value is a string or an array of bytes.
@@ -32,9 +33,12 @@ pub(crate) fn file_sets(root: &Path) -> Result<BTreeMap<String, Files>> {
     for (parent, prefix) in [("sdk/template", "rust-"), (LANGUAGES_DIR, "")] {
         for entry in fs::read_dir(root.join(parent))? {
             let entry = entry?;
+            let name = entry.file_name();
+            if name == "shared" {
+                continue;
+            }
             let mut files = Files::new();
             collect(&entry.path(), "", &mut files)?;
-            let name = entry.file_name();
             sets.insert(format!("{prefix}{}", name.to_string_lossy()), files);
         }
     }

@@ -1,6 +1,6 @@
 //! Generates the checked-in files that derive from an interface, so that neither builds nor plugin authors need a code generator:
-//! the SDK's Rust bindings and world types, the Go and C bindings, the report schema, and the gRPC messages of network
-//! benchmarks.
+//! the SDK's Rust bindings and world types, the Go and C bindings, the TypeScript declarations, the report schema, and the
+//! gRPC messages of network benchmarks.
 
 use std::path::Path;
 
@@ -9,7 +9,7 @@ use wit_bindgen_rust::Opts;
 use wit_component::StringEncoding;
 use wit_parser::{PackageId, Resolve};
 
-use crate::{optional_exports, rustdoc};
+use crate::{go_native_stubs, optional_exports, rustdoc, typescript};
 
 /// A world with every interface, so that all plugins share one set of types. The export macro selects a plugin's actual world.
 const COMBINED_WORLD: &str = "
@@ -55,8 +55,9 @@ const WORLDS: [&str; 8] = [
     "tool",
 ];
 
-/// Examples that `plugin new` copies together with their bindings. Each directory is named `<language>-<world>`.
-const EXAMPLES: [&str; 3] = ["c-generator", "go-benchmark", "go-generator"];
+/// Examples that `plugin new` copies together with their bindings. Each directory is named `<language>-<world>`. The Go
+/// packages that all worlds have in common are symlinks to `examples/languages/shared/go`.
+const EXAMPLES: [&str; 4] = ["c-generator", "go-benchmark", "go-exporter", "go-generator"];
 
 /// Returns the path, relative to the repository `root`, and the expected contents of every generated file.
 ///
@@ -76,6 +77,10 @@ pub fn files(root: &Path) -> anyhow::Result<Vec<(String, Vec<u8>)>> {
             files.push((format!("{directory}/{name}"), contents.into_bytes()));
         }
     }
+    files.push((
+        "examples/languages/shared/javascript/wit.d.ts".to_owned(),
+        typescript::declarations(&resolve)?.into_bytes(),
+    ));
     files.push((
         "sdk/src/bindings/generated.rs".to_owned(),
         rust_bindings(resolve)?,
@@ -157,6 +162,10 @@ fn bindings(
             "wit_exports/wit_exports.go" if has_optional_exports => {
                 let split = optional_exports::split_go_exports(text);
                 files.extend(split.ok_or_else(|| anyhow::anyhow!("{name} has no imports"))?);
+            }
+            _ if name.ends_with("/empty.s") => {}
+            _ if name.ends_with("/wit_bindings.go") => {
+                files.extend(go_native_stubs::with_stubs(name, text));
             }
             _ => files.push((name.to_owned(), text.to_owned())),
         }

@@ -5,9 +5,11 @@
 //! documentation and item order are ignored; the order of fields and cases matters.
 
 pub mod code_generation;
+mod go_native_stubs;
 mod optional_exports;
 mod rustdoc;
 mod signature;
+mod typescript;
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -23,28 +23,13 @@ func Run(context benchmark.RunContext, configJSON string) wit.Result[benchmark.V
 		return failed(core.Failure{Code: "invalid-config", Message: err.Error()})
 	}
 	// The run owns namespaces whose names contain its ID. The host deletes them when the run ends.
-	namespace := "hot-pods-" + context.RunId
+	namespace := "configmaps-" + context.RunId
 	if context.DryRun {
 		run.ReportFinding("info", "dry-run", fmt.Sprintf("would create %d ConfigMaps in %s", config.Objects, namespace))
 		return verdict(true, "")
 	}
 
-	var creations, deletions []cluster.Action
-	for i := range config.Objects {
-		name := fmt.Sprintf("cm-%d", i)
-		creations = append(creations, action(cluster.Operation{
-			Verb: "create",
-			Body: fmt.Sprintf(`{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"namespace": %q, "name": %q}}`,
-				namespace, name),
-		}))
-		deletions = append(deletions, action(cluster.Operation{
-			Verb:      "delete",
-			Of:        cluster.Kind{ApiVersion: "v1", Kind: "ConfigMap"},
-			Namespace: namespace,
-			Name:      name,
-		}))
-	}
-
+	creations, deletions := plan(namespace, config.Objects)
 	if result := cluster.CreateNamespace(namespace, nil); result.IsErr() {
 		return failed(result.Err())
 	}
@@ -59,6 +44,25 @@ func Run(context benchmark.RunContext, configJSON string) wit.Result[benchmark.V
 	failures := created.Ok().Failed + deleted.Ok().Failed
 	return verdict(failures == 0, fmt.Sprintf("ConfigMaps created: %d, deleted: %d, failed requests: %d",
 		created.Ok().Succeeded, deleted.Ok().Succeeded, failures))
+}
+
+// plan returns the actions that create the ConfigMaps, and the actions that delete them.
+func plan(namespace string, objects int) (creations, deletions []cluster.Action) {
+	for i := range objects {
+		name := fmt.Sprintf("cm-%d", i)
+		creations = append(creations, action(cluster.Operation{
+			Verb: "create",
+			Body: fmt.Sprintf(`{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"namespace": %q, "name": %q}}`,
+				namespace, name),
+		}))
+		deletions = append(deletions, action(cluster.Operation{
+			Verb:      "delete",
+			Of:        cluster.Kind{ApiVersion: "v1", Kind: "ConfigMap"},
+			Namespace: namespace,
+			Name:      name,
+		}))
+	}
+	return creations, deletions
 }
 
 // runBulk runs actions at a fixed rate. The host measures them and reports them as a phase with this name.

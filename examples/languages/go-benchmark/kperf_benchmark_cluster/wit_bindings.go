@@ -1113,3 +1113,7 @@ func (self *Call) Next(timeoutMs uint64) witTypes.Result[witTypes.Option[Reply],
 	return result5
 
 }
+
+func hostUnavailable() {
+	panic("host functions are only available inside kperf-host; keep them out of the code under test")
+}

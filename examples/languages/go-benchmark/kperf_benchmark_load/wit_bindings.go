@@ -272,3 +272,7 @@ func (self *Phase) Stop() witTypes.Result[Outcome, kperf_core_vocabulary.Failure
 	return result6
 
 }
+
+func hostUnavailable() {
+	panic("host functions are only available inside kperf-host; keep them out of the code under test")
+}

@@ -127,3 +127,7 @@ func DeletePool(name string) witTypes.Result[witTypes.Unit, kperf_core_vocabular
 	return result4
 
 }
+
+func hostUnavailable() {
+	panic("host functions are only available inside kperf-host; keep them out of the code under test")
+}

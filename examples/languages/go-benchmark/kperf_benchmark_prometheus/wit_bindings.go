@@ -79,3 +79,7 @@ func Query(expression string) witTypes.Result[[]Sample, kperf_core_vocabulary.Fa
 	return result8
 
 }
+
+func hostUnavailable() {
+	panic("host functions are only available inside kperf-host; keep them out of the code under test")
+}

@@ -1000,3 +1000,7 @@ func ReportFinding(severity string, code string, message string) {
 	wasm_import_report_finding(uintptr(utf8), uint32(len(severity)), uintptr(utf80), uint32(len(code)), uintptr(utf81), uint32(len(message)))
 
 }
+
+func hostUnavailable() {
+	panic("host functions are only available inside kperf-host; keep them out of the code under test")
+}

@@ -392,3 +392,7 @@ func (self *Probe) Found() Readiness {
 	return result
 
 }
+
+func hostUnavailable() {
+	panic("host functions are only available inside kperf-host; keep them out of the code under test")
+}

@@ -521,3 +521,7 @@ func (self *Tracker) Stop() {
 	wasm_import_method_tracker_stop((self).Handle())
 
 }
+
+func hostUnavailable() {
+	panic("host functions are only available inside kperf-host; keep them out of the code under test")
+}

@@ -67,3 +67,7 @@ type Opened struct {
 	Templates []kperf_workload_requests.Template
 	Requests  *Source
 }
+
+func hostUnavailable() {
+	panic("host functions are only available inside kperf-host; keep them out of the code under test")
+}

@@ -57,3 +57,7 @@ func Read(file string, offset uint64) witTypes.Result[[]uint8, kperf_core_vocabu
 	return result5
 
 }
+
+func hostUnavailable() {
+	panic("host functions are only available inside kperf-host; keep them out of the code under test")
+}

@@ -1,0 +1,15 @@
+// Generated. DO NOT EDIT! Lets `go test` link this package.
+
+//go:build !wasm
+
+#include "textflag.h"
+
+TEXT ·resourceDropTracker(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)
+TEXT ·wasm_import_static_tracker_start(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)
+TEXT ·wasm_import_method_tracker_counts(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)
+TEXT ·wasm_import_method_tracker_wait(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)
+TEXT ·wasm_import_method_tracker_objects(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)
+TEXT ·wasm_import_method_tracker_writes(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)
+TEXT ·wasm_import_method_tracker_report_latency(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)
+TEXT ·wasm_import_method_tracker_report_objects(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)
+TEXT ·wasm_import_method_tracker_stop(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)

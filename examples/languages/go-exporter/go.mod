@@ -1,0 +1,1 @@
+../shared/go/go.mod

@@ -1,0 +1,1 @@
+../shared/javascript/kperf-sdk.js

@@ -1,0 +1,1 @@
+../shared/javascript/wit.d.ts

@@ -1,0 +1,1 @@
+../shared/python/kperf_sdk.py
