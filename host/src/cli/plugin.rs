@@ -8,6 +8,7 @@ mod new_project;
 mod pull_push_lock;
 mod search;
 mod test_command;
+mod update_sdk;
 
 use clap::{Subcommand, ValueEnum};
 use serde_json::Value;
@@ -24,6 +25,7 @@ pub fn run(command: &PluginCommand) -> Result<Exit, ExitError> {
         PluginCommand::Inspect(args) => inspect::run(args),
         PluginCommand::Test(args) => test_command::run(args),
         PluginCommand::New(args) => new_project::run(args),
+        PluginCommand::UpdateSdk(args) => update_sdk::run(args),
         PluginCommand::Component(args) => componentize::run(args),
         PluginCommand::Install(args) => install::install(args),
         PluginCommand::Uninstall(args) => install::uninstall(args),
@@ -45,6 +47,8 @@ pub enum PluginCommand {
     Test(test_command::TestArgs),
     /// Create a plugin project that is ready to build.
     New(new_project::NewArgs),
+    /// Update a plugin project's copy of the SDK, the WIT and the bindings to this release.
+    UpdateSdk(update_sdk::UpdateSdkArgs),
     /// Add the manifest to a plugin, converting a core module to a component if needed.
     Component(componentize::ComponentArgs),
     /// Install a third-party plugin, so that it works by name and `run FILE` recognises its files.

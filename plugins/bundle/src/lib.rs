@@ -10,7 +10,7 @@ use std::io::Read as _;
 use flate2::read::DeflateDecoder;
 use wasm_encoder::{CustomSection, Section as _};
 
-pub use scaffold::{Template, templates, world, world_file};
+pub use scaffold::{Template, templates, update_sdk, world, world_file};
 
 #[derive(Clone, Copy)]
 pub struct BuiltinPlugin {

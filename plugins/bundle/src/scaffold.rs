@@ -1,5 +1,5 @@
 //! Creates plugin projects from templates. The SDK or WIT that a template needs is copied into the project, so that the
-//! project builds in any directory.
+//! project builds in any directory. Those copies can be updated later.
 
 use std::{
     collections::BTreeMap,
@@ -25,6 +25,32 @@ static FILE_SETS: LazyLock<BTreeMap<String, Files>> = LazyLock::new(|| {
 const PLACEHOLDER_NAME: &str = "hot-pods";
 /// The suffix of the templates' manifests. Without it, cargo would treat them as packages of this repository.
 const MANIFEST_SUFFIX: &str = ".template";
+/// The directory of a Rust project that holds the SDK.
+const RUST_SDK_DIR: &str = "kperf-sdk";
+
+/// The names of the templates' files and directories that plugin authors do not edit: bindings and typed layers.
+const SDK_NAMES: [&str; 8] = [
+    "generator.c",
+    "generator.h",
+    "kperf-sdk.js",
+    "kperf_sdk.py",
+    "native_stubs.s",
+    "wit.d.ts",
+    "wit_bindings.go",
+    "wit_exports",
+];
+
+/// A path that identifies a project, and a template with the same SDK files. The first match applies.
+const PROJECT_MARKERS: [(&str, &str); 8] = [
+    ("kperf-sdk/Cargo.toml", "rust-generator"),
+    ("export_kperf_benchmark_benchmark", "go-benchmark"),
+    ("export_kperf_report_exporter", "go-exporter"),
+    ("export_kperf_workload_generator", "go-generator"),
+    ("generator.h", "c-generator"),
+    ("plugin.js", "javascript-generator"),
+    ("kperf_sdk.py", "python-generator"),
+    ("plugin.py", "python-exporter"),
+];
 
 /// A template for a plugin project that builds without changes.
 #[derive(Clone, Copy, Debug)]
@@ -89,19 +115,29 @@ impl Template {
             );
             return Err(io::Error::new(io::ErrorKind::AlreadyExists, message));
         }
-        let identifier = |name: &str| name.replace('-', "_");
+        self.write_files(dir, name, &name.replace('-', "_"), |_| true)
+    }
+
+    /// Writes the template's files that `is_selected` accepts, and the SDK or WIT.
+    fn write_files(
+        &self,
+        dir: &Path,
+        name: &str,
+        identifier: &str,
+        is_selected: impl Fn(&str) -> bool,
+    ) -> io::Result<Vec<PathBuf>> {
         let mut written = Vec::new();
-        for (path, content) in self.files {
+        for (path, content) in self.files.iter().filter(|(path, _)| is_selected(path)) {
             let path = path.strip_suffix(MANIFEST_SUFFIX).unwrap_or(path);
             let text = content
                 .as_str()
                 .unwrap_or_default()
                 .replace(PLACEHOLDER_NAME, name);
-            let text = text.replace(&identifier(PLACEHOLDER_NAME), &identifier(name));
+            let text = text.replace(&PLACEHOLDER_NAME.replace('-', "_"), identifier);
             written.push(write(&dir.join(path), text.as_bytes())?);
         }
         let (dependency_dir, file_set) = match self.language {
-            "rust" => ("kperf-sdk", "sdk"),
+            "rust" => (RUST_SDK_DIR, "sdk"),
             _ => ("wit", "wit"),
         };
         for (path, content) in FILE_SETS.get(file_set).into_iter().flatten() {
@@ -118,6 +154,53 @@ impl Template {
         }
         Ok(written)
     }
+}
+
+/// Replaces a project's copies of the SDK, the WIT, the bindings and the typed layer with those of this release. The
+/// plugin's own files are not changed. Returns the paths of the written files.
+///
+/// # Errors
+///
+/// Returns `NotFound` if `dir` is not a project created by [`Template::write`], or any file system error.
+pub fn update_sdk(dir: &Path) -> io::Result<Vec<PathBuf>> {
+    let not_found = |message: &str| io::Error::new(io::ErrorKind::NotFound, message);
+    let template = PROJECT_MARKERS
+        .iter()
+        .find(|(marker, _)| dir.join(marker).exists())
+        .and_then(|(_, name)| {
+            let kind = name.split_once('-')?;
+            templates()
+                .into_iter()
+                .find(|template| (template.language, template.world) == kind)
+        })
+        .filter(|template| template.language == "rust" || dir.join("wit/worlds.wit").is_file())
+        .ok_or_else(|| {
+            not_found("not a plugin project; name a directory that `kperf-host plugin new` created")
+        })?;
+    let mut go_module = String::new();
+    match template.language {
+        // Remove the modules that the SDK no longer has.
+        "rust" => fs::remove_dir_all(dir.join(RUST_SDK_DIR))?,
+        // The bindings import each other by the module's path.
+        "go" => {
+            let go_mod = fs::read_to_string(dir.join("go.mod")).unwrap_or_default();
+            go_module = go_mod
+                .lines()
+                .find_map(|line| {
+                    line.trim()
+                        .strip_prefix("module")?
+                        .split_whitespace()
+                        .next()
+                })
+                .ok_or_else(|| not_found("go.mod is missing, or has no `module` line"))?
+                .trim_matches('"')
+                .to_owned();
+        }
+        _ => {}
+    }
+    template.write_files(dir, PLACEHOLDER_NAME, &go_module, |path| {
+        path.split('/').any(|name| SDK_NAMES.contains(&name))
+    })
 }
 
 fn write(path: &Path, bytes: &[u8]) -> io::Result<PathBuf> {

@@ -48,7 +48,13 @@ const LANGUAGES: [&str; 5] = ["c", "go", "javascript", "python", "rust"];
 
 #[derive(Debug, Args)]
 #[command(after_long_help = "\
-The project's README explains how to build and use the plugin.
+The project's README explains how to build, test and use the plugin. The project has its own copy of
+the SDK or WIT, which `plugin update-sdk` updates.
+
+Templates:
+  rust                    generator, benchmark, exporter, tool
+  go, javascript, python  generator, benchmark, exporter
+  c                       generator
 
 Examples:
   kperf-host plugin new hot_pods
