@@ -62,6 +62,7 @@ mod output_url_redaction;
 mod plugin_diagnostics;
 mod plugin_install;
 mod plugin_lock;
+mod plugin_manifest;
 mod plugin_projects;
 mod plugin_roles;
 mod plugin_test_command;

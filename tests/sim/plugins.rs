@@ -575,17 +575,16 @@ fn lock_file_is_not_written_through_symlink() {
 }
 
 #[test]
-fn plugin_component_command_rejects_files_other_than_plugin_core_modules() {
+fn plugin_component_command_rejects_files_other_than_plugins() {
     let kperf = kperf!();
     kperf.write("text.wasm", "(module)");
     let write = |name: &str, bytes: &[u8]| std::fs::write(kperf.path(name), bytes).unwrap();
     write("empty.wasm", b"\0asm\x01\0\0\0");
-    let plugin = kperf_plugins::find("quorum_list").unwrap();
-    write("plugin.wasm", &plugin.wasm());
+    write("component.wasm", b"\0asm\x0d\0\x01\0");
     for (file, expected) in [
         ("text.wasm", "not a WebAssembly module"),
         ("empty.wasm", "the module exports no kperf-host interface"),
-        ("plugin.wasm", "already a component"),
+        ("component.wasm", "is not a kperf plugin"),
     ] {
         let output = kperf.run(&["plugin", "component", file, "--output", "out.wasm"]);
         output
