@@ -56,6 +56,11 @@ impl Benchmark for WatchPropagation {
             );
             return Ok(Verdict::passed(""));
         }
+        let lists = (config.list_rate > 0.0).then(|| list_profile(&namespace, config.list_rate));
+        if let Some(profile) = &lists {
+            // Validation compiles the load's generator, which would otherwise delay the measurement.
+            load::validate("lists", profile, 1)?;
+        }
         cluster::create_namespace(&namespace, &[])?;
         let configmap = || Kind::new("v1", "ConfigMap");
         let tracker = Tracker::start(
@@ -67,14 +72,9 @@ impl Benchmark for WatchPropagation {
             .milestone(Milestone::new("seen").api_time("/metadata/creationTimestamp"))
             .milestone(Milestone::new("deleted").on_deletion()),
         )?;
-        let list_load = match config.list_rate {
-            rate if rate > 0.0 => Some(load::Phase::start(
-                "lists",
-                &list_profile(&namespace, rate),
-                1,
-            )?),
-            _ => None,
-        };
+        let list_load = lists
+            .map(|profile| load::Phase::start("lists", &profile, 1))
+            .transpose()?;
 
         let bulk = Bulk::new(&BulkOptions::rate(
             "create ConfigMaps",

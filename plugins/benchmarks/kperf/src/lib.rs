@@ -64,14 +64,28 @@ impl ContentType {
 }
 
 impl LoadConfig {
+    /// Validates the load, which also compiles its generators. A scenario calls this before it changes the cluster.
+    pub fn prepare(&self, profile: &Value, default_runners: u32) -> Result<PreparedLoad, Failure> {
+        let (profile, runners) = (profile.to_string(), self.runners.unwrap_or(default_runners));
+        load::validate(LOAD_NAME, &profile, runners)?;
+        Ok(PreparedLoad { profile, runners })
+    }
+}
+
+const LOAD_NAME: &str = "load";
+
+/// A validated load, which starts without a delay for compilation.
+#[derive(Debug)]
+pub struct PreparedLoad {
+    profile: String,
+    runners: u32,
+}
+
+impl PreparedLoad {
     /// Starts the load. Returns when its connections are open.
-    pub fn start(&self, profile: &Value, default_runners: u32) -> Result<load::Phase, Failure> {
+    pub fn start(&self) -> Result<load::Phase, Failure> {
         run::progress("sending load", 0, 0);
-        load::Phase::start(
-            "load",
-            &profile.to_string(),
-            self.runners.unwrap_or(default_runners),
-        )
+        load::Phase::start(LOAD_NAME, &self.profile, self.runners)
     }
 }
 

@@ -71,6 +71,7 @@ pub(crate) fn run(
     source: &LoadedConfig,
     profiles: &Profiles,
 ) -> Result<Verdict, Failure> {
+    Watchers::prepare(&source.file.jobs)?;
     let default_job = Job::default();
     let mut execution = Execution {
         run_id: &context.run_id,

@@ -14,6 +14,8 @@ use crate::{
 
 /// API servers allow about 100 streams on a connection.
 const STREAMS_PER_CONNECTION: u32 = 50;
+const LIST_GENERATOR: &str = "stale_list";
+const WATCH_GENERATOR: &str = "watch";
 /// API servers close a watch after 30 minutes or more.
 const HOLD_SECONDS: u32 = 1800;
 /// Maximum number of consecutive watches per client. The server rejects a watch of an unknown kind immediately.
@@ -101,6 +103,20 @@ fn wait(command: &str, program: &run::Program, problems: &mut Problems) -> Resul
 pub(crate) struct Watchers(Vec<(String, load::Phase)>);
 
 impl Watchers {
+    /// Has the host compile the watchers' generators, so that no job waits for the compiler.
+    pub(crate) fn prepare(jobs: &[Job]) -> Result<(), Failure> {
+        let mut watchers = jobs.iter().flat_map(|job| &job.watchers);
+        if !watchers.any(|watcher| watcher.replicas > 0) {
+            return Ok(());
+        }
+        // The real resource may not be served until an earlier job has created its definition.
+        let config = json!({"version": "v1", "resource": "pods"});
+        let specs = [LIST_GENERATOR, WATCH_GENERATOR].map(|plugin| {
+            json!({"total": 1, "requests": [{"shares": 1, "plugin": plugin, "config": config}]})
+        });
+        load::validate("watchers", &load_profile(&specs), 1)
+    }
+
     /// Mimics kube-burner's informers: each client lists at the job's rate limit and then watches for changes. Returns
     /// when all lists have completed.
     pub(crate) fn start(job: &Job, start_unix_us: u64) -> Result<Self, Failure> {
@@ -189,7 +205,7 @@ fn list_specs(job: &Job) -> Vec<Value> {
             (burst_clients, 0.0),
             (watcher.replicas - burst_clients, job.effective_qps()),
         ] {
-            let mut spec = load_spec(watcher, "stale_list", clients);
+            let mut spec = load_spec(watcher, LIST_GENERATOR, clients);
             spec["rate"] = rate.into();
             specs.extend((clients > 0).then_some(spec));
         }
@@ -205,7 +221,7 @@ fn list_specs(job: &Job) -> Vec<Value> {
 /// The first watch of each client starts from `version`. Later watches, and all watches if there is no version, first
 /// receive all existing objects again.
 fn watch_spec(job: &Job, watcher: &Watcher, version: Option<&String>) -> Value {
-    let mut spec = load_spec(watcher, "watch", watcher.replicas);
+    let mut spec = load_spec(watcher, WATCH_GENERATOR, watcher.replicas);
     spec["name"] = format!("{} beside {}", watcher.kind, job.name).into();
     spec["total"] = watcher
         .replicas

@@ -130,8 +130,12 @@ impl<'c> GrowthWorkload<'c> {
         })
     }
 
-    /// Creates the namespace for the objects, and detects whether their kind is namespaced.
+    /// Has the host compile the watchers' generator, or creates the namespace for the objects and detects whether their
+    /// kind is namespaced.
     pub(crate) fn prepare(&mut self) -> Result<(), Failure> {
+        if let Grow::Watchers(config) = self.grow {
+            return load::validate("watchers", &watch_profile(config, 1, MAX_WATCH_SECONDS), 1);
+        }
         let Grow::Objects { manifest, .. } = self.grow else {
             return Ok(());
         };
@@ -417,13 +421,17 @@ fn start_watches(
     seconds: u64,
     name: &str,
 ) -> Result<load::Phase, Failure> {
+    load::Phase::start(name, &watch_profile(config, size, seconds), 1)
+}
+
+fn watch_profile(config: &Value, size: u64, seconds: u64) -> String {
     let mut config = config.clone();
     config["holdSeconds"] = json!(seconds);
     let profile = json!({"version": 1, "specs": [{
         "duration": seconds, "client": size, "conns": size.div_ceil(WATCHES_PER_CONNECTION),
         "requests": [{"shares": 1, "plugin": "watch", "config": config}],
     }]});
-    load::Phase::start(name, &profile.to_string(), 1)
+    profile.to_string()
 }
 
 /// Returns the reasons why a step of `seconds` did not sustain its watches, if any.

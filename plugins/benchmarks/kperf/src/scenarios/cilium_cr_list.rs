@@ -247,6 +247,11 @@ impl Scenario for CiliumCrList {
     }
 
     fn run(_: &RunContext, config: &Config) -> Result<Verdict, Failure> {
+        let profile = profile(
+            "cilium-cr-list",
+            vec![spec(&config.load, SIZE, TOTAL, requests())],
+        );
+        let load = config.load.prepare(&profile, RUNNERS)?;
         for resource in [&IDENTITY, &ENDPOINT] {
             if config.install_cilium_crds {
                 resource.create_crd()?;
@@ -266,11 +271,7 @@ impl Scenario for CiliumCrList {
             &config.num_cilium_endpoints.to_string(),
         );
 
-        let profile = profile(
-            "cilium-cr-list",
-            vec![spec(&config.load, SIZE, TOTAL, requests())],
-        );
-        let phase = config.load.start(&profile, RUNNERS)?;
+        let phase = load.start()?;
         scenario_result::conclude(&phase, WorkloadOutcome::Done(String::new()))
     }
 }

@@ -66,6 +66,15 @@ impl Scenario for ListConfigmaps {
     }
 
     fn run(context: &RunContext, config: &Config) -> Result<Verdict, Failure> {
+        let requests = vec![
+            stale_list(100, CONFIG_MAPS, ListOptions::default()),
+            quorum_list(100, CONFIG_MAPS, ListOptions::default()),
+        ];
+        let profile = profile(
+            "list-configmaps",
+            vec![spec(&config.load, SIZE, TOTAL, requests)],
+        );
+        let load = config.load.prepare(&profile, RUNNERS)?;
         cluster::create_namespace(NAMESPACE, &[])?;
         ConfigMapSet {
             namespace: NAMESPACE,
@@ -77,16 +86,8 @@ impl Scenario for ListConfigmaps {
         .create(context.seed)?;
         run::report_fact("configmapSizeInBytes", &config.size.to_string());
 
-        let requests = vec![
-            stale_list(100, CONFIG_MAPS, ListOptions::default()),
-            quorum_list(100, CONFIG_MAPS, ListOptions::default()),
-        ];
-        let profile = profile(
-            "list-configmaps",
-            vec![spec(&config.load, SIZE, TOTAL, requests)],
-        );
         let start_ns = run::now_ns();
-        let phase = config.load.start(&profile, RUNNERS)?;
+        let phase = load.start()?;
         let verdict = scenario_result::conclude(&phase, WorkloadOutcome::Done(String::new()))?;
         let seconds = run::now_ns().saturating_sub(start_ns) as f64 / 1e9;
         run::report_fact("runningTime", &json!(format!("{seconds:.3}s")).to_string());

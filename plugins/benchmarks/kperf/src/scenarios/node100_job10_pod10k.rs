@@ -79,19 +79,20 @@ impl Scenario for Node100Job10Pod10k {
 
     fn run(_: &RunContext, config: &Config) -> Result<Verdict, Failure> {
         let nodes = config.nodes.nodes.unwrap_or(NODES);
-        config.nodes.create_pool(POOL, NODES)?;
-        cluster::create_namespace(NAMESPACE, &[])?;
-        let tracker = jobs::track(NAMESPACE)?;
-        create_jobs(config)?;
         let spec = spec(
             &config.load,
             SIZE,
             1000,
             read_mix(NAMESPACE, POOL, nodes, READ_JOB_NAME),
         );
-        let phase = config
+        let load = config
             .load
-            .start(&profile("node100-job10-pod10k", vec![spec]), RUNNERS)?;
+            .prepare(&profile("node100-job10-pod10k", vec![spec]), RUNNERS)?;
+        config.nodes.create_pool(POOL, NODES)?;
+        cluster::create_namespace(NAMESPACE, &[])?;
+        let tracker = jobs::track(NAMESPACE)?;
+        create_jobs(config)?;
+        let phase = load.start()?;
         let workload = WorkloadOutcome::from_result(wait_for_jobs(&phase, &tracker, config))?;
         let verdict = scenario_result::conclude(&phase, workload)?;
         tracker.report_latency(

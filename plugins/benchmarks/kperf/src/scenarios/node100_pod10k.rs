@@ -91,6 +91,11 @@ impl Scenario for Node100Pod10k {
     fn run(context: &RunContext, config: &Config) -> Result<Verdict, Failure> {
         let interval_ms = parse_interval_ms(&config.interval)?;
         let nodes = config.nodes.nodes.unwrap_or(NODES);
+        let profile = profile(
+            "node100-pod10k",
+            vec![spec(&config.load, SIZE, TOTAL, requests(nodes))],
+        );
+        let load = config.load.prepare(&profile, RUNNERS)?;
         config.nodes.create_pool(POOL, NODES)?;
         create_deployments(config, context.seed)?;
         for index in 0..config.deployments {
@@ -111,11 +116,7 @@ impl Scenario for Node100Pod10k {
         run::report_fact("interval", &json!(config.interval).to_string());
         run::report_fact("podSizeInBytes", &pod_size()?.to_string());
 
-        let profile = profile(
-            "node100-pod10k",
-            vec![spec(&config.load, SIZE, TOTAL, requests(nodes))],
-        );
-        let phase = config.load.start(&profile, RUNNERS)?;
+        let phase = load.start()?;
         let workload = WorkloadOutcome::from_result(restart_deployments(
             &phase,
             config.deployments,

@@ -119,6 +119,12 @@ impl Scenario for ReadUpdate {
             size: config.read_update_configmap_size,
             group_size: CREATE_CONCURRENCY,
         };
+        let requests = config.requests(&set.prefix());
+        let profile = profile(
+            "read-update",
+            vec![spec(&config.load, SIZE, TOTAL, requests)],
+        );
+        let load = config.load.prepare(&profile, RUNNERS)?;
         cluster::create_namespace(set.namespace, &[]).map_err(|failure| {
             if failure.code != "already-exists" {
                 return failure;
@@ -134,12 +140,7 @@ impl Scenario for ReadUpdate {
         set.create(context.seed)?;
         let watches = start_watches(&set)?;
 
-        let requests = config.requests(&set.prefix());
-        let profile = profile(
-            "read-update",
-            vec![spec(&config.load, SIZE, TOTAL, requests)],
-        );
-        let phase = config.load.start(&profile, RUNNERS)?;
+        let phase = load.start()?;
         // The load and the watches run in the host, so just wait.
         while !phase.ended_within(60_000)? {}
         let events: u64 = watches.iter().map(|watch| watch.counts().events).sum();

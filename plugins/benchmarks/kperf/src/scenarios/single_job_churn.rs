@@ -157,12 +157,13 @@ impl<S: OneJob> Scenario for S {
 
     fn run(_: &RunContext, config: &Config) -> Result<Verdict, Failure> {
         let defaults = S::DEFAULTS;
-        config.nodes.create_pool(defaults.pool, defaults.nodes)?;
-        cluster::create_namespace(defaults.namespace, &[])?;
         let requests = (defaults.requests)(config.nodes.nodes.unwrap_or(defaults.nodes));
         let spec = spec(&config.load, defaults.size, defaults.total, requests);
         let profile = profile(defaults.profile, vec![spec]);
-        let phase = config.load.start(&profile, defaults.runners)?;
+        let load = config.load.prepare(&profile, defaults.runners)?;
+        config.nodes.create_pool(defaults.pool, defaults.nodes)?;
+        cluster::create_namespace(defaults.namespace, &[])?;
+        let phase = load.start()?;
         let job = JobParams {
             namespace: defaults.namespace,
             name: JOB_NAME,

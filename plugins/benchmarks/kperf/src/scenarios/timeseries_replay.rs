@@ -98,7 +98,7 @@ impl Scenario for TimeseriesReplay {
             ..LoadConfig::default()
         };
         let profile = profile("timeseries-replay", specs(&load));
-        let phase = load.start(&profile, RUNNERS)?;
+        let phase = load.prepare(&profile, RUNNERS)?.start()?;
         scenario_result::conclude(&phase, WorkloadOutcome::Done(String::new()))
     }
 }
