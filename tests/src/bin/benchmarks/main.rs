@@ -16,6 +16,7 @@ use anyhow::Context as _;
 use clap::{Parser, Subcommand, ValueEnum};
 
 mod closed_loop_throughput;
+mod cold_start;
 mod cpu_per_request;
 mod cpu_profile;
 mod cpu_vs_kperf;
@@ -41,7 +42,7 @@ struct Cli {
     /// The binary to measure.
     #[arg(long, default_value = "target/release/kperf-host")]
     kperf: PathBuf,
-    /// An earlier build to compare with. `cost`, `throughput`, `idle` and `kperf` measure both builds.
+    /// An earlier build to compare with. `cost`, `throughput`, `idle`, `start` and `kperf` measure both builds.
     #[arg(long)]
     before: Option<PathBuf>,
     #[command(subcommand)]
@@ -97,10 +98,14 @@ enum Benchmark {
         #[arg(long, default_value_t = 5000)]
         urls: u32,
     },
-    /// Wall time of a single-request run, from process start to exit, with a warm plugin cache.
+    /// Wall time of a single-request run with a warm plugin cache, and CPU time of commands with an empty cache.
     Start {
+        /// Runs with a warm cache.
         #[arg(long, default_value_t = 11)]
         rounds: usize,
+        /// Runs of each command with an empty cache.
+        #[arg(long, default_value_t = 3)]
+        cold_rounds: usize,
     },
     /// Latency percentiles at a fixed rate, with and without coalescing (`--pile-up`) and kernel timestamps.
     PileUp {
@@ -221,8 +226,12 @@ fn main() -> anyhow::Result<()> {
         Benchmark::Memory { seconds, urls, .. } => {
             memory_usage::memory(&kperf, &Server::start()?, seconds, urls)
         }
-        Benchmark::Start { rounds } => {
-            startup_and_latency::start(&kperf, &Server::start()?, rounds)
+        Benchmark::Start {
+            rounds,
+            cold_rounds,
+        } => {
+            startup_and_latency::start(&builds, &Server::start()?, rounds)?;
+            cold_start::cold_start(&builds, cold_rounds)
         }
         Benchmark::PileUp {
             rate,

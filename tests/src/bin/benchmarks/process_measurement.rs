@@ -28,7 +28,9 @@ impl Usage {
     }
 
     /// Measures the resource usage of the child processes that exit during `work`.
-    fn measure<T>(work: impl FnOnce() -> anyhow::Result<T>) -> anyhow::Result<(Self, T)> {
+    pub(crate) fn measure<T>(
+        work: impl FnOnce() -> anyhow::Result<T>,
+    ) -> anyhow::Result<(Self, T)> {
         let (before, started) = (getrusage(UsageWho::RUSAGE_CHILDREN)?, Instant::now());
         let result = work()?;
         let (wall, after) = (started.elapsed(), getrusage(UsageWho::RUSAGE_CHILDREN)?);

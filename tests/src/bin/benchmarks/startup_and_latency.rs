@@ -7,20 +7,27 @@ use serde_json::Value;
 
 use crate::{
     nginx_server::Server,
-    process_measurement::{median, run},
+    process_measurement::{median, run, run_interleaved},
 };
 
-pub(crate) fn start(binary: &Path, server: &Server, rounds: usize) -> anyhow::Result<()> {
-    let command = server.kperf_command(binary, "small", &["--total=1"]);
-    run(&command)?;
-    let mut wall_times_ms = Vec::new();
-    for _ in 0..rounds {
-        wall_times_ms.push(run(&command)?.wall.as_secs_f64() * 1e3);
-    }
+pub(crate) fn start(
+    builds: &[(&str, &Path)],
+    server: &Server,
+    rounds: usize,
+) -> anyhow::Result<()> {
+    let clients: Vec<_> = builds
+        .iter()
+        .map(|(name, binary)| (*name, server.kperf_command(binary, "small", &["--total=1"])))
+        .collect();
+    // Fills the cache.
+    run_interleaved(&clients, 1)?;
     println!(
-        "single-request run with a warm plugin cache, process start to exit: median {:.1} ms of {rounds} runs (the request is sent earlier)",
-        median(wall_times_ms)
+        "single-request run with a warm plugin cache, process start to exit, median of {rounds} (the request is sent earlier)"
     );
+    for ((name, _), runs) in clients.iter().zip(run_interleaved(&clients, rounds)?) {
+        let wall_times_ms = runs.iter().map(|usage| usage.wall.as_secs_f64() * 1e3);
+        println!("  {name:<22} {:>6.1} ms", median(wall_times_ms.collect()));
+    }
     Ok(())
 }
 
