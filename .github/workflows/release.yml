@@ -35,7 +35,8 @@ jobs:
     needs: version
     strategy:
       matrix:
-        # Build natively on each platform, so that every released binary has been run.
+        # Build natively on each platform, so that every released binary has been run. The images also need this: their
+        # build runs the binary to precompile the built-in plugins.
         include:
           - {target: x86_64-unknown-linux-musl, machine: ubuntu-24.04, build: zigbuild}
           - {target: aarch64-unknown-linux-musl, machine: ubuntu-24.04-arm, build: zigbuild}
