@@ -280,6 +280,10 @@
       severity: [warning]
       meaning: "A benchmark's load profile has a warning."
       fix: "Fix the profile."
+    - code: load/late-start
+      severity: [warning]
+      meaning: "A benchmark's load waited at least one second for its generators to compile."
+      fix: "Run `kperf-host plugin compile` first. A benchmark avoids the delay by calling `load.validate` at its start."
     - code: load/runners
       severity: [error]
       meaning: "The runners of a benchmark's load failed."

@@ -169,6 +169,7 @@ pub enum Command {
 pub fn dispatch(cli: Cli) -> Result<Exit, ExitError> {
     logging::init(cli.verbose, cli.plain);
     crate::terminal::summary::init(cli.verbose > 0, cli.plain);
+    crate::terminal::slow_step::init(cli.plain);
     let live = LiveView::new(cli.plain);
     match cli.command {
         Command::Run(args) => run::run(*args, live),

@@ -4,11 +4,14 @@ use std::{
     collections::{HashMap, HashSet},
     path::{Path, PathBuf},
     sync::Arc,
+    time::{Duration, Instant},
 };
 
 use anyhow::{Context as _, bail};
 use kperf_cluster::api::chunked_payload::sha256;
-use kperf_runtime::{Compiler, Limits, Plugin, PluginManifest, Runtime, RuntimeConfig};
+use kperf_runtime::{
+    Compiler, Limits, Plugin, PluginManifest, PrecompiledCode, Runtime, RuntimeConfig,
+};
 
 /// Third-party plugins are compiled and validated in child processes of this program, so `main` calls this first.
 pub use kperf_runtime::run_as_child;
@@ -27,7 +30,10 @@ mod unknown_plugin;
 
 pub use self::unknown_plugin::suggest_only;
 use self::{oci_registry::Reference, unknown_plugin::UnknownPlugin};
-use crate::{process::untrusted_file, terminal};
+use crate::{
+    process::untrusted_file,
+    terminal::{self, slow_step::SlowStep},
+};
 
 /// Resolves and loads plugins. Each component is loaded once.
 pub struct Plugins {
@@ -37,6 +43,7 @@ pub struct Plugins {
     builtin_digests: HashSet<String>,
     /// The compiler of built-in generators.
     generator_compiler: Compiler,
+    loading_time: Duration,
 }
 
 /// A component that has been resolved but not loaded.
@@ -58,10 +65,18 @@ impl Plugins {
 
     /// For commands that send no load, where the speed of generators does not matter.
     pub fn for_validation() -> anyhow::Result<Self> {
-        Ok(Self {
-            generator_compiler: Compiler::Baseline,
-            ..Self::new()?
-        })
+        Ok(Self::new()?.sending_load(false))
+    }
+
+    /// With `false`, as in a dry run, built-in generators get the compiler that takes less time.
+    #[must_use]
+    pub fn sending_load(mut self, sends_load: bool) -> Self {
+        self.generator_compiler = if sends_load {
+            Compiler::Optimizing
+        } else {
+            Compiler::Baseline
+        };
+        self
     }
 
     /// Uses the default limits, except for the memory limit of each plugin.
@@ -75,12 +90,12 @@ impl Plugins {
     fn with_limits(limits: Limits) -> anyhow::Result<Self> {
         let runtime = Runtime::new(RuntimeConfig {
             cache_dir: cache_dir(),
+            precompiled_dir: std::env::var_os("KPERF_PRECOMPILED_DIR")
+                .filter(|dir| !dir.is_empty())
+                .map(PathBuf::from),
             child_program: Some(current_executable()),
-            before_long_compilation: Some(|label, bytes| {
-                let size = kperf_text::bytes(bytes as u64);
-                terminal::print_message(format_args!(
-                    "compiling plugin {label} ({size}); this takes a while on first use"
-                ));
+            on_compilation: Some(|label| {
+                Box::new(SlowStep::start(format!("compiling plugin {label}")))
             }),
             limits,
         })?;
@@ -89,6 +104,7 @@ impl Plugins {
             loaded: HashMap::new(),
             builtin_digests: HashSet::new(),
             generator_compiler: Compiler::Optimizing,
+            loading_time: Duration::ZERO,
         })
     }
 
@@ -104,24 +120,49 @@ impl Plugins {
                 component.label
             ));
         }
-        let plugin = if component.is_builtin {
-            let is_generator = catalog::builtin_manifest(&component.label)
-                .is_some_and(|manifest| manifest.world.is_generator());
-            let compiler = if is_generator {
-                self.generator_compiler
-            } else {
-                Compiler::Baseline
-            };
-            self.runtime
-                .load_builtin(&component.label, &component.bytes, compiler)
-        } else {
-            self.runtime.load(&component.label, &component.bytes)
+        let start = Instant::now();
+        let ResolvedComponent { label, bytes, .. } = &component;
+        let plugin = match self.builtin_compiler(&component) {
+            Some(compiler) => self.runtime.load_builtin(label, bytes, compiler),
+            None => self.runtime.load(label, bytes),
         }?;
+        self.loading_time += start.elapsed();
+        tracing::debug!("loaded plugin {label}");
         if component.is_builtin {
             self.builtin_digests.insert(plugin.sha256().to_owned());
         }
         self.loaded.insert(name.to_owned(), Arc::clone(&plugin));
         Ok(plugin)
+    }
+
+    /// Returns `None` for a third-party component.
+    fn builtin_compiler(&self, component: &ResolvedComponent) -> Option<Compiler> {
+        component
+            .is_builtin
+            .then(|| match catalog::builtin_manifest(&component.label) {
+                Some(manifest) if manifest.world.is_generator() => self.generator_compiler,
+                _ => Compiler::Baseline,
+            })
+    }
+
+    /// The time that [`Plugins::load`] has taken so far, most of it in the compiler.
+    #[must_use]
+    pub fn loading_time(&self) -> Duration {
+        self.loading_time
+    }
+
+    /// Returns whether compiled code outlives this process.
+    #[must_use]
+    pub fn has_cache(&self) -> bool {
+        self.runtime.has_cache()
+    }
+
+    /// Compiles a component for every CPU of this architecture.
+    pub fn precompile(&self, component: &ResolvedComponent) -> anyhow::Result<PrecompiledCode> {
+        let compiler = self.builtin_compiler(component);
+        Ok(self
+            .runtime
+            .precompile(&component.label, &component.bytes, compiler)?)
     }
 
     /// Returns the manifest of the plugin that `name` refers to. Compiles the plugin only if it has no manifest section.

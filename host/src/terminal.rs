@@ -33,6 +33,7 @@ use crate::process::exit_code::{Exit, ExitError, OrExit as _};
 
 pub(crate) mod did_you_mean;
 pub mod full_screen;
+pub mod slow_step;
 pub mod summary;
 
 /// Returns whether standard error may show progress bars and colours. `plain` and `NO_COLOR` disable them.

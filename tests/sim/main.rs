@@ -59,6 +59,7 @@ mod oci_registry_credentials;
 mod operator_benchmark;
 mod operator_diagnostics;
 mod output_url_redaction;
+mod plugin_compilation;
 mod plugin_diagnostics;
 mod plugin_install;
 mod plugin_lock;

@@ -139,25 +139,6 @@ fn missing_plugin_file_error_suggests_similar_wasm_file() {
 }
 
 #[test]
-fn large_plugin_prints_compiling_message_only_on_first_use() {
-    let kperf = with_bursts();
-    // A custom section of 2 MiB, with the name `x`.
-    let mut large = fs::read(kperf.path("bursts.wasm")).unwrap();
-    large.extend([0, 0x80, 0x80, 0x80, 0x01, 1, b'x']);
-    large.resize(large.len() + (2 << 20) - 2, 0);
-    fs::write(kperf.path("large.wasm"), large).unwrap();
-    for is_first in [true, false] {
-        let mut command = kperf.command(&["plugin", "test", "large.wasm"]);
-        command.env("KPERF_CACHE_DIR", kperf.path("cache"));
-        let output = kperf_tests::ChildProcess::start(command)
-            .wait()
-            .assert_exit_code(0);
-        let has_notice = output.stderr.contains("compiling plugin large.wasm");
-        assert_eq!(has_notice, is_first, "{}", output.stderr);
-    }
-}
-
-#[test]
 fn plugin_search_finds_published_and_built_in_plugins() {
     let kperf = kperf!();
     let digest = "0".repeat(64);

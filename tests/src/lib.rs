@@ -100,6 +100,7 @@ impl Kperf {
             .env_remove("KUBECONFIG")
             .env_remove("KUBERNETES_SERVICE_HOST")
             .env_remove("KPERF_PROTECTED_CONTEXTS")
+            .env_remove("KPERF_PRECOMPILED_DIR")
             .env_remove("RUST_LOG")
             .env("HOME", self.dir.path())
             .env("KPERF_PLUGIN_DIR", self.path("installed-plugins"))

@@ -3,16 +3,19 @@
 //! The cache key consists of the component's digest and a hash of everything that the compiled code depends on. An
 //! entry that is owned by another user, is accessible to other users, has the wrong digest or is a symlink is a cache
 //! miss. Entries are written atomically, and cache errors never fail a run.
+//!
+//! A directory of precompiled code, as in a container image, has the same format. Runs only read it, root may own it, and
+//! everyone may read it.
 #![allow(
     unsafe_code,
     reason = "deserialising compiled code is inherently unsafe; see the SAFETY comment at the call"
 )]
 
 use std::{
-    fs::{self, DirBuilder, File, OpenOptions},
+    fs::{self, DirBuilder, File, OpenOptions, Permissions},
     hash::{Hash, Hasher},
     io::{self, Read, Write},
-    os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt},
+    os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt},
     path::{Path, PathBuf},
     time::SystemTime,
 };
@@ -32,44 +35,95 @@ const EXTENSION: &str = "code";
 /// Maximum total size of all entries.
 const MAX_BYTES: u64 = 1 << 30;
 
+/// Who may access a directory of compiled code and its entries.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Visibility {
+    /// Only the current user.
+    Private,
+    /// Everyone may read, and only the owner may write. The owner is the current user or root.
+    Public,
+}
+
+impl Visibility {
+    fn allows(self, metadata: &fs::Metadata) -> bool {
+        let (owner, mode) = (metadata.uid(), metadata.mode());
+        let is_own = owner == nix::unistd::geteuid().as_raw();
+        match self {
+            Self::Private => is_own && mode & 0o077 == 0,
+            Self::Public => (is_own || owner == 0) && mode & 0o022 == 0,
+        }
+    }
+
+    fn requirement(self) -> &'static str {
+        match self {
+            Self::Private => "be owned by the current user and have mode 0700",
+            Self::Public => {
+                "be owned by root or the current user, and be writable only by its owner"
+            }
+        }
+    }
+}
+
 pub(crate) struct Cache {
     directory: PathBuf,
-    /// Hash of the compiler, its settings and the machine.
+    visibility: Visibility,
+    /// Hash of the compiler, its settings and the CPU features.
     compatibility: String,
 }
 
 impl Cache {
     /// Opens or creates the cache directory. Logs a warning and returns `None` if other users can read or modify it.
-    pub(crate) fn open(directory: PathBuf, engine: &Engine) -> Option<Self> {
-        let result = DirBuilder::new()
-            .recursive(true)
-            .mode(0o700)
-            .create(&directory)
-            .and_then(|()| fs::symlink_metadata(&directory))
-            .and_then(|metadata| {
-                if !metadata.is_dir() {
-                    Err(io::Error::other("not a directory"))
-                } else if !is_private_to_user(&metadata) {
-                    Err(io::Error::other(
-                        "the directory must be owned by the current user and have mode 0700",
-                    ))
-                } else {
-                    Ok(())
-                }
-            });
-        match result {
-            Ok(()) => Some(Self {
-                compatibility: compatibility_hash(engine),
-                directory,
-            }),
-            Err(reason) => {
-                tracing::warn!(
-                    "cannot cache compiled plugins in {}: {reason}",
-                    directory.display()
-                );
-                None
-            }
+    pub(crate) fn open(directory: &Path, engine: &Engine) -> Option<Self> {
+        create_directory(directory, 0o700)
+            .and_then(|()| Self::new(directory, Visibility::Private, engine))
+            .inspect_err(|reason| {
+                let directory = directory.display();
+                tracing::warn!("cannot cache compiled plugins in {directory}: {reason}");
+            })
+            .ok()
+    }
+
+    /// Opens a directory of code that `portable_engine` compiled. Logs a warning and returns `None` if the directory does
+    /// not exist, or if other users can modify it.
+    pub(crate) fn open_precompiled(directory: &Path, portable_engine: &Engine) -> Option<Self> {
+        Self::new(directory, Visibility::Public, portable_engine)
+            .inspect_err(|reason| {
+                let directory = directory.display();
+                tracing::warn!("ignoring the precompiled plugins in {directory}: {reason}");
+            })
+            .ok()
+    }
+
+    /// Opens or creates a directory for [`Cache::write`] and [`Cache::open_precompiled`].
+    pub(crate) fn create_precompiled(
+        directory: &Path,
+        portable_engine: &Engine,
+    ) -> io::Result<Self> {
+        create_directory(directory, 0o755)?;
+        Self::new(directory, Visibility::Public, portable_engine)
+    }
+
+    fn new(directory: &Path, visibility: Visibility, engine: &Engine) -> io::Result<Self> {
+        let metadata = fs::symlink_metadata(directory)?;
+        if !metadata.is_dir() {
+            return Err(io::Error::other("not a directory"));
         }
+        if !visibility.allows(&metadata) {
+            let requirement = visibility.requirement();
+            return Err(io::Error::other(format!(
+                "the directory must {requirement}"
+            )));
+        }
+        Ok(Self {
+            directory: directory.to_owned(),
+            visibility,
+            compatibility: compatibility_hash(engine),
+        })
+    }
+
+    /// Returns whether there is an entry, which may still turn out to be unusable.
+    pub(crate) fn contains(&self, component_sha256: &str) -> bool {
+        self.path(component_sha256).exists()
     }
 
     fn path(&self, component_sha256: &str) -> PathBuf {
@@ -81,7 +135,7 @@ impl Cache {
 
     pub(crate) fn load(&self, engine: &Engine, component_sha256: &str) -> Option<Component> {
         let path = self.path(component_sha256);
-        let entry = match read_entry(&path) {
+        let entry = match read_entry(&path, self.visibility) {
             Ok(entry) => entry,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return None,
             Err(error) => {
@@ -100,13 +154,14 @@ impl Cache {
     /// Stores compiled code. Errors are only logged, as the next run can compile again.
     pub(crate) fn store(&self, component_sha256: &str, code: &[u8]) {
         let path = self.path(component_sha256);
-        match self.write_entry(&path, code) {
+        match self.write(component_sha256, code) {
             Ok(()) => evict_oldest(&self.directory, &path, MAX_BYTES, is_entry_name, is_entry),
             Err(error) => tracing::debug!("cannot write cache entry {}: {error}", path.display()),
         }
     }
 
-    fn write_entry(&self, path: &Path, code: &[u8]) -> io::Result<()> {
+    /// Writes an entry, and evicts nothing.
+    pub(crate) fn write(&self, component_sha256: &str, code: &[u8]) -> io::Result<()> {
         // tempfile creates files with mode 0600, so other users cannot read the entry.
         let mut file = tempfile::Builder::new()
             .prefix(".new-")
@@ -114,9 +169,18 @@ impl Cache {
         file.write_all(MAGIC)?;
         file.write_all(&Sha256::digest(code))?;
         file.write_all(code)?;
-        file.persist(path).map_err(|error| error.error)?;
+        if self.visibility == Visibility::Public {
+            file.as_file()
+                .set_permissions(Permissions::from_mode(0o644))?;
+        }
+        file.persist(self.path(component_sha256))
+            .map_err(|error| error.error)?;
         Ok(())
     }
+}
+
+fn create_directory(path: &Path, mode: u32) -> io::Result<()> {
+    DirBuilder::new().recursive(true).mode(mode).create(path)
 }
 
 /// Evicts the oldest cache entries until their total size is at most `max_bytes`, but never evicts `keep`. Other files
@@ -170,7 +234,7 @@ fn is_entry_name(name: &str) -> bool {
 /// True if the file starts with the magic bytes of any version.
 fn is_entry(path: &Path) -> bool {
     let mut start = [0; MAGIC_PREFIX.len()];
-    open_entry(path).is_ok_and(|mut file| file.read_exact(&mut start).is_ok())
+    open_entry(path, Visibility::Private).is_ok_and(|mut file| file.read_exact(&mut start).is_ok())
         && start == MAGIC_PREFIX
 }
 
@@ -178,32 +242,33 @@ fn is_entry(path: &Path) -> bool {
 pub(crate) fn load_code(engine: &Engine, code: &[u8]) -> wasmtime::Result<Component> {
     // SAFETY: wasmtime requires unmodified bytes that it produced itself. There are three possible sources. First, code
     // compiled in this process. Second, code compiled by a child process: it runs this same program, was started by
-    // this process, and returns the code through a private pipe. Third, a cache entry: only `store` writes this format;
-    // the entry is a regular file, opened without following symlinks; only the user running this process (or root) can
-    // write to it and its directory; and its digest matches, so it is complete. The bytes used here are the bytes that
-    // were checked; the file is not read again. An attacker who could forge them could already run code as this user.
-    // wasmtime itself rejects code from another version, machine or configuration.
+    // this process, and returns the code through a private pipe. Third, an entry of the cache or of the directory of
+    // precompiled code: only `write` produces this format; the entry is a regular file, opened without following
+    // symlinks; only the user running this process (or root) can write to it and its directory; and its digest matches,
+    // so it is complete. The bytes used here are the bytes that were checked; the file is not read again. An attacker who
+    // could forge them could already run code as this user. wasmtime itself rejects code from another version,
+    // architecture or configuration, and code that needs a feature which this CPU lacks.
     unsafe { Component::deserialize(engine, code) }
 }
 
 /// Opens an entry. Fails if another user could have written the file.
-fn open_entry(path: &Path) -> io::Result<File> {
+fn open_entry(path: &Path, visibility: Visibility) -> io::Result<File> {
     let file = OpenOptions::new()
         .read(true)
         .custom_flags(nix::libc::O_NOFOLLOW | nix::libc::O_NONBLOCK)
         .open(path)?;
     let metadata = file.metadata()?;
-    if !metadata.is_file() || !is_private_to_user(&metadata) {
+    if !metadata.is_file() || !visibility.allows(&metadata) {
         return Err(io::Error::other(
-            "not a regular file that only the current user can access",
+            "not a regular file, or its owner or mode is unsafe",
         ));
     }
     Ok(file)
 }
 
 /// Reads the code of an entry, after checking its header, digest, owner and mode.
-fn read_entry(path: &Path) -> io::Result<Vec<u8>> {
-    let mut file = open_entry(path)?;
+fn read_entry(path: &Path, visibility: Visibility) -> io::Result<Vec<u8>> {
+    let mut file = open_entry(path, visibility)?;
     let length = usize::try_from(file.metadata()?.len()).unwrap_or(0);
     let mut entry = Vec::with_capacity(length.min(1 << 28));
     file.read_to_end(&mut entry)?;
@@ -216,12 +281,10 @@ fn read_entry(path: &Path) -> io::Result<Vec<u8>> {
     }
     // Mark the entry as recently used, since `evict_oldest` evicts the least recently used entries. A failure only
     // affects the eviction order.
-    let _ = file.set_modified(SystemTime::now());
+    if visibility == Visibility::Private {
+        let _ = file.set_modified(SystemTime::now());
+    }
     Ok(entry)
-}
-
-fn is_private_to_user(metadata: &fs::Metadata) -> bool {
-    metadata.uid() == nix::unistd::geteuid().as_raw() && metadata.mode() & 0o077 == 0
 }
 
 fn compatibility_hash(engine: &Engine) -> String {

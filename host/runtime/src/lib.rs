@@ -64,7 +64,7 @@ pub use limited_subprocess::{ProcessLimits, run_as_child};
 pub use limits::Limits;
 pub use manifest::{PluginManifest, with_manifest, without_manifest};
 pub use plugin::Plugin;
-pub use plugin_loader::{Runtime, RuntimeConfig};
+pub use plugin_loader::{CompilationHook, PrecompiledCode, Runtime, RuntimeConfig};
 pub use tool_plugin::{
     ParsedOutput, Tool, ToolCommand, ToolOutput, ToolPlan, ToolPort, ToolReading,
 };

@@ -16,7 +16,7 @@ use nix::sys::resource::{UsageWho, getrusage};
 
 use crate::{
     config_schema::Schema,
-    wasmtime_engine::{Compiler, compile, new_engine},
+    wasmtime_engine::{Compiler, compile, new_engine, portable_engine},
 };
 
 const SUBCOMMAND: &str = "work-on-plugin";
@@ -41,16 +41,19 @@ pub struct ProcessLimits {
 pub(crate) enum Task {
     /// Compile a component.
     Compile,
+    /// Compile a component for every CPU of this architecture.
+    Precompile,
     /// Validate a configuration against a schema; the output is a list of problems.
     CheckConfig,
 }
 
 impl Task {
-    const ALL: [Self; 2] = [Self::Compile, Self::CheckConfig];
+    const ALL: [Self; 3] = [Self::Compile, Self::Precompile, Self::CheckConfig];
 
     fn name(self) -> &'static str {
         match self {
             Self::Compile => "compile",
+            Self::Precompile => "precompile",
             Self::CheckConfig => "check-config",
         }
     }
@@ -58,18 +61,18 @@ impl Task {
     /// Describes the task in error messages.
     fn description(self) -> &'static str {
         match self {
-            Self::Compile => "compiling the plugin",
+            Self::Compile | Self::Precompile => "compiling the plugin",
             Self::CheckConfig => "validating the plugin's configuration",
         }
     }
 
     fn run(self, input: &[u8]) -> Result<Vec<u8>, String> {
+        let compile_with = |engine: wasmtime::Result<wasmtime::Engine>| {
+            compile(&engine.map_err(|error| format!("{error:#}"))?, input)
+        };
         match self {
-            Self::Compile => {
-                let engine =
-                    new_engine(Compiler::Optimizing).map_err(|error| format!("{error:#}"))?;
-                compile(&engine, input)
-            }
+            Self::Compile => compile_with(new_engine(Compiler::Optimizing)),
+            Self::Precompile => compile_with(portable_engine(Compiler::Optimizing)),
             Self::CheckConfig => Schema::run_validation_task(input),
         }
     }

@@ -2,51 +2,58 @@
 //! queries its identity.
 
 use std::{
+    any::Any,
     fmt,
     path::PathBuf,
     sync::{Arc, OnceLock},
 };
 
-use wasmtime::{
-    Engine,
-    component::{Component, Linker},
-};
+use wasmtime::{Engine, component::Linker};
 
 use crate::{
     bindings_v0_1::exports::kperf::{benchmark::benchmark, core::identity},
-    compilation_cache::{Cache, load_code},
+    compilation_cache::Cache,
     config_schema::Schema,
     denied_imports,
     error::{Phase, PluginError, PluginErrorDetails},
     inspect::{Inspection, World, inspect_with_limits},
     instance_state::{self, Guest, LinkedComponent},
-    limited_subprocess::{SubprocessError, SubprocessRunner, Task},
+    limited_subprocess::SubprocessRunner,
     limits::Limits,
     manifest::{PluginManifest, UPDATE_HINT},
     plugin::Plugin,
     wasi::Seed,
-    wasmtime_engine::{Compiler, compile, new_engine, to_epochs},
+    wasmtime_engine::{Compiler, new_engine, portable_engine, to_epochs},
     wasmtime_errors::PluginIdentity,
 };
+
+mod compilation;
+
+pub use compilation::PrecompiledCode;
+
+/// Called with a component's label when its compilation starts. The result is dropped when the compilation ends.
+pub type CompilationHook = fn(&str) -> Box<dyn Any>;
 
 #[derive(Clone, Debug, Default)]
 pub struct RuntimeConfig {
     /// Directory for the compilation cache, which no other user may access; `None` = compile every time.
     pub cache_dir: Option<PathBuf>,
+    /// Directory with code from [`Runtime::precompile`]. It is only read, after the cache.
+    pub precompiled_dir: Option<PathBuf>,
     /// Program to start as a child process; usually this program. Its `main` must call [`crate::run_as_child`] first.
     /// The child compiles third-party plugins and validates their configurations, within [`Limits`]. `None` = do both
     /// in this process, without limits.
     pub child_program: Option<PathBuf>,
-    /// Called with the label and size of a third-party component before a compilation that will take seconds.
-    pub before_long_compilation: Option<fn(&str, usize)>,
+    pub on_compilation: Option<CompilationHook>,
     pub limits: Limits,
 }
 
 pub struct Runtime {
     limits: Arc<Limits>,
     cache_dir: Option<PathBuf>,
+    precompiled_dir: Option<PathBuf>,
     subprocess_runner: Option<SubprocessRunner>,
-    before_long_compilation: Option<fn(&str, usize)>,
+    on_compilation: Option<CompilationHook>,
     /// Each backend is started when a plugin first needs it.
     optimizing: OnceLock<Result<Backend, PluginError>>,
     baseline: OnceLock<Result<Backend, PluginError>>,
@@ -56,22 +63,42 @@ pub struct Runtime {
 struct Backend {
     engine: Engine,
     cache: Option<Cache>,
+    precompiled: Option<Cache>,
     sync_linker: Linker<Guest>,
     exporter_linker: Linker<Guest>,
     benchmark_linker: Linker<Guest>,
 }
 
 impl Backend {
-    fn start(compiler: Compiler, cache_dir: Option<PathBuf>) -> wasmtime::Result<Self> {
+    fn start(compiler: Compiler, runtime: &Runtime) -> wasmtime::Result<Self> {
         let engine = new_engine(compiler)?;
+        let cache_dir = runtime.cache_dir.as_deref();
         Ok(Self {
             cache: cache_dir.and_then(|dir| Cache::open(dir, &engine)),
+            precompiled: match &runtime.precompiled_dir {
+                Some(dir) => Cache::open_precompiled(dir, &portable_engine(compiler)?),
+                None => None,
+            },
             sync_linker: instance_state::sync_linker(&engine)?,
             exporter_linker: instance_state::exporter_linker(&engine)?,
             benchmark_linker: instance_state::benchmark_linker(&engine)?,
             engine,
         })
     }
+
+    /// The directories that may have a component's code, in order of preference.
+    fn caches(&self) -> impl Iterator<Item = &Cache> {
+        self.cache.iter().chain(&self.precompiled)
+    }
+}
+
+fn engine_error(error: &wasmtime::Error) -> PluginError {
+    PluginError::new(PluginErrorDetails {
+        plugin: "runtime".to_owned(),
+        code: "engine",
+        message: format!("cannot start the WebAssembly runtime: {error:#}"),
+        ..PluginErrorDetails::default()
+    })
 }
 
 impl fmt::Debug for Runtime {
@@ -90,16 +117,24 @@ impl Runtime {
             subprocess_runner: config
                 .child_program
                 .map(|program| SubprocessRunner { program }),
-            before_long_compilation: config.before_long_compilation,
+            precompiled_dir: config.precompiled_dir,
+            on_compilation: config.on_compilation,
             limits: Arc::new(config.limits),
             optimizing: OnceLock::new(),
             baseline: OnceLock::new(),
         };
-        if runtime.backend(Compiler::Optimizing)?.cache.is_none() {
-            // The other backend would repeat the warning about an unusable directory.
-            runtime.cache_dir = None;
-        }
+        let backend = runtime.backend(Compiler::Optimizing)?;
+        let (has_cache, has_precompiled) = (backend.cache.is_some(), backend.precompiled.is_some());
+        // The other backend would repeat the warning about an unusable directory.
+        runtime.cache_dir.take_if(|_| !has_cache);
+        runtime.precompiled_dir.take_if(|_| !has_precompiled);
         Ok(runtime)
+    }
+
+    /// Returns whether compiled code outlives this process.
+    #[must_use]
+    pub fn has_cache(&self) -> bool {
+        self.cache_dir.is_some()
     }
 
     fn backend(&self, compiler: Compiler) -> Result<&Backend, PluginError> {
@@ -107,16 +142,8 @@ impl Runtime {
             Compiler::Optimizing => &self.optimizing,
             Compiler::Baseline => &self.baseline,
         };
-        let started = backend.get_or_init(|| {
-            Backend::start(compiler, self.cache_dir.clone()).map_err(|error| {
-                PluginError::new(PluginErrorDetails {
-                    plugin: "runtime".to_owned(),
-                    code: "engine",
-                    message: format!("cannot start the WebAssembly runtime: {error:#}"),
-                    ..PluginErrorDetails::default()
-                })
-            })
-        });
+        let started = backend
+            .get_or_init(|| Backend::start(compiler, self).map_err(|error| engine_error(&error)));
         started.as_ref().map_err(Clone::clone)
     }
 
@@ -141,7 +168,15 @@ impl Runtime {
         compiler: Compiler,
     ) -> Result<Arc<Plugin>, PluginError> {
         let inspection = Arc::new(inspect_with_limits(name, bytes, &self.limits)?);
-        let load = |compiler| {
+        // Existing code is cheaper than even the baseline compiler.
+        let mut caches = self.backend(Compiler::Optimizing)?.caches();
+        let is_optimized = caches.any(|cache| cache.contains(&inspection.code_sha256));
+        let compiler = if is_optimized {
+            Compiler::Optimizing
+        } else {
+            compiler
+        };
+        compilation::with_fallback(compiler, |compiler| {
             self.load_with(
                 self.backend(compiler)?,
                 name,
@@ -149,15 +184,7 @@ impl Runtime {
                 Arc::clone(&inspection),
                 None,
             )
-        };
-        match load(compiler) {
-            // Winch supports fewer CPUs than Cranelift.
-            Err(error) if compiler == Compiler::Baseline => {
-                tracing::debug!("the baseline compiler failed: {error}");
-                load(Compiler::Optimizing)
-            }
-            result => result,
-        }
+        })
     }
 
     fn load_with(
@@ -174,7 +201,8 @@ impl Runtime {
             world: inspection.world,
             inspection,
         };
-        let component = self.compile(backend, &identity, bytes, subprocess_runner.as_ref())?;
+        let component =
+            self.load_or_compile(backend, &identity, bytes, subprocess_runner.as_ref())?;
         let link = |linker: &Linker<Guest>, denied_prefixes: &[&str]| {
             let linker = instance_state::with_denied_imports(linker, &component, denied_prefixes)
                 .map_err(|error| {
@@ -220,68 +248,6 @@ impl Runtime {
             sync_component,
             async_component,
         }))
-    }
-
-    fn compile(
-        &self,
-        backend: &Backend,
-        identity: &PluginIdentity,
-        bytes: &[u8],
-        subprocess_runner: Option<&SubprocessRunner>,
-    ) -> Result<Component, PluginError> {
-        let sha256 = &identity.inspection.code_sha256;
-        if let Some(cache) = &backend.cache
-            && let Some(component) = cache.load(&backend.engine, sha256)
-        {
-            return Ok(component);
-        }
-        if let Some(announce) = self.before_long_compilation
-            && subprocess_runner.is_some()
-            && bytes.len() > 1 << 20
-        {
-            announce(&identity.name, bytes.len());
-        }
-        let mut process_limits = self.limits.compile;
-        process_limits.cpu_seconds +=
-            self.limits.compile_seconds_per_mib * (bytes.len() >> 20) as u64;
-        let code = match subprocess_runner {
-            Some(runner) => runner.run(Task::Compile, bytes, process_limits),
-            None => compile(&backend.engine, bytes).map_err(SubprocessError::InvalidInput),
-        };
-        let compile_error = |code, message| identity.error(Phase::Compile, code, message);
-        let code = code.map_err(|error| match error {
-            SubprocessError::InvalidInput(reason) => {
-                let is_async = reason.contains("component model async");
-                let error = compile_error("invalid-component", format!("invalid WebAssembly component: {reason}"));
-                if is_async {
-                    error.with_hint(
-                        "kperf-host does not support async functions yet; with componentize-qjs, build with --sync",
-                    )
-                } else {
-                    error
-                }
-            }
-            SubprocessError::LimitExceeded(usage) => compile_error(
-                "too-much-to-compile",
-                format!(
-                    "compilation of the plugin ({} KiB) exceeded a resource limit: it used {usage}",
-                    bytes.len().div_ceil(1 << 10)
-                ),
-            ),
-            SubprocessError::Failed(reason) => compile_error("no-compiler", reason),
-        })?;
-        let component = load_code(&backend.engine, &code).map_err(|error| {
-            identity.engine_error(
-                Phase::Compile,
-                "invalid-code",
-                "cannot load the compiled code",
-                &error,
-            )
-        })?;
-        if let Some(cache) = &backend.cache {
-            cache.store(sha256, &code);
-        }
-        Ok(component)
     }
 
     fn describe(

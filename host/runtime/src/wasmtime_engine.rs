@@ -21,9 +21,23 @@ pub enum Compiler {
     Baseline,
 }
 
+/// An engine that runs plugins, and whose code uses all features of this machine's CPU.
+pub(crate) fn new_engine(compiler: Compiler) -> Result<Engine, wasmtime::Error> {
+    let engine = Engine::new(&config(compiler))?;
+    add_to_ticker(&engine)?;
+    Ok(engine)
+}
+
+/// An engine that only compiles, for every CPU of this architecture: with an explicit target, wasmtime enables no optional
+/// CPU features. The [`new_engine`] of the same compiler accepts the code, because it requires only that the CPU has the
+/// features that the code uses.
+pub(crate) fn portable_engine(compiler: Compiler) -> Result<Engine, wasmtime::Error> {
+    Engine::new(config(compiler).target(&target_lexicon::HOST.to_string())?)
+}
+
 /// Changing these settings does not require a new cache version, because cache keys include wasmtime's hash of the
 /// settings.
-pub(crate) fn new_engine(compiler: Compiler) -> Result<Engine, wasmtime::Error> {
+fn config(compiler: Compiler) -> Config {
     let mut config = Config::new();
     config
         .strategy(match compiler {
@@ -34,9 +48,7 @@ pub(crate) fn new_engine(compiler: Compiler) -> Result<Engine, wasmtime::Error> 
         // No world has async WIT functions, and support for them would cost 0.7 µs per call.
         .concurrency_support(false)
         .epoch_interruption(true);
-    let engine = Engine::new(&config)?;
-    add_to_ticker(&engine)?;
-    Ok(engine)
+    config
 }
 
 /// Compiles a component to code for [`crate::compilation_cache::load_code`].

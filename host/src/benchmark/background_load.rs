@@ -2,6 +2,7 @@
 //! of this process or by a runner group.
 
 mod handle;
+mod late_start;
 mod limits;
 mod runner_groups;
 
@@ -117,6 +118,7 @@ impl LoadHost for Host {
         runners: u32,
     ) -> Result<Box<dyn LoadHandle>, Failure> {
         self.check_can_modify()?;
+        tracing::debug!("starting load {name}");
         let start = async {
             let request = self.parse_load_request(name, profile, runners.max(1))?;
             self.provide_namespace(&request.profile).await?;
@@ -166,7 +168,7 @@ impl Host {
     /// Starts a load on a thread of this process. Returns once its first phase has started.
     async fn start_thread(&self, request: &LoadRequest) -> Result<Box<dyn LoadHandle>, Failure> {
         let loads = &self.loads;
-        let (specs, config) = loads.prepare(request)?;
+        let (specs, config) = self.prepare_to_start(request)?;
         self.check_load_grants(&request.name, &request.profile, &specs)?;
         let senders = Senders::in_process(&specs, &config);
         let permit = loads

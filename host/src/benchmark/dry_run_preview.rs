@@ -256,7 +256,9 @@ fn silent_dry_run(
     let mut target = target.clone();
     target.warnings.clear();
     let run = Run::start(job, target, None, live)?;
-    let plugins = Plugins::new().or_exit(Exit::Failure)?;
+    let plugins = Plugins::new()
+        .or_exit(Exit::Failure)?
+        .sending_load(!benchmark.dry_run);
     let runtime = BlockingRuntime::with_threads(2).or_exit(Exit::Failure)?;
     let _runtime_guard = runtime.enter();
     let host = Host::new(

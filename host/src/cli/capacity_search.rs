@@ -45,7 +45,9 @@ use crate::{
 };
 
 pub fn run(args: &SearchArgs, live: &LiveView) -> Result<Exit, ExitError> {
-    let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
+    let mut plugins = Plugins::new()
+        .or_exit(Exit::Failure)?
+        .sending_load(!args.dry_run);
     let search = plugins.load(shorthands::SEARCH).or_exit(Exit::Plugin)?;
     args.check_load_flags().or_exit(Exit::Usage)?;
     let operator = args.read_operator_file(&mut plugins)?;

@@ -1,5 +1,6 @@
 //! `kperf-host plugin`: lists, searches, inspects, tests and creates plugins, and distributes them through registries.
 
+mod compile;
 mod componentize;
 pub(super) mod inspect;
 mod install;
@@ -27,6 +28,7 @@ pub fn run(command: &PluginCommand) -> Result<Exit, ExitError> {
         PluginCommand::New(args) => new_project::run(args),
         PluginCommand::UpdateSdk(args) => update_sdk::run(args),
         PluginCommand::Component(args) => componentize::run(args),
+        PluginCommand::Compile(args) => compile::run(args),
         PluginCommand::Install(args) => install::install(args),
         PluginCommand::Uninstall(args) => install::uninstall(args),
         PluginCommand::Pull(args) => pull_push_lock::pull(args),
@@ -51,6 +53,8 @@ pub enum PluginCommand {
     UpdateSdk(update_sdk::UpdateSdkArgs),
     /// Add the manifest to a plugin, converting a core module to a component if needed.
     Component(componentize::ComponentArgs),
+    /// Compile plugins to native code in advance, for a CI cache or a container image.
+    Compile(compile::CompileArgs),
     /// Install a third-party plugin, so that it works by name and `run FILE` recognises its files.
     ///
     /// The plugin is pinned by its digest. It remains untrusted, and needs the same grants as before.

@@ -38,7 +38,9 @@ pub(super) use input_file::read_yaml;
 pub use multiple_runs::dry_run;
 
 pub fn run(mut args: RunArgs, live: LiveView) -> Result<Exit, ExitError> {
-    let mut plugins = Plugins::with_memory(args.plugin_memory).or_exit(Exit::Failure)?;
+    let mut plugins = Plugins::with_memory(args.plugin_memory)
+        .or_exit(Exit::Failure)?
+        .sending_load(!args.benchmark.dry_run);
     for file in &args.inputs {
         misplaced_arguments::check_file(file, "run")?;
     }

@@ -33,7 +33,7 @@ pub fn run(args: &ValidateArgs, live: &LiveView) -> Result<Exit, ExitError> {
     if args.show && args.output == Format::Json {
         bail_usage!("--show and --output json both write to standard output; use only one of them");
     }
-    let mut plugins = Plugins::with_memory(256).or_exit(Exit::Failure)?;
+    let mut plugins = Plugins::for_validation().or_exit(Exit::Failure)?;
     let mut results = Vec::with_capacity(args.files.len());
     let mut exit = Ok(Exit::Success);
     for file in &args.files {

@@ -8,6 +8,7 @@ use std::{
 };
 
 use anyhow::{Context as _, anyhow, bail};
+use kperf_cluster::api::chunked_payload::sha256;
 use kperf_runtime::Plugin;
 use kperf_text::file::{self, Kind};
 use serde::{Deserialize, Serialize};
@@ -154,9 +155,9 @@ impl Lock {
     }
 
     /// Pins a plugin to its current digest.
-    pub fn pin(&mut self, name: &str, plugin: &Plugin, resolved: &ResolvedComponent) {
+    pub fn pin(&mut self, name: &str, resolved: &ResolvedComponent) {
         let locked = LockEntry {
-            component: format!("sha256:{}", plugin.sha256()),
+            component: format!("sha256:{}", sha256(&resolved.bytes)),
             reference: resolved.reference.clone(),
         };
         let plugins = self.plugins.get_or_insert_default();

@@ -235,9 +235,13 @@ impl CapturedStream {
         stream
     }
 
+    /// Omits the progress line of a slow compilation, which depends on the state of the cache and on the machine's load.
     fn text(&self) -> String {
         let bytes = self.bytes.lock().unwrap_or_else(PoisonError::into_inner);
-        String::from_utf8_lossy(&bytes).into_owned()
+        String::from_utf8_lossy(&bytes)
+            .split_inclusive('\n')
+            .filter(|line| !line.starts_with("compiling plugin "))
+            .collect()
     }
 
     /// Reads the remaining output after the process exits. The wait is bounded, because a descendant may keep the pipe

@@ -1,7 +1,7 @@
-use std::os::unix::fs::{PermissionsExt, symlink};
+use std::os::unix::fs::symlink;
 
 use super::*;
-use crate::wasmtime_engine::{Compiler, compile, new_engine};
+use crate::wasmtime_engine::{Compiler, compile, new_engine, portable_engine};
 
 const KEY: &str = "00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff";
 
@@ -15,7 +15,7 @@ struct Fixture {
 fn fixture() -> Fixture {
     let engine = new_engine(Compiler::Optimizing).unwrap();
     let directory = tempfile::tempdir().unwrap();
-    let cache = Cache::open(directory.path().join("code"), &engine).unwrap();
+    let cache = Cache::open(&directory.path().join("code"), &engine).unwrap();
     let code = compile(&engine, &wat::parse_str("(component)").unwrap()).unwrap();
     Fixture {
         engine,
@@ -84,10 +84,7 @@ fn corrupt_or_truncated_entry_is_cache_miss() {
 #[test]
 fn entry_with_invalid_code_is_cache_miss() {
     let fixture = Fixture::with_entry();
-    fixture
-        .cache
-        .write_entry(&fixture.path(), b"not code")
-        .unwrap();
+    fixture.cache.write(KEY, b"not code").unwrap();
     assert!(!fixture.is_hit());
 }
 
@@ -113,13 +110,33 @@ fn rejects_insecure_cache_directory() {
     let world_readable = fixture.directory.path().join("open");
     fs::create_dir(&world_readable).unwrap();
     fs::set_permissions(&world_readable, fs::Permissions::from_mode(0o755)).unwrap();
-    assert!(Cache::open(world_readable, &fixture.engine).is_none());
+    assert!(Cache::open(&world_readable, &fixture.engine).is_none());
     let link = fixture.directory.path().join("link");
     symlink(&fixture.cache.directory, &link).unwrap();
-    assert!(Cache::open(link, &fixture.engine).is_none());
+    assert!(Cache::open(&link, &fixture.engine).is_none());
     let file = fixture.directory.path().join("file");
     fs::write(&file, "").unwrap();
-    assert!(Cache::open(file, &fixture.engine).is_none());
+    assert!(Cache::open(&file, &fixture.engine).is_none());
+}
+
+#[test]
+fn precompiled_entry_loads_unless_others_can_write_it() {
+    let fixture = fixture();
+    let portable = portable_engine(Compiler::Optimizing).unwrap();
+    let directory = fixture.directory.path().join("precompiled");
+    assert!(Cache::open_precompiled(&directory, &portable).is_none());
+    let code = compile(&portable, &wat::parse_str("(component)").unwrap()).unwrap();
+    let created = Cache::create_precompiled(&directory, &portable).unwrap();
+    created.write(KEY, &code).unwrap();
+
+    let precompiled = Cache::open_precompiled(&directory, &portable).unwrap();
+    assert!(precompiled.load(&fixture.engine, KEY).is_some());
+    let other_engine = new_engine(Compiler::Baseline).unwrap();
+    assert!(precompiled.load(&other_engine, KEY).is_none());
+    for mode in [0o664, 0o646] {
+        fs::set_permissions(precompiled.path(KEY), Permissions::from_mode(mode)).unwrap();
+        assert!(precompiled.load(&fixture.engine, KEY).is_none(), "{mode:o}");
+    }
 }
 
 /// Sets the modification time of a file to the Unix epoch, so that it is evicted first.

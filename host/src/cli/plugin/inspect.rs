@@ -57,7 +57,7 @@ fn load(name: &str) -> Result<(Arc<Plugin>, ResolvedComponent), ExitError> {
     let name = by_digest
         .filter(|_| plugins::is_reference(name))
         .unwrap_or(name);
-    let mut loader = Plugins::new().or_exit(Exit::Failure)?;
+    let mut loader = Plugins::for_validation().or_exit(Exit::Failure)?;
     let plugin = loader.load(name).or_exit(Exit::Plugin)?;
     plugin.check_schema().or_exit(Exit::Plugin)?;
     Ok((plugin, component))

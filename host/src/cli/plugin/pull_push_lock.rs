@@ -134,9 +134,10 @@ fn lock_argument(name: &str, plugins: &mut Plugins) -> Result<(), ExitError> {
         ));
         return Ok(());
     }
-    let plugin = plugins.load(name).or_exit(Exit::Plugin)?;
+    // Rejects a file that is not a plugin.
+    plugins.manifest(name).or_exit(Exit::Plugin)?;
     let mut lock = Lock::in_working_directory().or_exit(Exit::Usage)?;
-    lock.pin(name, &plugin, &component);
+    lock.pin(name, &component);
     lock.write().or_exit(Exit::Failure)?;
     terminal::print_message(format_args!("{}: pinned {name}", lockfile::FILE_NAME));
     Ok(())
@@ -163,12 +164,12 @@ fn lock_file_plugins(file: &Path, plugins: &mut Plugins) -> Result<usize, ExitEr
     let entries = profile.specs.iter().flat_map(|spec| &spec.entries);
     for entry in entries.filter(|entry| entry.is_lockable()) {
         let name = entry.plugin.name();
-        let plugin = plugins
-            .load(&name)
+        plugins
+            .manifest(&name)
             .with_context(|| profile.location(&entry.path))
             .or_exit(Exit::Plugin)?;
         let component = plugins::resolve(&name).or_exit(Exit::Plugin)?;
-        lock.pin(entry.written_name(), &plugin, &component);
+        lock.pin(entry.written_name(), &component);
         count += 1;
     }
     lock.write().or_exit(Exit::Failure)?;

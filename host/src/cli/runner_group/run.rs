@@ -43,7 +43,10 @@ pub(super) fn run(args: &RunArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let needs_cluster = args.local.is_none() || uris.iter().any(is_config_map);
     let connection = needs_cluster.then(|| connect(&args.place.target));
     let connection = connection.transpose()?;
-    let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
+    // The launcher sends no load, but local runners share its cache.
+    let mut plugins = Plugins::new()
+        .or_exit(Exit::Failure)?
+        .sending_load(args.local.is_some());
     let groups = prepare_groups(args, &uris, connection.as_ref(), &mut plugins, live)?;
     let names: Vec<&str> = groups.iter().map(|group| group.name.as_str()).collect();
     results::check_outputs(&args.output, &names, &mut plugins)?;

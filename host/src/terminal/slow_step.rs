@@ -1,0 +1,112 @@
+//! Progress for a blocking step that is usually fast, such as compiling a plugin. Nothing is shown for the first second.
+
+use std::{
+    sync::{
+        atomic::{AtomicBool, Ordering},
+        mpsc::{self, Receiver, RecvTimeoutError, Sender},
+    },
+    thread::{self, JoinHandle},
+    time::Duration,
+};
+
+use indicatif::{ProgressBar, ProgressStyle};
+
+use super::{has_colours, print_message};
+
+const DELAY: Duration = Duration::from_secs(1);
+const SPINNER_INTERVAL: Duration = Duration::from_millis(100);
+
+static HAS_SPINNER: AtomicBool = AtomicBool::new(false);
+
+/// `plain` selects a line of text instead of the spinner.
+pub fn init(plain: bool) {
+    HAS_SPINNER.store(has_colours(plain), Ordering::Relaxed);
+}
+
+/// Shows that a step is in progress, until it is dropped: a spinner on a terminal, or else one line.
+#[derive(Debug)]
+pub struct SlowStep(Option<(Sender<()>, JoinHandle<()>)>);
+
+impl SlowStep {
+    /// Shows nothing if warnings are muted, for example by `RUST_LOG=error`.
+    #[must_use]
+    pub fn start(text: String) -> Self {
+        if !tracing::enabled!(tracing::Level::WARN) {
+            return Self(None);
+        }
+        Self::after(DELAY, move |ended| {
+            if HAS_SPINNER.load(Ordering::Relaxed) {
+                spin(&text, ended);
+            } else {
+                print_message(text);
+            }
+        })
+    }
+
+    /// Calls `show` on another thread if the step lasts longer than `delay`.
+    fn after(delay: Duration, show: impl FnOnce(&Receiver<()>) + Send + 'static) -> Self {
+        let (end, ended) = mpsc::channel();
+        let thread = thread::Builder::new()
+            .name("progress".to_owned())
+            .spawn(move || {
+                if is_running_after(&ended, delay) {
+                    show(&ended);
+                }
+            });
+        Self(thread.ok().map(|thread| (end, thread)))
+    }
+}
+
+impl Drop for SlowStep {
+    fn drop(&mut self) {
+        if let Some((end, thread)) = self.0.take() {
+            drop(end);
+            // The spinner must be gone before the caller prints anything.
+            thread.join().ok();
+        }
+    }
+}
+
+fn is_running_after(ended: &Receiver<()>, duration: Duration) -> bool {
+    ended.recv_timeout(duration) == Err(RecvTimeoutError::Timeout)
+}
+
+fn spin(text: &str, ended: &Receiver<()>) {
+    let spinner = ProgressBar::new_spinner()
+        .with_elapsed(DELAY)
+        .with_message(kperf_text::line(text));
+    if let Ok(style) = ProgressStyle::with_template("{spinner} {msg} ({elapsed})") {
+        spinner.set_style(style);
+    }
+    spinner.tick();
+    while is_running_after(ended, SPINNER_INTERVAL) {
+        spinner.tick();
+    }
+    spinner.finish_and_clear();
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn shows_nothing_for_step_that_ends_before_delay() {
+        let (shown, events) = mpsc::channel();
+        let delay = Duration::from_secs(3600);
+        drop(SlowStep::after(delay, move |_| shown.send(()).unwrap()));
+        assert!(events.recv().is_err());
+    }
+
+    #[test]
+    fn shows_progress_after_delay_and_clears_it_before_drop_returns() {
+        let (log, events) = mpsc::channel();
+        let step = SlowStep::after(Duration::ZERO, move |ended| {
+            log.send("shown").unwrap();
+            ended.recv().unwrap_err();
+            log.send("cleared").unwrap();
+        });
+        assert_eq!(events.recv(), Ok("shown"));
+        drop(step);
+        assert_eq!(events.try_recv(), Ok("cleared"));
+    }
+}
