@@ -243,7 +243,7 @@ pub fn check_plugin(
 }
 
 fn check_manifest(plugin: &Plugin) -> Outcome {
-    if plugin.inspection().has_manifest {
+    if plugin.inspection().manifest.is_some() {
         return Outcome::Passed("present, and agrees with `describe`".to_owned());
     }
     Outcome::Warning(

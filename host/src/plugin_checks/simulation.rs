@@ -118,9 +118,10 @@ impl Simulation {
         plugins: Plugins,
     ) -> Result<FinishedRun, ExitError> {
         let access = Access::for_user_profile(Vec::new());
+        let target = self.target().with_simulator_addons();
         let job = Job {
             setup: Setup::from_profile(&self.profile("", None))?,
-            ..Job::new(self.target(), access, self.engine.clone(), Some(SEED))
+            ..Job::new(target, access, self.engine.clone(), Some(SEED))
         };
         let is_builtin = plugins.is_builtin(plugin);
         let benchmark = Benchmark {
