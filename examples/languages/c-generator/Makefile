@@ -11,5 +11,5 @@ hot-pods.wasm: Makefile plugin.c schema.json generator.c generator.h
 # The bindings assume 32-bit pointers only where they call the host, so their warnings do not apply to the tests.
 .PHONY: test
 test:
-	python-zig cc -std=gnu23 -w $(EXPORTS) plugin_test.c generator.c -o plugin_test
+	python-zig cc -std=gnu23 -O2 -s -w $(EXPORTS) plugin_test.c generator.c -o plugin_test
 	./plugin_test

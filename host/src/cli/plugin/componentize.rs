@@ -23,7 +23,7 @@ use crate::{
 #[command(after_long_help = "Examples:
   # Compile the C example with Zig, and convert the module
   zig cc -target wasm32-wasi -std=gnu23 -O2 -mexec-model=reactor \\
-    examples/languages/c-generator/*.c -o core.wasm
+    examples/languages/c-generator/{plugin,generator}.c -o core.wasm
   kperf-host plugin component core.wasm --output hot-pods.wasm
 
   # Add or update the manifest of a component
