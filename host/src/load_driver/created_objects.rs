@@ -22,7 +22,11 @@ use kperf_engine::request::{
 use crate::input::profile::RunScope;
 
 /// Wraps `source` if it can create objects.
-pub fn track(source: Box<dyn Source>, scope: &RunScope, gate: &Arc<Gate>) -> Box<dyn Source> {
+pub(super) fn track(
+    source: Box<dyn Source>,
+    scope: &RunScope,
+    gate: &Arc<Gate>,
+) -> Box<dyn Source> {
     let writes =
         |template: &Template| matches!(template.method, Method::POST | Method::PUT | Method::PATCH);
     match scope.run().parse::<RunId>() {
