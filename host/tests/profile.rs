@@ -370,9 +370,9 @@ fn plugin_paths_are_relative_to_the_profile() {
         plugins,
         [
             PluginRef::Path(directory.path().join("./a.wasm")),
-            PluginRef::Builtin("local".into()),
+            PluginRef::Name("local".into()),
             PluginRef::Path("/b.wasm".into()),
-            PluginRef::Builtin("patch".into()),
+            PluginRef::Name("patch".into()),
         ]
     );
 }

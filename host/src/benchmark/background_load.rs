@@ -152,7 +152,7 @@ impl Host {
             match &entry.plugin {
                 PluginRef::Path(path) => files.check_plugin(path)?,
                 PluginRef::Reference(name) => files.check_reference(name)?,
-                PluginRef::Builtin(name) => files.check_name(name)?,
+                PluginRef::Name(name) => files.check_name(name)?,
             }
         }
         Ok(LoadRequest {

@@ -226,7 +226,7 @@ impl RequestSpec {
     fn new(form: EntryForm, plugin: &str) -> Self {
         Self {
             shares: 1,
-            plugin: PluginRef::Builtin(plugin.to_owned()),
+            plugin: PluginRef::Name(plugin.to_owned()),
             config: None,
             name: None,
             expect: Vec::new(),
@@ -246,7 +246,7 @@ impl RequestSpec {
     /// Returns whether a lock file can pin the plugin. Built-in plugins need no lock.
     pub fn is_lockable(&self) -> bool {
         match &self.plugin {
-            PluginRef::Builtin(name) => crate::plugins::installed::is_installed(name),
+            PluginRef::Name(name) => crate::plugins::installed::is_installed(name),
             PluginRef::Path(_) | PluginRef::Reference(_) => true,
         }
     }
@@ -256,7 +256,7 @@ impl RequestSpec {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PluginRef {
     /// A built-in or installed plugin, or any name from the command line.
-    Builtin(String),
+    Name(String),
     /// A component file. Like the path of the profile, the path is relative to the working directory. It may end in the
     /// expected digest.
     Path(PathBuf),
@@ -268,7 +268,7 @@ impl PluginRef {
     /// The name to pass to [`crate::plugins::Plugins::load`].
     pub fn name(&self) -> String {
         match self {
-            Self::Builtin(name) | Self::Reference(name) => name.clone(),
+            Self::Name(name) | Self::Reference(name) => name.clone(),
             Self::Path(path) => path.display().to_string(),
         }
     }

@@ -305,8 +305,8 @@ impl FieldReader<'_> {
         match unpinned.strip_suffix(".wasm") {
             _ if unpinned.contains('/') => PluginRef::Path(directory.join(name)),
             Some(_) if is_file(unpinned) => PluginRef::Path(directory.join(name)),
-            Some(stem) => PluginRef::Builtin(name.replacen(unpinned, stem, 1)),
-            None => PluginRef::Builtin(name.to_owned()),
+            Some(stem) => PluginRef::Name(name.replacen(unpinned, stem, 1)),
+            None => PluginRef::Name(name.to_owned()),
         }
     }
 

@@ -83,7 +83,7 @@ impl Profile {
 
 impl RequestSpec {
     fn has_own_variables(&self) -> bool {
-        matches!(&self.plugin, PluginRef::Builtin(name) if name == shorthands::REQUEST)
+        matches!(&self.plugin, PluginRef::Name(name) if name == shorthands::REQUEST)
     }
 
     fn needs_namespace(&self) -> bool {
