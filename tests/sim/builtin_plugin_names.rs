@@ -19,7 +19,13 @@ const HOMONYMS: &[(&str, &[&str])] = &[
     ("network/src/command_allow_list.rs", &["json"]),
     // File extensions, and flags of other tools.
     ("src/output/sink/write_policy.rs", &["csv", "html", "json"]),
-    ("src/cli/flag_hints.rs", &["csv", "html", "json", "junit"]),
+    (
+        "src/cli/flag_hints.rs",
+        &["csv", "html", "json", "junit", "warmup"],
+    ),
+    // A synonym of a profile key, and the kind of a request template.
+    ("runtime/src/key_synonyms.rs", &["warmup"]),
+    ("runtime/src/template_validation.rs", &["watch-list"]),
     // The pacing of a phase in the report.
     ("src/load_driver/phases.rs", &["replay"]),
     ("results/src/terminal_summary/loads.rs", &["replay"]),

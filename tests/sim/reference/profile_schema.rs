@@ -6,9 +6,9 @@ use std::collections::BTreeSet;
 use kperf_host::input::profile::{
     ContentType, GROUP_KEYS, MAX_AUTO_CLIENTS, MAX_CLIENTS, MAX_CONNS, MAX_REPORT_PARTS,
     MAX_RUNNERS, MAX_SETUP_COUNT, MAX_SETUP_PAYLOAD_BYTES, MAX_STAGES, PROFILE_KEYS, REQUEST_KINDS,
-    REQUEST_PLUGIN, RequestKind, SETUP_KEYS, SPEC_KEYS, STAGE_KEYS, THRESHOLD_KEYS, WORKFLOW_KEYS,
-    request_keys,
+    RequestKind, SETUP_KEYS, SPEC_KEYS, STAGE_KEYS, THRESHOLD_KEYS, WORKFLOW_KEYS, request_keys,
 };
+use kperf_host::plugins::shorthands;
 use serde_json::{Map, Value, json};
 
 use super::builtin_plugins::{self, PLUGINS};
@@ -251,7 +251,7 @@ pub(super) fn request() -> Value {
         properties[kind.key]["description"] = json!(PLUGINS[kind.plugin].summary);
     }
     for key in WORKFLOW_KEYS {
-        properties[key] = PLUGINS[REQUEST_PLUGIN].schema["properties"][key].clone();
+        properties[key] = PLUGINS[shorthands::REQUEST].schema["properties"][key].clone();
     }
     let mut schema = mapping(&request_keys(), &[], properties);
     let selectors = REQUEST_KINDS
@@ -317,7 +317,7 @@ pub(super) fn request_kind(kind: &RequestKind) -> Value {
 
 /// The value of an entry's `request`.
 pub(super) fn single_request() -> Value {
-    let mut schema = plugin_config(REQUEST_PLUGIN);
+    let mut schema = plugin_config(shorthands::REQUEST);
     schema["properties"]
         .as_object_mut()
         .unwrap()
@@ -327,7 +327,7 @@ pub(super) fn single_request() -> Value {
 
 /// An item of an entry's `steps`.
 pub(super) fn step() -> Value {
-    PLUGINS[REQUEST_PLUGIN].schema["properties"]["steps"]["items"].clone()
+    PLUGINS[shorthands::REQUEST].schema["properties"]["steps"]["items"].clone()
 }
 
 /// The definitions to which a spec refers, directly or indirectly.
