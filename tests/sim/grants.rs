@@ -52,7 +52,8 @@ impl Server {
 /// A spec whose generator declares the grant `needs`, and gets `path`.
 fn spec(needs: &str, path: &str) -> Value {
     let config = json!({"needs": needs, "requests": [{"path": path}]});
-    json!({"total": 1, "requests": [{"shares": 1, "plugin": scripted("generator"), "config": config}]})
+    let entry = json!({"shares": 1, "plugin": scripted("generator"), "config": config});
+    json!({"total": 1, "conns": 1, "client": 1, "contentType": "json", "requests": [entry]})
 }
 
 #[test]
@@ -195,4 +196,55 @@ fn missing_wanted_grants_are_only_a_warning() {
         )
         .assert_exit_code(0)
         .assert_stderr_contains(&["depending on its configuration: --grant 'list:secrets'\n"]);
+}
+
+/// The simulator runs no pods, so the group is only created.
+#[test]
+fn runner_permissions_follow_declarations_and_name_the_runs_namespace() {
+    let server = Server::start();
+    let builtin = r#"
+      - {staleList: {version: v1, resource: deployments, group: apps, namespace: default}, shares: 1}
+      - {watchList: {version: v1, resource: services}, shares: 1}
+      - {quorumGet: {version: v1, resource: nodes, name: node-0}, shares: 1}
+      - {getPodLog: {namespace: default, name: p}, shares: 1}
+      - {patch: {version: v1, resource: pods, namespace: ns-0, name: p, keySpaceSize: 1, patchType: merge, body: '{}'}, shares: 1}
+      - {put: {group: core, version: v1, resource: configmaps, namespace: default, name: c, keySpaceSize: 1, payloadSize: 1}, shares: 1}
+      - {postDel: {version: v1, resource: pods, namespace: default, deleteRatio: 0.5}, shares: 1}"#;
+    let third_party = &spec("list:secrets@$namespace", "/version")["requests"][0];
+    let group = format!(
+        "count: 1\nloadProfile:\n  version: 1\n  specs:\n  - total: 1\n    requests:{builtin}\n      - {third_party}\n"
+    );
+    server.kperf.write("group.yaml", &group);
+    let mut args = vec![
+        "rg",
+        "run",
+        "--wait",
+        "--runnergroup=group.yaml",
+        "--runner-image=x",
+    ];
+    args.extend([
+        "--affinity=no=node",
+        "--kubeconfig",
+        server.sim.kubeconfig(),
+    ]);
+    let denied = server.kperf.run(&args).assert_exit_code(2);
+    denied.assert_stderr_contains(&["add --grant 'list:secrets@_run'"]);
+
+    args.push("--grant=list:secrets@_run");
+    let mut launcher = server.kperf.start(&args);
+    let line =
+        launcher.wait_for_stderr_line("the group", |line| line.contains("created runner group"));
+    let (start, permissions) = line.split_once("; service account permissions: ").unwrap();
+    let run = start.rsplit(' ').next().unwrap();
+    assert_eq!(
+        permissions.trim_end(),
+        format!(
+            "get:nodes, get:pods/log@default, list:secrets@kperf-{run}, list:deployments.apps@default, \
+             list,watch:services, create,delete:pods@default, update:configmaps@default, patch:pods@ns-0"
+        )
+    );
+    let client = Client::from_kubeconfig(&server.sim.kubeconfig).unwrap();
+    let roles = client.get("/apis/rbac.authorization.k8s.io/v1/clusterroles");
+    let roles = roles.unwrap().json().to_string();
+    assert!(roles.contains(r#""resourceNames":["node-0"]"#), "{roles}");
 }
