@@ -89,7 +89,7 @@ checks do not change it.
 Examples:
   kperf-host plugin test stale_get
   kperf-host plugin test stale_get --set name=node-1 --output junit=plugin.xml
-  kperf-host plugin test stale_get --sim-faults respond=404:get:pods:2")]
+  kperf-host plugin test stale_get --sim-faults respond=404:get:nodes:2")]
 pub struct TestArgs {
     /// Plugin to test: a path or the name of a built-in plugin.
     pub plugin: String,
