@@ -12,6 +12,7 @@ fn run(kperf: &Kperf, line: &str) -> ProcessOutput {
 
 fn install(kperf: &Kperf, kind: &str) {
     fs::copy(plugin_build::scripted(kind), kperf.path("p.wasm")).unwrap();
+    run(kperf, "plugin component p.wasm --output p.wasm").assert_exit_code(0);
     run(kperf, "plugin install ./p.wasm").assert_exit_code(0);
 }
 
@@ -58,8 +59,13 @@ fn third_party_report_exporter_saves_only_complete_reports_and_never_replaces_in
     let outputs = "--output scripted-exporter=out --output pushgateway=http://127.0.0.1:1";
     // The server's message about the missing node is withheld from the exporter.
     for (path, has_fallback) in [("/version", false), ("/api/v1/nodes/absent", true)] {
-        let load = format!("run --sim --plugin request --set path={path} --total 1 {outputs}");
-        let output = run(&kperf, &load);
+        let workflow =
+            format!("{{name: w, steps: [{{name: a, path: /version}}, {{name: b, path: {path}}}]}}");
+        kperf.write(
+            "p.yaml",
+            &format!("{{version: 1, specs: [{{total: 1, requests: [{workflow}]}}]}}"),
+        );
+        let output = run(&kperf, &format!("run p.yaml --sim {outputs}"));
         output.assert_stderr_contains(&["output pushgateway: "]);
         let is_saved = output.stderr.contains("the report was saved to ");
         assert_eq!(is_saved, has_fallback, "{output:?}");
