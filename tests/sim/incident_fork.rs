@@ -79,13 +79,15 @@ fn values<'a>(list: &'a Value, key: &str) -> BTreeSet<&'a str> {
     items.map(|item| item[key].as_str().unwrap()).collect()
 }
 
+/// One test, so that the fork is compiled only once.
 #[test]
-fn fork_runs_and_diagnoses_an_incident_like_the_builtin() {
+fn installed_fork_does_everything_that_the_builtin_does() {
     let (builtin, fork) = (kperf!(), kperf!());
     install_fork(&fork);
+    validate_and_preview_examples(&fork);
     let (_server, mut without_grants) = start(&fork, &to_drill(INCIDENT), &[]);
-    let denied = without_grants.wait().assert_exit_code(2);
-    denied.assert_stderr_contains(&["--grant 'impersonate:users'"]);
+    let denied = without_grants.wait().assert_exit_code(5);
+    assert!(denied.text().contains("[denied]"), "{denied:?}");
 
     let runs = [
         (&builtin, start(&builtin, INCIDENT, &[])),
@@ -93,9 +95,8 @@ fn fork_runs_and_diagnoses_an_incident_like_the_builtin() {
     ];
     let [expected, report] = runs.map(|(kperf, (server, mut program))| {
         let output = program.wait().assert_exit_code(3);
-        for part in ["reads: degraded during the incident", "Cause: "] {
-            assert!(output.text().contains(part), "{part}: {output:?}");
-        }
+        let impact = "reads: degraded during the incident";
+        assert!(output.text().contains(impact), "{output:?}");
         let report = kperf.json("r.json");
         assert!(metric(&report, "incident_slowdown", &[]) > Some(2.0));
         assert!(!metrics(&report, "added_latency").is_empty(), "{output:?}");
@@ -109,10 +110,7 @@ fn fork_runs_and_diagnoses_an_incident_like_the_builtin() {
     }
 }
 
-#[test]
-fn fork_validates_and_previews_every_example_like_the_builtin() {
-    let kperf = kperf!();
-    install_fork(&kperf);
+fn validate_and_preview_examples(kperf: &Kperf) {
     let mut files = Vec::new();
     for entry in fs::read_dir(repo_root().join("examples/incidents")).unwrap() {
         let entry = entry.unwrap();

@@ -2,6 +2,7 @@
 
 use std::{fs, path::PathBuf};
 
+use kperf_control_plane::Client;
 use kperf_tests::{Kperf, ProcessOutput, kperf, plugin_build, repo_root};
 use serde_json::{Value, json};
 
@@ -102,13 +103,20 @@ fn installed_generator_works_by_name_and_remains_untrusted() {
 
     // Pods have no installed plugins, so the manifests must contain the component.
     kperf.write("g.yaml", &format!("count: 1\nloadProfile: {PROFILE}\n"));
-    let launch =
-        "rg run --runnergroup g.yaml --runner-image image --grant get:configmaps@ns-0 --dry-run";
-    let digest = installed(&kperf)[0]["sha256"].as_str().unwrap()[..12].to_owned();
-    assert_prints(
+    let launch = "rg run --runnergroup g.yaml --runner-image image --grant get:configmaps@ns-0";
+    run(
         &kperf,
-        launch,
-        &[&format!("./hot-configmaps-{digest}.wasm")],
+        &format!("{launch} --kubeconfig {}", server.kubeconfig()),
+    )
+    .assert_exit_code(0);
+    let client = Client::from_kubeconfig(&server.kubeconfig).unwrap();
+    let maps = client.get("/api/v1/namespaces/runnergroups-kperf-io/configmaps");
+    let maps: Value = maps.unwrap().json();
+    let digest = installed(&kperf)[0]["sha256"].as_str().unwrap()[..12].to_owned();
+    let file = format!("./hot-configmaps-{digest}.wasm");
+    assert!(
+        maps.to_string().contains(&file),
+        "no ConfigMap names {file}"
     );
 }
 
