@@ -111,10 +111,12 @@ impl Watchers {
         }
         // The real resource may not be served until an earlier job has created its definition.
         let config = json!({"version": "v1", "resource": "pods"});
-        let specs = [LIST_GENERATOR, WATCH_GENERATOR].map(|plugin| {
-            json!({"total": 1, "requests": [{"shares": 1, "plugin": plugin, "config": config}]})
-        });
-        load::validate("watchers", &load_profile(&specs), 1)
+        for plugin in [LIST_GENERATOR, WATCH_GENERATOR] {
+            let request = json!({"shares": 1, "plugin": plugin, "config": config});
+            let spec = json!({"total": 1, "requests": [request]});
+            load::validate("watchers", &load_profile(&[spec]), 1)?;
+        }
+        Ok(())
     }
 
     /// Mimics kube-burner's informers: each client lists at the job's rate limit and then watches for changes. Returns
