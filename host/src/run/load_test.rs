@@ -63,12 +63,10 @@ pub fn run_load_with(
     stop: &StopSignal,
     member: Option<GroupMember<'_>>,
 ) -> Result<FinishedRun, ExitError> {
-    let (mut ready, mut environment, mut run_id) = (None, Vec::new(), None);
-    if let Some(member) = member {
-        ready = Some(member.ready);
-        environment = member.environment;
-        run_id = Some(member.run_id);
-    }
+    let (mut ready, environment, run_id) = match member {
+        Some(member) => (Some(member.ready), member.environment, Some(member.run_id)),
+        None => (None, Vec::new(), None),
+    };
     let setup = signals::SetupGuard::start();
     let gate = build_gate(&job, phases, ready.is_some())?;
     let target = resolve_target(&job, phases, ready.is_some(), stop)?;
@@ -156,19 +154,31 @@ pub fn run_load_with(
     // A runner only measures for the thresholds of its group.
     run.job.thresholds.retain(|_| common_start.is_none());
     let mut inputs = applied.finish(&run, &mut report, &live);
-    let objects = gate.load_objects().clone();
-    let mut entries = phases.iter().flat_map(|phase| &phase.generators);
-    match entries.next().filter(|_| common_start.is_some()) {
-        Some(entry) => run.report_load_objects(&objects, entry.scope.run(), &mut report),
-        None => {
-            inputs.has_leftovers |=
-                run.finish_load_objects(&objects, run.job.cleanup, &mut report, &live)
-        }
-    }
+    inputs.has_leftovers |=
+        finish_objects(&run, &gate, phases, ready.is_some(), &mut report, &live);
     Ok(FinishedRun {
         missing_grants: gate.missing_grants(),
         ..run.finish(report, (start, end), &inputs, stop, &live)
     })
+}
+
+/// Reports or deletes the objects that the load created. Returns whether a requested deletion failed.
+fn finish_objects(
+    run: &Run,
+    gate: &Gate,
+    phases: &[PreparedPhase],
+    is_member: bool,
+    report: &mut report::Report,
+    live: &LiveView,
+) -> bool {
+    let objects = gate.load_objects().clone();
+    if !is_member {
+        return run.finish_load_objects(&objects, run.job.cleanup, report, live);
+    }
+    if let Some(entry) = phases.iter().flat_map(|phase| &phase.generators).next() {
+        run.report_load_objects(&objects, entry.scope.run(), report);
+    }
+    false
 }
 
 /// Resolves the target, checks the load's kinds on it, and shows the countdown if it is required. Changes nothing.
