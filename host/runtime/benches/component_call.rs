@@ -71,14 +71,17 @@ fn load(c: &mut Criterion) {
     };
     let mut group = c.benchmark_group("load");
     group.sample_size(10);
-    let cached = runtime(Some(directory.path().join("code")));
-    cached.load("x", &bytes).unwrap();
-    group.bench_function("cached", |b| b.iter(|| cached.load("x", &bytes).unwrap()));
-    let compiled = runtime(None);
+    // A runtime keeps the code that it has loaded, so each iteration needs its own.
+    let load_cached = || {
+        runtime(Some(directory.path().join("code")))
+            .load("x", &bytes)
+            .unwrap()
+    };
+    let plugin = load_cached();
+    group.bench_function("cached", |b| b.iter(load_cached));
     group.bench_function("compiled", |b| {
-        b.iter(|| compiled.load("x", &bytes).unwrap())
+        b.iter(|| runtime(None).load("x", &bytes).unwrap())
     });
-    let plugin = cached.load("x", &bytes).unwrap();
     group.bench_function("open", |b| {
         b.iter(|| {
             plugin

@@ -3,12 +3,16 @@
 
 use std::{
     any::Any,
+    collections::HashMap,
     fmt,
     path::PathBuf,
-    sync::{Arc, OnceLock},
+    sync::{Arc, Mutex, OnceLock},
 };
 
-use wasmtime::{Engine, component::Linker};
+use wasmtime::{
+    Engine,
+    component::{Component, Linker},
+};
 
 use crate::{
     bindings_v0_1::exports::kperf::{benchmark::benchmark, core::identity},
@@ -64,6 +68,8 @@ struct Backend {
     engine: Engine,
     cache: Option<Cache>,
     precompiled: Option<Cache>,
+    /// The loaded code by its digest, because several plugins can share their code.
+    components: Mutex<HashMap<String, Component>>,
     sync_linker: Linker<Guest>,
     exporter_linker: Linker<Guest>,
     benchmark_linker: Linker<Guest>,
@@ -79,6 +85,7 @@ impl Backend {
                 Some(dir) => Cache::open_precompiled(dir, &portable_engine(compiler)?),
                 None => None,
             },
+            components: Mutex::default(),
             sync_linker: instance_state::sync_linker(&engine)?,
             exporter_linker: instance_state::exporter_linker(&engine)?,
             benchmark_linker: instance_state::benchmark_linker(&engine)?,
@@ -201,8 +208,7 @@ impl Runtime {
             world: inspection.world,
             inspection,
         };
-        let component =
-            self.load_or_compile(backend, &identity, bytes, subprocess_runner.as_ref())?;
+        let component = self.component(backend, &identity, bytes, subprocess_runner.as_ref())?;
         let link = |linker: &Linker<Guest>, denied_prefixes: &[&str]| {
             let linker = instance_state::with_denied_imports(linker, &component, denied_prefixes)
                 .map_err(|error| {

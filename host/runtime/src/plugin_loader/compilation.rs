@@ -1,6 +1,10 @@
 //! Gets the machine code of a component: from the cache, from the precompiled directory, or from a compiler.
 
-use std::{io, path::Path, sync::Arc};
+use std::{
+    io,
+    path::Path,
+    sync::{Arc, PoisonError},
+};
 
 use wasmtime::{Engine, component::Component};
 
@@ -60,7 +64,29 @@ impl Runtime {
         })
     }
 
-    pub(super) fn load_or_compile(
+    pub(super) fn component(
+        &self,
+        backend: &Backend,
+        identity: &PluginIdentity,
+        bytes: &[u8],
+        subprocess_runner: Option<&SubprocessRunner>,
+    ) -> Result<Component, PluginError> {
+        let sha256 = &identity.inspection.code_sha256;
+        let components = || {
+            backend
+                .components
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner)
+        };
+        if let Some(component) = components().get(sha256) {
+            return Ok(component.clone());
+        }
+        let component = self.load_or_compile(backend, identity, bytes, subprocess_runner)?;
+        components().insert(sha256.clone(), component.clone());
+        Ok(component)
+    }
+
+    fn load_or_compile(
         &self,
         backend: &Backend,
         identity: &PluginIdentity,

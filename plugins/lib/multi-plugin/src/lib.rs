@@ -4,6 +4,7 @@
 //! manifest as the program name, which selects the plugin. Without a manifest, the component acts as its first plugin.
 
 pub mod benchmark;
+pub mod generator;
 pub mod tool;
 
 use kperf_sdk::{

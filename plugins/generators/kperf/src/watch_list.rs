@@ -8,7 +8,7 @@ use kube_requests::{
     template,
 };
 
-struct WatchList(TemplateId);
+pub(crate) struct WatchList(TemplateId);
 
 impl Generator for WatchList {
     type Config = WatchListConfig;
@@ -40,8 +40,6 @@ impl Generator for WatchList {
         Ok(())
     }
 }
-
-kperf_sdk::export_generator!(WatchList);
 
 #[cfg(test)]
 mod tests;

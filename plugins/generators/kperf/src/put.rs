@@ -13,7 +13,7 @@ use kube_requests::{KeySpace, Resource, base_query};
     deny_unknown_fields
 )]
 #[schemars(extend("x-grants" = ["update:configmaps@{namespace}"]))]
-struct Config {
+pub(crate) struct Config {
     /// API group: empty or `core`, which are equivalent here.
     #[serde(default)]
     #[schemars(extend("enum" = ["", "core"]))]
@@ -43,7 +43,7 @@ struct Config {
     value_size: Option<i64>,
 }
 
-struct Put {
+pub(crate) struct Put {
     template: TemplateId,
     keys: KeySpace,
     payload_bytes: usize,
@@ -153,8 +153,6 @@ fn escape_json(text: &str) -> String {
         .and_then(|rest| rest.strip_suffix('"'));
     inside.unwrap_or_default().to_owned()
 }
-
-kperf_sdk::export_generator!(Put);
 
 #[cfg(test)]
 mod tests;

@@ -16,7 +16,7 @@ use kube_requests::{KeySpace, Resource, base_query};
     deny_unknown_fields
 )]
 #[schemars(extend("x-grants" = ["patch:{resource}.{group}@{namespace}"]))]
-struct Config {
+pub(crate) struct Config {
     /// API group; empty for the core group.
     #[serde(default)]
     group: String,
@@ -47,7 +47,7 @@ struct Config {
     placeholder: String,
 }
 
-struct Patch {
+pub(crate) struct Patch {
     template: TemplateId,
     keys: KeySpace,
     numbered: Option<NumberedBody>,
@@ -267,8 +267,6 @@ impl Generator for Patch {
         Ok(())
     }
 }
-
-kperf_sdk::export_generator!(Patch);
 
 #[cfg(test)]
 mod tests;

@@ -11,7 +11,7 @@ use kube_requests::{base_query, join_path, template};
     deny_unknown_fields
 )]
 #[schemars(extend("x-grants" = ["get:pods/log@{namespace}#{name}"]))]
-struct Config {
+pub(crate) struct Config {
     /// Namespace of the pod.
     #[schemars(length(min = 1))]
     namespace: String,
@@ -29,7 +29,7 @@ struct Config {
     limit_bytes: Option<i64>,
 }
 
-struct GetPodLog(TemplateId);
+pub(crate) struct GetPodLog(TemplateId);
 
 impl Generator for GetPodLog {
     type Config = Config;
@@ -68,8 +68,6 @@ impl Generator for GetPodLog {
         Ok(())
     }
 }
-
-kperf_sdk::export_generator!(GetPodLog);
 
 #[cfg(test)]
 mod tests;
