@@ -226,7 +226,7 @@ pub fn check_plugin(
         World::Benchmark => {
             benchmark::check_denied_calls(checks, plugin, &config);
             let run = || simulation.run_benchmark(plugin, &config, subject.files.clone(), plugins);
-            full_run::check(checks, simulation, run, full_run::describe_verdict)
+            full_run::check(checks, simulation, run, full_run::describe_benchmark)
         }
         _ => {
             let prepare = || simulation.prepare_generator(profile, plugin, &mut plugins);

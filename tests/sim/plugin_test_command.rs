@@ -73,6 +73,8 @@ fn reactive_generator_gets_scripted_responses_and_captures_of_setup_objects() {
         &["get:widgets.example.com@_run", "x-grants"],
     );
     assert_check(&output, "warning", "manifest", &["plugin component"]);
+    let unmatched = ["no request matched respond=500:create:widgets;"];
+    assert_check(&output, "warning", "responses", &unmatched);
 }
 
 #[test]

@@ -10,6 +10,7 @@ use kperf_results::{
     overall_result::{BENCHMARK_FAILED, TIMED_OUT},
     report_builder::PLUGIN_FAILURE_PREFIX,
 };
+use kperf_sim::ScriptedResponse;
 use kperf_text::count;
 
 use super::{Checks, Outcome, Simulation};
@@ -45,6 +46,19 @@ pub(super) fn check(
         }
         Err(error) => Outcome::Failed(error.to_string()),
     });
+    let scripted = &simulation.simulator.faults.scripted_responses;
+    let unmatched: Vec<_> = scripted
+        .iter()
+        .filter_map(ScriptedResponse::unmatched)
+        .collect();
+    if needed.is_some() && !unmatched.is_empty() {
+        checks.add("responses", || {
+            Outcome::Warning(format!(
+                "no request matched respond={}; check the verb and the plural resource name",
+                unmatched.join(", respond=")
+            ))
+        });
+    }
     needed
 }
 
@@ -96,12 +110,12 @@ pub(super) fn describe_load(report: &Report) -> Outcome {
     Outcome::Passed(text)
 }
 
-/// The verdict of a benchmark is about the server, so a failure is no defect of the plugin.
-pub(super) fn describe_verdict(report: &Report) -> Outcome {
+/// The result of a benchmark is about the server, so a failure is no defect of the plugin.
+pub(super) fn describe_benchmark(report: &Report) -> Outcome {
     let mut findings = report.findings.iter();
     match findings.find(|finding| finding.code == BENCHMARK_FAILED) {
         Some(finding) => Outcome::Warning(format!(
-            "the verdict on the simulator is a failure: {}",
+            "the benchmark failed on the simulator: {}",
             finding.message
         )),
         None => Outcome::Passed(format!(

@@ -1,5 +1,10 @@
 //! Scripted responses: the fault `respond=STATUS:VERB:RESOURCE[:COUNT]`.
 
+use std::sync::{
+    Arc,
+    atomic::{AtomicBool, Ordering},
+};
+
 use crate::{resource_registry::Resource, status_errors::Status};
 
 pub(super) const FORM: &str = "respond=409:update:widgets:2 (a status from 400 to 599; get, list, watch, create, update, patch, \
@@ -17,8 +22,10 @@ const VERBS: [&str; 8] = [
 ];
 
 /// An error response to the requests with one verb and resource. These requests have no other effect.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub struct ScriptedResponse {
+    /// The value of the fault as written.
+    text: String,
     status: u16,
     verb: &'static str,
     /// The plural name, optionally followed by a dot and the group.
@@ -27,6 +34,14 @@ pub struct ScriptedResponse {
     subresource: String,
     /// The number of requests that still get this response; `None` means all.
     remaining: Option<u64>,
+    /// Shared with the clones in simulators.
+    has_matched: Arc<AtomicBool>,
+}
+
+impl PartialEq for ScriptedResponse {
+    fn eq(&self, other: &Self) -> bool {
+        self.text == other.text
+    }
 }
 
 /// The parts of a request that select a scripted response.
@@ -57,7 +72,15 @@ impl ScriptedResponse {
             resource: resource.to_owned(),
             subresource: subresource.to_owned(),
             remaining,
+            text: text.to_owned(),
+            has_matched: Arc::default(),
         })
+    }
+
+    /// Returns the value of the fault, such as `409:update:widgets`, if no request has matched it.
+    #[must_use]
+    pub fn unmatched(&self) -> Option<&str> {
+        (!self.has_matched.load(Ordering::Relaxed)).then_some(&self.text)
     }
 
     /// Returns the response if it applies to the request, and counts the request.
@@ -69,6 +92,7 @@ impl ScriptedResponse {
         if !matches {
             return None;
         }
+        self.has_matched.store(true, Ordering::Relaxed);
         if let Some(remaining) = &mut self.remaining {
             *remaining = remaining.checked_sub(1)?;
         }
