@@ -73,6 +73,21 @@ fn run_recognises_files_only_while_their_plugin_is_installed() {
     let report = kperf.json("r.json").to_string();
     assert!(report.contains("reported 7 of 7 ConfigMaps"), "{report}");
     run(&kperf, "validate test.yaml").assert_exit_code(0);
+    let token = "token-of-this-run";
+    let kubeconfig = json!({
+        "current-context": "c",
+        "contexts": [{"name": "c", "context": {"cluster": "c", "user": "u"}}],
+        "clusters": [{"name": "c", "cluster": {"server": "https://127.0.0.1:1"}}],
+        "users": [{"name": "u", "user": {"token": token}}],
+    });
+    kperf.write("kubeconfig", &kubeconfig.to_string());
+    kperf.write("secret.yaml", &format!("watchPropagation: {token}\n"));
+    assert_fails(
+        &kperf,
+        "run secret.yaml --kubeconfig kubeconfig",
+        2,
+        &["secret.yaml", "token"],
+    );
     assert_prints(&kperf, "bench watch_propagation --help", &["--list-rate"]);
     assert_prints(&kperf, "plugin list", &["watch-propagation"]);
 

@@ -64,7 +64,7 @@ fn find_declaration(
 
 /// Returns the queries file that `exporter` writes for `file`.
 pub fn convert(exporter: &str, file: &Value, plugins: &mut Plugins) -> anyhow::Result<Value> {
-    let plugin = plugins.load(exporter)?;
+    let plugin = plugins.load_argument(exporter)?;
     let config = plugin.resolve_config(None)?;
     let context = BeginContext {
         sink: "queries".to_owned(),

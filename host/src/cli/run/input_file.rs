@@ -11,13 +11,16 @@ use kperf_text::{
 use serde_json::{Map, Value};
 use yaml::{Node, Rules};
 
-use super::{RunArgs, template_env_vars};
+use super::{RunArgs, load_test::register_credentials, template_env_vars};
 use crate::{
     input::{
         file_types::{Environment, FileType},
         format_detection::{FileKind, PluginFileType, detect_file_kind, detect_plugin_file_kind},
     },
-    plugins::{Plugins, file_access::parent_dir},
+    plugins::{
+        Plugins,
+        file_access::{FileAccess, parent_dir},
+    },
     process::exit_code::{Exit, ExitError, OrExit as _},
     terminal,
 };
@@ -133,11 +136,26 @@ impl RunArgs {
             };
             sets.push(format!("{key}={}", Value::from(path)));
         } else {
+            if !workload.is_builtin {
+                self.check_for_credentials(&file)?;
+            }
             self.config = Some(file);
         }
         self.sets = sets;
         self.plugin = Some(workload.plugin);
         Ok(())
+    }
+
+    /// Rejects a file with the run's credentials. A third-party plugin's declaration, not the user, has selected the file as
+    /// that plugin's configuration.
+    fn check_for_credentials(&self, file: &Path) -> anyhow::Result<()> {
+        register_credentials(self);
+        let files = FileAccess::new(None, None, false).with_input_file(Some(file.to_owned()));
+        let name = file.file_name().unwrap_or_default().to_string_lossy();
+        files
+            .read(&name)
+            .map(drop)
+            .map_err(|failure| anyhow!(failure.message))
     }
 
     /// Prefixes settings whose first segment is not a key of the plugin's configuration, so that they apply to the
