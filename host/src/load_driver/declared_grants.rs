@@ -82,6 +82,10 @@ fn substitute(pattern: &str, schema: &Value, config: &Value) -> Result<String> {
         let (key, after) = after.split_once('}').context("missing '}'")?;
         text.push_str(before);
         match config.get(key) {
+            // Outside a run, as in `plugin inspect`, the variable has no value yet.
+            Some(Value::String(value)) if ["$namespace", "${namespace}"].contains(&&**value) => {
+                text.push_str("_run")
+            }
             Some(Value::String(value)) => text.push_str(value),
             Some(Value::Number(value)) => text.push_str(&value.to_string()),
             Some(Value::Null) => {}
@@ -127,6 +131,10 @@ mod tests {
                 Some("get:jobs.batch"),
             ),
             (json!({"group": "batch", "namespace": "a"}), None),
+            (
+                json!({"resource": "pods", "namespace": "$namespace"}),
+                Some("get:pods@_run"),
+            ),
         ] {
             let grant = resolve_one(pattern, &config).unwrap();
             assert_eq!(grant.map(String::from).as_deref(), expected);

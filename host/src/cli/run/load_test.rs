@@ -9,7 +9,7 @@ use crate::{
         plugin_config::{parse_labels, parse_load_thresholds},
     },
     input::profile::Profile,
-    load_driver::phases::PreparedPhase,
+    load_driver::{phases::PreparedPhase, required_grants},
     output::live_progress::LiveView,
     plugins::Plugins,
     process::exit_code::{Exit, ExitError, OrExit as _},
@@ -59,7 +59,13 @@ pub(super) fn run(
         args.target.choice_for(args.benchmark.dry_run)?,
         &mut plugins,
         &live,
-    )?;
+    )
+    .map_err(|error| match &args.config {
+        Some(file) => error
+            .exit
+            .with_error(error.error.context(file.display().to_string())),
+        None => error,
+    })?;
     if is_replay && args.load.total.is_none() && args.load.duration.is_none() {
         for spec in &mut specs {
             spec.config.total = None;
@@ -82,6 +88,14 @@ pub(super) fn run(
     if args.benchmark.dry_run {
         // Without `--sim`, the load is intended for a real cluster, so its grants must be checked.
         job.access.targets_simulator = args.target.sim.is_some();
+        let mut generators = specs.iter().flat_map(|phase| &phase.generators);
+        if args.target.is_offline && generators.any(|generator| !generator.is_builtin) {
+            // `validate` has no `--grant`; the command line of `run` may add the grants.
+            if let Err(missing) = required_grants::check_grants(&specs, &job.access) {
+                live.warn(&missing.to_string());
+            }
+            job.access.targets_simulator = true;
+        }
         run::validate_load(&job, &specs)?;
         if !args.target.is_offline {
             run::preview_load(&job, &specs)?;

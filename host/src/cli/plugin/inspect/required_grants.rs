@@ -95,7 +95,8 @@ impl RequiredGrants {
             Some(declared).filter(|declared| !needs_config || !declared.is_empty())
         };
         Self {
-            grants,
+            // With an invalid declaration, an empty list does not mean that the plugin needs nothing.
+            grants: grants.filter(|grants| !grants.is_empty() || malformed.is_empty()),
             malformed,
             caveat,
         }
