@@ -98,7 +98,7 @@ pub fn run(mut args: RunArgs, live: LiveView) -> Result<Exit, ExitError> {
   # Run built-in benchmarks
   kperf-host run --plugin pod_startup_latency --sim \\
     --threshold 'pod_startup p99 <= 5s'
-  kperf-host run --plugin kubevirt_density --sim kubevirt=true \\
+  kperf-host run --plugin kubevirt_density --sim \\
     --config examples/workloads/kubevirt-density/kubevirt-density.yaml
   # Push the results to a Pushgateway
   kperf-host run --plugin quorum_list --sim --total 1000 \\
