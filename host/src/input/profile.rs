@@ -122,6 +122,8 @@ pub struct Profile {
     pub flags: LoadSpec,
     /// The files that plugins may read. `None` means the files in the profile's directory.
     pub files: Option<FileAccess>,
+    /// The file with the plugin's configuration, for a profile built from flags.
+    pub config_file: Option<std::path::PathBuf>,
     /// The source positions of keys. `None` for a profile built from flags.
     document: Option<Document>,
 }
@@ -312,6 +314,7 @@ impl Profile {
             }],
             flags: LoadSpec::default(),
             files: None,
+            config_file: None,
             document: None,
         }
     }

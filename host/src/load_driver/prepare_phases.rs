@@ -254,6 +254,9 @@ fn open_once(
 fn with_flag_context(profile: &Profile, plugin: &str, error: ProfileError) -> anyhow::Error {
     if profile.is_from_file() {
         error.into()
+    } else if let Some(file) = &profile.config_file {
+        let file = file.display();
+        anyhow!("configuration of plugin `{plugin}` ({file}, --set): {error}")
     } else {
         anyhow!("configuration of plugin `{plugin}` (--set, --config): {error}")
     }

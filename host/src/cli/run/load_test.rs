@@ -40,6 +40,7 @@ pub(super) fn run(
     if args.benchmark.files.is_some() || args.benchmark.input_file.is_some() {
         register_credentials(&args);
     }
+    profile.config_file.clone_from(&args.config);
     profile.flags = args.load.to_spec();
     profile.scope.namespace.clone_from(&args.scope.namespace);
     if is_replay {
@@ -59,13 +60,7 @@ pub(super) fn run(
         args.target.choice_for(args.benchmark.dry_run)?,
         &mut plugins,
         &live,
-    )
-    .map_err(|error| match &args.config {
-        Some(file) => error
-            .exit
-            .with_error(error.error.context(file.display().to_string())),
-        None => error,
-    })?;
+    )?;
     if is_replay && args.load.total.is_none() && args.load.duration.is_none() {
         for spec in &mut specs {
             spec.config.total = None;

@@ -76,6 +76,7 @@ pub(super) fn from_document(
             specs,
             flags: LoadSpec::default(),
             files: None,
+            config_file: None,
             document: Some(document),
         },
         warnings,
