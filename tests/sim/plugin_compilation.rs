@@ -134,7 +134,7 @@ happens:
         ),
         ("search --grow watchers", &["watch"]),
     ] {
-        let arguments = format!("{arguments} --sim -v");
+        let arguments = format!("-v {arguments} --sim");
         let mut program = kperf.start(&arguments.split(' ').collect::<Vec<_>>());
         program.wait_for_stderr("starting load ");
         let log = program.stderr();
