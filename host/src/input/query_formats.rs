@@ -44,7 +44,7 @@ pub fn detect_converter(keys: &[String], text: &str) -> Option<&'static CatalogE
         .lines()
         .filter_map(|line| Some(line.strip_prefix("- ")?.split_once(':')?.0))
         .collect();
-    find_declaration(has_key, |key| item_keys.iter().any(|item| *item == key))
+    find_declaration(has_key, |key| item_keys.contains(&key))
 }
 
 /// Built-in plugins come first in the catalog, so an installed plugin cannot take over their files.

@@ -87,7 +87,7 @@ pub(super) fn run(
         if args.target.is_offline && generators.any(|generator| !generator.is_builtin) {
             // `validate` has no `--grant`; the command line of `run` may add the grants.
             if let Err(missing) = required_grants::check_grants(&specs, &job.access) {
-                live.warn(&missing.to_string());
+                live.warn(missing.to_string());
             }
             job.access.targets_simulator = true;
         }
