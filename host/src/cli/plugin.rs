@@ -55,9 +55,9 @@ pub enum PluginCommand {
     Component(componentize::ComponentArgs),
     /// Compile plugins to native code in advance, for a CI cache or a container image.
     Compile(compile::CompileArgs),
-    /// Install a third-party plugin, so that it works by name and `run FILE` recognises its files.
+    /// Install a third-party plugin, so that it works by name.
     ///
-    /// The plugin is pinned by its digest. It remains untrusted, and needs the same grants as before.
+    /// `run FILE` then recognises its files. The plugin is pinned by its digest. It remains untrusted, and needs the same grants as before.
     Install(install::InstallArgs),
     /// Remove installed plugins.
     Uninstall(install::UninstallArgs),

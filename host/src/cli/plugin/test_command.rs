@@ -102,19 +102,23 @@ pub struct TestArgs {
     /// Directory from which the plugin may read files.
     #[arg(long, value_name = "DIR")]
     pub files: Option<PathBuf>,
-    /// Manifests to create in the simulator first, such as a CRD and its objects. Repeatable.
+    /// Manifests to create first, such as a CRD and its objects. Repeatable.
     ///
     /// As in the `setup` of a load profile, objects without a namespace are created in the run's namespace, which is
     /// `$namespace` in a generator's configuration.
     #[arg(long, value_name = "FILE")]
     pub setup: Vec<PathBuf>,
-    /// Initial objects of the simulator, such as nodes=100,pods=1000 (see `sim --help`).
+    /// Initial objects of the simulator, such as nodes=100,pods=1000.
+    ///
+    /// `sim --help` lists the keys.
     #[arg(long, value_name = "OBJECTS", num_args = 0..=1, require_equals = true, default_missing_value = "")]
     pub sim: Option<String>,
-    /// Faults and scripted responses, such as respond=409:update:widgets:2 (see `sim --help`).
+    /// Faults and scripted responses, such as respond=409:update:widgets:2.
+    ///
+    /// `sim --help` lists the faults.
     #[arg(long, value_name = "FAULTS")]
     pub sim_faults: Option<String>,
-    /// Stop the run against the simulator after this time, with a warning.
+    /// Stop the run after this time, with a warning.
     #[arg(long, value_name = "TIME", default_value = "5s", value_parser = parse_seconds_or_duration)]
     pub timeout: Duration,
     #[command(flatten)]
