@@ -15,8 +15,13 @@ struct Fixture {
 
 impl Fixture {
     fn start() -> Self {
+        Self::with_faults("")
+    }
+
+    fn with_faults(faults: &str) -> Self {
         let kperf = kperf!();
-        let server = kperf.start_sim(&["--objects", "nodes=1,namespaces=1,pods=1,configmaps=1"]);
+        let objects = "nodes=1,namespaces=1,pods=1,configmaps=1";
+        let server = kperf.start_sim(&["--objects", objects, "--faults", faults]);
         let client = Client::from_kubeconfig(&server.kubeconfig).unwrap();
         Self {
             kperf,
@@ -41,7 +46,7 @@ impl Fixture {
     fn write_profile(&self, config: &Value, cleanup: bool) -> Value {
         let entry = json!({"shares": 1, "plugin": scripted("generator"), "config": config});
         let profile = json!({
-            "version": 1, "grants": ["*:configmaps@ns-0"], "cleanup": cleanup,
+            "version": 1, "grants": ["*:*.*@ns-0"], "cleanup": cleanup,
             "specs": [{"total": 20, "client": 1, "conns": 1, "requests": [entry]}],
         });
         self.kperf.write("p.yaml", &profile.to_string());
@@ -192,19 +197,95 @@ fn generator_may_use_only_its_own_objects_as_owners() {
 }
 
 #[test]
-fn generator_may_send_back_an_object_that_the_host_labelled() {
+fn update_keeps_the_label_only_on_an_object_that_the_generator_created() {
     let fixture = Fixture::start();
+    let put = |name: &str| {
+        json!({
+            "method": "PUT", "path": format!("{MAPS}/{name}"), "body": "$captured",
+            "headers": {"content-type": "application/json"},
+        })
+    };
     let mut first = create(&json!({"name": "a"}));
     first["capture"] = json!([""]);
-    let update = json!({
-        "method": "PUT", "path": format!("{MAPS}/a"), "body": "$captured",
-        "headers": {"content-type": "application/json"},
-    });
-    fixture.write_profile(&json!({"requests": [first], "then": update}), false);
+    fixture.write_profile(&json!({"requests": [first], "then": put("a")}), true);
     let report = fixture.cli().run_json("run p.yaml");
     assert_eq!(report["overall"]["succeeded"], 2);
+    assert_eq!(finding(&report, "cleanup/untracked"), "");
+    assert_eq!(fixture.objects(MAPS).len(), 1);
+
+    // The generator reads the object instead of capturing its UID, so the host cannot verify the update.
+    let get = json!({"path": format!("{MAPS}/a"), "capture": [""]});
+    let requests = [create(&json!({"name": "a"})), get];
+    fixture.write_profile(&json!({"requests": requests, "then": put("a")}), true);
+    let report = fixture.cli().run_json("run p.yaml");
     let untracked = finding(&report, "cleanup/untracked");
     assert!(untracked.contains("updated configmaps"), "{untracked}");
+    assert_eq!(fixture.objects(MAPS).len(), 2);
+}
+
+#[test]
+fn reports_objects_that_lost_their_label_in_a_patch() {
+    let fixture = Fixture::start();
+    for (name, cleanup) in [("a", false), ("b", true)] {
+        let mut first = create(&json!({"name": name}));
+        first["capture"] = json!(["/metadata/name"]);
+        let patch = json!({
+            "method": "PATCH", "path": format!("{MAPS}/{name}"),
+            "body": r#"[{"op": "add", "path": "/metadata/labels", "value": {"a": "b"}}]"#,
+            "headers": {"content-type": "application/json-patch+json"},
+        });
+        fixture.write_profile(&json!({"requests": [first], "then": patch}), cleanup);
+        let report = fixture.cli().run_json("run p.yaml");
+        let untracked = finding(&report, "cleanup/untracked");
+        assert!(untracked.contains("find 1 configmap "), "{untracked}");
+    }
+}
+
+#[test]
+fn job_inherits_its_template_labels_and_is_deleted_in_the_served_version() {
+    let fixture = Fixture::start();
+    let path = |version: &str| format!("/apis/batch/{version}/namespaces/ns-0/jobs");
+    let pod = json!({"restartPolicy": "Never", "containers": [{"name": "c", "image": "i"}]});
+    let template = json!({"metadata": {"labels": {"app": "a"}}, "spec": pod});
+    let requests = ["v1beta1", "v1"].map(|version| {
+        let job = json!({"metadata": {"name": version}, "spec": {"suspend": true, "template": template}});
+        json!({"method": "POST", "path": path(version), "body": job.to_string(), "headers": {"content-type": "application/json"}})
+    });
+    let selected = format!("{}?labelSelector=app%3Da,job-name%3Dv1", path("v1"));
+    for (cleanup, jobs) in [(true, 0), (false, 1)] {
+        fixture.write_profile(&json!({"requests": requests}), cleanup);
+        let report = fixture.cli().run_json("run p.yaml");
+        assert_eq!(report["overall"]["succeeded"], 1);
+        assert_eq!(fixture.objects(&selected).len(), jobs);
+    }
+}
+
+#[test]
+fn rejected_creations_need_no_cleanup() {
+    let fixture = Fixture::with_faults("respond=403:create:configmaps,respond=403:list:configmaps");
+    let config = json!({"requests": [create(&json!({"name": "a"}))]});
+    for cleanup in [false, true] {
+        fixture.write_profile(&config, cleanup);
+        let output = fixture
+            .cli()
+            .run("run p.yaml --output json")
+            .assert_exit_code(3);
+        assert!(!output.stdout.contains("cleanup/"), "{}", output.stdout);
+    }
+}
+
+#[test]
+fn third_party_benchmark_cannot_request_the_cleanup() {
+    let kperf = kperf!();
+    let entry = json!({"shares": 1, "staleList": {"version": "v1", "resource": "pods"}});
+    let profile =
+        json!({"version": 1, "cleanup": true, "specs": [{"total": 1, "requests": [entry]}]});
+    let steps = json!({"steps": [{"op": "load", "name": "l", "profile": profile}]});
+    kperf.write("steps.json", &steps.to_string());
+    let benchmark = scripted("benchmark");
+    let plugin = benchmark.to_str().unwrap();
+    let output = kperf.run(&["run", "--plugin", plugin, "--sim", "--config", "steps.json"]);
+    output.assert_stderr_contains(&["cannot contain `cleanup`"]);
 }
 
 #[test]

@@ -310,10 +310,12 @@ impl Source for Mix {
         Ok(next)
     }
 
-    fn on_created(&mut self, template: u32) {
+    fn on_creation(&mut self, template: u32, path: &str, is_certain: bool) {
         let index = self.entry_for_template(template);
         if let Some(entry) = index.and_then(|index| self.entries.get_mut(index)) {
-            entry.source.on_created(template - entry.first_template);
+            entry
+                .source
+                .on_creation(template - entry.first_template, path, is_certain);
         }
     }
 

@@ -132,9 +132,10 @@ pub trait Source {
         Vec::new()
     }
 
-    /// Called for each response with the status `201 Created`, whether or not the source wants outcomes.
-    fn on_created(&mut self, template: u32) {
-        let _ = template;
+    /// Called for each request that may have created an object, whether or not the source wants outcomes. Only the
+    /// status `201 Created` is certain. `path` includes the query.
+    fn on_creation(&mut self, template: u32, path: &str, is_certain: bool) {
+        let _ = (template, path, is_certain);
     }
 }
 

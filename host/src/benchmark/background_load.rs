@@ -143,6 +143,12 @@ impl Host {
         let (mut profile, resolved) = parse_profile(&name, &text, &base_path)?;
         profile.files = Some(files.clone());
         profile.scope = self.load_scope(&profile);
+        if profile.cleanup && !self.benchmark.is_builtin {
+            return Err(invalid_load(
+                &name,
+                "a third-party plugin's profile cannot contain `cleanup`; only the user can request it, with --cleanup",
+            ));
+        }
         self.session.gate().load_objects().is_deletion_requested |= profile.cleanup;
         if profile.specs.iter().any(|spec| spec.user.is_some()) {
             let checked = self.session.gate().check_impersonation();

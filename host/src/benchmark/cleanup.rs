@@ -16,6 +16,7 @@ impl Host {
     /// Returns whether there are unintended leftovers.
     pub(super) fn clean_up(&self, runtime: &BlockingRuntime, live: &LiveView) -> bool {
         let outcome = delete_objects(&self.session, self.cleanup_options(), runtime, live);
+        self.session.gate().load_objects().foreign_uids = outcome.foreign_uids;
         for finding in outcome.findings {
             let severity = finding.severity().unwrap_or(Severity::Info);
             self.recorder
@@ -38,8 +39,9 @@ impl Host {
         let mut objects = self.session.gate().load_objects().clone();
         objects.is_deletion_requested |= run.job.deletes_load_objects;
         if objects.is_deletion_requested && !options.keep {
-            // Runners report their objects themselves, so the record lacks them.
-            objects.is_partial |= self.benchmark.runners.is_some();
+            // Runners report their objects themselves, so the record lacks them. The loads of a third-party benchmark
+            // can create objects only in the run's namespaces.
+            objects.is_partial |= self.benchmark.runners.is_some() && self.benchmark.is_builtin;
             let is_current = |finding: &Finding| finding.code != REMAINING_OBJECTS;
             report.findings.retain(is_current);
         }

@@ -1,7 +1,8 @@
 //! Adds the run label to the objects that a generator creates, and records their resources for the cleanup.
 //!
 //! A generator that only reads or deletes is not wrapped. The requests of a generator that only updates or patches are
-//! not inspected: the engine reports the rare response `201 Created`.
+//! not inspected: the engine reports the rare response `201 Created`. A collection is recorded when a request has
+//! finished, so the cleanup never searches a path that the server rejected.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -29,11 +30,14 @@ pub(super) fn track(
 ) -> Box<dyn Source> {
     let writes =
         |template: &Template| matches!(template.method, Method::POST | Method::PUT | Method::PATCH);
+    let deletes = |template: &Template| template.method == Method::DELETE;
+    gate.load_objects().expects_deletions |= source.templates().iter().any(deletes);
     match scope.run().parse::<RunId>() {
         Ok(run) if source.templates().iter().any(writes) => {
             let tracker = Tracker {
                 labeller: Labeller::new(&run),
                 run_namespace: scope.default_namespace(),
+                setup_namespace: scope.namespace.clone(),
                 gate: Arc::clone(gate),
             };
             Box::new(TrackedSource::new(source, tracker))
@@ -54,6 +58,8 @@ struct TrackedSource {
 struct Tracker {
     labeller: Labeller,
     run_namespace: String,
+    /// The namespace in which the run always deletes the objects that a generator labelled itself.
+    setup_namespace: Option<String>,
     gate: Arc<Gate>,
 }
 
@@ -68,8 +74,13 @@ struct TemplateState {
     is_default_body_edited: bool,
     /// The latest path and its effect, because most requests repeat the path.
     latest: Option<(Vec<u8>, Effect)>,
-    /// The collection that was last recorded, so that most requests take no lock.
+    /// The collection of the latest untracked request, so that most requests take no lock.
     recorded: Option<Collection>,
+    /// The path of the latest request that created a labelled object, so that most responses are not parsed.
+    created_path: Option<String>,
+    /// Whether any request had the run label, and whether the host added the label to any request.
+    has_label: bool,
+    has_added_label: bool,
     /// Numbers of requests that may create an object with and without the label, minus the objects counted so far.
     labelled: u64,
     untracked: u64,
@@ -90,9 +101,9 @@ impl TrackedSource {
                 // The template stands for all of its requests.
                 tracker.record_write(state, &effect, &template.body);
                 state.untracked = state.untracked.saturating_mul(u64::MAX);
-            } else if matches!(effect, Effect::Create(_))
+            } else if let Effect::Create(collection) = &effect
                 && !tracker.labeller.is_labelled(&template.body)
-                && let Some(body) = tracker.labeller.label(&template.body)
+                && let Some(body) = tracker.labeller.label(&template.body, &collection.resource)
             {
                 template.body = body.into();
                 state.is_default_body_edited = true;
@@ -129,6 +140,9 @@ impl TemplateState {
             is_default_body_edited: false,
             latest: None,
             recorded: None,
+            created_path: None,
+            has_label: false,
+            has_added_label: false,
             labelled: 0,
             untracked: 0,
             untracked_resources: BTreeSet::new(),
@@ -138,6 +152,20 @@ impl TemplateState {
     /// Returns whether each request is inspected, provided that the source has a `POST` or an apply.
     fn is_inspected(&self) -> bool {
         matches!(self.method, Method::POST | Method::PUT) || self.is_apply
+    }
+
+    /// Counts a request that may create an object.
+    fn add_request(&mut self, collection: &Collection, is_labelled: bool) {
+        if is_labelled {
+            self.has_label = true;
+            self.labelled += 1;
+            return;
+        }
+        if self.recorded.as_ref() != Some(collection) || self.untracked_resources.is_empty() {
+            self.recorded = Some(collection.clone());
+            add_resource(&mut self.untracked_resources, &collection.resource);
+        }
+        self.untracked += 1;
     }
 }
 
@@ -174,10 +202,11 @@ impl Tracker {
         let mut new_body = None;
         if let Effect::Create(collection) = &effect {
             let is_labelled = uses_edited_body || self.labeller.is_labelled(body) || {
-                new_body = self.labeller.label(body);
+                new_body = self.labeller.label(body, &collection.resource);
                 new_body.is_some()
             };
-            self.record_creation(state, collection, is_labelled);
+            state.has_added_label |= uses_edited_body || new_body.is_some();
+            state.add_request(collection, is_labelled);
         } else {
             self.record_write(state, &effect, body);
             // The label must not reach an existing object, for example through a Binding.
@@ -198,33 +227,29 @@ impl Tracker {
                 if state.method == Method::PUT && !is_labelled && is_first {
                     add_resource(&mut self.gate.load_objects().replaced, &collection.resource);
                 }
-                self.record_creation(state, collection, is_labelled);
+                state.add_request(collection, is_labelled);
             }
         }
     }
 
-    /// Records a request before it is sent, because it may create an object even if no response arrives.
-    fn record_creation(
-        &self,
-        state: &mut TemplateState,
-        collection: &Collection,
-        is_labelled: bool,
-    ) {
-        let is_new = state.recorded.as_ref() != Some(collection);
-        if is_new {
-            state.recorded = Some(collection.clone());
+    /// Records the collection of a finished request. Returns false if the request cannot have created a labelled object.
+    fn record_collection(&self, state: &mut TemplateState, path: &str, is_certain: bool) -> bool {
+        if !state.has_label || state.created_path.as_deref() == Some(path) {
+            return state.has_label;
         }
-        if is_labelled {
-            if is_new || state.labelled == 0 || state.untracked > 0 {
-                self.gate.load_objects().add_labelled(collection);
-            }
-            state.labelled += 1;
-        } else {
-            if is_new || state.untracked_resources.is_empty() {
-                add_resource(&mut state.untracked_resources, &collection.resource);
-            }
-            state.untracked += 1;
+        let (Effect::Create(collection) | Effect::Upsert(collection)) =
+            self.effect(&state.method, path)
+        else {
+            return false;
+        };
+        let mut objects = self.gate.load_objects();
+        objects.add_labelled(&collection, is_certain);
+        objects.expects_deletions |=
+            !state.has_added_label && self.setup_namespace == Some(collection.namespace);
+        if is_certain {
+            state.created_path = Some(path.to_owned());
         }
+        true
     }
 }
 
@@ -268,13 +293,17 @@ impl Source for TrackedSource {
     }
 
     /// If a template has both labelled and untracked requests, an object may count as both.
-    fn on_created(&mut self, template: u32) {
-        let state = self.states.get_mut(template as usize);
-        let Some(state) = state.filter(|state| state.labelled > 0 || state.untracked > 0) else {
+    fn on_creation(&mut self, template: u32, path: &str, is_certain: bool) {
+        let Some(state) = self.states.get_mut(template as usize) else {
             return;
         };
+        let is_labelled =
+            self.tracker.record_collection(state, path, is_certain) && state.labelled > 0;
+        if !is_certain || (!is_labelled && state.untracked == 0) {
+            return;
+        }
         let mut objects = self.tracker.gate.load_objects();
-        if state.labelled > 0 {
+        if is_labelled {
             state.labelled -= 1;
             objects.labelled_count += 1;
         }

@@ -93,13 +93,15 @@ impl OwnObjects {
         }
     }
 
-    /// Removes the run's labels from the bodies of `batch`. Returns a copy for the gate to check, in which new objects
-    /// also lack their verified owner references.
+    /// Removes the run's labels from the bodies of `batch`, except from updates of the generator's own objects. Returns a
+    /// copy for the gate to check, in which these updates lack the labels and new objects lack their verified owner
+    /// references.
     pub(super) fn exempt(&self, batch: &mut Batch) -> Batch {
         let Some(run) = &self.run else {
             return batch.clone();
         };
-        // Re-serialising also removes duplicate keys, so the server reads the same owners as the host.
+        let is_own = |uid: &str| self.uids.contains(uid);
+        // Re-serialising also removes duplicate keys, so the server reads the same UIDs as the host.
         batch.replace_bodies(|template, _, body| {
             let template = self.templates.get(template as usize)?;
             let body = if body.is_empty() {
@@ -107,12 +109,17 @@ impl OwnObjects {
             } else {
                 body
             };
-            request_body::without_run_labels(body, run)
+            (template.method == Method::PUT)
+                .then(|| request_body::with_own_uid(body, is_own))
+                .flatten()
+                .or_else(|| request_body::without_run_labels(body, run))
         });
         let mut checked = batch.clone();
         checked.replace_bodies(|template, path, body| {
             let template = self.templates.get(template as usize)?;
-            let is_own = |uid: &str| self.uids.contains(uid);
+            if template.method == Method::PUT {
+                return request_body::without_run_labels(body, run);
+            }
             is_creation(template, path)
                 .then(|| request_body::without_own_owners(body, is_own))
                 .flatten()

@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Instant};
 
-use kperf_cluster::{RunId, Session, api::RetryPolicy};
+use kperf_cluster::{RunId, Session, access::authorization_gate::Gate, api::RetryPolicy};
 use kperf_engine::StopSignal;
 use kperf_report::Report;
 use kperf_results::overall_result::ConclusionInputs;
@@ -93,12 +93,19 @@ impl AppliedSetup {
     }
 
     /// Saves the report, because the cleanup may take minutes, then cleans up and adds the findings to the report.
-    pub fn finish(mut self, run: &Run, report: &mut Report, live: &LiveView) -> ConclusionInputs {
+    pub fn finish(
+        mut self,
+        run: &Run,
+        gate: &Gate,
+        report: &mut Report,
+        live: &LiveView,
+    ) -> ConclusionInputs {
         if self.0.is_some() && !run.target.in_process_server() {
             run.checkpoint(report, "the cleanup");
         }
         let outcome = self.clean_up(live);
         report.findings.extend(outcome.findings);
+        gate.load_objects().foreign_uids = outcome.foreign_uids;
         ConclusionInputs {
             has_leftovers: outcome.has_leftovers,
             ..ConclusionInputs::default()

@@ -1,6 +1,6 @@
 //! Deletes the objects that a load or a benchmark created, and reports leftovers.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use kperf_cluster::{
     RunId, Session,
@@ -31,6 +31,8 @@ pub struct CleanupOutcome {
     pub findings: Vec<Finding>,
     /// Whether objects remain that the user did not choose to keep.
     pub has_leftovers: bool,
+    /// Objects with the run label that the run did not create.
+    pub foreign_uids: BTreeSet<String>,
 }
 
 impl CleanupOutcome {
@@ -60,7 +62,7 @@ pub fn delete_objects(
         let message = format!("cleanup skipped; run {cleanup_command} to delete the run's objects");
         return CleanupOutcome {
             findings: vec![Finding::info("cleanup/kept", message)],
-            has_leftovers: false,
+            ..CleanupOutcome::default()
         };
     }
     let deletion = cleanup::clean_up(
@@ -108,6 +110,7 @@ pub(super) fn conclude_cleanup(
     CleanupOutcome {
         findings,
         has_leftovers: !report.is_complete(),
+        foreign_uids: report.foreign_uids.clone(),
     }
 }
 

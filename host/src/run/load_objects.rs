@@ -19,6 +19,7 @@ use crate::{output::live_progress::LiveView, process::blocking_runtime::Blocking
 
 /// The code of the finding that names the remaining objects.
 pub const REMAINING_OBJECTS: &str = "cleanup/remaining";
+const UNTRACKED_OBJECTS: &str = "cleanup/untracked";
 /// Counting must not delay the report for long.
 const COUNT_TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_LISTED_RESOURCES: usize = 10;
@@ -48,17 +49,32 @@ impl Run {
             return deletes;
         };
         if !deletes {
-            runtime.block_on(add_remaining(&cluster, &run, objects, report));
+            let found = runtime.block_on(add_remaining(&cluster, &run, objects, report));
+            self.add_missing(objects, found, report);
             return false;
         }
         let _guard = CleanupGuard::for_run(run.as_str());
         self.checkpoint(report, "the cleanup");
-        let recorded = RunObjects::from_loads(objects);
-        let deletion =
-            cleanup::clean_up(&cluster, &run, recorded.as_ref(), options.timeout, |_| {});
-        let deleted = runtime.block_on(deletion);
+        let timeout = options.timeout;
+        let deleted = match RunObjects::from_loads(objects) {
+            Some(recorded) => runtime.block_on(cleanup::clean_up(
+                &cluster,
+                &run,
+                Some(&recorded),
+                timeout,
+                |_| {},
+            )),
+            None => runtime.block_on(cleanup::clean_up_except(
+                &cluster,
+                &run,
+                &objects.foreign_uids,
+                timeout,
+            )),
+        };
+        let found = deleted.deleted.values().sum::<u64>() + deleted.leftover_count;
+        self.add_missing(objects, deleted.errors.is_empty().then_some(found), report);
         let command = cleanup_command(&run, objects.only_namespace());
-        let outcome = conclude_cleanup(&deleted, &run, &command, options.timeout, live);
+        let outcome = conclude_cleanup(&deleted, &run, &command, timeout, live);
         report.findings.extend(outcome.findings);
         outcome.has_leftovers
     }
@@ -79,6 +95,25 @@ impl Run {
         }
     }
 
+    /// Reports the created objects that were not found, because a patch may have removed their label.
+    fn add_missing(&self, objects: &LoadObjects, found: Option<u64>, report: &mut Report) {
+        // Custom resources are deleted with the definitions of the set-up.
+        let is_explained = objects.expects_deletions
+            || objects.is_partial
+            || !self.job.setup.defined_kinds().is_empty()
+            || replaced_resources(objects).next().is_some();
+        let missing = found.map_or(0, |found| objects.labelled_count.saturating_sub(found));
+        if missing > 0 && !is_explained {
+            let message = format!(
+                "cannot find {} that the load created; if a patch removed the run label, they remain, so delete them yourself",
+                describe(missing, &objects.labelled.keys().cloned().collect())
+            );
+            report
+                .findings
+                .push(Finding::info(UNTRACKED_OBJECTS, message));
+        }
+    }
+
     /// Returns `None` if the target is a simulator of the run, whose objects end with it.
     fn label_value(&self) -> Option<RunId> {
         let is_temporary = self.target.in_process_server() || self.job.access.targets_simulator;
@@ -86,12 +121,19 @@ impl Run {
     }
 }
 
-async fn add_remaining(cluster: &Cluster, run: &RunId, objects: &LoadObjects, report: &mut Report) {
-    let (mut parts, mut first_failure) = (Vec::new(), None);
+/// Returns the number of objects, if it is known.
+async fn add_remaining(
+    cluster: &Cluster,
+    run: &RunId,
+    objects: &LoadObjects,
+    report: &mut Report,
+) -> Option<u64> {
+    let (mut parts, mut total, mut first_failure) = (Vec::new(), 0, None);
     for (resource, count) in cleanup::count_remaining(cluster, run, objects, COUNT_TIMEOUT).await {
         match count {
             Ok(0) => {}
             Ok(count) => {
+                total += count;
                 parts.push(count_objects(count, &resource));
                 let mut metric = Metric::new("objects_remaining", count as f64, "count");
                 metric.labels.insert("resource".to_owned(), resource);
@@ -103,8 +145,9 @@ async fn add_remaining(cluster: &Cluster, run: &RunId, objects: &LoadObjects, re
             }
         }
     }
+    let found = first_failure.is_none().then_some(total);
     if parts.is_empty() && !objects.is_partial {
-        return;
+        return found;
     }
     parts.extend(
         objects
@@ -123,6 +166,7 @@ async fn add_remaining(cluster: &Cluster, run: &RunId, objects: &LoadObjects, re
     report
         .findings
         .push(Finding::info(REMAINING_OBJECTS, message));
+    found
 }
 
 /// Reports the labelled objects without asking the server.
@@ -140,16 +184,19 @@ fn add_created(run: &RunId, objects: &LoadObjects, report: &mut Report) {
     report.metrics.push(metric);
 }
 
+/// Returns the resources whose objects the load created, and also updated without the run label.
+fn replaced_resources(objects: &LoadObjects) -> impl Iterator<Item = &String> {
+    let replaced = objects.replaced.iter();
+    replaced.filter(|resource| objects.labelled.contains_key(*resource))
+}
+
 fn add_untracked(objects: &LoadObjects, report: &mut Report) {
     let mut add = |message| {
         report
             .findings
-            .push(Finding::info("cleanup/untracked", message))
+            .push(Finding::info(UNTRACKED_OBJECTS, message))
     };
-    let replaced = objects.replaced.iter();
-    let mut replaced = replaced
-        .filter(|resource| objects.labelled.contains_key(*resource))
-        .peekable();
+    let mut replaced = replaced_resources(objects).peekable();
     if replaced.peek().is_some() {
         add(format!(
             "the load updated {} without the run label; if it had created them, they are not tracked, so delete them yourself",

@@ -153,7 +153,7 @@ pub fn run_load_with(
     thresholds.add_to_report(&mut report);
     // A runner only measures for the thresholds of its group.
     run.job.thresholds.retain(|_| common_start.is_none());
-    let mut inputs = applied.finish(&run, &mut report, &live);
+    let mut inputs = applied.finish(&run, &gate, &mut report, &live);
     inputs.has_leftovers |=
         finish_objects(&run, &gate, phases, ready.is_some(), &mut report, &live);
     Ok(FinishedRun {

@@ -201,8 +201,8 @@ impl Source for ClassifyingSource {
         Ok(next)
     }
 
-    fn on_created(&mut self, template: u32) {
-        self.source.on_created(template);
+    fn on_creation(&mut self, template: u32, path: &str, is_certain: bool) {
+        self.source.on_creation(template, path, is_certain);
     }
 
     fn take_counters(&mut self) -> Vec<(String, u64)> {

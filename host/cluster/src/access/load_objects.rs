@@ -106,6 +106,10 @@ pub struct LoadObjects {
     pub untracked_count: u64,
     /// The resources whose objects were replaced by a body without the run label.
     pub replaced: BTreeSet<String>,
+    /// Whether the run itself may delete labelled objects, so that missing objects are no sign of a lost label.
+    pub expects_deletions: bool,
+    /// Objects with the run label that the run's first cleanup found not to be the run's.
+    pub foreign_uids: BTreeSet<String>,
     /// Whether `labelled` may lack resources, because there are too many or because other processes sent the load.
     pub is_partial: bool,
     /// Whether the objects are deleted at the end of the run.
@@ -113,7 +117,9 @@ pub struct LoadObjects {
 }
 
 impl LoadObjects {
-    pub fn add_labelled(&mut self, collection: &Collection) {
+    /// Records the collection of a request that the server did not reject. `is_certain` means that the request created
+    /// an object.
+    pub fn add_labelled(&mut self, collection: &Collection, is_certain: bool) {
         let name = collection.resource.to_string();
         if self.labelled.len() >= MAX_RESOURCES && !self.labelled.contains_key(&name) {
             self.is_partial = true;
@@ -121,8 +127,8 @@ impl LoadObjects {
         }
         let new_entry = || (Arc::clone(&collection.resource), BTreeSet::new());
         let (resource, namespaces) = self.labelled.entry(name).or_insert_with(new_entry);
-        if collection.resource.namespaced && !resource.namespaced {
-            // The server rejected the earlier path, which lacked the namespace.
+        if is_certain {
+            // The server may not serve the version or the scope of an earlier request that got no response.
             *resource = Arc::clone(&collection.resource);
         }
         if !namespaces.contains("") {

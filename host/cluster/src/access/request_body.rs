@@ -7,6 +7,7 @@ use serde::Deserialize;
 use serde_json::{Map, Value, value::RawValue};
 
 use super::run_id::{CREATED_BY_LABEL, RUN_LABEL, RunId};
+use crate::api::Resource;
 
 /// The value of [`CREATED_BY_LABEL`].
 const CREATED_BY_LOAD: &str = "load";
@@ -43,23 +44,31 @@ impl Labeller {
 
     /// Returns the body with the labels, or `None` if it is not a JSON object with metadata. All bytes outside
     /// `metadata.labels` stay as they are.
-    pub fn label(&self, body: &[u8]) -> Option<Vec<u8>> {
+    pub fn label(&self, body: &[u8], resource: &Resource) -> Option<Vec<u8>> {
         let metadata = serde_json::from_slice::<Object<'_>>(body).ok()?.metadata;
         let fields: BTreeMap<String, &RawValue> = serde_json::from_str(metadata.get()).ok()?;
         let offset = |part: &RawValue| part.get().as_ptr().addr() - body.as_ptr().addr();
-        let (start, length, text) = match fields.get("labels") {
-            None => {
-                let separator = if fields.is_empty() { "" } else { "," };
-                let text = format!(r#""labels":{{{}}}{separator}"#, self.labels);
-                (offset(metadata) + 1, 0, text)
-            }
-            Some(old) => {
-                let labels: Option<Map<String, Value>> = serde_json::from_str(old.get()).ok()?;
-                let mut labels = labels.unwrap_or_default();
+        let old = fields.get("labels");
+        let labels: Option<Map<String, Value>> =
+            serde_json::from_str(old.map_or("null", |old| old.get())).ok()?;
+        let labels = labels.filter(|labels| !labels.is_empty());
+        let labels = match labels.or_else(|| default_labels(body, resource)) {
+            None => format!("{{{}}}", self.labels),
+            Some(mut labels) => {
                 labels.insert(RUN_LABEL.to_owned(), self.run.as_str().into());
                 labels.insert(CREATED_BY_LABEL.to_owned(), CREATED_BY_LOAD.into());
-                let text = Value::Object(labels).to_string();
-                (offset(old), old.get().len(), text)
+                Value::Object(labels).to_string()
+            }
+        };
+        let (start, length, text) = match old {
+            Some(old) => (offset(old), old.get().len(), labels),
+            None => {
+                let separator = if fields.is_empty() { "" } else { "," };
+                (
+                    offset(metadata) + 1,
+                    0,
+                    format!(r#""labels":{labels}{separator}"#),
+                )
             }
         };
         let (before, after) = (body.get(..start)?, body.get(start + length..)?);
@@ -67,8 +76,38 @@ impl Labeller {
     }
 }
 
+/// Returns the labels that the API server gives to an object that has none, because the run's labels suppress this
+/// default. A Job or a ReplicationController inherits the labels of its pod template (`SetDefaults_Job`,
+/// `SetDefaults_ReplicationController`), to which the server adds the Job's name.
+fn default_labels(body: &[u8], resource: &Resource) -> Option<Map<String, Value>> {
+    let is_job = resource.is("batch", "jobs");
+    if !is_job && !resource.is("", "replicationcontrollers") {
+        return None;
+    }
+    let object: Value = serde_json::from_slice(body).ok()?;
+    let labels = object
+        .pointer("/spec/template/metadata/labels")
+        .and_then(Value::as_object);
+    let mut labels = labels.cloned().unwrap_or_default();
+    let name = object["metadata"]["name"].as_str().unwrap_or_default();
+    if is_job && !name.is_empty() && object["spec"]["manualSelector"] != true {
+        for key in ["job-name", "batch.kubernetes.io/job-name"] {
+            labels.entry(key).or_insert_with(|| name.into());
+        }
+    }
+    Some(labels)
+}
+
+/// Re-serialises a JSON object if `is_own` accepts its UID. The API server treats the UID in an update as a
+/// precondition, so the update cannot change another object.
+pub fn with_own_uid(body: &[u8], is_own: impl Fn(&str) -> bool) -> Option<Vec<u8>> {
+    let object: Value = serde_json::from_slice(body).ok()?;
+    let uid = object["metadata"]["uid"].as_str()?;
+    is_own(uid).then(|| object.to_string().into_bytes())
+}
+
 /// Re-serialises a JSON object, without the labels that [`Labeller`] adds for this run. An untrusted generator may send
-/// back an object that it has read, but the host cannot verify that the labels go to the same object.
+/// back an object that it has read, but the labels must not go to another object.
 pub fn without_run_labels(body: &[u8], run: &RunId) -> Option<Vec<u8>> {
     let mut object: Value = serde_json::from_slice(body).ok()?;
     let metadata = object.get_mut("metadata")?;

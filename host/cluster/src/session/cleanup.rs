@@ -21,7 +21,11 @@ mod label_search;
 mod list_and_delete;
 mod listed_object;
 
-use std::{collections::BTreeMap, fmt, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    time::Duration,
+};
 
 use crate::{
     access::run_id::RunId,
@@ -66,6 +70,8 @@ pub struct CleanupReport {
     /// Notes on kinds that could not be listed but probably need no cleanup, and on skipped objects that have the run
     /// label but were not created by the run.
     pub notes: Vec<String>,
+    /// The UIDs of the skipped objects, for [`clean_up_except`].
+    pub foreign_uids: BTreeSet<String>,
 }
 
 impl CleanupReport {
@@ -89,6 +95,27 @@ pub async fn clean_up(
     run: &RunId,
     recorded: Option<&RunObjects>,
     timeout: Duration,
+    progress: impl FnMut(&CleanupProgress),
+) -> CleanupReport {
+    sweep(cluster, run, recorded, BTreeSet::new(), timeout, progress).await
+}
+
+/// Searches every kind and deletes the objects with the run label, except for those that an earlier cleanup skipped.
+pub async fn clean_up_except(
+    cluster: &Cluster,
+    run: &RunId,
+    foreign_uids: &BTreeSet<String>,
+    timeout: Duration,
+) -> CleanupReport {
+    sweep(cluster, run, None, foreign_uids.clone(), timeout, |_| {}).await
+}
+
+async fn sweep(
+    cluster: &Cluster,
+    run: &RunId,
+    recorded: Option<&RunObjects>,
+    excluded_uids: BTreeSet<String>,
+    timeout: Duration,
     mut progress: impl FnMut(&CleanupProgress),
 ) -> CleanupReport {
     let deadline = tokio::time::Instant::now() + timeout;
@@ -99,7 +126,7 @@ pub async fn clean_up(
         }
         None => Ok(Vec::new()),
     };
-    let mut sweep = delete_loop::Sweep::new(cluster, run, recorded, deadline);
+    let mut sweep = delete_loop::Sweep::new(cluster, run, recorded, excluded_uids, deadline);
     let targets = match sweep.targets().await {
         Ok(targets) => targets,
         Err(failure) => {

@@ -64,6 +64,12 @@ impl RunObjects {
         })
     }
 
+    /// Returns whether objects outside the recorded namespaces are out of scope. Loads record no UIDs, so the namespace
+    /// is their only protection besides the label.
+    pub(crate) fn is_limited_to_namespaces(&self) -> bool {
+        self.includes_load_objects
+    }
+
     /// Returns whether an object with the run label is outside the scope of this record.
     pub(crate) fn excludes(&self, metadata: &Value) -> bool {
         !self.includes_load_objects && !metadata["labels"][CREATED_BY_LABEL].is_null()

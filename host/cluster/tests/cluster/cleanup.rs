@@ -2,8 +2,11 @@ use std::time::{Duration, Instant};
 
 use kperf_cluster::{
     OUTER_RUN_LABEL, RUN_LABEL, RunId,
+    access::load_objects::{Effect, LoadObjects},
     api::{Cluster, Code},
-    session::cleanup::{CleanupReport, clean_up, find_runs, started_groups},
+    session::cleanup::{
+        CleanupReport, RunObjects, clean_up, clean_up_except, find_runs, started_groups,
+    },
 };
 use kperf_engine::StopSignal;
 use serde_json::{Value, json};
@@ -19,7 +22,7 @@ const GRANTS: &str = "create:*.* create:customresourcedefinitions.apiextensions.
 
 /// Creates objects of several kinds inside and outside the run's namespaces, and some objects that do not belong to the
 /// run.
-async fn populate(test: &TestCluster) -> kperf_cluster::session::cleanup::RunObjects {
+async fn populate(test: &TestCluster) -> RunObjects {
     let session = test.session("r1", GRANTS);
     session.create_namespace("mine-a", &[]).await.unwrap();
     session.create_namespace("mine-b", &[]).await.unwrap();
@@ -111,6 +114,49 @@ async fn cleanup_deletes_same_objects_with_or_without_list_of_created_objects() 
             "configmaps": 3, "customresourcedefinitions.apiextensions.k8s.io": 1, "deployments.apps": 1,
             "namespaces": 2, "persistentvolumes": 1, "widgets.example.io": 2,
         })
+    );
+}
+
+#[tokio::test]
+async fn cleanup_of_loads_keeps_other_namespaces_and_foreign_objects() {
+    let test = TestCluster::start().await;
+    // Each session records only its own objects, but both use the same label.
+    let (session, other) = (test.session("r1", GRANTS), test.session("r1", GRANTS));
+    let create = async |session: &kperf_cluster::Session, namespace, name| {
+        let manifest = configmap(namespace, name).to_string();
+        session.create(&manifest).await.unwrap();
+    };
+    create(&session, "ns-0", "own").await;
+    create(&other, "ns-0", "foreign").await;
+    let (cluster, run) = (&test.cluster, run_id());
+    let first = clean_up(
+        cluster,
+        &run,
+        Some(&session.objects()),
+        LONG_TIMEOUT,
+        |_| {},
+    )
+    .await;
+    assert_eq!(first.foreign_uids.len(), 1, "{first:?}");
+
+    create(&other, "default", "recorded").await;
+    create(&other, "ns-0", "unrecorded").await;
+    let path = "/api/v1/namespaces/default/configmaps";
+    let Effect::Create(collection) = Effect::from_request("POST", path) else {
+        panic!("not a creation");
+    };
+    let mut objects = LoadObjects::default();
+    objects.add_labelled(&collection, true);
+    let recorded = RunObjects::from_loads(&objects);
+    let report = clean_up(cluster, &run, recorded.as_ref(), LONG_TIMEOUT, |_| {}).await;
+    assert_eq!(json!(report.deleted), json!({"configmaps": 1}));
+
+    let report = clean_up_except(cluster, &run, &first.foreign_uids, LONG_TIMEOUT).await;
+    assert_eq!(json!(report.deleted), json!({"configmaps": 1}));
+    let names = test.names("v1", "ConfigMap").await;
+    assert!(
+        names.iter().any(|name| name.ends_with("foreign")),
+        "{names:?}"
     );
 }
 

@@ -288,8 +288,8 @@ impl Feed {
         Ok(Continuation::Send { request, delay })
     }
 
-    pub(crate) fn on_created(&mut self, template: u32) {
-        self.source.on_created(template);
+    pub(crate) fn on_creation(&mut self, template: u32, path: &str, is_certain: bool) {
+        self.source.on_creation(template, path, is_certain);
     }
 
     pub(crate) fn take_counters(&mut self) -> Vec<(String, u64)> {

@@ -1,6 +1,8 @@
 //! The launcher applies the set-up of each group once, and deletes it after the runners have finished.
 
-use kperf_cluster::session::cleanup::clean_up;
+use std::collections::BTreeSet;
+
+use kperf_cluster::session::cleanup::clean_up_except;
 use kperf_engine::StopSignal;
 
 use crate::{
@@ -44,19 +46,25 @@ pub(super) fn with_setup(
         )?);
     }
     let result = launch();
-    let mut has_leftovers = false;
+    let (mut has_leftovers, mut foreign_uids) = (false, BTreeSet::new());
     // A later group may use a CRD of an earlier group.
     for setup in applied.iter_mut().rev() {
         let outcome = setup.clean_up(live);
         outcome.print(live);
         has_leftovers |= outcome.has_leftovers;
+        foreign_uids.extend(outcome.foreign_uids);
     }
     for group in groups.iter().filter(|group| group.cleanup) {
         // Only the runners know the kinds, so every kind is searched. The group's own objects have the same label.
         let runtime = BlockingRuntime::with_threads(1).or_exit(Exit::Leftovers)?;
         let cluster = target.cluster(&runtime).or_exit(Exit::Leftovers)?;
         let timeout = CleanupOptions::default().timeout;
-        let report = runtime.block_on(clean_up(&cluster, group.run(), None, timeout, |_| {}));
+        let report = runtime.block_on(clean_up_except(
+            &cluster,
+            group.run(),
+            &foreign_uids,
+            timeout,
+        ));
         print_cleanup_report(&report, group.run(), live);
         has_leftovers |= !report.is_complete();
     }

@@ -16,7 +16,10 @@ fn labels_only_the_top_level_metadata() {
         (r#"{"labels": {"a": "b", "kperf-host.io/run": "r0"}}"#, 1),
     ] {
         let spec = r#" {"spec": {"metadata": {"labels": {}}, "n": 1.0}, "metadata": "#;
-        let body = labeller.label(format!("{spec}{metadata}}}").as_bytes());
+        let body = labeller.label(
+            format!("{spec}{metadata}}}").as_bytes(),
+            &Resource::default(),
+        );
         let body = body.unwrap();
         assert!(body.starts_with(spec.as_bytes()) && labeller.is_labelled(&body));
         let object: Value = serde_json::from_slice(&body).unwrap();
@@ -25,7 +28,11 @@ fn labels_only_the_top_level_metadata() {
         assert_eq!(labels.len(), others + 2, "{metadata}");
     }
     for body in ["", "{}", "k8s\0", "metadata: {}", r#"{"metadata": 1}"#] {
-        assert_eq!(labeller.label(body.as_bytes()), None, "{body}");
+        assert_eq!(
+            labeller.label(body.as_bytes(), &Resource::default()),
+            None,
+            "{body}"
+        );
     }
 }
 

@@ -55,8 +55,10 @@ pub(super) struct Sweep<'a> {
     cluster: &'a Cluster,
     run: &'a RunId,
     recorded: Option<Arc<RunObjects>>,
+    excluded_uids: Arc<BTreeSet<String>>,
     deadline: Instant,
     states: BTreeMap<String, ResourceState>,
+    foreign_uids: BTreeSet<String>,
 }
 
 /// Returns the deletion order: CRDs after their objects, and namespaces last.
@@ -75,14 +77,17 @@ impl<'a> Sweep<'a> {
         cluster: &'a Cluster,
         run: &'a RunId,
         recorded: Option<RunObjects>,
+        excluded_uids: BTreeSet<String>,
         deadline: Instant,
     ) -> Self {
         Self {
             cluster,
             run,
             recorded: recorded.map(Arc::new),
+            excluded_uids: Arc::new(excluded_uids),
             deadline,
             states: BTreeMap::new(),
+            foreign_uids: BTreeSet::new(),
         }
     }
 
@@ -218,6 +223,7 @@ impl<'a> Sweep<'a> {
             cluster: self.cluster.clone(),
             run: self.run.clone(),
             recorded: self.recorded.clone(),
+            excluded_uids: Arc::clone(&self.excluded_uids),
             deadline,
         });
         let mut delay = BACKOFF.0;
@@ -272,6 +278,7 @@ impl<'a> Sweep<'a> {
             }
             state.remaining = listed.owned;
             state.foreign = listed.foreign;
+            self.foreign_uids.extend(listed.foreign_uids);
         }
         let is_transient_error = state.error.is_some() && !result.is_permanent;
         !state.remaining.is_empty() && !result.is_permanent || is_transient_error
@@ -298,8 +305,11 @@ impl<'a> Sweep<'a> {
     }
 
     pub(super) fn into_report(self) -> CleanupReport {
-        let mut report = CleanupReport::default();
         let are_namespaces_gone = self.are_namespaces_gone();
+        let mut report = CleanupReport {
+            foreign_uids: self.foreign_uids,
+            ..CleanupReport::default()
+        };
         for (resource, mut state) in self.states {
             if are_namespaces_gone && let Some(note) = state.deleted_with_namespaces_note() {
                 report.notes.push(format!("{resource}: {note}"));

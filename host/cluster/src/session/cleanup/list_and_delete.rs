@@ -47,6 +47,16 @@ pub(super) struct LabelledObjects {
     pub(super) owned: Vec<ListedObject>,
     /// Not created by the run, as `NAMESPACE/NAME` or `NAME`.
     pub(super) foreign: BTreeSet<String>,
+    /// The UIDs of `foreign`, and of the dependent objects that the run did not create.
+    pub(super) foreign_uids: BTreeSet<String>,
+}
+
+impl LabelledObjects {
+    fn extend(&mut self, other: Self) {
+        self.owned.extend(other.owned);
+        self.foreign.extend(other.foreign);
+        self.foreign_uids.extend(other.foreign_uids);
+    }
 }
 
 /// The result of one pass over one kind.
@@ -74,6 +84,8 @@ pub(super) struct Cleaner {
     pub(super) run: RunId,
     /// Without a record, the run owns every object with its label.
     pub(super) recorded: Option<Arc<RunObjects>>,
+    /// Objects that are never deleted.
+    pub(super) excluded_uids: Arc<BTreeSet<String>>,
     pub(super) deadline: Instant,
 }
 
@@ -101,7 +113,8 @@ impl Cleaner {
     }
 
     /// Lists the objects with the run label cluster-wide. If that is forbidden, lists them in the namespaces that the
-    /// run recorded or, for the kind Namespace, fetches them by their recorded names.
+    /// run recorded or, for the kind Namespace, fetches them by their recorded names. The objects of loads are listed
+    /// only in their recorded namespaces.
     async fn list(&self, target: &CleanupTarget) -> Result<LabelledObjects, ApiFailure> {
         let resource = &target.resource;
         if let Some(recorded) = &self.recorded
@@ -111,21 +124,27 @@ impl Cleaner {
         {
             return self.list_with_unlabelled(target, recorded).await;
         }
+        let mut objects = LabelledObjects::default();
+        if self
+            .recorded
+            .as_deref()
+            .is_some_and(RunObjects::is_limited_to_namespaces)
+        {
+            for namespace in &target.namespaces {
+                objects.extend(self.list_in(resource, namespace).await?);
+            }
+            return Ok(objects);
+        }
         let forbidden = match self.list_in(resource, "").await {
             Err(failure) if failure.code == Code::Forbidden => failure,
             result => return result,
         };
-        let mut objects = LabelledObjects::default();
         if resource.namespaced && !target.namespaces.is_empty() {
             for namespace in &target.namespaces {
                 match self.list_in(resource, namespace).await {
                     // The permissions in a namespace may have been deleted with it.
                     Err(failure) if failure.code == Code::NotFound => {}
-                    listed => {
-                        let listed = listed?;
-                        objects.owned.extend(listed.owned);
-                        objects.foreign.extend(listed.foreign);
-                    }
+                    listed => objects.extend(listed?),
                 }
             }
         } else if !target.names.is_empty() {
@@ -165,8 +184,7 @@ impl Cleaner {
                 let scope = Scope::namespace(namespace);
                 fold_metadata(&self.cluster, resource, &scope, self.deadline, add).await?
             };
-            objects.owned.extend(listed.owned);
-            objects.foreign.extend(listed.foreign);
+            objects.extend(listed);
         }
         Ok(objects)
     }
@@ -196,9 +214,15 @@ impl Cleaner {
         }
         let is_owned = |recorded: &Arc<RunObjects>| recorded.owns(resource, metadata);
         let object = ListedObject::new(metadata);
+        if self.excluded_uids.contains(&object.uid) {
+            return;
+        }
         if self.recorded.as_ref().is_none_or(is_owned) {
             objects.owned.push(object);
-        } else if metadata["ownerReferences"].is_null() {
+            return;
+        }
+        objects.foreign_uids.insert(object.uid);
+        if metadata["ownerReferences"].is_null() {
             // A dependent object may inherit its owner's labels, and is deleted with its owner.
             objects
                 .foreign
@@ -211,8 +235,10 @@ impl Cleaner {
         resource: &Arc<Resource>,
         objects: &[ListedObject],
     ) -> Result<(), ApiFailure> {
-        // Namespaces cannot be deleted by selector.
-        let can_select = resource.supports("deletecollection") && !resource.is("", "namespaces");
+        // Namespaces cannot be deleted by selector, and a selector would also match the excluded objects.
+        let can_select = resource.supports("deletecollection")
+            && !resource.is("", "namespaces")
+            && self.excluded_uids.is_empty();
         let is_selected = |object: &&ListedObject| {
             let recorded = self.recorded.as_ref();
             can_select && recorded.is_none_or(|recorded| recorded.owns_all_in(&object.namespace))

@@ -2,6 +2,8 @@
 
 use std::time::Instant;
 
+use http::{Method, StatusCode};
+
 use super::{ActiveRequest, Phase, stream_wait::StreamRecorder};
 use crate::{
     config::PhaseConfig,
@@ -84,6 +86,29 @@ impl Phase {
         }
     }
 
+    /// Notifies the source if a finished request may have created an object.
+    fn report_creation(&mut self, request: &ActiveRequest, status: u16) {
+        let template = &request.template;
+        let is_write = matches!(template.method, Method::POST | Method::PUT | Method::PATCH);
+        if !is_write || request.first_sent_at.is_none() {
+            return;
+        }
+        let is_certain = status == StatusCode::CREATED.as_u16();
+        let is_possible = match status {
+            200..300 => template.method == Method::POST,
+            400..500 => false,
+            _ => true,
+        };
+        // An earlier attempt may have been executed although it failed.
+        if is_certain || is_possible || request.retries > 0 {
+            let path = request.fetched.overrides.path.as_ref();
+            let path = path.unwrap_or(&template.path).as_str();
+            let path = path.get(template.path_prefix_bytes..).unwrap_or_default();
+            self.feed
+                .on_creation(request.fetched.template, path, is_certain);
+        }
+    }
+
     /// Records the latencies and the result of a finished request. For a step of a workflow, returns how the source
     /// continues the iteration, unless the source failed.
     pub(super) fn record(
@@ -140,9 +165,7 @@ impl Phase {
         } else if let Some(body) = completion.body.as_ref().and_then(|body| body.error_body()) {
             request.template.messages.record(completion.status, body);
         }
-        if completion.status == http::StatusCode::CREATED.as_u16() {
-            self.feed.on_created(request.fetched.template);
-        }
+        self.report_creation(request, completion.status);
         if !self.feed.wants_outcomes() && request.iteration.is_none() {
             return None;
         }
