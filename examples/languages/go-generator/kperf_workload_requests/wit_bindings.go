@@ -49,7 +49,6 @@ type Template struct {
 	// - `user`: the name under which the report's results by user count the template's requests.
 	// - `expect`: the HTTP statuses that are successes, separated by commas, such as `200,409`. The default is every 2xx status.
 	// - `workflow`: the name of the workflow that the template's requests are steps of. Requires the export `workflows`.
-	// - `run-label`: the objects that the template creates have the run's label, so the report can name the cleanup command.
 	// - `repeat-warning`: a warning to print before a run that sends the template in more than one phase.
 	Hints []kperf_core_vocabulary.Label
 }

@@ -80,9 +80,8 @@ impl Creation {
         format!("{}/{name_key}", self.collection)
     }
 
-    /// Tells the host that the requests leave objects, and whether repeating them causes conflicts.
+    /// Tells the host whether repeating the requests causes conflicts.
     pub(crate) fn add_hints(&self, template: Template) -> Template {
-        let template = template.hint("run-label", "true");
         match self.name.as_ref().filter(|_| self.varies_only_by_index) {
             None => template,
             Some((name, _)) => template.hint(
