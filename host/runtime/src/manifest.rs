@@ -44,11 +44,10 @@ pub struct PluginManifest {
 type Invalid = (&'static str, String);
 
 impl PluginManifest {
-    /// Validates what a plugin's `describe` and `wanted-grants` returned.
+    /// Validates what a plugin's `describe` returned.
     pub(crate) fn from_description(
         info: PluginInfo,
         world: World,
-        wanted_grants: &[String],
         limits: &Limits,
     ) -> Result<Self, Invalid> {
         check_size(
@@ -69,7 +68,7 @@ impl PluginManifest {
             summary: info.summary,
             world,
             config_schema: schema.document().clone(),
-            wanted_grants: wanted_grants.to_vec(),
+            wanted_grants: Vec::new(),
         }
         .validated()
     }
@@ -119,12 +118,21 @@ impl PluginManifest {
                 malformed(format!("has the unknown world `{}`", one_line(&world, 80)))
             })?,
             config_schema,
-            wanted_grants: wanted_grants
-                .filter_map(Value::as_str)
-                .map(str::to_owned)
-                .collect(),
+            wanted_grants: Vec::new(),
         }
+        .with_wanted_grants(wanted_grants.filter_map(Value::as_str))
         .validated()
+    }
+
+    pub(crate) fn with_wanted_grants(
+        self,
+        grants: impl IntoIterator<Item = impl AsRef<str>>,
+    ) -> Self {
+        let grants = grants.into_iter().take(MAX_WANTED_GRANTS);
+        Self {
+            wanted_grants: grants.map(|grant| one_line(grant.as_ref(), 300)).collect(),
+            ..self
+        }
     }
 
     fn validated(self) -> Result<Self, Invalid> {
@@ -146,10 +154,8 @@ impl PluginManifest {
                 ),
             ));
         }
-        let grants = self.wanted_grants.iter().take(MAX_WANTED_GRANTS);
         Ok(Self {
             summary: one_line(&self.summary, 300),
-            wanted_grants: grants.map(|grant| one_line(grant, 300)).collect(),
             ..self
         })
     }

@@ -276,6 +276,8 @@ impl Runtime {
         let raw_info = identity_exports
             .call_describe(&mut store)
             .map_err(|error| identity.trap(phase, &error, store.data(), deadline))?;
+        let manifest = PluginManifest::from_description(raw_info, identity.world, &self.limits)
+            .map_err(|(code, message)| identity.error(phase, code, message))?;
         instance_state::check_exports(&identity.inspection, prepared, &mut store, &instance)
             .map_err(|error| identity.interface_mismatch(phase, &error))?;
         let wanted_grants = match identity.world {
@@ -285,7 +287,6 @@ impl Runtime {
                 .map_err(|error| identity.trap(phase, &error, store.data(), deadline))?,
             _ => Vec::new(),
         };
-        PluginManifest::from_description(raw_info, identity.world, &wanted_grants, &self.limits)
-            .map_err(|(code, message)| identity.error(phase, code, message))
+        Ok(manifest.with_wanted_grants(&wanted_grants))
     }
 }
