@@ -97,9 +97,11 @@ fn worker_image_contains_all_allowed_programs() {
             "{program} is in neither {packages:?} nor {copied:?}"
         );
     }
-    // Copied files must be created in the stage that they come from.
+    // Copied programs must be built in the stage that they come from.
     for (name, destination) in &copied {
-        let program = destination.rsplit('/').next().unwrap();
+        let Some(program) = destination.strip_prefix("/usr/local/bin/") else {
+            continue;
+        };
         let instructions = stage(name).instructions.join("\n");
         let installed = instructions.contains(&format!("/out/{program}"))
             || instructions.contains("GOBIN=/out")

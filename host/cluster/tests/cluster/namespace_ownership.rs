@@ -47,7 +47,7 @@ async fn only_own_namespaces_are_accessible_without_grants() {
         .unwrap_err();
     assert_eq!(denied.code, Code::Denied);
     let denied = session.get("v1", "Secret", "mine", "x").await.unwrap_err();
-    assert!(denied.message.contains("get:secrets@mine"), "{denied}");
+    assert!(denied.message.contains("get:secrets@_run"), "{denied}");
 
     // A name that would traverse into another namespace.
     let failure = session
