@@ -1,4 +1,4 @@
-use super::*;
+use super::{interfaces::is_compatible, *};
 
 fn component(text: &str) -> Vec<u8> {
     wat::parse_str(text).unwrap()

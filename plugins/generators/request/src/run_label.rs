@@ -80,7 +80,7 @@ impl Creation {
         format!("{}/{name_key}", self.collection)
     }
 
-    /// Tells the host whether repeating the requests causes conflicts.
+    /// Adds a warning for the host to show if repeating the requests causes conflicts.
     pub(crate) fn add_hints(&self, template: Template) -> Template {
         match self.name.as_ref().filter(|_| self.varies_only_by_index) {
             None => template,
