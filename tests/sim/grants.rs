@@ -248,3 +248,12 @@ fn runner_permissions_follow_declarations_and_name_the_runs_namespace() {
     let roles = roles.unwrap().json().to_string();
     assert!(roles.contains(r#""resourceNames":["node-0"]"#), "{roles}");
 }
+
+#[test]
+fn validate_warns_about_the_missing_grants_of_a_generator() {
+    let kperf = kperf!();
+    let profile = json!({"version": 1, "specs": [spec("delete:pods@a", "/version")]});
+    kperf.write("load.yaml", &profile.to_string());
+    let output = kperf.run(&["validate", "load.yaml"]).assert_exit_code(0);
+    output.assert_stderr_contains(&["--grant 'delete:pods@a'"]);
+}

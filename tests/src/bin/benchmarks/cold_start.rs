@@ -39,7 +39,7 @@ const fn run(name: &'static str, arguments: &'static str) -> Case {
     }
 }
 
-const CASES: [Case; 10] = [
+const CASES: [Case; 14] = [
     Case {
         exit_codes: &[2],
         ..validation("validate: faulty profile", "validate faulty.yaml")
@@ -49,6 +49,16 @@ const CASES: [Case; 10] = [
         "validate examples/profiles/nine-kinds.yaml",
     ),
     validation("validate: request", "validate request.yaml"),
+    validation("validate: incident", "validate incident.yaml"),
+    validation(
+        "validate: kube-burner",
+        "validate examples/workloads/kube-burner/density.yml",
+    ),
+    validation(
+        "validate: ClusterLoader2",
+        "validate examples/workloads/clusterloader2/config.yaml",
+    ),
+    run("run: audit log", "run examples/audit-logs/audit.log --sim"),
     run("run: request", "run request.yaml --sim"),
     run(
         "run: nine kinds, HTML",

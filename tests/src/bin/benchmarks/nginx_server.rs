@@ -5,7 +5,7 @@ use std::{
     net::TcpListener,
     path::{Path, PathBuf},
     process::{Child, Stdio},
-    time::{Duration, Instant},
+    time::{Duration, Instant, SystemTime},
 };
 
 use anyhow::{Context as _, bail};
@@ -62,6 +62,7 @@ impl Server {
         fs::create_dir_all(&objects)?;
         let small = r#"{"kind":"ConfigMap","apiVersion":"v1","metadata":{"name":"small"},"data":{"k":"v"}}"#;
         fs::write(objects.join("small"), small)?;
+        fs::write(objects.join("logged"), small)?;
         fs::write(objects.join("large"), vec![b'x'; 64 * 1024])?;
         let d = dir.display();
         fs::write(
@@ -70,9 +71,10 @@ impl Server {
                 "daemon off;\nmaster_process off;\nworker_processes 1;\npid {d}/pid;\nerror_log stderr error;\nevents {{ worker_connections 4096; }}\n\
                  http {{\n  access_log off;\n  log_not_found off;\n  client_body_temp_path {d};\n  proxy_temp_path {d};\n  fastcgi_temp_path {d};\n  \
                  uwsgi_temp_path {d};\n  scgi_temp_path {d};\n  keepalive_requests 100000000;\n  http2_max_concurrent_streams 256;\n  \
-                 open_file_cache max=16;\n  default_type application/json;\n  \
+                 open_file_cache max=16;\n  default_type application/json;\n  log_format arrival $msec;\n  \
                  server {{\n    listen 127.0.0.1:{port} ssl http2;\n    ssl_certificate {d}/cert.pem;\n    \
                  ssl_certificate_key {d}/key.pem;\n    ssl_protocols TLSv1.2 TLSv1.3;\n    root {d}/root;\n    \
+                 location = /api/v1/namespaces/bench/configmaps/logged {{ access_log {d}/arrivals.log arrival; }}\n    \
                  rewrite \"^(.*/small)-[0-9]+$\" $1 break;\n  }}\n}}\n"
             ),
         )?;
@@ -90,6 +92,15 @@ impl Server {
     /// The server's self-signed certificate, in PEM format.
     pub(crate) fn certificate_path(&self) -> PathBuf {
         self.dir.path().join("cert.pem")
+    }
+
+    /// Returns when the server received the first request for the object `logged` since the previous call.
+    pub(crate) fn take_first_arrival(&self) -> anyhow::Result<SystemTime> {
+        let path = self.dir.path().join("arrivals.log");
+        let log = fs::read_to_string(&path)?;
+        fs::write(&path, "")?;
+        let seconds = log.lines().next().context("nginx logged no request")?;
+        Ok(SystemTime::UNIX_EPOCH + Duration::from_secs_f64(seconds.parse()?))
     }
 
     pub(crate) fn url(&self) -> String {

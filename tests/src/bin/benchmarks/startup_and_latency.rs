@@ -1,13 +1,13 @@
 //! Timing benchmarks: startup time, and the effect of coalescing and kernel timestamps on measured latency.
 
-use std::{fs, path::Path};
+use std::{fs, path::Path, time::SystemTime};
 
 use anyhow::Context as _;
 use serde_json::Value;
 
 use crate::{
     nginx_server::Server,
-    process_measurement::{median, run, run_interleaved},
+    process_measurement::{median, run},
 };
 
 pub(crate) fn start(
@@ -15,18 +15,30 @@ pub(crate) fn start(
     server: &Server,
     rounds: usize,
 ) -> anyhow::Result<()> {
-    let clients: Vec<_> = builds
-        .iter()
-        .map(|(name, binary)| (*name, server.kperf_command(binary, "small", &["--total=1"])))
-        .collect();
-    // Fills the cache.
-    run_interleaved(&clients, 1)?;
+    let mut samples = vec![(Vec::new(), Vec::new()); builds.len()];
+    // The first round fills the cache.
+    for round in 0..=rounds {
+        for ((_, binary), (until_request, until_exit)) in builds.iter().zip(&mut samples) {
+            let command = server.kperf_command(binary, "logged", &["--total=1"]);
+            let started = SystemTime::now();
+            let usage = run(&command)?;
+            let delay = server.take_first_arrival()?.duration_since(started)?;
+            if round > 0 {
+                until_request.push(delay.as_secs_f64() * 1e3);
+                until_exit.push(usage.wall.as_secs_f64() * 1e3);
+            }
+        }
+    }
     println!(
-        "single-request run with a warm plugin cache, process start to exit, median of {rounds} (the request is sent earlier)"
+        "single-request run with a warm plugin cache, ms from process start, median of {rounds}"
     );
-    for ((name, _), runs) in clients.iter().zip(run_interleaved(&clients, rounds)?) {
-        let wall_times_ms = runs.iter().map(|usage| usage.wall.as_secs_f64() * 1e3);
-        println!("  {name:<22} {:>6.1} ms", median(wall_times_ms.collect()));
+    println!("  {:<22} {:>14} {:>8}", "", "first request", "exit");
+    for ((name, _), (until_request, until_exit)) in builds.iter().zip(samples) {
+        println!(
+            "  {name:<22} {:>14.0} {:>8.0}",
+            median(until_request),
+            median(until_exit)
+        );
     }
     Ok(())
 }
