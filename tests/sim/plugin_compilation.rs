@@ -145,3 +145,32 @@ happens:
         }
     }
 }
+
+#[test]
+fn load_that_waits_for_the_compiler_gets_a_warning() {
+    let kperf = kperf!();
+    fs::copy(plugin_build::scripted("benchmark"), kperf.path("mine.wasm")).unwrap();
+    kperf.write(
+        "config.yaml",
+        "steps:
+  - op: load
+    name: reads
+    profile: {version: 1, specs: [{total: 1, requests: [{request: {method: GET, path: /version}}]}]}
+",
+    );
+    let run_benchmark = || {
+        let arguments =
+            "run --plugin mine.wasm --config config.yaml --sim --output json=report.json";
+        let output = run(&kperf, arguments).assert_exit_code(0);
+        let findings = kperf.json("report.json")["findings"].to_string();
+        (output.stderr, findings.contains("load/late-start"))
+    };
+    // The progress line and the warning both need one second, which a fast machine does not reach.
+    let (cold_log, has_warning) = run_benchmark();
+    assert!(
+        has_warning || !cold_log.contains("compiling plugin request"),
+        "{cold_log}"
+    );
+    let (warm_log, _) = run_benchmark();
+    assert!(!warm_log.contains("compiling plugin"), "{warm_log}");
+}
