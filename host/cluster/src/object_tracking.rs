@@ -36,7 +36,6 @@ mod list_watch_request;
 mod milestone_check;
 mod object_store;
 mod options;
-pub mod pod_diagnostics;
 mod replayed_events;
 pub(crate) mod request_timing;
 mod shared_state;

@@ -9,7 +9,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use kperf_cluster::{
     Session,
     api::{Cluster, Code, DeleteOptions, ListLimits, Scope, is_retryable, retry_idempotent},
-    object_tracking::pod_diagnostics::{PodProblem, diagnose_pod},
+    pod_problems::{PodProblem, diagnose_pod},
     session::cleanup::{self, CleanupReport},
 };
 use kperf_engine::StopSignal;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use kperf_cluster::{
     api::{Cluster, json_accessors::string_or_empty},
-    object_tracking::pod_diagnostics::diagnose_pod,
+    pod_problems::diagnose_pod,
 };
 use tokio::task::JoinSet;
 

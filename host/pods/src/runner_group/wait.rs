@@ -4,7 +4,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use kperf_cluster::{
     api::{Cluster, Scope, json_accessors::string_or_empty, retry_idempotent},
-    object_tracking::pod_diagnostics::diagnose_pod,
+    pod_problems::diagnose_pod,
 };
 use kperf_engine::StopSignal;
 use serde_json::Value;

@@ -24,7 +24,7 @@ use super::{
 };
 use crate::{
     api::{ApiFailure, Cluster, Code, Resource, Scope, json_accessors},
-    object_tracking::pod_diagnostics::diagnose_pod,
+    pod_problems::diagnose_pod,
     session::{
         Session,
         bulk::{self, BulkOptions},
