@@ -53,3 +53,127 @@ fn reports_pod_failures_but_not_normal_startup() {
         );
     }
 }
+
+fn waiting_pod(name: &str, reason: &str, message: &str) -> Value {
+    json!({
+        "metadata": {"name": name},
+        "spec": {"containers": [{"name": "main", "image": "app:1"}]},
+        "status": {"containerStatuses": [
+            {"name": "main", "imageID": "", "state": {"waiting": {"reason": reason, "message": message}}},
+        ]},
+    })
+}
+
+fn event(time: &str, message: &str) -> Value {
+    json!({
+        "reason": "FailedCreate", "lastTimestamp": time, "message": message,
+        "involvedObject": {"kind": "Job", "name": "j"},
+    })
+}
+
+#[test]
+fn classifies_waiting_containers() {
+    let config_error = "CreateContainerConfigError";
+    for (reason, message, expected) in [
+        ("InvalidImageName", "", Persistence::Permanent),
+        ("ErrImageNeverPull", "", Persistence::Permanent),
+        (
+            config_error,
+            "container has runAsNonRoot and image will run as root",
+            Persistence::Permanent,
+        ),
+        (
+            config_error,
+            "secret \"s\" not found",
+            Persistence::Transient,
+        ),
+        ("ErrImagePull", "", Persistence::ImagePull),
+        ("CrashLoopBackOff", "", Persistence::Transient),
+    ] {
+        let problem = diagnose_pod(&waiting_pod("p", reason, message)).unwrap();
+        assert_eq!(problem.persistence, expected, "{problem}");
+    }
+}
+
+#[test]
+fn classifies_denials_in_events_conditions_and_responses() {
+    let quota = |used: &str| {
+        format!(
+            "pods \"p\" is forbidden: exceeded quota: q, requested: cpu=2,pods=1, used: {used}, limited: cpu=1,pods=1"
+        )
+    };
+    for (message, expected) in [
+        (
+            "pods \"p\" is forbidden: violates PodSecurity \"restricted:latest\"",
+            Persistence::Permanent,
+        ),
+        (
+            "pods \"p\" is forbidden: failed quota: q: must specify cpu",
+            Persistence::Permanent,
+        ),
+        (
+            "admission webhook \"w\" denied the request: no",
+            Persistence::Permanent,
+        ),
+        (
+            "Pod \"p\" is invalid: spec.containers: Required value",
+            Persistence::Permanent,
+        ),
+        (quota("cpu=0,pods=0").as_str(), Persistence::Permanent),
+        (quota("cpu=0,pods=10").as_str(), Persistence::Transient),
+        (
+            "pods \"p\" is forbidden: error looking up service account n/default",
+            Persistence::Transient,
+        ),
+    ] {
+        let workload = json!({"status": {"conditions": [
+            {"type": "ReplicaFailure", "status": "True", "reason": "FailedCreate", "message": message},
+        ]}});
+        for problem in [
+            diagnose_events(&[event("", message)]).pop(),
+            diagnose_workload("Deployment", &workload),
+            diagnose_rejection("p", &ApiFailure::new(Code::Forbidden, message)),
+        ] {
+            assert_eq!(problem.unwrap().persistence, expected, "{message}");
+        }
+    }
+    let outage = "Internal error occurred: failed calling webhook \"w\"";
+    assert_eq!(
+        diagnose_events(&[event("", outage)])[0].persistence,
+        Persistence::Transient
+    );
+    assert_eq!(
+        diagnose_rejection("p", &ApiFailure::new(Code::Failed, outage)),
+        None
+    );
+}
+
+#[test]
+fn reports_the_latest_event_of_a_workload() {
+    let events = [
+        event("2026-01-01T00:00:09Z", "new\u{1b}"),
+        event("2026-01-01T00:00:01Z", "old"),
+    ];
+    let problems = diagnose_events(&events);
+    assert_eq!(problems.len(), 1);
+    assert_eq!(problems[0].to_string(), "Job/j: FailedCreate (new\u{fffd})");
+}
+
+#[test]
+fn failed_pulls_are_permanent_after_the_grace_period_unless_the_image_was_pulled() {
+    let start = Instant::now();
+    let end = start + IMAGE_PULL_GRACE_PERIOD;
+    let mut history = ProblemHistory::default();
+    let mut pods = ["a", "b"].map(|name| waiting_pod(name, "ErrImagePull", ""));
+    assert_eq!(history.update(diagnose_pods(&pods), start).len(), 1);
+    assert_eq!(history.permanent(start), None);
+
+    pods[0] = waiting_pod("a", "ImagePullBackOff", "");
+    assert!(history.update(diagnose_pods(&pods), end).is_empty());
+    assert_eq!(history.permanent(end).unwrap().object, "a");
+
+    pods[1]["status"]["containerStatuses"][0] =
+        json!({"name": "main", "imageID": "sha256:1", "state": {"running": {}}});
+    history.update(diagnose_pods(&pods), end);
+    assert_eq!(history.permanent(end + IMAGE_PULL_GRACE_PERIOD), None);
+}

@@ -366,17 +366,17 @@ impl PodProblems {
     /// first problem.
     fn update(&mut self, current: Vec<PodProblem>, now: Instant) -> Vec<PodProblem> {
         self.0
-            .retain(|pod, _| current.iter().any(|problem| problem.pod == *pod));
+            .retain(|pod, _| current.iter().any(|problem| problem.object == *pod));
         let mut new_problems = Vec::new();
         for problem in current {
-            let previous = self.0.get(&problem.pod);
+            let previous = self.0.get(&problem.object);
             if previous
                 .is_none_or(|(previous_problem, _)| previous_problem.reason != problem.reason)
             {
                 new_problems.push(problem.clone());
             }
             let since = previous.map_or(now, |(_, since)| *since);
-            self.0.insert(problem.pod.clone(), (problem, since));
+            self.0.insert(problem.object.clone(), (problem, since));
         }
         new_problems
     }
@@ -397,7 +397,7 @@ impl PodProblems {
             .map(|(problem, _)| problem)
             .collect();
         let count_with_prefix = |prefix: &str| {
-            let has_prefix = |problem: &&&PodProblem| problem.pod.starts_with(prefix);
+            let has_prefix = |problem: &&&PodProblem| problem.object.starts_with(prefix);
             persistent.iter().filter(has_prefix).count()
         };
         let has_enough_workers =

@@ -34,7 +34,8 @@ fn polling_continues_after_transient_api_errors() {
 
 fn problem(pod: &str, reason: &str) -> PodProblem {
     PodProblem {
-        pod: pod.to_owned(),
+        object: pod.to_owned(),
+        persistence: kperf_cluster::pod_problems::Persistence::ImagePull,
         reason: reason.to_owned(),
         message: String::new(),
     }
