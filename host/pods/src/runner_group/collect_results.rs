@@ -132,7 +132,7 @@ pub async fn diagnose_missing_runners(
             "" => problem.reason,
             message => format!("{}: {message}", problem.reason),
         };
-        let (name, node) = (problem.pod, string_or_empty(&pod["spec"]["nodeName"]));
+        let (name, node) = (problem.object, string_or_empty(&pod["spec"]["nodeName"]));
         Some((index.parse().ok()?, MissingRunner { name, node, reason }))
     });
     Ok(missing.collect())
