@@ -1,0 +1,348 @@
+//! The shared clusters with real nodes, one for each cluster-wide Pod Security default.
+//!
+//! A cluster is either started by `fixture` on first use, or is an `existing` one. Locking a fixture cluster moves the
+//! calling thread into the cluster's network namespace for good. Threads and processes that the test starts afterwards
+//! inherit the namespace. Nothing else is reachable from there, so build plugins before locking a cluster.
+
+mod existing;
+mod fixture;
+pub(crate) mod images;
+mod users;
+
+use std::{
+    env,
+    io::{self, Write as _},
+    ops::Deref,
+    path::PathBuf,
+    process::{self, Command, Stdio},
+    sync::{
+        OnceLock, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard,
+        atomic::{AtomicU32, Ordering},
+    },
+    thread,
+    time::SystemTime,
+};
+
+use kperf_control_plane::Client;
+use kperf_tests::{ChildProcess, ProcessOutput, eventually, skip};
+use serde_json::{Value, json};
+
+use self::fixture::Fixture;
+
+/// When set, a test fails instead of being skipped because its cluster is unavailable.
+const REQUIRE_VARIABLE: &str = "KPERF_TEST_REQUIRE_NODES";
+
+/// Selects the nodes that run test pods.
+const NODE_SELECTOR: &str = "node-lifecycle=on-demand,pool=load";
+
+/// Turns `fn name(cluster: &Cluster)` into one test for each Pod Security default. `under_both_policies!(name,
+/// exclusive)` locks the clusters exclusively.
+macro_rules! under_both_policies {
+    ($name:ident) => {
+        $crate::cluster::under_both_policies!(@tests $name, restricted, privileged);
+    };
+    ($name:ident, exclusive) => {
+        $crate::cluster::under_both_policies!(@tests $name, restricted_exclusive, privileged_exclusive);
+    };
+    (@tests $name:ident, $restricted:ident, $privileged:ident) => {
+        mod $name {
+            #[test]
+            fn under_restricted_default() {
+                if let Some(cluster) = $crate::cluster::$restricted() {
+                    super::$name(&cluster);
+                }
+            }
+
+            #[test]
+            fn under_privileged_default() {
+                if let Some(cluster) = $crate::cluster::$privileged() {
+                    super::$name(&cluster);
+                }
+            }
+        }
+    };
+}
+pub(crate) use under_both_policies;
+
+/// The Pod Security level of namespaces without a label.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum PodSecurity {
+    Restricted,
+    Privileged,
+}
+
+impl PodSecurity {
+    pub(crate) fn as_str(self) -> &'static str {
+        match self {
+            Self::Restricted => "restricted",
+            Self::Privileged => "privileged",
+        }
+    }
+}
+
+/// Shares the `restricted` cluster, for a test that stays in its own namespaces. `None` means that the test is skipped.
+pub(crate) fn restricted() -> Option<ClusterGuard> {
+    lock_shared(PodSecurity::Restricted)
+}
+
+/// Like [`restricted`], for the `privileged` cluster.
+pub(crate) fn privileged() -> Option<ClusterGuard> {
+    lock_shared(PodSecurity::Privileged)
+}
+
+/// Locks the `restricted` cluster for a test that inspects all namespaces or disturbs other tests.
+pub(crate) fn restricted_exclusive() -> Option<ClusterGuard> {
+    lock_exclusive(PodSecurity::Restricted)
+}
+
+/// Like [`restricted_exclusive`], for the `privileged` cluster.
+pub(crate) fn privileged_exclusive() -> Option<ClusterGuard> {
+    lock_exclusive(PodSecurity::Privileged)
+}
+
+fn lock_shared(level: PodSecurity) -> Option<ClusterGuard> {
+    let guard = get_or_start(level)?.read();
+    Some(ClusterGuard::Shared(guard.unwrap_or_else(PoisonError::into_inner)).enter())
+}
+
+fn lock_exclusive(level: PodSecurity) -> Option<ClusterGuard> {
+    let guard = get_or_start(level)?.write();
+    Some(ClusterGuard::Exclusive(guard.unwrap_or_else(PoisonError::into_inner)).enter())
+}
+
+/// Why there is no cluster for a Pod Security level.
+enum Unavailable {
+    /// The machine cannot run the fixture.
+    Unsupported(String),
+    /// The existing cluster has this other default.
+    OtherLevel(PodSecurity),
+    Failed(anyhow::Error),
+}
+
+impl From<anyhow::Error> for Unavailable {
+    fn from(error: anyhow::Error) -> Self {
+        Self::Failed(error)
+    }
+}
+
+fn get_or_start(level: PodSecurity) -> Option<&'static RwLock<Cluster>> {
+    static CLUSTERS: [OnceLock<Result<RwLock<Cluster>, Unavailable>>; 2] =
+        [const { OnceLock::new() }; 2];
+    if skip("a cluster with real nodes") {
+        return None;
+    }
+    let cluster = CLUSTERS[level as usize].get_or_init(|| {
+        let cluster = match variable(existing::KUBECONFIG_VARIABLE) {
+            Some(kubeconfig) => existing::connect(&kubeconfig, level),
+            None => fixture::start(level),
+        };
+        cluster.map(RwLock::new)
+    });
+    let reason = match cluster {
+        Ok(cluster) => return Some(cluster),
+        Err(Unavailable::Failed(error)) => {
+            panic!("cannot set up the {} cluster: {error:#}", level.as_str())
+        }
+        Err(Unavailable::Unsupported(reason)) => reason.clone(),
+        Err(Unavailable::OtherLevel(actual)) => format!(
+            "the cluster's Pod Security default is {}, not {}",
+            actual.as_str(),
+            level.as_str()
+        ),
+    };
+    report_skip(&reason);
+    None
+}
+
+/// Reports that the calling test is skipped although `KPERF_TESTS=all` is set, or fails it if skips are not allowed.
+#[track_caller]
+pub(crate) fn report_skip(reason: &str) {
+    assert!(
+        variable(REQUIRE_VARIABLE).is_none(),
+        "{REQUIRE_VARIABLE} is set, but {reason}"
+    );
+    let thread = thread::current();
+    let test = thread.name().unwrap_or("this test");
+    // Bypass eprintln!, because libtest discards the captured output of passing tests.
+    writeln!(io::stderr(), "skipped: {test}: {reason}").ok();
+}
+
+/// Reads an environment variable. An empty variable counts as unset.
+fn variable(name: &str) -> Option<String> {
+    env::var(name).ok().filter(|value| !value.is_empty())
+}
+
+/// Runs a set-up command and returns its stdout. The error includes its stderr.
+fn run(command: &mut Command) -> anyhow::Result<String> {
+    let output = command.stdin(Stdio::null()).output();
+    let output = output.map_err(|error| anyhow::anyhow!("cannot run {command:?}: {error}"))?;
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    anyhow::ensure!(
+        output.status.success(),
+        "{command:?} failed ({}): {stderr}",
+        output.status
+    );
+    Ok(String::from_utf8(output.stdout)?)
+}
+
+pub(crate) enum ClusterGuard {
+    Shared(RwLockReadGuard<'static, Cluster>),
+    Exclusive(RwLockWriteGuard<'static, Cluster>),
+}
+
+impl ClusterGuard {
+    fn enter(self) -> Self {
+        if let Some(fixture) = &self.fixture {
+            fixture.enter_network_namespace();
+        }
+        self
+    }
+}
+
+impl Deref for ClusterGuard {
+    type Target = Cluster;
+
+    fn deref(&self) -> &Cluster {
+        match self {
+            Self::Shared(cluster) => cluster,
+            Self::Exclusive(cluster) => cluster,
+        }
+    }
+}
+
+pub(crate) struct Cluster {
+    pod_security: PodSecurity,
+    kubeconfig: String,
+    client: Client,
+    kubectl: PathBuf,
+    audit_log: Option<PathBuf>,
+    /// Holds generated kubeconfigs and kubectl's cache. It is deleted when the test process exits.
+    scratch_dir: PathBuf,
+    /// `None` for an existing cluster.
+    fixture: Option<Fixture>,
+}
+
+impl Cluster {
+    pub(crate) fn pod_security(&self) -> PodSecurity {
+        self.pod_security
+    }
+
+    /// The path of the administrator's kubeconfig.
+    #[track_caller]
+    pub(crate) fn kubeconfig(&self) -> &str {
+        self.assert_reachable();
+        &self.kubeconfig
+    }
+
+    /// The administrator's client.
+    #[track_caller]
+    pub(crate) fn client(&self) -> &Client {
+        self.assert_reachable();
+        &self.client
+    }
+
+    /// Outside its network namespace, the addresses of a fixture cluster may belong to other machines.
+    #[track_caller]
+    fn assert_reachable(&self) {
+        assert!(
+            self.fixture.as_ref().is_none_or(Fixture::contains_thread),
+            "this thread is outside the cluster's network namespace; lock the cluster before starting threads"
+        );
+    }
+
+    /// The API server's audit log, with an event at level `Metadata` or higher for each request. An existing cluster
+    /// may have none; see [`report_skip`].
+    pub(crate) fn audit_log(&self) -> Option<PathBuf> {
+        self.audit_log.clone()
+    }
+
+    #[track_caller]
+    pub(crate) fn get(&self, path: &str) -> Value {
+        let response = self.client().get(path).unwrap();
+        response.error_for_status().unwrap().json()
+    }
+
+    #[track_caller]
+    pub(crate) fn items(&self, path: &str) -> Vec<Value> {
+        self.get(path)["items"].as_array().unwrap().clone()
+    }
+
+    /// Creates an object in the collection at `path`, and returns it as stored.
+    #[track_caller]
+    pub(crate) fn create(&self, path: &str, object: &Value) -> Value {
+        let response = self.client().post(path, object).unwrap();
+        response.error_for_status().unwrap().json()
+    }
+
+    /// Creates a namespace with a unique name, waits until pods can be created in it, and returns the name.
+    #[track_caller]
+    pub(crate) fn create_namespace(&self, prefix: &str) -> String {
+        let name = self.unique_name(prefix);
+        self.create("/api/v1/namespaces", &json!({"metadata": {"name": name}}));
+        let path = format!("/api/v1/namespaces/{name}/serviceaccounts/default");
+        eventually("the default service account exists", || {
+            let response = self.client().get(&path).unwrap();
+            (response.status == 200).then_some(()).ok_or(response.text)
+        });
+        name
+    }
+
+    /// Returns the status and the container logs of every pod listed at `pods_path`, for failure messages.
+    pub(crate) fn logs(&self, pods_path: &str) -> String {
+        let mut lines = Vec::new();
+        for pod in self.items(pods_path) {
+            let metadata = |key: &str| pod["metadata"][key].as_str().unwrap_or_default();
+            let (namespace, name) = (metadata("namespace"), metadata("name"));
+            lines.push(format!("--- {name}: {}", pod["status"]));
+            for container in pod["spec"]["containers"].as_array().into_iter().flatten() {
+                let container = container["name"].as_str().unwrap_or_default();
+                let path =
+                    format!("/api/v1/namespaces/{namespace}/pods/{name}/log?container={container}");
+                let log = self.client().get(&path);
+                lines.push(log.map_or_else(|error| format!("{error:#}"), |response| response.text));
+            }
+        }
+        lines.join("\n")
+    }
+
+    /// Runs kubectl as the administrator.
+    #[track_caller]
+    pub(crate) fn kubectl(&self, args: &[&str]) -> ProcessOutput {
+        ChildProcess::start(self.kubectl_command(args)).wait()
+    }
+
+    /// Builds a kubectl command that runs as the administrator, unless `args` has `--kubeconfig`.
+    #[track_caller]
+    pub(crate) fn kubectl_command(&self, args: &[&str]) -> Command {
+        let mut command = Command::new(&self.kubectl);
+        command
+            .args(args)
+            .env("KUBECONFIG", self.kubeconfig())
+            .env("HOME", &self.scratch_dir)
+            .stdin(Stdio::null());
+        command
+    }
+
+    /// The sorted names of the real nodes that run test pods. There are at least three.
+    #[track_caller]
+    pub(crate) fn node_names(&self) -> Vec<String> {
+        let nodes = self.items(&format!("/api/v1/nodes?labelSelector={NODE_SELECTOR}"));
+        nodes
+            .iter()
+            .filter(|node| node["metadata"]["annotations"]["kwok.x-k8s.io/node"].is_null())
+            .map(|node| node["metadata"]["name"].as_str().unwrap().to_owned())
+            .collect()
+    }
+
+    /// Returns `prefix` with a suffix of about ten characters. Names also differ from those of earlier test processes.
+    pub(crate) fn unique_name(&self, prefix: &str) -> String {
+        static COUNTER: AtomicU32 = AtomicU32::new(0);
+        let seconds = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs();
+        format!(
+            "{prefix}-{:03x}{:03x}{}",
+            process::id() % 0x1000,
+            seconds % 0x1000,
+            COUNTER.fetch_add(1, Ordering::Relaxed)
+        )
+    }
+}

@@ -1,0 +1,11 @@
+//! Tests of the real binary on clusters with real nodes: kubelets, containers, images and Pod Security admission. They
+//! run with `KPERF_TESTS=all` (see the README). Without it, each test prints a line saying that it was skipped.
+#![cfg(target_os = "linux")]
+#![allow(
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::panic,
+    reason = "a panic is how a test fails"
+)]
+
+mod cluster;
