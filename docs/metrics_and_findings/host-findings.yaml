@@ -413,6 +413,10 @@
       severity: [warning]
       meaning: "Raw samples did not fit into a runner's report."
       fix: "Raise `reportParts`."
+    - code: runner-group/start-skew
+      severity: [warning]
+      meaning: "The start skew of the runners exceeds 0.1 s and 5% of the shortest phase, which lowers the merged rate."
+      fix: "Use a longer load, or give the runners more CPU."
 
 - title: Network benchmarks
   by: [host]

@@ -277,8 +277,8 @@ impl Store {
         }
     }
 
-    /// Returns how far in the future a start time is proposed, so that all runners can read it in time.
-    pub(crate) fn start_margin(&self, count: u32) -> Duration {
+    /// Returns how far in the future a start time is proposed if the store responds quickly.
+    pub(crate) fn min_start_margin(&self, count: u32) -> Duration {
         match self {
             Self::Cluster(_) => (cluster_poll_interval(count) * 3).max(Duration::from_secs(2)),
             Self::Directory(_) => Duration::from_millis(500),

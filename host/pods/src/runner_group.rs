@@ -16,6 +16,7 @@ mod plan_file;
 mod runner_files;
 mod spec;
 mod start_barrier;
+mod start_margin;
 mod status;
 mod wait;
 

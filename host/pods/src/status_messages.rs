@@ -41,6 +41,9 @@ pub struct StatusMessage {
     /// if unknown.
     #[serde(default)]
     pub clock_ahead_ms: Option<i64>,
+    /// The duration of a runner's read from the store before it became ready, in milliseconds; 0 if unknown.
+    #[serde(default)]
+    pub round_trip_ms: u64,
     pub message: String,
     pub parts: u32,
     pub bytes: u64,
@@ -55,6 +58,7 @@ impl StatusMessage {
             node: node.into(),
             ready_unix_us: 0,
             clock_ahead_ms: None,
+            round_trip_ms: 0,
             message: String::new(),
             parts: 0,
             bytes: 0,
@@ -68,9 +72,12 @@ impl StatusMessage {
 pub struct AgreedStart {
     /// Start time on the clock of the runner that wrote it.
     pub start_unix_us: u64,
+    /// How far in the future the start time was when it was proposed, in milliseconds; 0 if unknown.
+    #[serde(default)]
+    pub margin_ms: u64,
     /// Number of runners that were ready.
     pub ready: u32,
-    /// Runners that were not ready, and do not take part.
+    /// Runners that were not ready when the start time was proposed.
     pub missing: Vec<u32>,
     #[serde(rename = "by")]
     pub leader: u32,

@@ -5,7 +5,7 @@ use kperf_pods::{
     AgreedStart,
     runner_group::{CollectedRunner, Plan, RunnerOutcome},
 };
-use kperf_report::Finding;
+use kperf_report::{Finding, LoadGeneratorStatus, Report};
 use kperf_results::merge::{DEFAULT_MAX_RUNNERS, EvaluatedReport, Merger, Options};
 use kperf_results::threshold::ThresholdSpec;
 use kperf_text as text;
@@ -16,6 +16,10 @@ use crate::process::exit_code::{Exit, ExitError, OrExit as _};
 
 /// Clock offsets are measured to half a second, so a larger difference than this is real skew.
 const MAX_CLOCK_SKEW_MS: u64 = 2_000;
+/// A start skew above this fraction of a phase distorts the merged rate.
+const MAX_START_SKEW_RATIO: f64 = 0.05;
+/// A smaller start skew is the scheduling jitter of a busy machine.
+const MIN_START_SKEW_SECONDS: f64 = 0.1;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RunnerStatus {
@@ -184,6 +188,7 @@ impl ReportCollector {
                     .iter()
                     .map(|text| Finding::warning("runner-group/clocks", text.clone())),
             );
+            flag_start_skew(&mut report.report);
             report
         });
         GroupResult {
@@ -193,6 +198,31 @@ impl ReportCollector {
             runners: self.runners,
             clock_skew_warning,
         }
+    }
+}
+
+/// Marks the load generator as degraded if the start skew is significant for the shortest phase. A late runner stays
+/// late in all phases.
+fn flag_start_skew(report: &mut Report) {
+    let skew = report.metric("start_skew").unwrap_or_default();
+    let Some(phase) = report.phases.iter().min_by_key(|phase| phase.length_ns) else {
+        return;
+    };
+    let ratio = (skew * 1e9 / phase.length_ns as f64).min(1.0);
+    if skew < MIN_START_SKEW_SECONDS || ratio <= MAX_START_SKEW_RATIO {
+        return;
+    }
+    let message = format!(
+        "the last runner started {skew:.2} s after the first, which lowers the merged rate of phase {} by up to {:.0}%; \
+         use a longer load, or give the runners more CPU",
+        phase.name,
+        ratio * 100.0
+    );
+    report
+        .findings
+        .push(Finding::warning("runner-group/start-skew", message));
+    if report.load_generator_status() == Some(LoadGeneratorStatus::Ok) {
+        report.verdict = LoadGeneratorStatus::Degraded.to_string();
     }
 }
 

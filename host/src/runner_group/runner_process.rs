@@ -11,7 +11,10 @@ use std::{
 
 use anyhow::Context as _;
 use http::HeaderValue;
-use kperf_engine::{StopSignal, config::EngineConfig};
+use kperf_engine::{
+    StopSignal,
+    config::{EngineConfig, PhaseConfig},
+};
 use kperf_pods::{
     ClusterStore, DeliverError, DirectoryStore, PodState, StatusMessage, Store, StoreLocation,
     runner_group::{BarrierError, PROFILE_FILE, Plan, agree_on_start, unpack},
@@ -166,10 +169,21 @@ fn measure(
     }
     let (job, phases) = build_job(runner, plan, &live)?;
     status.clock_ahead_ms = runtime.block_on(store.clock_ahead_ms());
+    let durations = phases
+        .iter()
+        .filter_map(|phase| planned_duration(&phase.config));
+    let shortest_phase = durations.min();
     let mut ready = || {
         print_message(format_args!("{} is ready", runner.name));
         let start = runtime
-            .block_on(agree_on_start(store, plan, runner.index, status, stop))
+            .block_on(agree_on_start(
+                store,
+                plan,
+                runner.index,
+                status,
+                shortest_phase,
+                stop,
+            ))
             .map_err(|error| match error {
                 BarrierError::Stopped => Exit::Interrupted.with_error(error),
                 _ => Exit::Failure.with_error(error),
@@ -194,6 +208,15 @@ fn measure(
         ready: &mut ready,
     };
     run::run_load_with(job, &phases, live, stop, Some(member)).map(|finished| finished.exit)
+}
+
+/// Returns `None` for a closed loop that only ends after a number of requests.
+fn planned_duration(phase: &PhaseConfig) -> Option<Duration> {
+    let until_total = phase
+        .total
+        .and_then(|total| phase.pacing.time_of_ns(total as f64))
+        .map(Duration::from_nanos);
+    until_total.into_iter().chain(phase.duration).min()
 }
 
 /// Builds the job for this runner's part of the load. The report is its only output.

@@ -1,3 +1,5 @@
+use kperf_report::{Metric, Phase};
+
 use super::*;
 
 #[test]
@@ -35,4 +37,27 @@ fn reports_clock_skew_of_failed_runners() {
         error.to_string().contains("clocks of the runners differ"),
         "{error}"
     );
+}
+
+#[test]
+fn start_skew_is_flagged_relative_to_phase_duration() {
+    let flagged = |skew_seconds, phase_ms: u64| {
+        let mut report = Report {
+            verdict: LoadGeneratorStatus::Ok.to_string(),
+            metrics: vec![Metric::new("start_skew", skew_seconds, "seconds")],
+            phases: vec![Phase {
+                length_ns: phase_ms * 1_000_000,
+                ..Phase::default()
+            }],
+            ..Report::default()
+        };
+        flag_start_skew(&mut report);
+        let is_degraded = report.load_generator_status() == Some(LoadGeneratorStatus::Degraded);
+        assert_eq!(is_degraded, !report.findings.is_empty());
+        report.findings.pop().map(|finding| finding.message)
+    };
+    assert_eq!(flagged(0.4, 60_400), None);
+    assert_eq!(flagged(0.02, 100), None);
+    let message = flagged(0.4, 2_000).unwrap();
+    assert!(message.contains("up to 20%"), "{message}");
 }

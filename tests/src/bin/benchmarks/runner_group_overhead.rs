@@ -170,7 +170,7 @@ impl Runner {
         ));
         let mut mail = StatusMessage::new(PodState::Done, format!("runner-{index}"), "");
         mail.clock_ahead_ms = store.clock_ahead_ms().await;
-        let start = agree_on_start(&store, plan, *index, &mail, &StopSignal::new()).await?;
+        let start = agree_on_start(&store, plan, *index, &mail, None, &StopSignal::new()).await?;
         let start = UNIX_EPOCH + Duration::from_micros(start.start_unix_us);
         sleep(start.duration_since(SystemTime::now())?).await;
         let start_delay = start.elapsed().unwrap_or_default();

@@ -13,6 +13,16 @@ fn ready_status() -> StatusMessage {
     StatusMessage::new(PodState::Ready, "r", "n")
 }
 
+fn agreed_start(start_unix_us: u64, margin_ms: u64) -> AgreedStart {
+    AgreedStart {
+        start_unix_us,
+        margin_ms,
+        ready: 1,
+        missing: Vec::new(),
+        leader: 0,
+    }
+}
+
 #[test]
 fn every_runner_can_become_leader_before_timeout() {
     for count in [1, 2, 31, 32, 1_000, 10_000, 100_000] {
@@ -44,7 +54,15 @@ async fn run_barrier(
     for runner in runners {
         let (store, plan) = (Store::Directory(store.clone()), plan.clone());
         tasks.spawn(async move {
-            agree_on_start(&store, &plan, runner, &ready_status(), &StopSignal::new()).await
+            agree_on_start(
+                &store,
+                &plan,
+                runner,
+                &ready_status(),
+                None,
+                &StopSignal::new(),
+            )
+            .await
         });
     }
     tasks.join_all().await
@@ -80,10 +98,48 @@ async fn late_runner_is_excluded_after_ready_timeout() {
         let start = start.unwrap();
         assert_eq!((start.ready, start.missing), (2, vec![1]));
     }
+}
+
+#[tokio::test]
+async fn late_runner_starts_unless_its_load_is_too_short() {
+    let (_directory, store, plan) = fixture(2, 10_000);
     let store = Store::Directory(store);
-    sleep(store.start_margin(plan.count) + Duration::from_millis(100)).await;
-    let late = agree_on_start(&store, &plan, 1, &ready_status(), &StopSignal::new()).await;
-    assert!(matches!(late, Err(BarrierError::Late(_))), "{late:?}");
+    let start = agreed_start(now_us() - 5_000_000, 0);
+    store.propose_start(&start, Duration::MAX).await.unwrap();
+    let (status, stop) = (ready_status(), StopSignal::new());
+    let join = |seconds| {
+        let phase = Some(Duration::from_secs(seconds));
+        agree_on_start(&store, &plan, 1, &status, phase, &stop)
+    };
+    assert_eq!(join(3_600).await.unwrap(), start);
+    let late = join(20).await;
+    assert!(matches!(late, Err(BarrierError::Late { .. })), "{late:?}");
+}
+
+#[tokio::test]
+async fn margin_covers_round_trip_of_slowest_runner() {
+    let (_directory, store, plan) = fixture(2, 10_000);
+    let slow = StatusMessage {
+        round_trip_ms: 1_500,
+        ..ready_status()
+    };
+    let as_store = Store::Directory(store.clone());
+    as_store.post_status(1, &slow).await.unwrap();
+    let before = now_us();
+    let start = run_barrier(&store, &plan, [0]).await.remove(0).unwrap();
+    assert!(start.margin_ms >= 9_000, "{start:?}");
+    assert!(start.start_unix_us >= before + 9_000_000, "{start:?}");
+}
+
+#[test]
+fn reads_messages_without_margin_and_round_trip() {
+    let start = r#"{"start_unix_us": 7, "ready": 1, "missing": [], "by": 0}"#;
+    let start: AgreedStart = serde_json::from_str(start).unwrap();
+    assert_eq!(start, agreed_start(7, 0));
+    let status = r#"{"state": "ready", "name": "r", "node": "n", "ready_unix_us": 0, "message": "",
+        "parts": 0, "bytes": 0, "sha256": ""}"#;
+    let status: StatusMessage = serde_json::from_str(status).unwrap();
+    assert_eq!(status, ready_status());
 }
 
 #[tokio::test]
@@ -96,7 +152,7 @@ async fn barrier_does_not_wait_for_failed_runner() {
         let (store, plan) = (as_store, plan.clone());
         async move {
             sleep(Duration::from_millis(300)).await;
-            agree_on_start(&store, &plan, 2, &ready_status(), &StopSignal::new()).await
+            agree_on_start(&store, &plan, 2, &ready_status(), None, &StopSignal::new()).await
         }
     });
     let starts = run_barrier(&store, &plan, [0]).await;
@@ -106,21 +162,23 @@ async fn barrier_does_not_wait_for_failed_runner() {
 
 #[test]
 fn detects_clock_skew_from_start_time() {
-    let start = |start_unix_us| AgreedStart {
-        start_unix_us,
-        ready: 1,
-        missing: Vec::new(),
-        leader: 0,
+    let now_us = 1_000_000_000_u64;
+    let validate = |ahead_ms: i64, margin_ms| {
+        let start = agreed_start(now_us.saturating_add_signed(ahead_ms * 1000), margin_ms);
+        let tolerance = lateness_tolerance(None);
+        validate_start_time(start, now_us, Duration::from_secs(2), tolerance)
     };
-    let margin = Duration::from_secs(2);
-    let validate_ahead_by =
-        |ms: u64| validate_start_time(start(1_000_000_000 + ms * 1000), 1_000_000_000, margin);
-    validate_ahead_by(2_000).unwrap();
-    validate_ahead_by(5_000).unwrap();
-    let error = validate_ahead_by(3_600_000).unwrap_err().to_string();
-    assert!(error.contains("clock is behind"), "{error}");
-    let error = validate_start_time(start(1), 2_000_001, margin).unwrap_err();
-    assert!(error.to_string().contains("clock is ahead"), "{error}");
+    for (ahead_ms, margin_ms) in [(-400, 2_000), (6_000, 0), (6_000, 2_000), (19_000, 15_000)] {
+        validate(ahead_ms, margin_ms).unwrap();
+    }
+    for (ahead_ms, margin_ms, expected) in [
+        (6_001, 0, "clock is behind"),
+        (19_001, 15_000, "clock is behind"),
+        (-1_001, 2_000, "clock is ahead"),
+    ] {
+        let error = validate(ahead_ms, margin_ms).unwrap_err().to_string();
+        assert!(error.contains(expected), "{error}");
+    }
 }
 
 #[tokio::test]
@@ -137,15 +195,24 @@ async fn stop_cancels_barrier_wait() {
     let (_directory, store, plan) = fixture(2, 60_000);
     let stop = StopSignal::new();
     stop.stop();
-    let result = agree_on_start(&Store::Directory(store), &plan, 0, &ready_status(), &stop).await;
+    let result = agree_on_start(
+        &Store::Directory(store),
+        &plan,
+        0,
+        &ready_status(),
+        None,
+        &stop,
+    )
+    .await;
     assert!(matches!(result, Err(BarrierError::Stopped)), "{result:?}");
 }
 
-/// A server with one ConfigMap. It rejects patches with 429 for a while before it accepts them.
+/// A server with one ConfigMap. It delays each response, and rejects patches with 429 for a while.
 struct BusyServer {
     listener: tokio::net::TcpListener,
     started: Instant,
     busy_for: Duration,
+    latency: Duration,
     data: serde_json::Value,
     version: u32,
 }
@@ -171,6 +238,7 @@ impl BusyServer {
             }
             let mut body = vec![0; length];
             stream.read_exact(&mut body).await.unwrap();
+            sleep(self.latency).await;
             let (status, response_body) = self.respond(&head, &body);
             let text = response_body.to_string();
             let response = format!(
@@ -178,7 +246,8 @@ impl BusyServer {
                  Connection: close\r\nContent-Length: {}\r\n\r\n{text}",
                 text.len()
             );
-            stream.write_all(response.as_bytes()).await.unwrap();
+            // The client may have timed out.
+            stream.write_all(response.as_bytes()).await.ok();
             stream.shutdown().await.ok();
         }
     }
@@ -217,15 +286,15 @@ impl BusyServer {
     }
 }
 
-#[tokio::test]
-async fn start_time_stays_in_future_after_429_retries() {
+/// Returns the start time of a single runner whose store is a [`BusyServer`].
+async fn start_time_with_server(busy_for: Duration, latency: Duration) -> AgreedStart {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
     let server = BusyServer {
         listener,
         started: Instant::now(),
-        // Longer than the start margin.
-        busy_for: Duration::from_millis(2_500),
+        busy_for,
+        latency,
         data: serde_json::json!({}),
         version: 1,
     };
@@ -239,9 +308,29 @@ async fn start_time_stays_in_future_after_429_retries() {
     let store = crate::report_store::ClusterStore::new(cluster, "n", "g", StopSignal::new());
     let plan = Plan::new("g", "r", 1, 1);
     let serving = tokio::spawn(server.serve());
-    let start = wait_for_start_time(&Store::Cluster(store), &plan, 0)
-        .await
-        .unwrap();
-    assert_eq!((start.leader, start.ready), (0, 1));
+    let store = Store::Cluster(store);
+    let margin = StartMargin::new(store.min_start_margin(1), store.poll_interval(1));
+    let start = wait_for_start_time(&store, &plan, 0, margin).await;
     serving.abort();
+    start.unwrap()
+}
+
+#[tokio::test]
+async fn start_time_stays_in_future_after_429_retries() {
+    let longer_than_margin = Duration::from_millis(2_500);
+    let start = start_time_with_server(longer_than_margin, Duration::ZERO).await;
+    assert!(start.start_unix_us > now_us(), "{start:?}");
+}
+
+/// With this latency, a proposal cannot be confirmed within half of the minimum margin.
+#[tokio::test]
+async fn margin_grows_with_server_latency() {
+    let latency = Duration::from_millis(600);
+    let start = start_time_with_server(Duration::ZERO, latency).await;
+    // A runner that has just missed the write needs the rest of that read, one poll interval, and another read.
+    let needed = latency * 2 + Duration::from_millis(250);
+    assert!(
+        start.start_unix_us > now_us() + to_micros(needed),
+        "{start:?}"
+    );
 }
