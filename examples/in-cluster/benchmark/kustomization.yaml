@@ -7,6 +7,7 @@ labels:
 resources:
   - namespace.yaml
   - rbac.yaml
+  - report.yaml
   - job.yaml
 # Set this to your image.
 images:

@@ -17,8 +17,12 @@ spec:
         - name: kperf-host
           image: kperf-host
           command: [kperf-host]
-          # The report goes to standard output, and human-readable messages to standard error.
-          args: [run, --profile, /etc/kperf-host/profile.yaml, --plain, --output, json=-]
+          # The log has the progress and the summary. The report is stored in the ConfigMap of report.yaml.
+          args:
+            - run
+            - --profile=/etc/kperf-host/profile.yaml
+            - --plain
+            - --output=json=configmap://kperf-load-report/report.json.gz
           # Compiled plugins are cached in the home directory.
           env:
             - {name: HOME, value: /tmp}

@@ -7,6 +7,7 @@ labels:
 resources:
   - namespace.yaml
   - rbac.yaml
+  - report.yaml
   - job.yaml
 configMapGenerator:
   - name: kperf-profile

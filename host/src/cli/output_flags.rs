@@ -31,7 +31,8 @@ pub struct OutputArgs {
     ///
     /// A file name alone selects the exporter by its extension. Otherwise, NAME is a built-in exporter (json, html,
     /// markdown, csv, junit, kperf-json, perf-data, pushgateway) or the path of an exporter component. DEST is a file,
-    /// a directory (ending in /), an http(s) URL, or - for stdout (the default). Repeatable.
+    /// a directory (ending in /), an http(s) URL, or - for stdout (the default). In a pod, configmap://NAME/KEY.gz
+    /// stores the output in an existing ConfigMap. Repeatable.
     #[arg(short, long = "output", value_name = "NAME[=DEST]", value_parser = add_exporter_for_extension)]
     pub outputs: Vec<String>,
     /// Configure an exporter, for example kperf-json.format=flat. Repeatable.
@@ -48,7 +49,8 @@ pub struct OutputArgs {
 
 impl OutputArgs {
     /// Returns the outputs for one of several runs. File names get the run's number and name as a suffix, and
-    /// directories get a subdirectory for the run. All runs append to the same job summary.
+    /// directories get a subdirectory for the run. ConfigMap keys get the number as a prefix. All runs append to the same
+    /// job summary.
     pub fn for_run(&self, number: usize, run: &str) -> Self {
         let name: String = Path::new(run)
             .file_stem()
@@ -68,6 +70,10 @@ impl OutputArgs {
                     path.with_file_name(file).display().to_string()
                 }
                 Destination::Directory(path) => format!("{}/", path.join(&name).display()),
+                Destination::ConfigMap(mut config_map) => {
+                    config_map.key.insert_str(0, &format!("{number}-"));
+                    config_map.to_string()
+                }
                 Destination::Stdout | Destination::Http(_) => return None,
             };
             Some(format!("{exporter}={path}"))
@@ -276,6 +282,7 @@ fn find_file_conflict(outputs: &[ExportTarget]) -> Option<(&ExportTarget, &Expor
         .iter()
         .filter_map(|output| match &output.destination {
             Destination::File(path) => Some((output, normalise_path(path))),
+            Destination::ConfigMap(config_map) => Some((output, config_map.to_string().into())),
             _ => None,
         })
         .collect();

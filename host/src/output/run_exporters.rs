@@ -277,7 +277,7 @@ impl OpenExporter {
         if !output.is_builtin {
             sinks = sinks.untrusted(run_id);
         }
-        if let Err(failure) = sinks.probe().await {
+        if let Err(failure) = sinks.prepare().await {
             terminal::warn(format_args!(
                 "output {}: {}; if the export fails after the run, the report will be saved to a file instead",
                 output.name, failure.message

@@ -1,4 +1,4 @@
-//! Output destinations: files, directories, standard output and URLs.
+//! Output destinations: files, directories, standard output, URLs and ConfigMaps.
 //!
 //! The text after `--output NAME=` becomes an [`ExporterSink`], the only destination that an exporter receives. The
 //! plugin refers to it by name, and never sees the path, the URL or the credentials.
@@ -7,12 +7,14 @@
 //! * [`file`]: writes files atomically.
 //! * [`stdout`]: writes to standard output in one piece at the end, sanitised if it is a terminal.
 //! * [`http`]: sends requests only below the given URL, with timeouts and retries.
+//! * [`config_map`]: stores a file in a ConfigMap, from a pod.
 
 use std::{path::PathBuf, sync::Arc};
 
 use kperf_runtime::{BoxFuture, Delivery, Failure, OpenFile, Receipt, Sinks, failure};
 use thiserror::Error;
 
+mod config_map;
 mod file;
 mod http;
 mod stdout;
@@ -20,6 +22,7 @@ mod write_policy;
 
 use write_policy::WritePolicy;
 
+pub use config_map::ConfigMapKey;
 pub use file::is_job_summary;
 pub use http::{HttpDestination, HttpLimits};
 
@@ -34,6 +37,8 @@ pub enum Destination {
     Directory(PathBuf),
     /// An `http://` or `https://` URL, including all paths below it.
     Http(HttpDestination),
+    /// A key of an existing ConfigMap in the namespace of this pod.
+    ConfigMap(ConfigMapKey),
 }
 
 /// An invalid destination.
@@ -46,12 +51,16 @@ pub enum DestinationError {
     Empty,
     /// An unsupported URL scheme.
     #[error(
-        "unsupported scheme `{0}://`: expected a file, a directory (ending in /), an http(s) URL, or `-` for stdout"
+        "unsupported scheme `{0}://`: expected a file, a directory (ending in /), an http(s) URL, configmap://NAME/KEY.gz, or `-` for stdout"
     )]
     Scheme(String),
     /// An invalid URL. The message does not quote the URL, which may contain credentials.
     #[error("invalid destination URL: {0}")]
     Url(String),
+    #[error(
+        "invalid ConfigMap destination: expected configmap://NAME/KEY.gz, such as configmap://results/report.json.gz"
+    )]
+    ConfigMap,
 }
 
 impl Destination {
@@ -68,6 +77,9 @@ impl Destination {
             {
                 HttpDestination::parse(text).map(Self::Http)
             }
+            Some(("configmap", rest)) => ConfigMapKey::parse(rest)
+                .map(Self::ConfigMap)
+                .ok_or(DestinationError::ConfigMap),
             Some((scheme, _)) if is_scheme(scheme) => {
                 Err(DestinationError::Scheme(scheme.to_owned()))
             }
@@ -86,7 +98,7 @@ impl Destination {
     pub fn kind(&self) -> &'static str {
         match self {
             Self::Stdout => "stdout",
-            Self::File(_) => "file",
+            Self::File(_) | Self::ConfigMap(_) => "file",
             Self::Directory(_) => "directory",
             Self::Http(_) => "http",
         }
@@ -100,6 +112,7 @@ impl Destination {
     pub fn check(&self) -> Result<(), Failure> {
         let file = match self {
             Self::Stdout | Self::Http(_) => return Ok(()),
+            Self::ConfigMap(config_map) => return config_map.check(),
             Self::File(path) => path.clone(),
             Self::Directory(path) => path.join(".kperf-check"),
         };
@@ -115,6 +128,7 @@ impl std::fmt::Display for Destination {
             Self::Stdout => f.write_str("stdout"),
             Self::File(path) | Self::Directory(path) => write!(f, "{}", path.display()),
             Self::Http(http) => write!(f, "{http}"),
+            Self::ConfigMap(config_map) => write!(f, "{config_map}"),
         }
     }
 }
@@ -159,10 +173,11 @@ impl ExporterSink {
     }
 
     /// Connects to the server of a URL destination, so that a wrong address is reported before the run. Nothing is
-    /// sent.
-    pub async fn probe(&self) -> Result<(), Failure> {
+    /// sent. Removes an earlier run's output from a ConfigMap.
+    pub async fn prepare(&self) -> Result<(), Failure> {
         match &self.destination {
             Destination::Http(destination) => self.client.probe(destination).await,
+            Destination::ConfigMap(config_map) => config_map.clear(),
             Destination::Stdout | Destination::File(_) | Destination::Directory(_) => Ok(()),
         }
     }
@@ -191,6 +206,10 @@ impl Sinks for ExporterSink {
             (Destination::File(path), "") => {
                 Ok(Box::new(file::OutputFile::create(path, &self.policy)?))
             }
+            (Destination::ConfigMap(config_map), "") => {
+                let file = config_map::ConfigMapFile::new(config_map, &self.policy);
+                Ok(Box::new(file))
+            }
             (Destination::Directory(path), "") => {
                 let message = format!(
                     "{} is a directory, but this exporter writes a single file; specify a file name",
@@ -202,7 +221,10 @@ impl Sinks for ExporterSink {
                 let path = self.policy.resolve_file(path, file)?;
                 Ok(Box::new(file::OutputFile::create(&path, &self.policy)?))
             }
-            (other @ (Destination::Stdout | Destination::File(_)), file) => {
+            (
+                other @ (Destination::Stdout | Destination::File(_) | Destination::ConfigMap(_)),
+                file,
+            ) => {
                 let message = format!(
                     "cannot create file {file:?} in {other}: not a directory; specify a directory (ending in /)"
                 );

@@ -8,6 +8,7 @@ fn parses_destination_kinds() {
         ("a.json", "file"),
         ("dir/a=b.json", "file"),
         ("a:b", "file"),
+        ("configmap://results/a.json.gz", "file"),
         ("results/", "directory"),
         ("/", "directory"),
         ("..", "directory"),
