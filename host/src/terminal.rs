@@ -18,9 +18,12 @@
 
 use std::{
     fmt,
-    fs::File,
+    fs::{File, Metadata},
     io::{self, IsTerminal as _, Write as _},
-    os::{fd::AsFd as _, unix::fs::FileTypeExt as _},
+    os::{
+        fd::{AsFd as _, BorrowedFd},
+        unix::fs::{FileTypeExt as _, MetadataExt as _},
+    },
 };
 
 use anyhow::Context as _;
@@ -131,25 +134,37 @@ fn ignore_closed_stdout(written: io::Result<()>) -> Result<(), ExitError> {
 /// Returns whether the reader of standard output is gone. A closed terminal fails writes with EIO, as a broken disk
 /// does.
 fn is_closed(error: &io::Error) -> bool {
-    let is_device = || {
-        let stdout = io::stdout().as_fd().try_clone_to_owned()?;
-        let metadata = File::from(stdout).metadata()?;
-        io::Result::Ok(metadata.file_type().is_char_device())
-    };
+    let is_device =
+        || metadata(io::stdout().as_fd()).is_some_and(|file| file.file_type().is_char_device());
     error.kind() == io::ErrorKind::BrokenPipe
-        || error.raw_os_error() == Some(libc::EIO) && is_device().unwrap_or(false)
+        || error.raw_os_error() == Some(libc::EIO) && is_device()
+}
+
+fn metadata(stream: BorrowedFd<'_>) -> Option<Metadata> {
+    let file = File::from(stream.try_clone_to_owned().ok()?);
+    file.metadata().ok()
+}
+
+/// Blocks the messages of other threads while a document is written to `stream`, if standard error goes to the same
+/// terminal, file or pipe. Otherwise nothing is locked, so that a stalled reader cannot block the handling of signals.
+#[must_use]
+pub fn lock_stderr_if_shared(stream: BorrowedFd<'_>) -> Option<io::StderrLock<'static>> {
+    let stderr = io::stderr();
+    let identity = |stream: BorrowedFd<'_>| metadata(stream).map(|file| (file.dev(), file.ino()));
+    (identity(stream)? == identity(stderr.as_fd())?).then(|| stderr.lock())
 }
 
 /// Writes machine-readable data to standard output, sanitised if that is a terminal. A closed pipe is not an error.
 pub fn write_data(data: impl AsRef<[u8]>) -> Result<(), ExitError> {
     let data = data.as_ref();
     let mut stdout = io::stdout().lock();
+    let _stderr = lock_stderr_if_shared(stdout.as_fd());
     let written = if stdout.is_terminal() {
         stdout.write_all(text::printable(&String::from_utf8_lossy(data)).as_bytes())
     } else {
         stdout.write_all(data)
     };
-    ignore_closed_stdout(written)
+    ignore_closed_stdout(written.and_then(|()| stdout.flush()))
 }
 
 /// CI runners execute commands that appear in logs, whoever printed them: GitHub's `##[set-output name=x]y` anywhere in

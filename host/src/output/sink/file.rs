@@ -4,6 +4,7 @@
 use std::{
     fs::{self, File, OpenOptions},
     io::{self, IsTerminal as _, Write as _},
+    os::fd::AsFd as _,
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -15,7 +16,10 @@ use super::{
     stdout::{SPOOL_BYTES, write_spool},
     write_policy::WritePolicy,
 };
-use crate::process::atomic_file::{AtomicFile, create_parent_dirs};
+use crate::{
+    process::atomic_file::{AtomicFile, create_parent_dirs},
+    terminal,
+};
 
 /// Returns true if `path` is the job summary of GitHub Actions, which all commands of a step share.
 pub fn is_job_summary(path: &Path) -> bool {
@@ -104,6 +108,7 @@ impl Target {
             Self::Regular(file) => file.finish(),
             Self::Special { spool, path } => {
                 let device = OpenOptions::new().write(true).open(path)?;
+                let _stderr = terminal::lock_stderr_if_shared(device.as_fd());
                 let is_terminal = device.is_terminal();
                 write_spool(spool, device, is_terminal)
             }

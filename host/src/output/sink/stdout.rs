@@ -2,6 +2,7 @@
 
 use std::{
     io::{self, BufRead, BufReader, IsTerminal, Read, Seek, Write},
+    os::fd::AsFd as _,
     path::Path,
     sync::Arc,
 };
@@ -11,6 +12,7 @@ use kperf_text::printable;
 use tempfile::SpooledTempFile;
 
 use super::{file::write_failure, write_policy::WritePolicy};
+use crate::terminal;
 
 /// Larger outputs are buffered in an unnamed temporary file instead of memory.
 pub(super) const SPOOL_BYTES: usize = 4 << 20;
@@ -45,6 +47,7 @@ impl OpenFile for Stdout {
     )]
     fn finish(self: Box<Self>) -> Result<(), Failure> {
         let stdout = io::stdout().lock();
+        let _stderr = terminal::lock_stderr_if_shared(stdout.as_fd());
         let is_terminal = stdout.is_terminal();
         write_spool(self.spool, stdout, is_terminal)
             .map_err(|error| write_failure(Path::new("stdout"), &error))
