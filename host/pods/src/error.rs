@@ -39,8 +39,8 @@ pub enum LaunchError {
         context: String,
         failure: ApiFailure,
     },
-    #[error("pods are not running: {}", .0.join("; "))]
-    Pods(Vec<String>),
+    #[error("pods are not running: {0}")]
+    Pods(String),
     #[error(transparent)]
     Store(#[from] StoreError),
     #[error("{subject} did not finish before the timeout: {last_status}")]

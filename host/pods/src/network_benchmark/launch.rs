@@ -4,12 +4,14 @@
 //! grace period. The benchmark continues while the API server is unavailable. If the cluster may hold results that
 //! could not be read, nothing is deleted.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use kperf_cluster::{
     Session,
     api::{Cluster, Code, DeleteOptions, ListLimits, Scope, is_retryable, retry_idempotent},
-    pod_problems::{PodProblem, diagnose_pod},
+    pod_problems::{
+        IMAGE_PULL_GRACE_PERIOD, Persistence, PodProblem, ProblemHistory, diagnose_pods,
+    },
     session::cleanup::{self, CleanupReport},
 };
 use kperf_engine::StopSignal;
@@ -306,7 +308,7 @@ fn classify_poll(
 struct Monitor {
     /// The latest message of the orchestrator.
     message: String,
-    problems: PodProblems,
+    problems: ProblemHistory,
     orchestrator_gone: bool,
 }
 
@@ -336,76 +338,61 @@ impl Monitor {
         // The final status may have arrived after it was read above and before the pods were listed, so the
         // orchestrator must be missing in two consecutive polls.
         if self.orchestrator_gone {
-            return Err(LaunchError::Pods(vec![format!(
+            return Err(LaunchError::Pods(format!(
                 "pod {ORCHESTRATOR} no longer exists and did not deliver any results"
-            )]));
+            )));
         }
         self.orchestrator_gone = !pods.iter().any(|pod| {
             pod["metadata"]["name"] == ORCHESTRATOR && pod["status"]["phase"] != "Succeeded"
         });
-        let current: Vec<PodProblem> = pods.iter().filter_map(diagnose_pod).collect();
-        for problem in self.problems.update(current, Instant::now()) {
+        let now = std::time::Instant::now();
+        for problem in self.problems.update(diagnose_pods(&pods), now) {
             progress(LaunchEvent::PodProblem(&problem));
         }
-        match self
-            .problems
-            .fatal_reasons(&worker_counts(spec), Instant::now(), spec.timeout)
-        {
-            Some(reasons) => Err(LaunchError::Pods(reasons)),
+        match fatal_problem(&self.problems, &worker_counts(spec), now, spec.timeout) {
+            Some(problem) => Err(LaunchError::Pods(describe_problem(problem))),
             None => Ok(None),
         }
     }
 }
 
-/// The pods that are not running, each with its problem and the instant since which it has not been running.
-#[derive(Debug, Default)]
-struct PodProblems(BTreeMap<String, (PodProblem, Instant)>);
+/// Returns a cause if the benchmark can no longer succeed, because the orchestrator will not run, or no network will have
+/// two running workers. A problem that may resolve itself counts after `timeout`. `workers` holds the name prefix and the
+/// number of workers for each network.
+fn fatal_problem<'a>(
+    problems: &'a ProblemHistory,
+    workers: &[(&str, usize)],
+    now: std::time::Instant,
+    timeout: Duration,
+) -> Option<&'a PodProblem> {
+    let grace_period = |problem: &PodProblem| match problem.persistence {
+        Persistence::Permanent => Duration::ZERO,
+        Persistence::ImagePull => IMAGE_PULL_GRACE_PERIOD.min(timeout),
+        Persistence::Transient => timeout,
+    };
+    let persistent: Vec<&PodProblem> = problems
+        .current()
+        .filter(|(problem, since)| now.duration_since(*since) >= grace_period(problem))
+        .map(|(problem, _)| problem)
+        .collect();
+    let has_enough_workers = |(prefix, count): &(&str, usize)| {
+        let problems = persistent.iter();
+        let unavailable = problems.filter(|problem| problem.object.starts_with(prefix));
+        count.saturating_sub(unavailable.count()) >= 2
+    };
+    let can_measure = workers.iter().any(has_enough_workers);
+    let mut problems = persistent.iter().copied();
+    problems.find(|problem| !can_measure || problem.object == ORCHESTRATOR)
+}
 
-impl PodProblems {
-    /// Replaces the list and returns the new problems. If a pod's reason changes, its timer keeps running from the
-    /// first problem.
-    fn update(&mut self, current: Vec<PodProblem>, now: Instant) -> Vec<PodProblem> {
-        self.0
-            .retain(|pod, _| current.iter().any(|problem| problem.object == *pod));
-        let mut new_problems = Vec::new();
-        for problem in current {
-            let previous = self.0.get(&problem.object);
-            if previous
-                .is_none_or(|(previous_problem, _)| previous_problem.reason != problem.reason)
-            {
-                new_problems.push(problem.clone());
-            }
-            let since = previous.map_or(now, |(_, since)| *since);
-            self.0.insert(problem.object.clone(), (problem, since));
+fn describe_problem(problem: &PodProblem) -> String {
+    let next_step = match problem.persistence {
+        Persistence::Transient => "inspect the pods with --keep, or wait longer with --timeout",
+        Persistence::ImagePull | Persistence::Permanent => {
+            "check --worker-image, --orch-image and --image-pull-policy, and that the nodes can pull the images"
         }
-        new_problems
-    }
-
-    /// Returns the reasons if the benchmark can no longer succeed: for at least `timeout`, the orchestrator has not
-    /// been running, or no network has had two running workers. `workers` holds the name prefix and the number of
-    /// workers for each network.
-    fn fatal_reasons(
-        &self,
-        workers: &[(&str, usize)],
-        now: Instant,
-        timeout: Duration,
-    ) -> Option<Vec<String>> {
-        let persistent: Vec<&PodProblem> = self
-            .0
-            .values()
-            .filter(|(_, since)| now.duration_since(*since) >= timeout)
-            .map(|(problem, _)| problem)
-            .collect();
-        let count_with_prefix = |prefix: &str| {
-            let has_prefix = |problem: &&&PodProblem| problem.object.starts_with(prefix);
-            persistent.iter().filter(has_prefix).count()
-        };
-        let has_enough_workers =
-            |(prefix, count): &(&str, usize)| count.saturating_sub(count_with_prefix(prefix)) >= 2;
-        let is_fatal =
-            count_with_prefix(ORCHESTRATOR) > 0 || !workers.iter().any(has_enough_workers);
-        is_fatal.then(|| persistent.iter().map(ToString::to_string).collect())
-    }
+    };
+    format!("{problem}; {next_step}")
 }
 
 #[cfg(test)]

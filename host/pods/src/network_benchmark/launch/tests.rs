@@ -32,59 +32,48 @@ fn polling_continues_after_transient_api_errors() {
     assert!(matches!(stopped, Err(LaunchError::Stopped)));
 }
 
-fn problem(pod: &str, reason: &str) -> PodProblem {
-    PodProblem {
-        object: pod.to_owned(),
-        persistence: kperf_cluster::pod_problems::Persistence::ImagePull,
-        reason: reason.to_owned(),
+/// Returns after how many seconds these pods' problems end a benchmark with a timeout of two minutes.
+fn seconds_until_fatal(
+    pods: &[&str],
+    persistence: Persistence,
+    workers: &[(&str, usize)],
+) -> Option<u64> {
+    let problem = |pod: &&str| PodProblem {
+        object: (*pod).to_owned(),
+        reason: String::new(),
         message: String::new(),
+        persistence,
+    };
+    let start = std::time::Instant::now();
+    let mut history = ProblemHistory::default();
+    history.update(pods.iter().map(problem).collect(), start);
+    (0..300).find(|seconds| {
+        let now = start + Duration::from_secs(*seconds);
+        fatal_problem(&history, workers, now, Duration::from_secs(120)).is_some()
+    })
+}
+
+#[test]
+fn waits_only_for_problems_that_may_resolve_themselves() {
+    for (persistence, seconds) in [
+        (Persistence::Permanent, 0),
+        (Persistence::ImagePull, 20),
+        (Persistence::Transient, 120),
+    ] {
+        let actual = seconds_until_fatal(&["kperf-worker-0"], persistence, &[("kperf-worker", 2)]);
+        assert_eq!(actual, Some(seconds), "{persistence:?}");
     }
 }
 
 #[test]
-fn persistent_pod_problems_fail_the_benchmark() {
-    let start = Instant::now();
-    let at = |seconds| start + Duration::from_secs(seconds);
-    let timeout = Duration::from_secs(10);
-    let mut problems = PodProblems::default();
-    let first = vec![problem("kperf-worker-0", "ErrImagePull")];
-    assert_eq!(problems.update(first.clone(), at(0)).len(), 1);
-    assert!(problems.update(first, at(1)).is_empty(), "already reported");
-    let back_off = vec![problem("kperf-worker-0", "ImagePullBackOff")];
-    assert_eq!(problems.update(back_off.clone(), at(5)).len(), 1);
-    assert_eq!(
-        problems.fatal_reasons(&[("kperf-worker", 2)], at(9), timeout),
-        None
-    );
-    // Two of three workers are enough; one of two is not.
-    assert_eq!(
-        problems.fatal_reasons(&[("kperf-worker", 3)], at(10), timeout),
-        None
-    );
-    let reasons = problems
-        .fatal_reasons(&[("kperf-worker", 2)], at(10), timeout)
-        .unwrap();
-    assert_eq!(reasons, ["kperf-worker-0: ImagePullBackOff"]);
-    // The timer restarts after a pod has been running.
-    problems.update(vec![], at(11));
-    problems.update(back_off, at(12));
-    assert_eq!(
-        problems.fatal_reasons(&[("kperf-worker", 2)], at(20), timeout),
-        None
-    );
-    // No benchmark can work without its orchestrator.
-    problems.update(vec![problem(ORCHESTRATOR, "CrashLoopBackOff")], at(30));
-    let many = [("kperf-worker", 9)];
-    assert!(problems.fatal_reasons(&many, at(40), timeout).is_some());
-    // Two running workers in one of the networks are enough.
-    let pod_network_down =
-        ["kperf-worker-0", "kperf-worker-1"].map(|pod| problem(pod, "ErrImagePull"));
-    problems.update(pod_network_down.to_vec(), at(50));
-    let both = [("kperf-worker", 2), ("kperf-host-worker", 2)];
-    assert_eq!(problems.fatal_reasons(&both, at(60), timeout), None);
-    assert!(
-        problems
-            .fatal_reasons(&both[..1], at(60), timeout)
-            .is_some()
-    );
+fn continues_with_orchestrator_and_two_workers_of_one_network() {
+    let is_fatal = |pods: &[&str], workers: &[(&str, usize)]| {
+        seconds_until_fatal(pods, Persistence::Permanent, workers).is_some()
+    };
+    assert!(!is_fatal(&["kperf-worker-0"], &[("kperf-worker", 3)]));
+    assert!(is_fatal(&[ORCHESTRATOR], &[("kperf-worker", 9)]));
+    let pod_workers = ["kperf-worker-0", "kperf-worker-1"];
+    let networks = [("kperf-worker", 2), ("kperf-host-worker", 2)];
+    assert!(!is_fatal(&pod_workers, &networks));
+    assert!(is_fatal(&pod_workers, &networks[..1]));
 }
