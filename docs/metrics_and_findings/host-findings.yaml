@@ -425,6 +425,10 @@
       severity: [error]
       meaning: "A worker disconnected and did not reconnect."
       fix: "Check the worker's log and its node."
+    - code: network/cancelled
+      severity: [warning]
+      meaning: "The run was stopped, or exceeded its deadline, before all samples had finished."
+      fix: "Run the benchmark to its end, or raise `--deadline`."
     - code: network/tolerance-not-measured
       severity: [error]
       meaning: "A tolerance has no samples."

@@ -188,7 +188,8 @@
   notes: A tool's metric is the mean over the samples of one pair of workers. Only qperf sets the labels `path`, `test` and `message_bytes`.
   metrics:
     - {name: network_samples, unit: count, meaning: "Successful samples of a pair."}
-    - {name: network_success, unit: "", meaning: "1 if all samples of a pair succeeded, otherwise 0."}
+    - {name: network_success, unit: "", meaning: "1 if all finished samples of a pair succeeded, otherwise 0. Missing if all samples were cancelled."}
+    - {name: network_cancelled_samples, unit: count, meaning: "Samples of a pair that the end of the run cancelled. Missing if there are none."}
     - {name: network_error, unit: "", labels: [class], meaning: "1 if a sample failed. `class` is the error class of the first failure."}
     - {name: network_NAME_ci95, labels: [path, test, message_bytes], meaning: "Half the width of the 95% confidence interval of a metric below, with its unit and labels."}
     - {name: network_bandwidth_bits_per_second, by: [iperf3-tcp, netperf, qperf-tcp], unit: bits-per-second, labels: [message_bytes], meaning: "Bandwidth."}

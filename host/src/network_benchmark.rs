@@ -14,7 +14,7 @@ mod measurement_config;
 mod progress;
 mod result_publisher;
 
-pub use final_report::{Conclusion, conclude};
+pub use final_report::{Conclusion, WORKER_IMAGE_KEY, conclude};
 pub use measurement_config::{
     Axis, Measurement, MeasurementError, PassCriteria, PreparedMeasurement, load_tool, result_name,
 };

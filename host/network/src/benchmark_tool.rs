@@ -112,6 +112,11 @@ pub struct ToolError {
 }
 
 impl ToolError {
+    /// The class of a task that the end of the run cut short, or kept from starting.
+    pub const CANCELLED: &'static str = "cancelled";
+    /// The class of a task whose program is missing on a worker.
+    pub const NOT_INSTALLED: &'static str = "not_installed";
+
     pub fn new(class: &str, message: impl Into<String>) -> Self {
         Self {
             class: class.to_owned(),

@@ -419,10 +419,11 @@ impl ActiveRun {
                         self.disconnected_worker_names(&key)
                     ),
                 ),
-                RunEnd::Deadline => {
-                    ToolError::new("cancelled", "the run exceeded its deadline (--deadline)")
-                }
-                RunEnd::Stopped => ToolError::new("cancelled", "the run was stopped"),
+                RunEnd::Deadline => ToolError::new(
+                    ToolError::CANCELLED,
+                    "the run exceeded its deadline (--deadline)",
+                ),
+                RunEnd::Stopped => ToolError::new(ToolError::CANCELLED, "the run was stopped"),
             };
             let mut record = TaskRecord::pending(key);
             record.finish(TaskState::Cancelled, Some(error));

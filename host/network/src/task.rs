@@ -167,6 +167,20 @@ impl TaskRecord {
         }
     }
 
+    /// Returns whether the run ended before this task did. Such a task has neither succeeded nor failed. A task that lost
+    /// a worker has the same state, but counts as failed.
+    pub fn is_cancelled(&self) -> bool {
+        let error = self.error.as_ref();
+        self.state == TaskState::Cancelled
+            && error.is_some_and(|error| error.class == ToolError::CANCELLED)
+    }
+
+    /// Returns the task's error if a worker lacks the program.
+    pub fn missing_program(&self) -> Option<&ToolError> {
+        let error = self.error.as_ref();
+        error.filter(|error| error.class == ToolError::NOT_INSTALLED)
+    }
+
     pub(crate) fn finish(&mut self, state: TaskState, error: Option<ToolError>) {
         self.state = self.state.advanced_to(state);
         self.error = error;

@@ -220,8 +220,8 @@ fn exit_code_and_signal(status: io::Result<ExitStatus>) -> (Option<i32>, String)
 fn spawn_error(program: &str, error: &io::Error) -> ToolError {
     if error.kind() == io::ErrorKind::NotFound {
         return ToolError::new(
-            "not_installed",
-            format!("{program} not found in the worker's PATH; install it on the worker"),
+            ToolError::NOT_INSTALLED,
+            format!("{program} not found in PATH"),
         );
     }
     ToolError::new("not_started", format!("cannot start {program}: {error}"))

@@ -16,6 +16,9 @@ use kperf_text::Amount;
 
 use crate::process::exit_code::Exit;
 
+/// The key in the report's environment that names the image of the workers.
+pub const WORKER_IMAGE_KEY: &str = "worker_image";
+
 #[derive(Debug)]
 pub struct Conclusion {
     pub summary: report::Report,
@@ -57,16 +60,37 @@ pub fn conclude(facts: &RunMetadata, run: &net::NetworkRun, criteria: &PassCrite
     } else {
         "some samples are missing, but each worker pair was measured"
     };
+    let missing_program = run.tasks.iter().find_map(net::TaskRecord::missing_program);
     let inputs = ConclusionInputs {
-        missing: is_incomplete.then(|| missing.to_owned()),
+        missing: match missing_program {
+            Some(error) => Some(explain_missing_program(error, &summary)),
+            None => is_incomplete.then(|| missing.to_owned()),
+        },
         ..ConclusionInputs::default()
     };
     let exit = overall_result::conclude(&mut summary, &inputs).into();
+    let mut displayed = explain_tolerances(summary.clone(), &checks);
+    // The result names the missing program, which the findings would repeat for every pair.
+    let not_installed = format!("network/{}", net::ToolError::NOT_INSTALLED);
+    displayed
+        .findings
+        .retain(|finding| finding.code != not_installed);
     Conclusion {
-        displayed: explain_tolerances(summary.clone(), &checks),
+        displayed,
         summary,
         exit,
     }
+}
+
+fn explain_missing_program(error: &net::ToolError, report: &report::Report) -> String {
+    let next_step = match report.environment.get(WORKER_IMAGE_KEY) {
+        Some(image) => format!(
+            "the image {image} lacks this program, so pass a --worker-image that has it (the release image \
+             kperf-host-worker has iperf3, qperf and fortio)"
+        ),
+        None => "install the program on every worker".to_owned(),
+    };
+    format!("{}; {next_step}", error.message)
 }
 
 fn explain_tolerances(
@@ -189,6 +213,7 @@ fn collect_results(facts: &RunMetadata, run: &net::NetworkRun) -> ExtraResults {
         ..ExtraResults::default()
     };
     add_sample_counts(run, &mut results);
+    results.findings.extend(cancellation_finding(run));
     for worker in &run.lost {
         results.findings.push(report::Finding::error(
             "network/worker-lost",
@@ -196,6 +221,17 @@ fn collect_results(facts: &RunMetadata, run: &net::NetworkRun) -> ExtraResults {
         ));
     }
     results
+}
+
+fn cancellation_finding(run: &net::NetworkRun) -> Option<report::Finding> {
+    let cancelled = || run.tasks.iter().filter(|task| task.is_cancelled());
+    let reason = &cancelled().next()?.error.as_ref()?.message;
+    let (count, total) = (cancelled().count(), run.tasks.len());
+    Some(report::Finding::with_severity(
+        Severity::Warning,
+        "network/cancelled",
+        format!("{count} of {total} samples cancelled: {reason}"),
+    ))
 }
 
 fn mean_metrics(run: &net::NetworkRun) -> Vec<report::Metric> {
@@ -237,14 +273,18 @@ fn metric(name: &str, value: f64, unit: &str, labels: &report::Labels) -> report
     }
 }
 
-/// Adds the sample count and the first error of each pair.
+/// Adds the sample counts and the first error of each pair. A cancelled sample has neither succeeded nor failed.
 fn add_sample_counts(run: &net::NetworkRun, results: &mut ExtraResults) {
     let mut pairs: BTreeMap<_, PairStats<'_>> = BTreeMap::new();
     for task in &run.tasks {
         let key = &task.key;
         let key = (&key.client, &key.server, &key.path, &key.variant);
         let stats = pairs.entry(key).or_default();
-        stats.tasks += 1;
+        if task.is_cancelled() {
+            stats.cancelled += 1;
+            continue;
+        }
+        stats.finished += 1;
         if task.state == net::TaskState::Done && task.error.is_none() {
             stats.succeeded += 1;
         }
@@ -252,11 +292,26 @@ fn add_sample_counts(run: &net::NetworkRun, results: &mut ExtraResults) {
     }
     for ((client, server, path, variant), stats) in pairs {
         let mut labels = pair_labels(run, client, server, path, variant);
-        let is_success = f64::from(u8::from(stats.succeeded == stats.tasks));
-        results.metrics.extend([
-            metric("network_samples", stats.succeeded.into(), "count", &labels),
-            metric("network_success", is_success, "", &labels),
-        ]);
+        let metrics = &mut results.metrics;
+        metrics.push(metric(
+            "network_samples",
+            stats.succeeded.into(),
+            "count",
+            &labels,
+        ));
+        if stats.finished > 0 {
+            let is_success = f64::from(u8::from(stats.succeeded == stats.finished));
+            metrics.push(metric("network_success", is_success, "", &labels));
+        }
+        if stats.cancelled > 0 {
+            let cancelled = stats.cancelled.into();
+            metrics.push(metric(
+                "network_cancelled_samples",
+                cancelled,
+                "count",
+                &labels,
+            ));
+        }
         let Some(error) = stats.error else { continue };
         labels.insert("class".to_owned(), error.class.clone());
         results
@@ -277,7 +332,8 @@ fn add_sample_counts(run: &net::NetworkRun, results: &mut ExtraResults) {
 /// Counts the tasks of one pair, for one path and one set of parameters.
 #[derive(Default)]
 struct PairStats<'a> {
-    tasks: u32,
+    finished: u32,
+    cancelled: u32,
     succeeded: u32,
     error: Option<&'a net::ToolError>,
 }

@@ -9,6 +9,12 @@ pub fn progress_line(progress: Progress<'_>) -> Option<String> {
             format!("{workers} of {expected} workers registered")
         }
         Progress::TaskStarted { task, done, total } => format!("[{}/{total}] {task}", done + 1),
+        // The final report mentions these once, instead of once per task.
+        Progress::TaskEnded { task, .. }
+            if task.is_cancelled() || task.missing_program().is_some() =>
+        {
+            return None;
+        }
         Progress::TaskEnded { task, .. } => match &task.error {
             None => return None,
             Some(error) => format!(

@@ -108,7 +108,7 @@ impl ActiveRun {
                 };
                 task.record.finish(
                     TaskState::Cancelled,
-                    Some(ToolError::new("cancelled", message)),
+                    Some(ToolError::new(ToolError::CANCELLED, message)),
                 );
             }
         }

@@ -48,19 +48,22 @@ struct Pair<'a> {
     half_width: Option<f64>,
     samples: f64,
     error: Option<&'a str>,
+    has_cancelled_samples: bool,
 }
 
 impl Pair<'_> {
     fn text(&self) -> String {
+        let cancelled = self.has_cancelled_samples.then_some("cancelled");
+        let reason = self.error.or(cancelled);
         let Some(mean) = self.mean else {
-            return self.error.unwrap_or("?").to_owned();
+            return reason.unwrap_or("?").to_owned();
         };
         let value = number_format::amount(&Amount::with_interval(
             mean.value,
             self.half_width,
             &mean.unit,
         ));
-        match self.error {
+        match reason {
             Some(_) => format!("{value} (partial)"),
             None => value,
         }
@@ -115,6 +118,7 @@ fn matrices<'a>(report: &'a Report, main_metric: &str) -> Vec<([&'a str; 3], Mat
         let pair = matrix.entry((client, server)).or_default();
         match name {
             "samples" => pair.samples = metric.value,
+            "cancelled_samples" => pair.has_cancelled_samples = true,
             "error" => pair.error = metric.label("class"),
             // A tool may report the metric several times, with different labels. The first is the main value.
             name if name == main_metric => pair.mean = pair.mean.or(Some(metric)),

@@ -76,7 +76,8 @@ pub fn run(mut args: LaunchArgs, live: &LiveView) -> Result<Exit, ExitError> {
         return print_manifests(&spec);
     }
     let (tool, server) = (Some(&*prepared.plugin), resolved.server.url());
-    let reporter = RunReporter::new(outputs, id.clone(), start, tool, &server)?;
+    let reporter = RunReporter::new(outputs, id.clone(), start, tool, &server)?
+        .with_worker_image(&spec.worker_image);
     let stop = signals::new_stop();
     spec.credentials = generate_credentials()?;
     let cleanup_guard = CleanupGuard::for_run(&id);

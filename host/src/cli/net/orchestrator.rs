@@ -10,7 +10,10 @@ use std::{
 use anyhow::Context as _;
 use clap::Args;
 use kperf_engine::StopSignal;
-use kperf_network::{NetworkRun, RunCertificates, orchestrator::Orchestrator};
+use kperf_network::{
+    NetworkRun, RunCertificates,
+    orchestrator::{Orchestrator, Progress},
+};
 use kperf_pods::StoreLocation;
 use kperf_text::flag;
 
@@ -90,10 +93,16 @@ fn measure(
     options.abort = result_output::abort_signal(&stop);
     let display = TaskProgress::new(live, &prepared.main_metric);
     let callback = display.callback();
+    let stop_early = stop.clone();
     options.progress = Arc::new(move |event| {
         callback(event);
-        if let (Some(sender), Some(line)) = (&progress, network_benchmark::progress_line(event)) {
+        let Some(sender) = &progress else { return };
+        if let Some(line) = network_benchmark::progress_line(event) {
             sender.send(&line);
+        }
+        // The workers of `net launch` have the same image, so all other tasks would fail in the same way.
+        if matches!(event, Progress::TaskEnded { task, .. } if task.missing_program().is_some()) {
+            stop_early.stop();
         }
     });
     let PreparedMeasurement {

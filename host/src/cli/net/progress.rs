@@ -45,6 +45,7 @@ impl TaskProgress {
 
     fn show(&self, progress: Progress<'_>) {
         match (progress, &self.bar) {
+            (Progress::TaskEnded { task, .. }, _) if task.is_cancelled() => {}
             (Progress::TaskEnded { task, .. }, None) => {
                 print_message(format_args!("  {}", self.format_outcome(task)))
             }

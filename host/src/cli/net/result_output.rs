@@ -39,6 +39,13 @@ impl RunReporter {
         Ok(Self { facts, exports })
     }
 
+    /// Records the image of the workers in the report.
+    pub fn with_worker_image(mut self, image: &str) -> Self {
+        let key = network_benchmark::WORKER_IMAGE_KEY.to_owned();
+        self.facts.environment.push((key, image.to_owned()));
+        self
+    }
+
     /// Prints the summary, passes the report to the exporters, and returns the exit code.
     #[must_use]
     pub fn finish(self, run: &NetworkRun, thresholds: &PassCriteria) -> Exit {

@@ -165,6 +165,59 @@ fn distinguishes_missing_samples_from_unmeasured_pairs() {
 }
 
 #[test]
+fn cancelled_samples_are_not_failures() {
+    let mut run = run(&[("pod", 1.0), ("pod", 1.0), ("host", 1.0)]);
+    run.end = RunEnd::Stopped;
+    for task in &mut run.tasks[1..] {
+        task.readings.clear();
+        task.state = TaskState::Cancelled;
+        task.error = Some(net::ToolError::new("cancelled", "the run was stopped"));
+    }
+    let conclusion = conclude_with(&run, "pod within 10% of host");
+    assert_eq!(conclusion.exit, Exit::Interrupted);
+    let values = |name: &str| -> Vec<(&str, f64)> {
+        let metrics = conclusion.summary.metrics.iter();
+        metrics
+            .filter(|metric| metric.name == name)
+            .map(|metric| (&*metric.labels["traffic_path"], metric.value))
+            .collect()
+    };
+    assert!(values("network_error").is_empty());
+    assert_eq!(values("network_success"), [("pod", 1.0)]);
+    assert_eq!(
+        values("network_cancelled_samples"),
+        [("host", 1.0), ("pod", 1.0)]
+    );
+    let text = summary_text(&conclusion);
+    for part in [
+        "1.00 s (partial)\n",
+        "  cancelled\n",
+        "2 of 3 samples cancelled: the run was stopped",
+    ] {
+        assert!(text.contains(part), "{part}\n{text}");
+    }
+    assert!(!text.contains("error:"), "{text}");
+}
+
+#[test]
+fn names_missing_program_once() {
+    let mut run = run(&[("pod", 1.0), ("host", 1.0)]);
+    for task in &mut run.tasks {
+        task.readings.clear();
+        task.state = TaskState::Failed;
+        task.error = Some(net::ToolError::new(
+            "not_installed",
+            "on b: qperf not found in PATH",
+        ));
+    }
+    let conclusion = conclude_with(&run, "pod within 10% of host");
+    assert_eq!(conclusion.exit, Exit::Failure);
+    let text = summary_text(&conclusion);
+    assert_eq!(text.matches("qperf not found").count(), 1, "{text}");
+    assert!(text.contains("install the program"), "{text}");
+}
+
+#[test]
 fn metrics_have_placement_labels_and_keep_tool_labels() {
     let conclusion = conclude_with(
         &run(&[("pod", 1.0), ("host", 1.0)]),

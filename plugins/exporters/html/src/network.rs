@@ -18,7 +18,13 @@ const SERVER: &str = "server_worker";
 const PATH: &str = "traffic_path";
 const VARIANT: &str = "variant";
 /// Per-pair metrics that the benchmark tool does not produce.
-const STATUS_METRICS: [&str; 3] = ["network_samples", "network_success", "network_error"];
+const STATUS_METRICS: [&str; 4] = [
+    "network_samples",
+    "network_success",
+    "network_error",
+    CANCELLED_SAMPLES,
+];
+const CANCELLED_SAMPLES: &str = "network_cancelled_samples";
 const CI_SUFFIX: &str = "_ci95";
 /// Maximum number of rows in the plot.
 const MAX_PLOTTED_PAIRS: usize = 20;
@@ -40,6 +46,14 @@ struct Pair<'a> {
     ci_half_width: Option<f64>,
     samples: f64,
     error: Option<&'a str>,
+    has_cancelled_samples: bool,
+}
+
+impl Pair<'_> {
+    /// Returns whether the run ended before the pair's first sample did.
+    fn is_cancelled(&self) -> bool {
+        self.has_cancelled_samples && self.mean.is_none() && self.error.is_none()
+    }
 }
 
 impl<'a> NetworkResults<'a> {
@@ -70,6 +84,7 @@ impl<'a> NetworkResults<'a> {
                 error: find_metric("network_error", &metric.labels)
                     .and_then(|metric| metric.labels.get("class"))
                     .map(String::as_str),
+                has_cancelled_samples: find_metric(CANCELLED_SAMPLES, &metric.labels).is_some(),
             })
             .collect();
         let sort_key = |pair: &Pair<'_>| match pair.mean {
@@ -117,8 +132,12 @@ impl<'a> NetworkResults<'a> {
 
     pub(crate) fn headline(&self) -> String {
         let total = self.pairs.len();
-        let failed = total - self.measured().count();
+        let failed = self.failed_count();
+        let cancelled = total - failed - self.measured().count();
         match self.slowest_and_fastest() {
+            _ if cancelled > 0 && failed == 0 => {
+                format!("{cancelled} of {total} worker pairs were cancelled")
+            }
             None => "No worker pair could be measured".to_owned(),
             _ if failed > 0 => format!("{failed} of {total} worker pairs could not be measured"),
             Some((slowest, _)) => {
@@ -182,6 +201,7 @@ impl<'a> NetworkResults<'a> {
         match (pair.mean, pair.error) {
             (Some(mean), _) => format_with_interval(mean, pair.ci_half_width, self.unit),
             (None, Some(error)) => error.to_owned(),
+            (None, None) if pair.is_cancelled() => "cancelled".to_owned(),
             (None, None) => MISSING.to_owned(),
         }
     }
@@ -203,13 +223,18 @@ impl<'a> NetworkResults<'a> {
         };
         let count = format!("{} of {}", measured.len(), self.pairs.len());
         let workers = kperf_text::count(self.workers().len(), "worker");
-        let status = match measured.len() < self.pairs.len() {
+        let status = match self.failed_count() > 0 {
             true => Status::Fail,
             false => Status::Neutral,
         };
         let pairs = Tile::new("Measured pairs", count, workers).with_status(status);
         let tiles = ranks.into_iter().flatten();
         tiles.chain([pairs, Tile::duration(self.report)]).collect()
+    }
+
+    fn failed_count(&self) -> usize {
+        let unmeasured = self.pairs.iter().filter(|pair| pair.mean.is_none());
+        unmeasured.filter(|pair| !pair.is_cancelled()).count()
     }
 
     fn measured(&self) -> impl Iterator<Item = &Pair<'a>> {

@@ -78,6 +78,7 @@ pub(crate) fn write(report: &Report, document: &mut Document) {
         match metric.name.as_str() {
             SAMPLES => pair.samples = metric.value,
             ERROR => pair.error = metric.label("class").unwrap_or_default(),
+            "network_cancelled_samples" if pair.error.is_empty() => pair.error = "cancelled",
             name if name == main_metric => pair.mean = pair.mean.or(Some(metric)),
             name if name == interval_metric => {
                 pair.ci_half_width = pair.ci_half_width.or(Some(metric.value));

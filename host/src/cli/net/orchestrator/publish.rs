@@ -112,6 +112,10 @@ fn summarise(run: &NetworkRun) -> String {
         RunEnd::Stopped => "stopped: ",
     };
     let mut text = format!("{prefix}{done} of {} tasks done", run.tasks.len());
+    let cancelled = run.tasks.iter().filter(|task| task.is_cancelled()).count();
+    if cancelled > 0 {
+        text.push_str(&format!(", {cancelled} cancelled"));
+    }
     if !run.lost.is_empty() {
         text.push_str(&format!("; lost workers: {}", run.lost.join(", ")));
     }

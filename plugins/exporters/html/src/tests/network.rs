@@ -101,6 +101,13 @@ fn network_summary_handles_one_or_no_measured_pair() {
         one_measured.contains(">Each value is a single latency sample."),
         "{one_measured}"
     );
+    let mut stopped = report.clone();
+    stopped.metrics.push(metric("cancelled_samples", "c", 1.0));
+    let stopped = render_html(stopped, Vec::new());
+    assert!(
+        stopped.contains("1 of 2 worker pairs were cancelled"),
+        "{stopped}"
+    );
     report.metrics.pop();
     let none_measured = render_html(report, Vec::new());
     assert!(
