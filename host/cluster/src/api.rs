@@ -18,6 +18,7 @@ mod resource_path;
 pub(crate) mod retry;
 pub(crate) mod security_context;
 pub(crate) mod transport;
+pub mod typed_objects;
 
 use std::{sync::Arc, time::Duration};
 

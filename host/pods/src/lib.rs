@@ -20,6 +20,7 @@ pub mod runner_group;
 mod status_messages;
 
 pub use error::LaunchError;
+pub use manifest_fragments::discover_pod_user;
 pub use report_store::{
     ClusterStore, DeliverError, DirectoryStore, ParseStoreError, Store, StoreError, StoreLocation,
 };

@@ -1,7 +1,22 @@
 //! Manifest fragments that all kinds of pods share.
 
-use kperf_cluster::{RUN_LABEL, RunId, api::is_namespace_name};
-use serde_json::{Value, json};
+use std::collections::BTreeMap;
+
+use kperf_cluster::{
+    PodUser, RUN_LABEL, RunId,
+    api::{
+        Cluster, is_namespace_name, retry_idempotent,
+        typed_objects::{string_map, strings},
+    },
+    k8s_openapi::api::core::v1::{
+        Affinity, Container, ContainerPort, EmptyDirVolumeSource, EnvVar, PodSpec,
+        ResourceRequirements, SecurityContext, Volume, VolumeMount,
+    },
+};
+use kperf_engine::StopSignal;
+use serde_json::Value;
+
+use crate::error::LaunchError;
 
 /// API group of roles and their bindings.
 pub(crate) const RBAC: &str = "rbac.authorization.k8s.io";
@@ -9,125 +24,116 @@ pub(crate) const RBAC_V1: &str = "rbac.authorization.k8s.io/v1";
 /// How long a pod may take to store its report after it was deleted.
 pub(crate) const TERMINATION_GRACE_SECONDS: u64 = 30;
 
-/// Builds an object with the label of its run. `namespace` is `None` for cluster-scoped kinds.
-pub(crate) fn object(
-    run: &RunId,
-    api_version: &str,
-    kind: &str,
-    namespace: Option<&str>,
-    name: &str,
-) -> Value {
-    let mut object = json!({
-        "apiVersion": api_version,
-        "kind": kind,
-        "metadata": {"name": name, "labels": {
-            "app.kubernetes.io/name": "kperf-host",
-            RUN_LABEL: run.as_str(),
-        }},
-    });
-    if let Some(namespace) = namespace {
-        object["metadata"]["namespace"] = json!(namespace);
+/// The label of a namespace that sets the enforced Pod Security level. It overrides the cluster's default.
+pub(crate) const POD_SECURITY_LABEL: &str = "pod-security.kubernetes.io/enforce";
+pub(crate) const APP_LABEL: (&str, &str) = ("app.kubernetes.io/name", "kperf-host");
+
+/// Returns whether pods must specify their user in this cluster.
+pub async fn discover_pod_user(
+    cluster: &Cluster,
+    stop: &StopSignal,
+) -> Result<PodUser, LaunchError> {
+    retry_idempotent(stop, || PodUser::discover(cluster))
+        .await
+        .map_err(LaunchError::api("cannot discover the server's API groups"))
+}
+
+/// Returns the labels of all objects of a run, plus `extra`.
+pub(crate) fn run_labels(run: &RunId, extra: &[(&str, &str)]) -> BTreeMap<String, String> {
+    let mut labels = string_map(&[APP_LABEL, (RUN_LABEL, run.as_str())]);
+    labels.extend(string_map(extra));
+    labels
+}
+
+/// Adds the user's tolerations, which are untyped, to a serialised pod spec.
+pub(crate) fn set_tolerations(pod_spec: &mut Value, tolerations: &[Value]) {
+    if !tolerations.is_empty() {
+        pod_spec["tolerations"] = tolerations.into();
     }
-    object
 }
 
-/// Fills in a binding of a role to a service account. `role_kind` is `Role` or `ClusterRole`.
-pub(crate) fn bind(binding: &mut Value, role_kind: &str, role: &str, account: (&str, &str)) {
-    let (namespace, name) = account;
-    binding["roleRef"] = json!({"apiGroup": RBAC, "kind": role_kind, "name": role});
-    binding["subjects"] = json!([{"kind": "ServiceAccount", "name": name, "namespace": namespace}]);
+/// A volume and the path of its mount in the container. Only `emptyDir` volumes are writable.
+pub(crate) struct MountedVolume {
+    pub(crate) path: &'static str,
+    pub(crate) volume: Volume,
 }
 
-/// Builds an environment variable that holds a field of the pod (downward API).
-pub(crate) fn env_from_field(name: &str, path: &str) -> Value {
-    json!({"name": name, "valueFrom": {"fieldRef": {"fieldPath": path}}})
-}
+impl MountedVolume {
+    /// An `emptyDir` volume, which lives as long as the pod.
+    pub(crate) fn empty_dir(name: &str, path: &'static str) -> Self {
+        let volume = Volume {
+            name: name.to_owned(),
+            empty_dir: Some(EmptyDirVolumeSource::default()),
+            ..Volume::default()
+        };
+        Self { path, volume }
+    }
 
-/// A volume and its mount in the container.
-pub(crate) struct Volume<'a> {
-    pub(crate) name: &'a str,
-    pub(crate) path: &'a str,
-    /// The volume as in a manifest, without its name.
-    pub(crate) source: Value,
-    pub(crate) is_writable: bool,
-}
-
-impl<'a> Volume<'a> {
-    /// A writable `emptyDir` volume, which lives as long as the pod.
-    pub(crate) fn empty_dir(name: &'a str, path: &'a str) -> Self {
-        Self {
-            name,
-            path,
-            source: json!({"emptyDir": {}}),
-            is_writable: true,
+    fn mount(&self) -> VolumeMount {
+        VolumeMount {
+            name: self.volume.name.clone(),
+            mount_path: self.path.to_owned(),
+            read_only: Some(self.volume.empty_dir.is_none()),
+            ..VolumeMount::default()
         }
     }
 }
 
-/// A pod with one container that runs `kperf-host`.
-pub(crate) struct Pod<'a> {
-    pub(crate) name: &'a str,
+/// The settings of a pod with one container that runs `kperf-host`.
+pub(crate) struct PodSettings<'a> {
+    pub(crate) container_name: &'a str,
     pub(crate) image: &'a str,
     /// Empty selects the cluster's default.
     pub(crate) image_pull_policy: &'a str,
     pub(crate) command: &'a [&'a str],
     pub(crate) args: Vec<String>,
-    pub(crate) env: Vec<Value>,
-    pub(crate) volumes: Vec<Volume<'a>>,
+    pub(crate) env: Vec<EnvVar>,
+    pub(crate) ports: Vec<ContainerPort>,
+    pub(crate) resources: Option<ResourceRequirements>,
+    pub(crate) volumes: Vec<MountedVolume>,
     pub(crate) restart_policy: &'a str,
     pub(crate) service_account: &'a str,
     /// Whether the pod needs a service account token for the API server.
     pub(crate) mount_token: bool,
-    /// Alternatives as in `nodeSelectorTerms`; empty allows any node.
-    pub(crate) node_selector_terms: Vec<Value>,
-    pub(crate) tolerations: &'a [Value],
+    pub(crate) affinity: Option<Affinity>,
+    pub(crate) user: PodUser,
 }
 
-impl Pod<'_> {
-    /// The pod's `spec`. It complies with the Pod Security level `restricted`.
-    pub(crate) fn spec(self) -> Value {
-        let mut container = json!({
-            "name": self.name,
-            "image": self.image,
-            "command": self.command,
-            "args": self.args,
-            "env": self.env,
+impl PodSettings<'_> {
+    /// The spec complies with the Pod Security level `restricted`.
+    pub(crate) fn into_spec(self) -> PodSpec {
+        let container = Container {
+            name: self.container_name.to_owned(),
+            image: Some(self.image.to_owned()),
+            image_pull_policy: Some(self.image_pull_policy.to_owned())
+                .filter(|policy| !policy.is_empty()),
+            command: Some(strings(self.command)),
+            args: Some(self.args),
+            env: Some(self.env),
+            ports: Some(self.ports).filter(|ports| !ports.is_empty()),
+            resources: self.resources,
+            volume_mounts: Some(self.volumes.iter().map(MountedVolume::mount).collect()),
             // If the program fails, the end of its output becomes part of the pod's status.
-            "terminationMessagePolicy": "FallbackToLogsOnError",
-            "securityContext": {"readOnlyRootFilesystem": true},
-        });
-        if !self.image_pull_policy.is_empty() {
-            container["imagePullPolicy"] = json!(self.image_pull_policy);
-        }
-        let mut volumes = Vec::new();
-        let mut mounts = Vec::new();
-        for mounted in self.volumes {
-            let mut volume = mounted.source;
-            volume["name"] = json!(mounted.name);
-            volumes.push(volume);
-            mounts.push(json!({
-                "name": mounted.name, "mountPath": mounted.path, "readOnly": !mounted.is_writable,
-            }));
-        }
-        container["volumeMounts"] = json!(mounts);
-        let mut pod = json!({
-            "restartPolicy": self.restart_policy,
-            "terminationGracePeriodSeconds": TERMINATION_GRACE_SECONDS,
-            "enableServiceLinks": false,
-            "serviceAccountName": self.service_account,
-            "automountServiceAccountToken": self.mount_token,
-            "containers": [container],
-            "volumes": volumes,
-        });
-        kperf_cluster::set_restricted_security_context(&mut pod);
-        if !self.node_selector_terms.is_empty() {
-            pod["affinity"] = json!({"nodeAffinity": {
-                "requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": self.node_selector_terms},
-            }});
-        }
-        if !self.tolerations.is_empty() {
-            pod["tolerations"] = json!(self.tolerations);
-        }
+            termination_message_policy: Some("FallbackToLogsOnError".to_owned()),
+            security_context: Some(SecurityContext {
+                read_only_root_filesystem: Some(true),
+                ..SecurityContext::default()
+            }),
+            ..Container::default()
+        };
+        let volumes = self.volumes.into_iter().map(|mounted| mounted.volume);
+        let mut pod = PodSpec {
+            restart_policy: Some(self.restart_policy.to_owned()),
+            termination_grace_period_seconds: Some(TERMINATION_GRACE_SECONDS.cast_signed()),
+            enable_service_links: Some(false),
+            service_account_name: Some(self.service_account.to_owned()),
+            automount_service_account_token: Some(self.mount_token),
+            containers: vec![container],
+            volumes: Some(volumes.collect()),
+            affinity: self.affinity,
+            ..PodSpec::default()
+        };
+        kperf_cluster::set_restricted_security_context(&mut pod, self.user);
         pod
     }
 }

@@ -141,7 +141,7 @@ mod tests {
         }
         let named = resolve_one(pattern, &json!({"resource": "secrets", "name": "a.b@c"}));
         let rule = named.unwrap().unwrap().to_rbac_rule().unwrap();
-        assert_eq!(rule["resourceNames"], json!(["a.b@c"]));
+        assert_eq!(rule.resource_names.unwrap(), ["a.b@c"]);
     }
 
     #[test]

@@ -26,6 +26,7 @@ mod syntax;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use k8s_openapi::api::rbac::v1::PolicyRule;
 use serde::{Deserialize, Serialize};
 
 pub use request_classification::RequestClass;
@@ -247,7 +248,7 @@ impl Grant {
     /// Converts the grant to a rule of a Role or ClusterRole. Returns `None` if RBAC cannot express the grant: in RBAC
     /// the resource `*` also covers every subresource (`exec`, `proxy`, `token`), which was not granted, and `pods/*`
     /// matches nothing.
-    pub fn to_rbac_rule(&self) -> Option<serde_json::Value> {
+    pub fn to_rbac_rule(&self) -> Option<PolicyRule> {
         if self.resource == "*" || self.subresource == "*" {
             return None;
         }
@@ -260,14 +261,14 @@ impl Grant {
             subresource => vec![format!("{}/{subresource}", self.resource)],
         };
         // RBAC's `*` covers more verbs than a grant's `*`, including `impersonate`.
-        let verbs: Vec<&str> = self.expanded_verbs().map(Verb::as_str).collect();
-        let mut rule = serde_json::json!({
-            "apiGroups": [self.group], "resources": resources, "verbs": verbs,
-        });
-        if !self.names.is_empty() {
-            rule["resourceNames"] = serde_json::json!(self.names);
-        }
-        Some(rule)
+        let verbs = self.expanded_verbs().map(|verb| verb.as_str().to_owned());
+        Some(PolicyRule {
+            api_groups: Some(vec![self.group.clone()]),
+            resources: Some(resources),
+            resource_names: (!self.names.is_empty()).then(|| self.names.iter().cloned().collect()),
+            verbs: verbs.collect(),
+            ..PolicyRule::default()
+        })
     }
 
     /// Treats `_run` as a literal name: only the policy knows which namespaces it stands for.

@@ -1,10 +1,15 @@
 //! Checks the RBAC permissions that a command needs in advance, so that all missing permissions are reported together.
 
-use serde_json::{Value, json};
+use k8s_openapi::api::authorization::v1::{
+    ResourceAttributes, SelfSubjectAccessReview, SelfSubjectAccessReviewSpec,
+};
 
 use crate::{
     access::grant::{Grant, GrantError},
-    api::{ApiFailure, Cluster, Code, PreparedRequest, Resource, transport},
+    api::{
+        ApiFailure, Cluster, Code, PreparedRequest, Resource, transport,
+        typed_objects::IntoJson as _,
+    },
 };
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -72,10 +77,14 @@ pub async fn find_missing(
     for permission in permissions {
         let mut denied_verbs = Vec::new();
         for verb in permission.verbs {
-            let attributes = json!({
-                "verb": verb, "group": permission.group, "resource": permission.resource,
-                "namespace": if permission.namespaced { namespace } else { "" },
-            });
+            let namespace = if permission.namespaced { namespace } else { "" };
+            let attributes = ResourceAttributes {
+                verb: Some((*verb).to_owned()),
+                group: Some(permission.group.to_owned()),
+                resource: Some(permission.resource.to_owned()),
+                namespace: Some(namespace.to_owned()),
+                ..ResourceAttributes::default()
+            };
             match review_access(cluster, attributes).await {
                 Ok(true) => {}
                 Ok(false) => denied_verbs.push(*verb),
@@ -102,7 +111,7 @@ pub async fn find_missing(
 /// does not support access reviews.
 pub(crate) async fn review_access(
     cluster: &Cluster,
-    attributes: Value,
+    attributes: ResourceAttributes,
 ) -> Result<bool, ApiFailure> {
     let reviews = Resource {
         group: "authorization.k8s.io".to_owned(),
@@ -110,11 +119,14 @@ pub(crate) async fn review_access(
         plural: "selfsubjectaccessreviews".to_owned(),
         ..Resource::default()
     };
-    let review = json!({
-        "apiVersion": "authorization.k8s.io/v1",
-        "kind": "SelfSubjectAccessReview",
-        "spec": {"resourceAttributes": attributes},
-    });
+    let review = SelfSubjectAccessReview {
+        spec: SelfSubjectAccessReviewSpec {
+            resource_attributes: Some(attributes),
+            ..SelfSubjectAccessReviewSpec::default()
+        },
+        ..SelfSubjectAccessReview::default()
+    }
+    .into_json();
     // A review is never stored. `dryRun` makes that evident in the audit log, where it appears as a `create`.
     let request = PreparedRequest::create(&reviews, "", review.to_string())?.dry_run();
     let response = transport::parse_json(request.series(), &cluster.send(&request).await?)?;

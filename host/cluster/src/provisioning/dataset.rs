@@ -17,7 +17,7 @@ pub use create_and_delete::{DataError, add, delete};
 pub use kind::DataKind;
 pub use list::{DataSet, list};
 
-use crate::api::is_namespace_name;
+use crate::api::{is_namespace_name, typed_objects::string_map};
 
 /// Maximum payload size of an object, in bytes. The API server rejects objects that are much larger.
 const MAX_SIZE: u64 = 1 << 20;
@@ -97,19 +97,16 @@ impl DataSpec {
         Err(DataError::Invalid(reason))
     }
 
-    fn labels(&self, index: u64) -> BTreeMap<&'static str, String> {
-        let mut labels = BTreeMap::from([
-            ("app", self.kind.app_label().to_owned()),
-            (self.kind.set_label(), self.name.clone()),
-        ]);
-        match self.kind {
-            DataKind::DaemonSet => labels.insert("idx", index.to_string()),
-            _ => labels.insert(
-                "ownerID",
-                (index - index % self.group_size.max(1)).to_string(),
-            ),
+    fn labels(&self, index: u64) -> BTreeMap<String, String> {
+        let (position_label, position) = match self.kind {
+            DataKind::DaemonSet => ("idx", index),
+            _ => ("ownerID", index - index % self.group_size.max(1)),
         };
-        labels
+        string_map(&[
+            ("app", self.kind.app_label()),
+            (self.kind.set_label(), &self.name),
+            (position_label, &position.to_string()),
+        ])
     }
 }
 

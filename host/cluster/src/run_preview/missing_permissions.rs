@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::json;
+use k8s_openapi::api::authorization::v1::ResourceAttributes;
 
 use super::{Inspector, Intents, describe_namespaces, planned_requests::qualified_name};
 use crate::{
@@ -126,10 +126,15 @@ impl Inspector {
         namespace: &str,
         name: &str,
     ) -> Result<bool, ApiFailure> {
-        let attributes = json!({
-            "verb": permission.verb.as_str(), "group": permission.group, "resource": permission.plural,
-            "subresource": permission.subresource, "namespace": namespace, "name": name,
-        });
+        let attributes = ResourceAttributes {
+            verb: Some(permission.verb.as_str().to_owned()),
+            group: Some(permission.group.clone()),
+            resource: Some(permission.plural.clone()),
+            subresource: Some(permission.subresource.clone()),
+            namespace: Some(namespace.to_owned()),
+            name: Some(name.to_owned()),
+            ..ResourceAttributes::default()
+        };
         self.query(rbac_preflight::review_access(&self.cluster, attributes))
             .await
     }

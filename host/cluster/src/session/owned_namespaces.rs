@@ -3,10 +3,10 @@
 
 use std::time::Duration;
 
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::Session;
-use crate::api::{ApiFailure, Code};
+use crate::api::{ApiFailure, Code, typed_objects};
 
 /// How often to poll while waiting for namespaces to be deleted.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -83,13 +83,7 @@ impl Session {
         name: &str,
         labels: &[(String, String)],
     ) -> Result<(), ApiFailure> {
-        let labels: serde_json::Map<String, Value> = labels
-            .iter()
-            .map(|(key, value)| (key.clone(), json!(value)))
-            .collect();
-        let manifest = json!({
-            "apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": labels},
-        });
+        let manifest = typed_objects::namespace(name, labels.iter().cloned().collect());
         let failure = match self.create(&manifest.to_string()).await {
             Err(failure) if failure.code == Code::AlreadyExists => failure,
             result => return result.map(drop),

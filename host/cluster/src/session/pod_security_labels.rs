@@ -4,7 +4,11 @@
 //! webhooks select namespaces by other labels. An untrusted benchmark may create namespaces and pods without any grant,
 //! so the host sets the level `baseline` and allows no other label except a stricter level.
 
-use serde_json::{Value, json};
+use k8s_openapi::{
+    api::core::v1::{Container, Pod, PodSpec},
+    apimachinery::pkg::apis::meta::v1::ObjectMeta,
+};
+use serde_json::Value;
 
 use super::Session;
 use crate::{
@@ -12,7 +16,7 @@ use crate::{
         policy::{PRIVILEGED_NAMESPACE, PRIVILEGED_NAMESPACE_GRANT},
         run_id::RUN_LABEL,
     },
-    api::{ApiFailure, Code, PreparedRequest},
+    api::{ApiFailure, Code, PreparedRequest, typed_objects::IntoJson as _},
 };
 
 /// The namespace label that sets the enforced Pod Security level.
@@ -50,6 +54,27 @@ fn label_denied(namespace: &Value, label: &str) -> ApiFailure {
              the nodes or to other users' resources; to allow it, add --grant '{PRIVILEGED_NAMESPACE_GRANT}'"
         ),
     )
+}
+
+/// A pod that `baseline` allows and `restricted` rejects.
+fn baseline_pod(namespace: &str) -> Value {
+    Pod {
+        metadata: ObjectMeta {
+            generate_name: Some("kperf-host-".to_owned()),
+            namespace: Some(namespace.to_owned()),
+            ..ObjectMeta::default()
+        },
+        spec: Some(PodSpec {
+            containers: vec![Container {
+                name: "none".to_owned(),
+                image: Some("none".to_owned()),
+                ..Container::default()
+            }],
+            ..PodSpec::default()
+        }),
+        ..Pod::default()
+    }
+    .into_json()
 }
 
 impl Session {
@@ -146,11 +171,7 @@ impl Session {
             return None;
         }
         let pods = self.resource("v1", "Pod").await.ok()?;
-        let pod = json!({
-            "apiVersion": "v1", "kind": "Pod",
-            "metadata": {"generateName": "kperf-host-", "namespace": namespace},
-            "spec": {"containers": [{"name": "none", "image": "none"}]},
-        });
+        let pod = baseline_pod(namespace);
         let request = PreparedRequest::create(&pods, namespace, pod.to_string())
             .ok()?
             .dry_run();

@@ -14,15 +14,37 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use base64::{Engine as _, engine::general_purpose::STANDARD};
-use serde_json::{Value, json};
+use kperf_cluster::{
+    PodUser,
+    api::typed_objects::{
+        self, IntoJson as _, env_from_field, env_var, node_affinity, object_meta, policy_rule,
+        requirement_in, role_and_binding, string_map,
+    },
+    k8s_openapi::{
+        ByteString,
+        api::{
+            core::v1::{
+                ConfigMap, ConfigMapVolumeSource, ContainerPort, NodeSelectorTerm, Pod, PodSpec,
+                ResourceRequirements, Secret, SecretVolumeSource, Service, ServiceAccount,
+                ServicePort, ServiceSpec, Volume,
+            },
+            rbac::v1::PolicyRule,
+        },
+        apimachinery::pkg::{
+            api::resource::Quantity, apis::meta::v1::ObjectMeta, util::intstr::IntOrString,
+        },
+    },
+};
+use serde_json::Value;
 
 use super::{
     node_selection::SelectedNode,
     spec::{LaunchSpec, TaskPath},
 };
 use crate::{
-    manifest_fragments::{self, Pod, RBAC_V1, Volume, env_from_field},
+    manifest_fragments::{
+        MountedVolume, POD_SECURITY_LABEL, PodSettings, run_labels, set_tolerations,
+    },
     report_store::report_config_map_name,
 };
 
@@ -46,18 +68,19 @@ const WORKER_LABEL: &str = "kperf-host.io/worker";
 const TLS_DIR: &str = "/etc/kperf-host/tls";
 const CONFIG_DIR: &str = "/etc/kperf-host/config";
 const STATE_DIR: &str = "/var/lib/kperf-host";
+
 /// Returns all objects of a run, starting with the namespace.
 pub fn objects(spec: &LaunchSpec) -> Vec<Value> {
     let mut objects = vec![namespace(spec)];
     for name in [ORCHESTRATOR, WORKER] {
         objects.push(service_account(spec, name));
     }
-    objects.extend([role(spec), role_binding(spec)]);
+    objects.extend(orchestrator_role(spec));
     for (name, component) in [(ORCHESTRATOR, "orchestrator"), (WORKER, "worker")] {
         objects.push(secret(spec, name, component));
     }
     objects.push(config(spec));
-    objects.extend(report_names().map(|name| object(spec, "ConfigMap", &name)));
+    objects.extend(report_names().map(|name| config_map(spec, &name).into_json()));
     objects.push(orchestrator_service(spec));
     let planned = planned_workers(spec);
     if !spec.ports.is_empty() {
@@ -119,106 +142,111 @@ pub(crate) fn worker_counts(spec: &LaunchSpec) -> Vec<(&'static str, usize)> {
         .collect()
 }
 
-fn object(spec: &LaunchSpec, kind: &str, name: &str) -> Value {
-    manifest_fragments::object(&spec.run, "v1", kind, Some(&spec.namespace), name)
+fn metadata(spec: &LaunchSpec, name: &str) -> ObjectMeta {
+    object_meta(Some(&spec.namespace), name, run_labels(&spec.run, &[]))
 }
 
 fn namespace(spec: &LaunchSpec) -> Value {
-    let mut object =
-        manifest_fragments::object(&spec.run, "v1", "Namespace", None, &spec.namespace);
     // The level `restricted` forbids Istio's containers, which change the pod's network, and host network pods.
     let level = if spec.inject || spec.has_host_network() {
         "privileged"
     } else {
         "restricted"
     };
-    let labels = &mut object["metadata"]["labels"];
-    labels["pod-security.kubernetes.io/enforce"] = json!(level);
-    if spec.inject {
-        labels["istio-injection"] = json!("enabled");
-    }
-    object
+    let mut labels = vec![(POD_SECURITY_LABEL, level)];
+    labels.extend(spec.inject.then_some(("istio-injection", "enabled")));
+    typed_objects::namespace(&spec.namespace, run_labels(&spec.run, &labels))
 }
 
 fn service_account(spec: &LaunchSpec, name: &str) -> Value {
-    let mut object = object(spec, "ServiceAccount", name);
-    object["automountServiceAccountToken"] = json!(false);
-    object
+    ServiceAccount {
+        metadata: metadata(spec, name),
+        automount_service_account_token: Some(false),
+        ..ServiceAccount::default()
+    }
+    .into_json()
 }
 
 /// Permissions of the orchestrator. RBAC cannot restrict `create` and `list` to certain names, so it gets neither.
-fn role(spec: &LaunchSpec) -> Value {
-    let mut object = object(spec, "Role", ORCHESTRATOR);
-    object["apiVersion"] = json!(RBAC_V1);
-    object["rules"] = json!([{
-        "apiGroups": [""],
-        "resources": ["configmaps"],
-        "resourceNames": report_names().collect::<Vec<_>>(),
-        "verbs": ["patch"],
-    }]);
-    object
-}
-
-fn role_binding(spec: &LaunchSpec) -> Value {
-    let mut object = object(spec, "RoleBinding", ORCHESTRATOR);
-    object["apiVersion"] = json!(RBAC_V1);
-    let account = (spec.namespace.as_str(), ORCHESTRATOR);
-    manifest_fragments::bind(&mut object, "Role", ORCHESTRATOR, account);
-    object
+fn orchestrator_role(spec: &LaunchSpec) -> [Value; 2] {
+    let rule = PolicyRule {
+        resource_names: Some(report_names().collect()),
+        ..policy_rule("", "configmaps", &["patch"])
+    };
+    let metadata = || metadata(spec, ORCHESTRATOR);
+    role_and_binding(&metadata, vec![rule], &spec.namespace, ORCHESTRATOR)
 }
 
 fn secret(spec: &LaunchSpec, name: &str, component: &str) -> Value {
-    let data: BTreeMap<_, _> = spec
-        .credentials
-        .files_for(component)
-        .map(|(file, bytes)| (file, STANDARD.encode(bytes)))
-        .collect();
-    let mut object = object(spec, "Secret", name);
-    object["type"] = json!("Opaque");
-    object["immutable"] = json!(true);
-    object["data"] = json!(data);
-    object
+    let files = spec.credentials.files_for(component);
+    let data = files.map(|(file, bytes)| (file.to_owned(), ByteString(bytes.to_vec())));
+    Secret {
+        metadata: metadata(spec, name),
+        type_: Some("Opaque".to_owned()),
+        immutable: Some(true),
+        data: Some(data.collect()),
+        ..Secret::default()
+    }
+    .into_json()
+}
+
+fn config_map(spec: &LaunchSpec, name: &str) -> ConfigMap {
+    ConfigMap {
+        metadata: metadata(spec, name),
+        ..ConfigMap::default()
+    }
 }
 
 fn config(spec: &LaunchSpec) -> Value {
-    let mut object = object(spec, "ConfigMap", CONFIG);
-    object["immutable"] = json!(true);
-    object["data"] = json!({CONFIG_FILE: spec.config});
-    if let Some(plugin) = &spec.plugin {
-        object["binaryData"] = json!({PLUGIN_FILE: STANDARD.encode(plugin)});
+    let plugin = spec.plugin.clone().map(ByteString);
+    ConfigMap {
+        immutable: Some(true),
+        data: Some(string_map(&[(CONFIG_FILE, &spec.config)])),
+        binary_data: plugin.map(|plugin| [(PLUGIN_FILE.to_owned(), plugin)].into()),
+        ..config_map(spec, CONFIG)
     }
-    object
+    .into_json()
 }
 
 fn orchestrator_service(spec: &LaunchSpec) -> Value {
-    let mut object = object(spec, "Service", ORCHESTRATOR);
-    object["spec"] = json!({
-        "clusterIP": "None",
-        // Workers retry until the orchestrator responds, so its address can be published before it is ready.
-        "publishNotReadyAddresses": true,
-        "selector": {ROLE_LABEL: "orchestrator"},
-        // The prefix `tcp` keeps sidecars from interpreting the encrypted gRPC traffic.
-        "ports": [{"name": "tcp-orchestrator", "port": spec.orchestrator_port}],
-    });
-    object
+    Service {
+        metadata: metadata(spec, ORCHESTRATOR),
+        spec: Some(ServiceSpec {
+            cluster_ip: Some("None".to_owned()),
+            // Workers retry until the orchestrator responds, so its address can be published before it is ready.
+            publish_not_ready_addresses: Some(true),
+            selector: Some(string_map(&[(ROLE_LABEL, "orchestrator")])),
+            ports: Some(vec![ServicePort {
+                // The prefix `tcp` keeps sidecars from interpreting the encrypted gRPC traffic.
+                name: Some("tcp-orchestrator".to_owned()),
+                port: spec.orchestrator_port.into(),
+                ..ServicePort::default()
+            }]),
+            ..ServiceSpec::default()
+        }),
+        ..Service::default()
+    }
+    .into_json()
 }
 
 fn worker_service(spec: &LaunchSpec, name: &str) -> Value {
-    let ports: Vec<Value> = spec
-        .ports
-        .iter()
-        .map(|port| {
-            json!({
-                "name": port.name,
-                "port": port.port,
-                "targetPort": port.port,
-                "protocol": port.protocol,
-            })
-        })
-        .collect();
-    let mut object = object(spec, "Service", name);
-    object["spec"] = json!({"selector": {WORKER_LABEL: name}, "ports": ports});
-    object
+    let ports = spec.ports.iter().map(|port| ServicePort {
+        name: Some(port.name.clone()),
+        port: port.port.into(),
+        target_port: Some(IntOrString::Int(port.port.into())),
+        protocol: Some(port.protocol.clone()),
+        ..ServicePort::default()
+    });
+    Service {
+        metadata: metadata(spec, name),
+        spec: Some(ServiceSpec {
+            selector: Some(string_map(&[(WORKER_LABEL, name)])),
+            ports: Some(ports.collect()),
+            ..ServiceSpec::default()
+        }),
+        ..Service::default()
+    }
+    .into_json()
 }
 
 fn format_seconds(duration: Duration) -> String {
@@ -246,37 +274,30 @@ fn orchestrator(spec: &LaunchSpec) -> Value {
             format!("kube:{}/{STORE_NAME}", spec.namespace),
         ),
     ];
-    let nodes = spec.nodes.iter();
-    let volumes = vec![
-        secret_volume(ORCHESTRATOR),
-        Volume {
-            name: "config",
-            path: CONFIG_DIR,
-            source: json!({"configMap": {"name": CONFIG}}),
-            is_writable: false,
-        },
-        // This volume survives a container restart, so that the run can resume.
-        Volume::empty_dir("state", STATE_DIR),
-    ];
-    let mut pod = pod(
-        spec,
-        ORCHESTRATOR,
-        Pod {
-            image: &spec.orchestrator_image,
-            args: command_args("orchestrator", args),
-            // The rest of the file system is read-only, so put the cache here.
-            env: vec![json!({"name": "KPERF_CACHE_DIR", "value": format!("{STATE_DIR}/cache")})],
-            volumes,
-            service_account: ORCHESTRATOR,
-            mount_token: true,
-            node_selector_terms: nodes.map(|node| node_name_term(&node.name)).collect(),
-            ..template(spec)
-        },
-    );
-    pod["metadata"]["labels"][ROLE_LABEL] = json!("orchestrator");
-    pod["spec"]["containers"][0]["ports"] =
-        json!([{"name": "tcp-orch", "containerPort": spec.orchestrator_port}]);
-    pod
+    let nodes = spec.nodes.iter().map(|node| node_name_term(&node.name));
+    let settings = PodSettings {
+        image: &spec.orchestrator_image,
+        args: command_args("orchestrator", args),
+        // The rest of the file system is read-only, so put the cache here.
+        env: vec![env_var("KPERF_CACHE_DIR", format!("{STATE_DIR}/cache"))],
+        ports: vec![ContainerPort {
+            name: Some("tcp-orch".to_owned()),
+            container_port: spec.orchestrator_port.into(),
+            ..ContainerPort::default()
+        }],
+        volumes: vec![
+            secret_volume(ORCHESTRATOR, spec.pod_user),
+            config_volume(),
+            // This volume survives a container restart, so that the run can resume.
+            MountedVolume::empty_dir("state", STATE_DIR),
+        ],
+        service_account: ORCHESTRATOR,
+        mount_token: true,
+        affinity: node_affinity(nodes.collect()),
+        ..shared_settings(spec)
+    };
+    let labels = [(ROLE_LABEL, "orchestrator")];
+    pod(spec, ORCHESTRATOR, &labels, settings.into_spec())
 }
 
 fn command_args(
@@ -321,94 +342,137 @@ fn worker(spec: &LaunchSpec, planned: &PlannedWorker) -> Value {
     ]);
     let programs = spec.programs.iter();
     args.extend(programs.map(|program| ("--allow", program.clone())));
-    let mut pod = pod(
+    let ports = spec.ports.iter().map(|port| ContainerPort {
+        name: Some(port.name.clone()),
+        container_port: port.port.into(),
+        protocol: Some(port.protocol.clone()),
+        ..ContainerPort::default()
+    });
+    let mut settings = PodSettings {
+        image: &spec.worker_image,
+        args: command_args("worker", args),
+        env: vec![
+            env_from_field("POD_NAME", "metadata.name"),
+            env_from_field("NODE_NAME", "spec.nodeName"),
+            env_from_field("POD_IP", "status.podIP"),
+            env_var("TMPDIR", "/tmp".to_owned()),
+        ],
+        resources: worker_resources(spec),
+        volumes: vec![
+            secret_volume(WORKER, spec.pod_user),
+            // Some tools write temporary files.
+            MountedVolume::empty_dir("tmp", "/tmp"),
+        ],
+        service_account: WORKER,
+        affinity: node_affinity(vec![node_name_term(&node.name)]),
+        ..shared_settings(spec)
+    };
+    // Do not declare ports on the host network, because that would reserve them against all other pods on the node.
+    if !planned.is_in_host_network() {
+        settings.ports = ports.collect();
+    }
+    let mut pod_spec = settings.into_spec();
+    if planned.is_in_host_network() {
+        pod_spec.host_network = Some(true);
+        pod_spec.dns_policy = Some("ClusterFirstWithHostNet".to_owned());
+    }
+    pod(
         spec,
         name,
-        Pod {
-            image: &spec.worker_image,
-            args: command_args("worker", args),
-            env: vec![
-                env_from_field("POD_NAME", "metadata.name"),
-                env_from_field("NODE_NAME", "spec.nodeName"),
-                env_from_field("POD_IP", "status.podIP"),
-                json!({"name": "TMPDIR", "value": "/tmp"}),
-            ],
-            volumes: vec![
-                secret_volume(WORKER),
-                // Some tools write temporary files.
-                Volume::empty_dir("tmp", "/tmp"),
-            ],
-            service_account: WORKER,
-            node_selector_terms: vec![node_name_term(&node.name)],
-            ..template(spec)
-        },
-    );
-    pod["metadata"]["labels"][ROLE_LABEL] = json!("worker");
-    pod["metadata"]["labels"][WORKER_LABEL] = json!(name);
-    let pod_spec = &mut pod["spec"];
-    if planned.is_in_host_network() {
-        pod_spec["hostNetwork"] = json!(true);
-        pod_spec["dnsPolicy"] = json!("ClusterFirstWithHostNet");
-    }
-    let container = &mut pod_spec["containers"][0];
-    let ports: Vec<Value> = spec
-        .ports
-        .iter()
-        .map(|port| json!({"name": port.name, "containerPort": port.port, "protocol": port.protocol}))
+        &[(ROLE_LABEL, "worker"), (WORKER_LABEL, name)],
+        pod_spec,
+    )
+}
+
+fn worker_resources(spec: &LaunchSpec) -> Option<ResourceRequirements> {
+    let requests: BTreeMap<_, _> = [("cpu", &spec.worker_cpu), ("memory", &spec.worker_memory)]
+        .into_iter()
+        .filter(|(_, amount)| !amount.is_empty())
+        .map(|(name, amount)| (name.to_owned(), Quantity(amount.clone())))
         .collect();
-    // Do not declare ports on the host network, because that would reserve them against all other pods on the node.
-    if !ports.is_empty() && !planned.is_in_host_network() {
-        container["ports"] = json!(ports);
-    }
-    for (name, amount) in [("cpu", &spec.worker_cpu), ("memory", &spec.worker_memory)] {
-        if !amount.is_empty() {
-            container["resources"]["requests"][name] = json!(amount);
-        }
-    }
-    pod
+    (!requests.is_empty()).then(|| ResourceRequirements {
+        requests: Some(requests),
+        ..ResourceRequirements::default()
+    })
 }
 
 /// Settings shared by the orchestrator's pod and the workers' pods.
-fn template(spec: &LaunchSpec) -> Pod<'_> {
-    Pod {
-        name: "kperf-host",
+fn shared_settings(spec: &LaunchSpec) -> PodSettings<'_> {
+    PodSettings {
+        container_name: "kperf-host",
         image: "",
         image_pull_policy: &spec.image_pull_policy,
         command: &["kperf-host", "net"],
         args: Vec::new(),
         env: Vec::new(),
+        ports: Vec::new(),
+        resources: None,
         volumes: Vec::new(),
         restart_policy: "OnFailure",
         service_account: "",
         mount_token: false,
-        node_selector_terms: Vec::new(),
-        tolerations: &spec.tolerations,
+        affinity: None,
+        user: spec.pod_user,
     }
 }
 
-fn pod(spec: &LaunchSpec, name: &str, settings: Pod<'_>) -> Value {
-    let mut pod = object(spec, "Pod", name);
+fn pod(spec: &LaunchSpec, name: &str, labels: &[(&str, &str)], pod_spec: PodSpec) -> Value {
+    let mut labels = labels.to_vec();
+    labels.extend(spec.inject.then_some(("sidecar.istio.io/inject", "true")));
+    let mut metadata = object_meta(Some(&spec.namespace), name, run_labels(&spec.run, &labels));
     if spec.inject {
-        pod["metadata"]["labels"]["sidecar.istio.io/inject"] = json!("true");
         // Start the program after its sidecar, because it cannot connect until the sidecar is running.
-        pod["metadata"]["annotations"] = json!({
-            "proxy.istio.io/config": r#"{"holdApplicationUntilProxyStarts": true}"#,
-        });
+        let config = r#"{"holdApplicationUntilProxyStarts": true}"#;
+        metadata.annotations = Some(string_map(&[("proxy.istio.io/config", config)]));
     }
-    pod["spec"] = settings.spec();
+    let mut pod = Pod {
+        metadata,
+        spec: Some(pod_spec),
+        ..Pod::default()
+    }
+    .into_json();
+    set_tolerations(&mut pod["spec"], &spec.tolerations);
     pod
 }
 
 /// Selects a node by its name in the same way as DaemonSets do, so the scheduler still checks that the pod fits.
-fn node_name_term(name: &str) -> Value {
-    json!({"matchFields": [{"key": "metadata.name", "operator": "In", "values": [name]}]})
+fn node_name_term(name: &str) -> NodeSelectorTerm {
+    NodeSelectorTerm {
+        match_fields: Some(vec![requirement_in("metadata.name", vec![name.to_owned()])]),
+        ..NodeSelectorTerm::default()
+    }
 }
 
-fn secret_volume(name: &str) -> Volume<'static> {
-    Volume {
-        name: "tls",
+fn config_volume() -> MountedVolume {
+    MountedVolume {
+        path: CONFIG_DIR,
+        volume: Volume {
+            name: "config".to_owned(),
+            config_map: Some(ConfigMapVolumeSource {
+                name: CONFIG.to_owned(),
+                ..ConfigMapVolumeSource::default()
+            }),
+            ..Volume::default()
+        },
+    }
+}
+
+fn secret_volume(name: &str, user: PodUser) -> MountedVolume {
+    let mode = match user {
+        PodUser::Fixed => 0o440,
+        // The files belong to root unless the cluster assigns an `fsGroup`, and not every security context constraint does.
+        PodUser::Unset => 0o444,
+    };
+    MountedVolume {
         path: TLS_DIR,
-        source: json!({"secret": {"secretName": name, "defaultMode": 0o440}}),
-        is_writable: false,
+        volume: Volume {
+            name: "tls".to_owned(),
+            secret: Some(SecretVolumeSource {
+                secret_name: Some(name.to_owned()),
+                default_mode: Some(mode),
+                ..SecretVolumeSource::default()
+            }),
+            ..Volume::default()
+        },
     }
 }

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, fmt, fs, io, path::Path, str::FromStr, time::Duration};
 
-use kperf_cluster::RunId;
+use kperf_cluster::{PodUser, RunId};
 use serde_json::Value;
 
 use super::node_selection::SelectedNode;
@@ -155,6 +155,8 @@ pub struct LaunchSpec {
     pub worker_cpu: String,
     /// Memory request of a worker, as in a manifest; empty sets none.
     pub worker_memory: String,
+    /// Whether the pods specify their user; see [`crate::discover_pod_user`].
+    pub pod_user: PodUser,
     pub orchestrator_port: u16,
     /// Maximum duration of the whole run, from the start of the orchestrator.
     pub deadline: Duration,

@@ -25,7 +25,7 @@ use super::{
 use crate::{
     create_and_list::{create_all, create_one},
     error::LaunchError,
-    manifest_fragments::RBAC_V1,
+    manifest_fragments::{RBAC_V1, discover_pod_user},
     report_store::StoreError,
 };
 
@@ -197,7 +197,8 @@ async fn ensure_namespace(
 }
 
 async fn create_group(session: &Arc<Session>, spec: &GroupSpec) -> Result<(), LaunchError> {
-    let mut objects = manifests::objects(spec);
+    let user = discover_pod_user(session.cluster(), session.stop()).await?;
+    let mut objects = manifests::objects(spec, user);
     // Creating the first object reserves the group's name.
     match create_one(session, &objects.remove(0)).await {
         Err(LaunchError::Api { failure, .. }) if failure.code == Code::AlreadyExists => {

@@ -13,8 +13,31 @@
 
 use std::collections::BTreeMap;
 
-use base64::{Engine as _, engine::general_purpose::STANDARD};
-use serde_json::{Value, json};
+use kperf_cluster::{
+    PodUser, RUN_LABEL,
+    api::typed_objects::{
+        self, IntoJson as _, env_from_field, env_var, match_labels, node_label_affinity,
+        object_meta, policy_rule, requirement_in, role_and_binding, service_account_flow_rule,
+        string_map, template_meta,
+    },
+    k8s_openapi::{
+        ByteString,
+        api::{
+            batch::v1::{Job, JobSpec},
+            core::v1::{
+                ConfigMap, ConfigMapProjection, PodSpec, PodTemplateSpec, ProjectedVolumeSource,
+                ServiceAccount, TopologySpreadConstraint, Volume, VolumeProjection,
+            },
+            flowcontrol::v1::{
+                FlowDistinguisherMethod, FlowSchema, FlowSchemaSpec,
+                PriorityLevelConfigurationReference,
+            },
+            rbac::v1::PolicyRule,
+        },
+        apimachinery::pkg::apis::meta::v1::ObjectMeta,
+    },
+};
+use serde_json::Value;
 
 use super::{
     plan_file::PermissionScope,
@@ -22,7 +45,9 @@ use super::{
     spec::GroupSpec,
 };
 use crate::{
-    manifest_fragments::{self, Pod, RBAC_V1, Volume, env_from_field},
+    manifest_fragments::{
+        APP_LABEL, MountedVolume, POD_SECURITY_LABEL, PodSettings, run_labels, set_tolerations,
+    },
     report_store::{STATE_LABEL, report_config_map_name, start_config_map_name},
 };
 
@@ -48,76 +73,75 @@ fn qualified_name(spec: &GroupSpec) -> String {
 }
 
 /// All objects of a group, except for its namespace. The plan comes first, because it reserves the group's name.
-pub fn objects(spec: &GroupSpec) -> Vec<Value> {
+pub fn objects(spec: &GroupSpec, user: PodUser) -> Vec<Value> {
     let mut objects = vec![plan(spec)];
     objects.extend(components(spec));
-    objects.push(config_map(
-        spec,
-        &start_config_map_name(&spec.name),
-        "start",
-    ));
+    let start_name = start_config_map_name(&spec.name);
+    objects.push(config_map(spec, &start_name, &[(PART_LABEL, "start")]).into_json());
     objects.extend(report_config_maps(spec));
     if spec.service_account.is_none() {
-        objects.push(object(spec, "v1", "ServiceAccount", &spec.name));
+        let account = ServiceAccount {
+            metadata: metadata(spec, &spec.name, labels(spec)),
+            ..ServiceAccount::default()
+        };
+        objects.push(account.into_json());
     }
     objects.extend(store_role(spec));
     objects.extend(load_roles(spec));
     objects.push(flow_schema(spec));
-    objects.push(job(spec));
+    objects.push(job(spec, user));
     objects
 }
 
 /// The namespace for runner groups, if it does not exist yet.
 pub(crate) fn namespace(name: &str) -> Value {
-    json!({
-        "apiVersion": "v1",
-        "kind": "Namespace",
-        "metadata": {"name": name, "labels": {
-            "app.kubernetes.io/name": "kperf-host",
-            NAMESPACE_LABEL: "true",
-            "pod-security.kubernetes.io/enforce": "restricted",
-        }},
-    })
+    let labels = [
+        APP_LABEL,
+        (NAMESPACE_LABEL, "true"),
+        (POD_SECURITY_LABEL, "restricted"),
+    ];
+    typed_objects::namespace(name, string_map(&labels))
 }
 
-fn object(spec: &GroupSpec, api_version: &str, kind: &str, name: &str) -> Value {
-    let mut object = unowned_object(spec, api_version, kind, Some(&spec.namespace), name);
-    if let Some(owner) = &spec.owner {
-        object["metadata"]["ownerReferences"] = json!([owner.reference()]);
+fn labels(spec: &GroupSpec) -> BTreeMap<String, String> {
+    run_labels(&spec.run, &[(GROUP_LABEL, &spec.name)])
+}
+
+/// The metadata of an object in the group's namespace.
+fn metadata(spec: &GroupSpec, name: &str, labels: BTreeMap<String, String>) -> ObjectMeta {
+    ObjectMeta {
+        owner_references: spec.owner.as_ref().map(|owner| vec![owner.reference()]),
+        ..object_meta(Some(&spec.namespace), name, labels)
     }
-    object
 }
 
-/// An object in another namespace, or a cluster-scoped one. It has no owner reference, because the group's owner is in
-/// the group's namespace.
-fn unowned_object(
-    spec: &GroupSpec,
-    api_version: &str,
-    kind: &str,
-    namespace: Option<&str>,
-    name: &str,
-) -> Value {
-    let mut object = manifest_fragments::object(&spec.run, api_version, kind, namespace, name);
-    object["metadata"]["labels"][GROUP_LABEL] = json!(spec.name);
-    object
+/// The metadata of an object in another namespace, or of a cluster-scoped object. It has no owner reference, because
+/// the group's owner is in the group's namespace.
+fn unowned_metadata(spec: &GroupSpec, namespace: Option<&str>) -> ObjectMeta {
+    object_meta(namespace, &qualified_name(spec), labels(spec))
 }
 
-fn config_map(spec: &GroupSpec, name: &str, part: &str) -> Value {
-    let mut object = object(spec, "v1", "ConfigMap", name);
-    object["metadata"]["labels"][PART_LABEL] = json!(part);
-    object
+fn config_map(spec: &GroupSpec, name: &str, extra_labels: &[(&str, &str)]) -> ConfigMap {
+    let mut labels = labels(spec);
+    labels.extend(string_map(extra_labels));
+    ConfigMap {
+        metadata: metadata(spec, name, labels),
+        ..ConfigMap::default()
+    }
 }
 
 fn plan(spec: &GroupSpec) -> Value {
-    let mut object = config_map(spec, &spec.name, PLAN_PART);
     let mut plan = spec.bundle.plan.clone();
     plan.permission_scope = PermissionScope::from_grants(&spec.grants);
-    object["immutable"] = json!(true);
-    object["data"] = json!({
-        PLAN_FILE: plan.to_json(),
-        PROFILE_FILE: spec.bundle.profile,
-    });
-    object
+    ConfigMap {
+        immutable: Some(true),
+        data: Some(string_map(&[
+            (PLAN_FILE, &plan.to_json()),
+            (PROFILE_FILE, &spec.bundle.profile),
+        ])),
+        ..config_map(spec, &spec.name, &[(PART_LABEL, PLAN_PART)])
+    }
+    .into_json()
 }
 
 fn component_name(spec: &GroupSpec, number: usize) -> String {
@@ -130,10 +154,13 @@ fn components(spec: &GroupSpec) -> impl Iterator<Item = Value> {
         .iter()
         .enumerate()
         .map(|(number, (file, bytes))| {
-            let mut object = config_map(spec, &component_name(spec, number), "component");
-            object["immutable"] = json!(true);
-            object["binaryData"] = json!({file: STANDARD.encode(bytes)});
-            object
+            let name = component_name(spec, number);
+            ConfigMap {
+                immutable: Some(true),
+                binary_data: Some([(file.clone(), ByteString(bytes.clone()))].into()),
+                ..config_map(spec, &name, &[(PART_LABEL, "component")])
+            }
+            .into_json()
         })
 }
 
@@ -145,11 +172,11 @@ fn report_slots(spec: &GroupSpec) -> impl Iterator<Item = (u32, usize)> {
 fn report_config_maps(spec: &GroupSpec) -> impl Iterator<Item = Value> {
     report_slots(spec).map(|(runner, part)| {
         let name = report_config_map_name(&spec.name, runner, part);
-        let mut object = config_map(spec, &name, "report");
-        if part == 0 {
-            object["metadata"]["labels"][STATE_LABEL] = json!("waiting");
-        }
-        object
+        let labels: &[_] = match part {
+            0 => &[(PART_LABEL, "report"), (STATE_LABEL, "waiting")],
+            _ => &[(PART_LABEL, "report")],
+        };
+        config_map(spec, &name, labels).into_json()
     })
 }
 
@@ -162,126 +189,128 @@ fn store_role(spec: &GroupSpec) -> [Value; 2] {
                 .map(|(runner, part)| report_config_map_name(&spec.name, runner, part)),
         )
         .collect();
-    let rules = json!([
-        {
-            "apiGroups": [""], "resources": ["configmaps"], "resourceNames": config_maps,
-            "verbs": ["get", "patch"],
+    let rules = vec![
+        PolicyRule {
+            resource_names: Some(config_maps),
+            ..policy_rule("", "configmaps", &["get", "patch"])
         },
-        {
-            "apiGroups": ["batch"], "resources": ["jobs"], "resourceNames": [spec.name],
-            "verbs": ["get"],
+        PolicyRule {
+            resource_names: Some(vec![spec.name.clone()]),
+            ..policy_rule("batch", "jobs", &["get"])
         },
-    ]);
-    let mut role = object(spec, RBAC_V1, "Role", &spec.name);
-    role["rules"] = rules;
-    let mut binding = object(spec, RBAC_V1, "RoleBinding", &spec.name);
-    manifest_fragments::bind(
-        &mut binding,
-        "Role",
-        &spec.name,
-        service_account_subject(spec),
-    );
-    [role, binding]
-}
-
-fn service_account_subject(spec: &GroupSpec) -> (&str, &str) {
-    (&spec.namespace, spec.service_account_name())
+    ];
+    let metadata = || metadata(spec, &spec.name, labels(spec));
+    role_and_binding(
+        &metadata,
+        rules,
+        &spec.namespace,
+        spec.service_account_name(),
+    )
 }
 
 /// Permissions for the load: a Role in each of its namespaces, and a ClusterRole for everything else.
 fn load_roles(spec: &GroupSpec) -> Vec<Value> {
-    let mut by_namespace: BTreeMap<Option<&str>, Vec<Value>> = BTreeMap::new();
+    let mut by_namespace: BTreeMap<Option<&str>, Vec<PolicyRule>> = BTreeMap::new();
     for grant in &spec.grants {
         let rules = by_namespace.entry(grant.namespace()).or_default();
         rules.extend(grant.to_rbac_rule());
     }
-    let name = qualified_name(spec);
     by_namespace
         .into_iter()
         .flat_map(|(namespace, rules)| {
-            let (role_kind, binding_kind) = match namespace {
-                Some(_) => ("Role", "RoleBinding"),
-                None => ("ClusterRole", "ClusterRoleBinding"),
-            };
-            let object = |kind| unowned_object(spec, RBAC_V1, kind, namespace, &name);
-            let mut role = object(role_kind);
-            role["rules"] = json!(rules);
-            let mut binding = object(binding_kind);
-            manifest_fragments::bind(
-                &mut binding,
-                role_kind,
-                &name,
-                service_account_subject(spec),
-            );
-            [role, binding]
+            let metadata = || unowned_metadata(spec, namespace);
+            role_and_binding(
+                &metadata,
+                rules,
+                &spec.namespace,
+                spec.service_account_name(),
+            )
         })
         .collect()
 }
 
 fn flow_schema(spec: &GroupSpec) -> Value {
-    let mut object = unowned_object(
-        spec,
-        "flowcontrol.apiserver.k8s.io/v1",
-        "FlowSchema",
-        None,
-        &qualified_name(spec),
-    );
-    object["spec"] = json!({
-        "priorityLevelConfiguration": {"name": spec.flow.priority_level},
-        "matchingPrecedence": spec.flow.precedence,
-        "distinguisherMethod": {"type": "ByUser"},
-        "rules": [{
-            "subjects": [{
-                "kind": "ServiceAccount",
-                "serviceAccount": {"name": spec.service_account_name(), "namespace": spec.namespace},
-            }],
-            "resourceRules": [{
-                "apiGroups": ["*"], "resources": ["*"], "verbs": ["*"],
-                "namespaces": ["*"], "clusterScope": true,
-            }],
-        }],
-    });
-    object
+    let rule = service_account_flow_rule(&spec.namespace, spec.service_account_name());
+    FlowSchema {
+        metadata: unowned_metadata(spec, None),
+        spec: FlowSchemaSpec {
+            priority_level_configuration: PriorityLevelConfigurationReference {
+                name: spec.flow.priority_level.clone(),
+            },
+            matching_precedence: Some(spec.flow.precedence.cast_signed()),
+            distinguisher_method: Some(FlowDistinguisherMethod {
+                type_: "ByUser".to_owned(),
+            }),
+            rules: Some(vec![rule]),
+        },
+        ..FlowSchema::default()
+    }
+    .into_json()
 }
 
-fn job(spec: &GroupSpec) -> Value {
-    let count = spec.bundle.plan.count;
-    let mut job = object(spec, "batch/v1", "Job", &spec.name);
+fn job(spec: &GroupSpec, user: PodUser) -> Value {
+    let count = i32::try_from(spec.bundle.plan.count).unwrap_or(i32::MAX);
     // The user's labels must not override ours, because the cleanup finds objects by them.
-    let own_labels = job["metadata"]["labels"].clone();
-    let mut labels = json!(spec.labels);
-    for (key, value) in own_labels.as_object().into_iter().flatten() {
-        labels[key] = value.clone();
+    let mut job_labels = spec.labels.clone();
+    job_labels.extend(labels(spec));
+    let mut job = Job {
+        metadata: metadata(spec, &spec.name, job_labels.clone()),
+        spec: Some(JobSpec {
+            completions: Some(count),
+            parallelism: Some(count),
+            completion_mode: Some("Indexed".to_owned()),
+            // Do not restart failed runners: a restarted runner would send its load alone.
+            backoff_limit_per_index: Some(0),
+            pod_replacement_policy: Some("Failed".to_owned()),
+            template: PodTemplateSpec {
+                metadata: Some(template_meta(job_labels)),
+                spec: Some(pod_spec(spec, user)),
+            },
+            ..JobSpec::default()
+        }),
+        ..Job::default()
     }
-    job["metadata"]["labels"] = labels.clone();
-    job["spec"] = json!({
-        "completions": count,
-        "parallelism": count,
-        "completionMode": "Indexed",
-        // Do not restart failed runners: a restarted runner would send its load alone.
-        "backoffLimitPerIndex": 0,
-        "podReplacementPolicy": "Failed",
-        "template": {
-            "metadata": {"labels": labels},
-            "spec": pod(spec),
-        },
-    });
+    .into_json();
+    // These settings come from the user's file, so they are untyped.
+    let pod = &mut job["spec"]["template"]["spec"];
+    set_tolerations(pod, &spec.tolerations);
+    if !spec.resources.is_null() {
+        pod["containers"][0]["resources"] = spec.resources.clone();
+    }
     job
 }
 
-fn pod(spec: &GroupSpec) -> Value {
-    let sources: Vec<Value> = std::iter::once(spec.name.clone())
+/// A volume with the plan, the profile and the components.
+fn group_volume(spec: &GroupSpec) -> MountedVolume {
+    let sources = std::iter::once(spec.name.clone())
         .chain((0..spec.bundle.parts.len()).map(|number| component_name(spec, number)))
-        .map(|name| json!({"configMap": {"name": name}}))
-        .collect();
-    let expressions: Vec<Value> = spec
+        .map(|name| VolumeProjection {
+            config_map: Some(ConfigMapProjection {
+                name,
+                ..ConfigMapProjection::default()
+            }),
+            ..VolumeProjection::default()
+        });
+    MountedVolume {
+        path: GROUP_DIR,
+        volume: Volume {
+            name: "group".to_owned(),
+            projected: Some(ProjectedVolumeSource {
+                sources: Some(sources.collect()),
+                ..ProjectedVolumeSource::default()
+            }),
+            ..Volume::default()
+        },
+    }
+}
+
+fn pod_spec(spec: &GroupSpec, user: PodUser) -> PodSpec {
+    let requirements = spec
         .affinity
         .iter()
-        .map(|(key, values)| json!({"key": key, "operator": "In", "values": values}))
-        .collect();
-    let nodes = (!expressions.is_empty()).then(|| json!({"matchExpressions": expressions}));
-    let mut pod = Pod {
-        name: "runner",
+        .map(|(key, values)| requirement_in(key, values.clone()));
+    let settings = PodSettings {
+        container_name: "runner",
         image: &spec.image,
         image_pull_policy: &spec.image_pull_policy,
         command: &["kperf-host", "runner", "pod"],
@@ -301,35 +330,31 @@ fn pod(spec: &GroupSpec) -> Value {
         env: vec![
             env_from_field("POD_NAME", "metadata.name"),
             env_from_field("NODE_NAME", "spec.nodeName"),
-            json!({"name": "TMPDIR", "value": WORK_DIR}),
-            json!({"name": "KPERF_CACHE_DIR", "value": format!("{WORK_DIR}/cache")}),
+            env_var("TMPDIR", WORK_DIR.to_owned()),
+            env_var("KPERF_CACHE_DIR", format!("{WORK_DIR}/cache")),
         ],
+        ports: Vec::new(),
+        resources: None,
         volumes: vec![
-            Volume {
-                name: "group",
-                path: GROUP_DIR,
-                source: json!({"projected": {"sources": sources}}),
-                is_writable: false,
-            },
-            Volume::empty_dir("work", WORK_DIR),
+            group_volume(spec),
+            MountedVolume::empty_dir("work", WORK_DIR),
         ],
         restart_policy: "Never",
         service_account: spec.service_account_name(),
         mount_token: true,
-        node_selector_terms: nodes.into_iter().collect(),
-        tolerations: &spec.tolerations,
+        affinity: node_label_affinity(requirements.collect()),
+        user,
+    };
+    PodSpec {
+        topology_spread_constraints: Some(vec![TopologySpreadConstraint {
+            max_skew: 1,
+            topology_key: "kubernetes.io/hostname".to_owned(),
+            when_unsatisfiable: "ScheduleAnyway".to_owned(),
+            label_selector: Some(match_labels(string_map(&[(RUN_LABEL, spec.run.as_str())]))),
+            ..TopologySpreadConstraint::default()
+        }]),
+        ..settings.into_spec()
     }
-    .spec();
-    pod["topologySpreadConstraints"] = json!([{
-        "maxSkew": 1,
-        "topologyKey": "kubernetes.io/hostname",
-        "whenUnsatisfiable": "ScheduleAnyway",
-        "labelSelector": {"matchLabels": {kperf_cluster::RUN_LABEL: spec.run.as_str()}},
-    }]);
-    if !spec.resources.is_null() {
-        pod["containers"][0]["resources"] = spec.resources.clone();
-    }
-    pod
 }
 
 #[cfg(test)]

@@ -2,8 +2,11 @@
 
 use std::{collections::BTreeMap, fmt, str::FromStr};
 
-use kperf_cluster::{RunId, access::grant::Grant, api::is_namespace_name};
-use serde_json::{Value, json};
+use kperf_cluster::{
+    RunId, access::grant::Grant, api::is_namespace_name,
+    k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference,
+};
+use serde_json::Value;
 
 use super::runner_files::Bundle;
 use crate::manifest_fragments::{NamespaceError, check_namespace};
@@ -187,11 +190,15 @@ impl FromStr for Owner {
 }
 
 impl Owner {
-    pub(crate) fn reference(&self) -> Value {
-        json!({
-            "apiVersion": self.api_version, "kind": self.kind, "name": self.name, "uid": self.uid,
-            "controller": true,
-        })
+    pub(crate) fn reference(&self) -> OwnerReference {
+        OwnerReference {
+            api_version: self.api_version.clone(),
+            kind: self.kind.clone(),
+            name: self.name.clone(),
+            uid: self.uid.clone(),
+            controller: Some(true),
+            ..OwnerReference::default()
+        }
     }
 }
 

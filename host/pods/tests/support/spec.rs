@@ -2,6 +2,7 @@
 
 use std::{fs, time::Duration};
 
+use kperf_cluster::PodUser;
 use kperf_pods::network_benchmark::{Credentials, LaunchSpec, SelectedNode, TaskPath, ToolPort};
 
 /// A benchmark with two nodes and one port.
@@ -44,6 +45,7 @@ pub(crate) fn spec(namespace: &str) -> LaunchSpec {
         tolerations: Vec::new(),
         worker_cpu: String::new(),
         worker_memory: String::new(),
+        pod_user: PodUser::Fixed,
         orchestrator_port: 6000,
         deadline: Duration::from_secs(120),
         timeout: Duration::from_secs(30),

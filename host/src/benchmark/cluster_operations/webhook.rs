@@ -13,7 +13,6 @@ use std::{
     time::Duration,
 };
 
-use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bytes::Bytes;
 use http::{Request, Response, StatusCode, header::CONTENT_TYPE};
 use http_body_util::Full;
@@ -22,7 +21,11 @@ use hyper_util::{
     rt::{TokioExecutor, TokioIo},
     server::conn::auto,
 };
-use kperf_cluster::access::grant::{self, Verb};
+use kperf_cluster::{
+    access::grant::{self, Verb},
+    api::typed_objects::IntoJson as _,
+    k8s_openapi::{ByteString, api::admissionregistration::v1::WebhookClientConfig},
+};
 use kperf_runtime::{Failure, benchmark::WebhookHandle, failure};
 use rustls::ServerConfig;
 use rustls_pki_types::PrivateKeyDer;
@@ -101,12 +104,13 @@ pub(super) async fn start(host: &Host, address: &str) -> Result<Box<dyn WebhookH
         .map_err(|error| to_failure(error.into()))?
         .port();
     let (ca_pem, tls) = self_signed_tls(name.trim_matches(['[', ']'])).map_err(to_failure)?;
-    let client_config = json!({
-        "url": format!("https://{name}:{port}/"),
-        "caBundle": STANDARD.encode(ca_pem),
-    });
+    let client_config = WebhookClientConfig {
+        url: Some(format!("https://{name}:{port}/")),
+        ca_bundle: Some(ByteString(ca_pem.into_bytes())),
+        ..WebhookClientConfig::default()
+    };
     let webhook = Arc::new(Webhook {
-        client_config: client_config.to_string(),
+        client_config: client_config.into_json().to_string(),
         delay_ms: AtomicU64::new(0),
         calls: AtomicU64::new(0),
         bodies: host.webhook_limits.bodies.clone(),

@@ -11,9 +11,10 @@ use kperf_cluster::{
     RunId,
     api::{Cluster, Code},
 };
+use kperf_engine::StopSignal;
 use kperf_network::RunCertificates;
 use kperf_pods::{
-    LaunchError,
+    LaunchError, discover_pod_user,
     network_benchmark::{Credentials, LaunchSpec, check_permissions, find_nodes, launch, objects},
 };
 
@@ -112,6 +113,7 @@ async fn preflight(
         }
         result => result?,
     }
+    spec.pod_user = discover_pod_user(cluster, &StopSignal::new()).await?;
     let selector = &args.deployment.node_labels;
     let selection = find_nodes(cluster, selector, &spec.tolerations).await?;
     let min_nodes = if spec.workers_per_node > 1 { 1 } else { 2 };

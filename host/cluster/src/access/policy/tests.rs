@@ -381,7 +381,10 @@ fn parses_and_formats_grants() {
 
 #[test]
 fn rbac_rule_is_never_broader_than_grant() {
-    let rule = |text: &str| text.parse::<Grant>().unwrap().to_rbac_rule();
+    let rule = |text: &str| {
+        let rule = text.parse::<Grant>().unwrap().to_rbac_rule();
+        rule.map(|rule| serde_json::json!(rule))
+    };
     assert_eq!(
         rule("list,watch:deployments.apps@a"),
         Some(serde_json::json!({
@@ -403,10 +406,7 @@ fn rbac_rule_is_never_broader_than_grant() {
     assert_eq!(rule("get:pods/*"), None);
     let named = "get:pods@a".parse::<Grant>().unwrap();
     let named = named.with_resource_names(["p".to_owned()]);
-    assert_eq!(
-        named.to_rbac_rule().unwrap()["resourceNames"],
-        serde_json::json!(["p"])
-    );
+    assert_eq!(named.to_rbac_rule().unwrap().resource_names.unwrap(), ["p"]);
 }
 
 #[test]

@@ -1,12 +1,10 @@
 //! Creates and deletes data sets at a limited rate.
 
-use std::{sync::Arc, time::Duration};
-
-use serde_json::json;
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use super::{DataKind, DataSpec, check_name, check_namespace, manifests::manifest};
 use crate::{
-    api::{ApiFailure, Cluster, Code, DeleteOptions, Scope},
+    api::{ApiFailure, Cluster, Code, DeleteOptions, Scope, typed_objects},
     session::{
         Session,
         bulk::{self, BulkOptions},
@@ -188,7 +186,7 @@ async fn ensure_namespace(session: &Session, name: &str) -> Result<bool, DataErr
         Err(failure) if failure.code == Code::NotFound => {}
         Err(failure) => return Err(to_error(failure)),
     }
-    let manifest = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}});
+    let manifest = typed_objects::namespace(name, BTreeMap::new());
     match session.create(&manifest.to_string()).await {
         Ok(_) => Ok(true),
         Err(failure) if failure.code == Code::AlreadyExists => Ok(false),

@@ -1,45 +1,81 @@
 //! Builds the manifest of a data set member.
 
+use std::collections::BTreeMap;
+
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use k8s_openapi::{
+    ByteString,
+    api::{
+        apps::v1::{DaemonSet, DaemonSetSpec},
+        core::v1::{
+            ConfigMap, Container, Event, EventSource, ObjectReference, Pod, PodSpec,
+            PodTemplateSpec, Secret, Toleration,
+        },
+    },
+};
 use kperf_splitmix::SplitMix64;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::{DataKind, DataSpec};
-use crate::provisioning::nodepool::{TAINT_KEY, TYPE_LABEL, TYPE_VALUE};
+use crate::{
+    api::{
+        security_context::{PodUser, set_restricted_security_context},
+        typed_objects::{
+            IntoJson as _, env_var, match_labels, node_label_affinity, object_meta, requirement_in,
+            strings, template_meta,
+        },
+    },
+    provisioning::nodepool::{TAINT_KEY, TYPE_LABEL, TYPE_VALUE},
+};
 
 /// Builds a member's manifest. The payload depends only on the set name and the index, so a set is reproducible.
 pub(super) fn manifest(spec: &DataSpec, index: u64) -> Value {
-    let kind = spec.kind;
-    let mut object = json!({
-        "apiVersion": kind.api_version(),
-        "kind": kind.kind(),
-        "metadata": {
-            "name": kind.member_name(&spec.name, index),
-            "namespace": spec.namespace,
-            "labels": spec.labels(index),
-        },
-    });
-    match kind {
-        DataKind::ConfigMap => object["data"] = json!({"data": payload(spec, index)}),
+    let name = spec.kind.member_name(&spec.name, index);
+    let metadata = object_meta(Some(&spec.namespace), &name, spec.labels(index));
+    match spec.kind {
+        DataKind::ConfigMap => ConfigMap {
+            metadata,
+            data: Some(BTreeMap::from([("data".to_owned(), payload(spec, index))])),
+            ..ConfigMap::default()
+        }
+        .into_json(),
         DataKind::Secret => {
-            object["type"] = json!("Opaque");
-            object["data"] = json!({"data": STANDARD.encode(payload(spec, index))});
+            let bytes = ByteString(payload(spec, index).into_bytes());
+            Secret {
+                metadata,
+                type_: Some("Opaque".to_owned()),
+                data: Some(BTreeMap::from([("data".to_owned(), bytes)])),
+                ..Secret::default()
+            }
+            .into_json()
         }
-        DataKind::DaemonSet => object["spec"] = daemon_set_spec(spec, index),
-        DataKind::Pod => object["spec"] = pod_spec(spec, index),
-        DataKind::Event => {
-            let (involved_kind, involved_name) = &spec.involved_object;
-            object["involvedObject"] = json!({
-                "apiVersion": "v1", "kind": involved_kind, "name": involved_name, "namespace": spec.namespace,
-            });
-            object["reason"] = json!(spec.reason);
-            object["type"] = json!(spec.event_type);
-            object["message"] = json!(payload(spec, index));
-            object["source"] = json!({"component": "kperf-host"});
-            object["count"] = json!(1);
+        DataKind::DaemonSet => DaemonSet {
+            metadata,
+            spec: daemon_set_spec(spec, index),
+            ..DaemonSet::default()
         }
+        .into_json(),
+        DataKind::Pod => Pod {
+            metadata,
+            spec: Some(pod_spec(spec, index)),
+            ..Pod::default()
+        }
+        .into_json(),
+        DataKind::Event => Event {
+            metadata,
+            involved_object: involved_object(spec),
+            reason: Some(spec.reason.clone()),
+            type_: Some(spec.event_type.clone()),
+            message: Some(payload(spec, index)),
+            source: Some(EventSource {
+                component: Some("kperf-host".to_owned()),
+                ..EventSource::default()
+            }),
+            count: Some(1),
+            ..Event::default()
+        }
+        .into_json(),
     }
-    object
 }
 
 pub(super) fn payload_bytes(kind: DataKind, object: &Value) -> u64 {
@@ -57,39 +93,58 @@ pub(super) fn payload_bytes(kind: DataKind, object: &Value) -> u64 {
     text.as_str().map_or(0, |text| text.len() as u64)
 }
 
-fn daemon_set_spec(spec: &DataSpec, index: u64) -> Value {
-    let labels = spec.labels(index);
-    json!({
-        "selector": {"matchLabels": labels},
-        "template": {
-            "metadata": {"labels": labels},
-            "spec": virtual_node_pod_spec(),
-        },
-    })
+fn involved_object(spec: &DataSpec) -> ObjectReference {
+    let (kind, name) = spec.involved_object.clone();
+    ObjectReference {
+        api_version: Some("v1".to_owned()),
+        kind: Some(kind),
+        name: Some(name),
+        namespace: Some(spec.namespace.clone()),
+        ..ObjectReference::default()
+    }
 }
 
-fn pod_spec(spec: &DataSpec, index: u64) -> Value {
-    let mut pod = virtual_node_pod_spec();
-    pod["containers"][0]["env"] = json!([{"name": "PAYLOAD", "value": payload(spec, index)}]);
-    // Without a grace period the pod is deleted immediately, even if its node is no longer simulated.
-    pod["terminationGracePeriodSeconds"] = json!(0);
-    if spec.is_unscheduled {
-        pod["schedulerName"] = json!("nobody");
+fn daemon_set_spec(spec: &DataSpec, index: u64) -> DaemonSetSpec {
+    DaemonSetSpec {
+        selector: match_labels(spec.labels(index)),
+        template: PodTemplateSpec {
+            metadata: Some(template_meta(spec.labels(index))),
+            spec: Some(virtual_node_pod_spec(None)),
+        },
+        ..DaemonSetSpec::default()
     }
-    pod
+}
+
+fn pod_spec(spec: &DataSpec, index: u64) -> PodSpec {
+    PodSpec {
+        // Without a grace period the pod is deleted immediately, even if its node is no longer simulated.
+        termination_grace_period_seconds: Some(0),
+        scheduler_name: spec.is_unscheduled.then(|| "nobody".to_owned()),
+        ..virtual_node_pod_spec(Some(payload(spec, index)))
+    }
 }
 
 /// A pod spec that can only be scheduled on virtual nodes.
-fn virtual_node_pod_spec() -> Value {
-    json!({
-        "affinity": {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {
-            "nodeSelectorTerms": [{
-                "matchExpressions": [{"key": TYPE_LABEL, "operator": "In", "values": [TYPE_VALUE]}],
-            }],
-        }}},
-        "tolerations": [{"key": TAINT_KEY, "operator": "Exists", "effect": "NoSchedule"}],
-        "containers": [{"name": "fake-container", "image": "fake-image"}],
-    })
+fn virtual_node_pod_spec(payload: Option<String>) -> PodSpec {
+    let mut pod = PodSpec {
+        affinity: node_label_affinity(vec![requirement_in(TYPE_LABEL, strings(&[TYPE_VALUE]))]),
+        tolerations: Some(vec![Toleration {
+            key: Some(TAINT_KEY.to_owned()),
+            operator: Some("Exists".to_owned()),
+            effect: Some("NoSchedule".to_owned()),
+            ..Toleration::default()
+        }]),
+        containers: vec![Container {
+            name: "fake-container".to_owned(),
+            image: Some("fake-image".to_owned()),
+            env: payload.map(|payload| vec![env_var("PAYLOAD", payload)]),
+            ..Container::default()
+        }],
+        ..PodSpec::default()
+    };
+    // Virtual nodes start no containers, so the pod needs no user on any cluster.
+    set_restricted_security_context(&mut pod, PodUser::Unset);
+    pod
 }
 
 /// Generates pseudo-random letters, which compress poorly.

@@ -40,10 +40,6 @@ fn owner_id_label_is_index_of_first_object_in_its_group() {
     let daemon_sets = DataSpec::new(DataKind::DaemonSet, "d");
     assert_eq!(
         daemon_sets.labels(2),
-        BTreeMap::from([
-            ("app", "fake-daemonset".to_owned()),
-            ("dsName", "d".to_owned()),
-            ("idx", "2".to_owned()),
-        ])
+        string_map(&[("app", "fake-daemonset"), ("dsName", "d"), ("idx", "2")])
     );
 }

@@ -23,7 +23,7 @@ use super::{
     spec::PoolSpec,
 };
 use crate::{
-    api::{ApiFailure, Cluster, Code, Resource, Scope, json_accessors},
+    api::{ApiFailure, Cluster, Code, Resource, Scope, json_accessors, security_context::PodUser},
     pod_problems::diagnose_pod,
     session::{
         Session,
@@ -220,8 +220,14 @@ impl<'a> PoolCreation<'a> {
         (self.progress)(&PoolEvent::Controllers {
             count: self.spec.controller_count(),
         });
+        let discovery = self
+            .session
+            .retry(|| PodUser::discover(self.session.cluster()));
+        let user = discovery
+            .await
+            .map_err(|failure| self.api_error("API discovery", failure))?;
         let mut objects = vec![kwok_controller::record_manifest(self.spec)?];
-        objects.extend(kwok_controller::manifests(self.spec));
+        objects.extend(kwok_controller::manifests(self.spec, user));
         for object in objects {
             let description = format!(
                 "{} {}",

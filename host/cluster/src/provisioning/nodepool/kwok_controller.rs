@@ -4,7 +4,25 @@
 //! The stages are stored in the pool's ConfigMap. kperf stores them as custom resources, which all pools and any other
 //! KWOK installation in the cluster would share.
 
-use serde_json::{Value, json};
+use std::collections::BTreeMap;
+
+use k8s_openapi::{
+    api::{
+        apps::v1::{StatefulSet, StatefulSetSpec},
+        core::v1::{
+            ConfigMap, ConfigMapVolumeSource, Container, ContainerPort, HTTPGetAction, PodSpec,
+            PodTemplateSpec, Probe, ResourceRequirements, ServiceAccount, Volume, VolumeMount,
+        },
+        flowcontrol::v1::{
+            FlowSchema, FlowSchemaSpec, NonResourcePolicyRule, PolicyRulesWithSubjects,
+            PriorityLevelConfigurationReference,
+        },
+    },
+    apimachinery::pkg::{
+        api::resource::Quantity, apis::meta::v1::ObjectMeta, util::intstr::IntOrString,
+    },
+};
+use serde_json::Value;
 
 use super::{
     error::PoolError,
@@ -14,10 +32,17 @@ use super::{
     },
     spec::PoolSpec,
 };
-use crate::api::security_context::set_restricted_security_context;
+use crate::api::{
+    security_context::{PodUser, set_restricted_security_context},
+    typed_objects::{
+        IntoJson as _, env_from_field, match_labels, node_label_affinity, object_meta, policy_rule,
+        requirement_in, role_and_binding, service_account_flow_rule, string_map, strings,
+        template_meta,
+    },
+};
 
 /// The port for health checks and the kubelet API.
-const PORT: u16 = 10247;
+const PORT: i32 = 10247;
 const CONFIG_FILE: &str = "kwok-config.yaml";
 const SPEC_FILE: &str = "nodepool.json";
 const STAGES: &str = include_str!("stages.yaml");
@@ -36,20 +61,20 @@ options:
 ---
 ";
 
-fn metadata(spec: &PoolSpec) -> Value {
-    json!({
-        "name": spec.name,
-        "namespace": NAMESPACE,
-        "labels": labels(spec),
-    })
+fn metadata(spec: &PoolSpec) -> ObjectMeta {
+    object_meta(Some(NAMESPACE), &spec.name, labels(spec))
 }
 
-fn cluster_scoped_metadata(spec: &PoolSpec) -> Value {
-    json!({"name": cluster_object_name(&spec.name), "labels": labels(spec)})
+fn cluster_scoped_metadata(spec: &PoolSpec) -> ObjectMeta {
+    object_meta(None, &cluster_object_name(&spec.name), labels(spec))
 }
 
-fn labels(spec: &PoolSpec) -> Value {
-    json!({POOL_LABEL: spec.name, MANAGED_LABEL: "true", OWNER_LABEL: OWNER})
+fn labels(spec: &PoolSpec) -> BTreeMap<String, String> {
+    string_map(&[
+        (POOL_LABEL, &spec.name),
+        (MANAGED_LABEL, "true"),
+        (OWNER_LABEL, OWNER),
+    ])
 }
 
 /// Builds the pool's record: a ConfigMap with the pool's spec and the configuration of its controllers.
@@ -60,12 +85,13 @@ pub(super) fn record_manifest(spec: &PoolSpec) -> Result<Value, PoolError> {
             spec.name
         ))
     })?;
-    Ok(json!({
-        "apiVersion": "v1",
-        "kind": "ConfigMap",
-        "metadata": metadata(spec),
-        "data": {CONFIG_FILE: format!("{CONFIG}{STAGES}"), SPEC_FILE: text},
-    }))
+    let config = format!("{CONFIG}{STAGES}");
+    let record = ConfigMap {
+        metadata: metadata(spec),
+        data: Some(string_map(&[(CONFIG_FILE, &config), (SPEC_FILE, &text)])),
+        ..ConfigMap::default()
+    };
+    Ok(record.into_json())
 }
 
 pub(super) fn spec_from_record(config_map: &Value) -> Option<PoolSpec> {
@@ -73,136 +99,176 @@ pub(super) fn spec_from_record(config_map: &Value) -> Option<PoolSpec> {
 }
 
 /// Builds all other controller objects, in dependency order.
-pub(super) fn manifests(spec: &PoolSpec) -> Vec<Value> {
+pub(super) fn manifests(spec: &PoolSpec, user: PodUser) -> Vec<Value> {
+    let account = ServiceAccount {
+        metadata: metadata(spec),
+        ..ServiceAccount::default()
+    };
+    let [role, binding] = cluster_role_and_binding(spec);
     vec![
-        json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": metadata(spec)}),
-        cluster_role(spec),
-        cluster_role_binding(spec),
+        account.into_json(),
+        role,
+        binding,
         flow_schema(spec),
-        stateful_set(spec),
+        stateful_set(spec, user),
     ]
 }
 
-fn cluster_role(spec: &PoolSpec) -> Value {
-    let rule = |group: &str, resources: &[&str], verbs: &[&str]| json!({"apiGroups": [group], "resources": resources, "verbs": verbs});
+fn cluster_role_and_binding(spec: &PoolSpec) -> [Value; 2] {
     let read_write = &["create", "update", "patch", "watch", "list", "get"];
-    json!({
-        "apiVersion": "rbac.authorization.k8s.io/v1",
-        "kind": "ClusterRole",
-        "metadata": cluster_scoped_metadata(spec),
-        "rules": [
-            rule("", &["events"], read_write),
-            rule("", &["nodes"], &["watch", "list", "get"]),
-            rule("", &["nodes/status"], &["update", "patch"]),
-            rule("", &["pods"], &["watch", "list", "get", "delete", "update", "patch"]),
-            rule("", &["pods/status"], &["update", "patch"]),
-            rule("coordination.k8s.io", &["leases"], read_write),
-        ],
-    })
-}
-
-fn cluster_role_binding(spec: &PoolSpec) -> Value {
-    json!({
-        "apiVersion": "rbac.authorization.k8s.io/v1",
-        "kind": "ClusterRoleBinding",
-        "metadata": cluster_scoped_metadata(spec),
-        "roleRef": {
-            "apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": cluster_object_name(&spec.name),
-        },
-        "subjects": [{"kind": "ServiceAccount", "name": spec.name, "namespace": NAMESPACE}],
-    })
+    let rules = vec![
+        policy_rule("", "events", read_write),
+        policy_rule("", "nodes", &["watch", "list", "get"]),
+        policy_rule("", "nodes/status", &["update", "patch"]),
+        policy_rule(
+            "",
+            "pods",
+            &["watch", "list", "get", "delete", "update", "patch"],
+        ),
+        policy_rule("", "pods/status", &["update", "patch"]),
+        policy_rule("coordination.k8s.io", "leases", read_write),
+    ];
+    role_and_binding(
+        &|| cluster_scoped_metadata(spec),
+        rules,
+        NAMESPACE,
+        &spec.name,
+    )
 }
 
 /// Isolates the controllers' requests from the load in APF, so that nodes are not lost when a benchmark saturates the
 /// server.
 fn flow_schema(spec: &PoolSpec) -> Value {
-    json!({
-        "apiVersion": "flowcontrol.apiserver.k8s.io/v1",
-        "kind": "FlowSchema",
-        "metadata": cluster_scoped_metadata(spec),
-        "spec": {
-            "matchingPrecedence": 500,
-            "priorityLevelConfiguration": {"name": PRIORITY_LEVEL},
-            "rules": [{
-                "subjects": [{
-                    "kind": "ServiceAccount",
-                    "serviceAccount": {"name": spec.name, "namespace": NAMESPACE},
-                }],
-                "resourceRules": [{
-                    "apiGroups": ["*"], "resources": ["*"], "verbs": ["*"], "namespaces": ["*"], "clusterScope": true,
-                }],
-                "nonResourceRules": [{"nonResourceURLs": ["*"], "verbs": ["*"]}],
-            }],
+    FlowSchema {
+        metadata: cluster_scoped_metadata(spec),
+        spec: FlowSchemaSpec {
+            matching_precedence: Some(500),
+            priority_level_configuration: PriorityLevelConfigurationReference {
+                name: PRIORITY_LEVEL.to_owned(),
+            },
+            rules: Some(vec![PolicyRulesWithSubjects {
+                non_resource_rules: Some(vec![NonResourcePolicyRule {
+                    non_resource_urls: strings(&["*"]),
+                    verbs: strings(&["*"]),
+                }]),
+                ..service_account_flow_rule(NAMESPACE, &spec.name)
+            }]),
+            ..FlowSchemaSpec::default()
         },
-    })
+        ..FlowSchema::default()
+    }
+    .into_json()
 }
 
-fn stateful_set(spec: &PoolSpec) -> Value {
-    let field_env = |name: &str, path: &str| json!({"name": name, "valueFrom": {"fieldRef": {"fieldPath": path}}});
-    let probe = |period: u32, failures: u32| {
-        json!({
-            "httpGet": {"path": "/healthz", "port": PORT, "scheme": "HTTP"},
-            "initialDelaySeconds": 2, "timeoutSeconds": 10, "periodSeconds": period, "failureThreshold": failures,
-        })
+fn stateful_set(spec: &PoolSpec, user: PodUser) -> Value {
+    let requirements = spec
+        .affinity
+        .iter()
+        .map(|(key, values)| requirement_in(key, values.clone()));
+    let mut pod = PodSpec {
+        service_account_name: Some(spec.name.clone()),
+        termination_grace_period_seconds: Some(1),
+        containers: vec![container(spec)],
+        volumes: Some(vec![Volume {
+            name: "config".to_owned(),
+            config_map: Some(ConfigMapVolumeSource {
+                name: spec.name.clone(),
+                ..ConfigMapVolumeSource::default()
+            }),
+            ..Volume::default()
+        }]),
+        affinity: node_label_affinity(requirements.collect()),
+        ..PodSpec::default()
     };
-    let container = json!({
-        "name": "kwok-controller",
-        "image": spec.kwok_image,
-        "imagePullPolicy": "IfNotPresent",
-        "command": ["kwok"],
-        "args": [
-            format!("--config=/data/{CONFIG_FILE}"),
-            "--manage-all-nodes=false",
-            format!("--manage-nodes-with-label-selector={POOL_LABEL}={},{CONTROLLER_LABEL}=$(POD_NAME)", spec.name),
-            "--disregard-status-with-annotation-selector=kwok.x-k8s.io/status=custom",
-            "--disregard-status-with-label-selector=",
-            "--node-ip=$(POD_IP)",
-            format!("--node-port={PORT}"),
-            // Brackets separate an IPv6 address from the port, and are also accepted around an IPv4 address.
-            format!("--server-address=[$(POD_IP)]:{PORT}"),
-            // The address range for the pods of all nodes. kperf's /24 is only enough for one node.
-            "--cidr=10.0.0.1/8",
-            "--node-lease-duration-seconds=40",
-        ],
-        "env": [field_env("POD_NAME", "metadata.name"), field_env("POD_IP", "status.podIP")],
-        "ports": [{"name": "http", "containerPort": PORT, "protocol": "TCP"}],
-        "readinessProbe": probe(5, 5),
-        "livenessProbe": probe(60, 10),
-        "resources": {"requests": {"cpu": "100m", "memory": "128Mi"}, "limits": {"cpu": "4"}},
-        "volumeMounts": [{"name": "config", "mountPath": "/data", "readOnly": true}],
-    });
-    let mut pod = json!({
-        "serviceAccountName": spec.name,
-        "terminationGracePeriodSeconds": 1,
-        "containers": [container],
-        "volumes": [{"name": "config", "configMap": {"name": spec.name}}],
-    });
     // KWOK needs no privileges on its node: it reads its configuration and listens on an unprivileged port.
-    set_restricted_security_context(&mut pod);
-    if !spec.affinity.is_empty() {
-        let expressions: Vec<Value> = spec
-            .affinity
-            .iter()
-            .map(|(key, values)| json!({"key": key, "operator": "In", "values": values}))
-            .collect();
-        pod["affinity"] = json!({"nodeAffinity": {
-            "requiredDuringSchedulingIgnoredDuringExecution": {
-                "nodeSelectorTerms": [{"matchExpressions": expressions}],
+    set_restricted_security_context(&mut pod, user);
+    StatefulSet {
+        metadata: metadata(spec),
+        spec: StatefulSetSpec {
+            replicas: Some(i32::try_from(spec.controller_count()).unwrap_or(i32::MAX)),
+            pod_management_policy: Some("Parallel".to_owned()),
+            service_name: Some(spec.name.clone()),
+            selector: match_labels(string_map(&[(POOL_LABEL, &spec.name)])),
+            template: PodTemplateSpec {
+                metadata: Some(template_meta(labels(spec))),
+                spec: Some(pod),
             },
-        }});
-    }
-    json!({
-        "apiVersion": "apps/v1",
-        "kind": "StatefulSet",
-        "metadata": metadata(spec),
-        "spec": {
-            "replicas": spec.controller_count(),
-            "podManagementPolicy": "Parallel",
-            "serviceName": spec.name,
-            "selector": {"matchLabels": {POOL_LABEL: spec.name}},
-            "template": {"metadata": {"labels": labels(spec)}, "spec": pod},
+            ..StatefulSetSpec::default()
         },
-    })
+        ..StatefulSet::default()
+    }
+    .into_json()
+}
+
+fn container(spec: &PoolSpec) -> Container {
+    let quantity = |name: &str, amount: &str| (name.to_owned(), Quantity(amount.to_owned()));
+    Container {
+        name: "kwok-controller".to_owned(),
+        image: Some(spec.kwok_image.clone()),
+        image_pull_policy: Some("IfNotPresent".to_owned()),
+        command: Some(strings(&["kwok"])),
+        args: Some(args(spec)),
+        env: Some(vec![
+            env_from_field("POD_NAME", "metadata.name"),
+            env_from_field("POD_IP", "status.podIP"),
+        ]),
+        ports: Some(vec![ContainerPort {
+            name: Some("http".to_owned()),
+            container_port: PORT,
+            protocol: Some("TCP".to_owned()),
+            ..ContainerPort::default()
+        }]),
+        readiness_probe: Some(health_probe(5, 5)),
+        liveness_probe: Some(health_probe(60, 10)),
+        resources: Some(ResourceRequirements {
+            requests: Some([quantity("cpu", "100m"), quantity("memory", "128Mi")].into()),
+            limits: Some([quantity("cpu", "4")].into()),
+            ..ResourceRequirements::default()
+        }),
+        volume_mounts: Some(vec![VolumeMount {
+            name: "config".to_owned(),
+            mount_path: "/data".to_owned(),
+            read_only: Some(true),
+            ..VolumeMount::default()
+        }]),
+        ..Container::default()
+    }
+}
+
+fn args(spec: &PoolSpec) -> Vec<String> {
+    let pool = &spec.name;
+    strings(&[
+        &format!("--config=/data/{CONFIG_FILE}"),
+        "--manage-all-nodes=false",
+        &format!(
+            "--manage-nodes-with-label-selector={POOL_LABEL}={pool},{CONTROLLER_LABEL}=$(POD_NAME)"
+        ),
+        "--disregard-status-with-annotation-selector=kwok.x-k8s.io/status=custom",
+        "--disregard-status-with-label-selector=",
+        "--node-ip=$(POD_IP)",
+        &format!("--node-port={PORT}"),
+        // Brackets separate an IPv6 address from the port, and are also accepted around an IPv4 address.
+        &format!("--server-address=[$(POD_IP)]:{PORT}"),
+        // The address range for the pods of all nodes. kperf's /24 is only enough for one node.
+        "--cidr=10.0.0.1/8",
+        "--node-lease-duration-seconds=40",
+    ])
+}
+
+fn health_probe(period_seconds: i32, failure_threshold: i32) -> Probe {
+    Probe {
+        http_get: Some(HTTPGetAction {
+            path: Some("/healthz".to_owned()),
+            port: IntOrString::Int(PORT),
+            scheme: Some("HTTP".to_owned()),
+            ..HTTPGetAction::default()
+        }),
+        initial_delay_seconds: Some(2),
+        timeout_seconds: Some(10),
+        period_seconds: Some(period_seconds),
+        failure_threshold: Some(failure_threshold),
+        ..Probe::default()
+    }
 }
 
 #[cfg(test)]

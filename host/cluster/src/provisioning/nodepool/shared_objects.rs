@@ -2,7 +2,11 @@
 //! them and the last pool deletes them. If they already existed, for example from kperf, they are neither changed nor
 //! deleted.
 
-use serde_json::{Value, json};
+use k8s_openapi::api::flowcontrol::v1::{
+    LimitResponse, LimitedPriorityLevelConfiguration, PriorityLevelConfiguration,
+    PriorityLevelConfigurationSpec, QueuingConfiguration,
+};
+use serde_json::Value;
 
 use super::{
     error::PoolError,
@@ -10,7 +14,11 @@ use super::{
 };
 use crate::{
     access::run_id::check_not_owned_by_run,
-    api::{ApiFailure, Code, DeleteOptions, Scope, json_accessors::string_or_empty},
+    api::{
+        ApiFailure, Code, DeleteOptions, Scope,
+        json_accessors::string_or_empty,
+        typed_objects::{self, IntoJson as _, object_meta, string_map},
+    },
     session::Session,
 };
 
@@ -18,27 +26,31 @@ const FLOW_CONTROL: &str = "flowcontrol.apiserver.k8s.io/v1";
 const PRIORITY_LEVEL_KIND: &str = "PriorityLevelConfiguration";
 
 fn namespace() -> Value {
-    json!({
-        "apiVersion": "v1", "kind": "Namespace",
-        "metadata": {"name": NAMESPACE, "labels": {OWNER_LABEL: OWNER}},
-    })
+    typed_objects::namespace(NAMESPACE, string_map(&[(OWNER_LABEL, OWNER)]))
 }
 
 fn priority_level() -> Value {
-    json!({
-        "apiVersion": FLOW_CONTROL,
-        "kind": PRIORITY_LEVEL_KIND,
-        "metadata": {"name": PRIORITY_LEVEL, "labels": {OWNER_LABEL: OWNER}},
-        "spec": {
-            "type": "Limited",
-            "limited": {
-                "lendablePercent": 30,
-                "limitResponse": {
-                    "type": "Queue", "queuing": {"queues": 64, "handSize": 6, "queueLengthLimit": 50},
+    PriorityLevelConfiguration {
+        metadata: object_meta(None, PRIORITY_LEVEL, string_map(&[(OWNER_LABEL, OWNER)])),
+        spec: PriorityLevelConfigurationSpec {
+            type_: "Limited".to_owned(),
+            limited: Some(LimitedPriorityLevelConfiguration {
+                lendable_percent: Some(30),
+                limit_response: LimitResponse {
+                    type_: "Queue".to_owned(),
+                    queuing: Some(QueuingConfiguration {
+                        queues: Some(64),
+                        hand_size: Some(6),
+                        queue_length_limit: Some(50),
+                    }),
                 },
-            },
+                ..LimitedPriorityLevelConfiguration::default()
+            }),
+            ..PriorityLevelConfigurationSpec::default()
         },
-    })
+        ..PriorityLevelConfiguration::default()
+    }
+    .into_json()
 }
 
 /// Creates the shared objects that are missing.

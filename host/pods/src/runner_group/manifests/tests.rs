@@ -1,3 +1,5 @@
+use serde_json::json;
+
 use super::*;
 use crate::runner_group::{Bundle, Component, FlowControl, Plan};
 
@@ -38,7 +40,7 @@ fn filter_by_kind<'a>(objects: &'a [Value], kind: &str) -> Vec<&'a Value> {
 
 #[test]
 fn objects_have_run_labels_and_job_follows_spec() {
-    let objects = objects(&spec());
+    let objects = objects(&spec(), PodUser::Fixed);
     // One each for the plan, a component and the start, and two for each of three runners.
     assert_eq!(filter_by_kind(&objects, "ConfigMap").len(), 9);
     for object in &objects {
@@ -67,7 +69,7 @@ fn object_names_of_different_runner_groups_never_collide() {
         let mut spec = spec();
         (spec.namespace, spec.name) = (namespace.to_owned(), name.to_owned());
         spec.validate().unwrap();
-        let names = objects(&spec).into_iter().map(|object| {
+        let names = objects(&spec, PodUser::Fixed).into_iter().map(|object| {
             let metadata = |key: &str| object["metadata"][key].to_string();
             format!(
                 "{} {} {}",
@@ -95,7 +97,7 @@ fn object_names_of_different_runner_groups_never_collide() {
 
 #[test]
 fn plan_records_rbac_scope_of_the_load() {
-    let text = objects(&spec())[0]["data"][PLAN_FILE].clone();
+    let text = objects(&spec(), PodUser::Fixed)[0]["data"][PLAN_FILE].clone();
     let plan: Plan = serde_json::from_str(text.as_str().unwrap()).unwrap();
     assert!(plan.permission_scope.cluster_wide);
     assert_eq!(plan.permission_scope.namespaces, ["a".to_owned()].into());
@@ -103,7 +105,7 @@ fn plan_records_rbac_scope_of_the_load() {
 
 #[test]
 fn rbac_is_restricted_by_resource_name_and_namespace() {
-    let objects = objects(&spec());
+    let objects = objects(&spec(), PodUser::Fixed);
     let roles = filter_by_kind(&objects, "Role");
     let runner_role = roles[0];
     assert_eq!(runner_role["metadata"]["namespace"], "load");
@@ -137,7 +139,7 @@ fn uses_existing_service_account_and_sets_owner_reference() {
     let mut spec = spec();
     spec.service_account = Some("mine".to_owned());
     spec.owner = Some("v1:Pod:p:u".parse().unwrap());
-    let objects = objects(&spec);
+    let objects = objects(&spec, PodUser::Fixed);
     assert!(filter_by_kind(&objects, "ServiceAccount").is_empty());
     let schema = filter_by_kind(&objects, "FlowSchema")[0];
     let subject = &schema["spec"]["rules"][0]["subjects"][0]["serviceAccount"];

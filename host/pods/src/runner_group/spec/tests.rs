@@ -21,7 +21,7 @@ fn parses_apf_priority_level_and_precedence_like_kperf() {
 #[test]
 fn validates_owner_references_and_runner_group_names() {
     let owner: Owner = "apps/v1:Deployment:d:123-4".parse().unwrap();
-    assert_eq!(owner.reference()["apiVersion"], "apps/v1");
+    assert_eq!(owner.reference().api_version, "apps/v1");
     for bad in ["", "v1:Pod:p", "v1:Pod:p:", "v1:Pod:p:u:x"] {
         bad.parse::<Owner>().unwrap_err();
     }

@@ -2,7 +2,7 @@
 
 use anyhow::{anyhow, bail};
 use clap::ValueEnum as _;
-use kperf_cluster::RunId;
+use kperf_cluster::{PodUser, RunId};
 use kperf_network::{Address, Placement, WorkerInfo};
 use kperf_pods::network_benchmark::{
     Credentials, LaunchSpec, SelectedNode, TaskPath, ToolPort, planned_workers,
@@ -98,6 +98,8 @@ pub(super) fn build_spec(
         tolerations,
         worker_cpu: deployment.worker_cpu.clone(),
         worker_memory: deployment.worker_memory.clone(),
+        // The preflight discovers the actual value.
+        pod_user: PodUser::Fixed,
         orchestrator_port: deployment.orchestrator_port,
         deadline: args.deadline,
         timeout: args.timeout,

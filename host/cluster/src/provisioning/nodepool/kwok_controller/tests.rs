@@ -1,5 +1,7 @@
 use std::collections::BTreeSet;
 
+use serde_json::json;
+
 use super::*;
 
 #[test]
@@ -56,7 +58,7 @@ fn each_pool_gets_own_sharded_controller_with_restricted_security_context() {
         )
     };
     let object_keys = |spec: &PoolSpec| {
-        let mut manifests_with_record = manifests(spec);
+        let mut manifests_with_record = manifests(spec, PodUser::Fixed);
         manifests_with_record.push(record_manifest(spec).unwrap());
         manifests_with_record
             .iter()
@@ -65,12 +67,12 @@ fn each_pool_gets_own_sharded_controller_with_restricted_security_context() {
     };
     assert_eq!(object_keys(&a).len(), 6);
     assert!(object_keys(&a).is_disjoint(&object_keys(&PoolSpec::new("b"))));
-    for object in manifests(&a) {
+    for object in manifests(&a, PodUser::Fixed) {
         let labels = &object["metadata"]["labels"];
         assert_eq!(labels[POOL_LABEL], "a", "{object}");
         assert_eq!(labels[OWNER_LABEL], OWNER, "{object}");
     }
-    let controllers = stateful_set(&a);
+    let controllers = stateful_set(&a, PodUser::Fixed);
     assert_eq!(controllers["spec"]["replicas"], 3);
     let args = controllers["spec"]["template"]["spec"]["containers"][0]["args"].to_string();
     assert!(
@@ -90,7 +92,7 @@ fn each_pool_gets_own_sharded_controller_with_restricted_security_context() {
         json!({"allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}})
     );
     a.affinity.insert("k".into(), vec!["x".into(), "y".into()]);
-    let affinity = &stateful_set(&a)["spec"]["template"]["spec"]["affinity"];
+    let affinity = &stateful_set(&a, PodUser::Fixed)["spec"]["template"]["spec"]["affinity"];
     assert_eq!(
         affinity["nodeAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"]["nodeSelectorTerms"],
         json!([{"matchExpressions": [{"key": "k", "operator": "In", "values": ["x", "y"]}]}])

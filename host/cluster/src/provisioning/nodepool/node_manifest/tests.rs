@@ -1,3 +1,5 @@
+use serde_json::json;
+
 use super::*;
 use crate::api::json_accessors::is_node_ready;
 
