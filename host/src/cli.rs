@@ -50,6 +50,7 @@ pub mod rewrite_args;
 pub mod run;
 pub mod runner_group;
 pub mod runner_placement_flags;
+pub mod runner_resource_flags;
 pub mod server_metrics_flags;
 pub mod sim;
 pub mod table;

@@ -13,6 +13,7 @@
 mod local_processes;
 mod placement;
 mod prepare_group;
+mod resources;
 mod result;
 pub mod runner_process;
 mod running_group;
@@ -21,6 +22,7 @@ mod spec_uri;
 pub use local_processes::{LocalTarget, start_locally};
 pub use placement::Placement;
 pub use prepare_group::{Group, GroupOptions, KindSource, prepare};
+pub use resources::{ResourceList, ResourceOverrides};
 pub use result::{GroupResult, RunnerStatus};
 pub use running_group::{RunningGroup, start_in_cluster};
 pub use spec_uri::{SpecUri, SpecUriError};

@@ -5,6 +5,7 @@ use std::{path::PathBuf, time::Duration};
 use clap::{Args, Subcommand};
 use kperf_pods::runner_group::{FlowControl, NAMESPACE};
 
+use super::runner_resource_flags::RunnerResourceArgs;
 use crate::{
     cli::{
         TargetArgs, grant_flags::GrantArgs, output_flags::OutputArgs,
@@ -128,6 +129,8 @@ pub struct RunArgs {
     /// API Priority and Fairness (APF) settings for the runners' requests: PRIORITY-LEVEL:MATCHING-PRECEDENCE.
     #[arg(long, value_name = "FLOW", default_value_t = FlowControl::default(), hide_short_help = true)]
     pub runner_flowcontrol: FlowControl,
+    #[command(flatten)]
+    pub resources: RunnerResourceArgs,
     /// Log verbosity of the runners, as a kperf log level.
     #[arg(
         long,

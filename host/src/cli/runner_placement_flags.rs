@@ -4,10 +4,11 @@ use std::sync::Arc;
 
 use clap::{Args, builder::NonEmptyStringValueParser};
 use kperf_pods::runner_group::{FlowControl, NAMESPACE};
+use serde_json::Value;
 
-use super::{TargetArgs, node_affinity_flags};
+use super::{TargetArgs, node_affinity_flags, runner_resource_flags::RunnerResourceArgs};
 use crate::{
-    process::exit_code::{ExitError, bail_usage},
+    process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     runner_group::Placement,
     target::TargetChoice,
 };
@@ -34,6 +35,8 @@ pub struct RunnersArgs {
         hide_short_help = true
     )]
     pub rg_affinity: Vec<(String, Vec<String>)>,
+    #[command(flatten)]
+    pub resources: RunnerResourceArgs,
     /// Generate the load from local processes, one per runner.
     #[arg(long)]
     pub local: bool,
@@ -49,6 +52,9 @@ impl RunnersArgs {
             let target = Arc::new(target.for_local_runners()?);
             return Ok(Some(Placement::Local(target)));
         }
+        let resources = self.resources.to_overrides();
+        // Report contradictory flags now: a benchmark starts its runners only after its set-up.
+        resources.resolve(&Value::Null).or_exit(Exit::Usage)?;
         let image = self.runner_image.clone();
         Ok(image.map(|image| Placement::Cluster {
             image,
@@ -56,6 +62,7 @@ impl RunnersArgs {
             affinity: node_affinity_flags::to_map(&self.rg_affinity)
                 .into_iter()
                 .collect(),
+            resources,
             namespace: NAMESPACE.to_owned(),
         }))
     }
@@ -64,6 +71,9 @@ impl RunnersArgs {
         match self.runner_image {
             None if self.runner_flowcontrol.is_some() => Some(
                 "--runner-flowcontrol requires --runner-image: it applies only to runners in the cluster",
+            ),
+            None if self.resources.is_set() => Some(
+                "--runner-requests and --runner-limits require --runner-image: they apply only to runners in the cluster",
             ),
             Some(_) if self.local => Some(
                 "--local and --runner-image cannot be used together: runners run either locally or in the cluster",

@@ -6,7 +6,10 @@ use kperf_cluster::api::Cluster;
 use kperf_engine::StopSignal;
 use kperf_pods::runner_group::{FlowControl, check_permissions};
 
-use super::{Group, GroupOptions, LocalTarget, RunningGroup, start_in_cluster, start_locally};
+use super::{
+    Group, GroupOptions, LocalTarget, ResourceOverrides, RunningGroup, start_in_cluster,
+    start_locally,
+};
 use crate::process::exit_code::ExitError;
 
 #[derive(Clone)]
@@ -21,6 +24,7 @@ pub enum Placement {
         flow: FlowControl,
         /// Required node labels, each with its allowed values.
         affinity: Vec<(String, Vec<String>)>,
+        resources: ResourceOverrides,
         /// The namespace for the group's objects. Created if it is missing.
         namespace: String,
     },
@@ -34,11 +38,13 @@ impl Placement {
                 image,
                 flow,
                 affinity,
+                resources,
                 ..
             } => GroupOptions {
                 image: Some(image.clone()),
                 flow: flow.clone(),
                 affinity: affinity.clone(),
+                resources: resources.clone(),
                 // The default of `--runner-verbosity`.
                 verbosity: 2,
                 ..GroupOptions::default()

@@ -16,6 +16,7 @@ use kperf_pods::runner_group::{Bundle, Component, FlowControl, GroupSpec, Plan};
 
 use kperf_results::threshold::{API_SLOS_PRESET, ThresholdSpec};
 
+use super::resources::ResourceOverrides;
 use crate::{
     input::profile::{GroupFile, Profile},
     load_driver::{
@@ -47,6 +48,8 @@ pub struct GroupOptions {
     pub flow: FlowControl,
     /// Overrides the file's image. A group in a cluster needs an image.
     pub image: Option<String>,
+    /// Overrides the file's `resources`.
+    pub resources: ResourceOverrides,
     /// The runners' log level, as kperf's `-v`.
     pub verbosity: u32,
     /// Whether to record every request.
@@ -396,7 +399,7 @@ impl Group {
                 options.affinity.clone()
             },
             tolerations: file.tolerations.clone(),
-            resources: file.resources.clone(),
+            resources: options.resources.resolve(&file.resources).with_context(|| format!("runner group {}", self.name)).or_exit(Exit::Usage)?,
             labels: file.labels.clone(),
             flow: options.flow.clone(),
             verbosity: options.verbosity,

@@ -67,6 +67,10 @@ fn scenario_flags_appear_in_help_and_are_validated() {
             "--runner-flowcontrol requires --runner-image",
         ),
         (
+            &["--runner-requests", "none", "list_configmaps", "--sim"],
+            "require --runner-image",
+        ),
+        (
             &["--runner-flowcontrol", "exempt", "list_configmaps", "--sim"],
             "PriorityLevel:MatchingPrecedence",
         ),

@@ -377,10 +377,10 @@ pub(super) fn runner_group() -> Value {
         "resources": {
             "type": "object",
             "properties": {
-                "requests": quantities("Resource requests, such as `{cpu: 100m, memory: 64Mi}`."),
+                "requests": quantities("Resource requests. A resource with neither a request nor a limit gets its default: `{cpu: 100m, memory: 128Mi}`."),
                 "limits": quantities("Resource limits."),
             },
-            "description": "Resources of each runner, as in a pod spec.",
+            "description": "Resources of each runner, as in a pod spec. `--runner-requests` and `--runner-limits` override them.",
         },
         "labels": {
             "type": "object", "additionalProperties": {"type": "string"},

@@ -133,6 +133,7 @@ fn prepare_groups(
             grants: args.grants.grants.clone(),
             flow: args.runner_flowcontrol.clone(),
             image: args.runner_image.clone(),
+            resources: args.resources.to_overrides(),
             verbosity: args.runner_verbosity,
             raw_data: args.output.raw_data,
             ready_timeout: args.ready_timeout,
