@@ -32,6 +32,10 @@ pub enum LaunchError {
         kperf_text::shell_quote(name)
     )]
     AlreadyExists { name: String, namespace: String },
+    #[error(
+        "runner group {group} cannot start: {problem}; correct the runners' image or resources, or use a namespace that admits their pods"
+    )]
+    CannotStart { group: String, problem: String },
     #[error("{0}")]
     Nodes(String),
     #[error("{context}: {failure}")]

@@ -10,6 +10,7 @@
 
 mod collect_results;
 mod create_list_delete;
+mod diagnosis;
 mod manifests;
 mod permissions;
 mod plan_file;
@@ -20,10 +21,11 @@ mod start_margin;
 mod status;
 mod wait;
 
-pub use collect_results::{
-    CollectedRunner, MissingRunner, RunnerOutcome, collect, diagnose_missing_runners,
+pub use collect_results::{CollectedRunner, RunnerOutcome, collect};
+pub use create_list_delete::{
+    GroupRef, create, delete, delete_namespace, list_groups, namespace_exists,
 };
-pub use create_list_delete::{GroupRef, create, delete, delete_namespace, list_groups};
+pub use diagnosis::{MissingRunner, StartProblems, diagnose_missing_runners, diagnose_start};
 pub use manifests::{GROUP_DIR, GROUP_LABEL, NAMESPACE, objects};
 pub use permissions::{check_permissions, required_permissions};
 pub use plan_file::{PackedComponent, Plan};

@@ -114,6 +114,8 @@ pub struct RunArgs {
     #[arg(long, value_name = "IMAGE")]
     pub runner_image: Option<String>,
     /// Wait for the result and print it; implied by --local.
+    ///
+    /// A group that cannot start, or that ends without any report, is deleted.
     #[arg(long)]
     pub wait: bool,
     /// Maximum time to wait, 0 = no limit.

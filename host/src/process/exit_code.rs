@@ -135,9 +135,10 @@ impl From<LaunchError> for ExitError {
                 _ => for_api_failure(failure),
             },
             LaunchError::Stopped => Exit::Interrupted,
-            LaunchError::Pods(_) | LaunchError::Store(_) | LaunchError::TimedOut { .. } => {
-                Exit::Failure
-            }
+            LaunchError::CannotStart { .. }
+            | LaunchError::Pods(_)
+            | LaunchError::Store(_)
+            | LaunchError::TimedOut { .. } => Exit::Failure,
         };
         exit.with_error(error)
     }

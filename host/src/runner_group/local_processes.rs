@@ -38,7 +38,7 @@ pub(super) const TEMP_DIR_PREFIX: &str = "kperf-runners-";
 const TERMINATION_GRACE: Duration = Duration::from_secs(30);
 /// Interval for polling the runner processes.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// Number of bytes at the end of a log that are searched for the last line.
+/// Number of bytes at the end of a log that are searched for the last lines.
 const LOG_TAIL_BYTES: usize = 4096;
 
 /// The target of local runners, as flags and environment variables. The runners may share a simulator.
@@ -329,18 +329,16 @@ impl LocalGroup {
         (0..)
             .zip(&self.runners)
             .map(|(index, runner)| {
-                let status = runner
-                    .exit_status
-                    .map_or_else(String::new, |status| status.to_string());
-                let last_line = last_log_line(&runner.log);
-                let reason = if last_line.is_empty() {
-                    status
-                } else {
-                    format!("{status}: {last_line}")
+                let missing = super::result::MissingRunner {
+                    name: format!("{}-{index}", self.plan.name),
+                    node: node.clone(),
+                    reason: runner
+                        .exit_status
+                        .map_or_else(String::new, |status| status.to_string()),
+                    has_exited: runner.exit_status.is_some(),
+                    log: log_tail(&runner.log),
                 };
-                let name = format!("{}-{index}", self.plan.name);
-                let node = node.clone();
-                (index, super::result::MissingRunner { name, node, reason })
+                (index, missing)
             })
             .collect()
     }
@@ -357,15 +355,10 @@ impl Drop for LocalGroup {
     }
 }
 
-fn last_log_line(log: &Path) -> String {
+fn log_tail(log: &Path) -> String {
     let bytes = std::fs::read(log).unwrap_or_default();
     let tail = bytes
         .get(bytes.len().saturating_sub(LOG_TAIL_BYTES)..)
         .unwrap_or_default();
-    let text = String::from_utf8_lossy(tail);
-    text.lines()
-        .rev()
-        .find(|line| !line.trim().is_empty())
-        .unwrap_or_default()
-        .to_owned()
+    String::from_utf8_lossy(tail).into_owned()
 }

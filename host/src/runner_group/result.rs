@@ -20,6 +20,12 @@ const MAX_CLOCK_SKEW_MS: u64 = 2_000;
 const MAX_START_SKEW_RATIO: f64 = 0.05;
 /// A smaller start skew is the scheduling jitter of a busy machine.
 const MIN_START_SKEW_SECONDS: f64 = 0.1;
+/// Limits for the logs of runners that exited without a report.
+const MAX_LOGS: usize = 3;
+const MAX_LOG_LINES: usize = 5;
+const MAX_LOG_LINE_BYTES: usize = 300;
+/// The number of runners that the error of a group without reports names.
+const MAX_NAMED_RUNNERS: usize = 5;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RunnerStatus {
@@ -30,6 +36,17 @@ pub struct RunnerStatus {
     pub node: String,
     /// The reason why the runner has no report. `None` if it has a report.
     pub missing: Option<String>,
+    /// The last lines of the log of a runner that exited without a report.
+    log_lines: Vec<String>,
+}
+
+impl RunnerStatus {
+    fn name_and_node(&self) -> String {
+        match self.node.as_str() {
+            "" => text::line(&self.name),
+            node => text::line(&format!("{} on {node}", self.name)),
+        }
+    }
 }
 
 #[derive(Debug)]
@@ -52,18 +69,31 @@ impl GroupResult {
             .filter(|runner| runner.missing.is_some())
     }
 
-    /// Returns the merged report. If there is none, the error lists the reasons of the first five runners.
+    /// Returns one message with the last log lines for each of the first runners that exited without a report.
+    pub fn log_excerpts(&self) -> Vec<String> {
+        self.missing()
+            .filter(|runner| !runner.log_lines.is_empty())
+            .take(MAX_LOGS)
+            .map(|runner| {
+                let (name, lines) = (runner.name_and_node(), runner.log_lines.join("\n"));
+                format!("last log lines of runner {name}:\n{lines}")
+            })
+            .collect()
+    }
+
+    /// Returns the merged report, whose findings name the missing runners. If there is none, the error lists the
+    /// reasons of the first runners.
     pub fn into_report(self) -> Result<EvaluatedReport, ExitError> {
         if let Some(report) = self.report {
             return Ok(report);
         }
-        let reasons: Vec<String> = self
-            .runners
-            .iter()
-            .take(5)
-            .map(|runner| {
-                let missing = runner.missing.as_deref().unwrap_or_default();
-                format!("{}: {missing}", runner.name)
+        let named = &self.runners[..self.runners.len().min(MAX_NAMED_RUNNERS)];
+        let reasons: Vec<String> = named
+            .chunk_by(|a, b| a.missing == b.missing)
+            .map(|runners| {
+                let names: Vec<String> = runners.iter().map(RunnerStatus::name_and_node).collect();
+                let reason = runners[0].missing.as_deref().unwrap_or_default();
+                format!("{}: {reason}", names.join(", "))
             })
             .collect();
         let clocks = self.clock_skew_warning.map(|text| format!("; {text}"));
@@ -107,64 +137,64 @@ impl ReportCollector {
 
     pub(super) fn add(&mut self, runner: CollectedRunner) {
         let missing = match &runner.outcome {
-            RunnerOutcome::Reported(report) => match self.merger.add(&runner.name, report) {
-                Ok(()) => None,
-                Err(rejected) => {
-                    self.merger.skip(&rejected);
-                    Some(rejected.error.to_string())
-                }
-            },
-            RunnerOutcome::Failed(message) => {
-                let reason = text::line(message);
-                self.merger.add_missing(&runner.name, &reason);
-                Some(reason)
+            RunnerOutcome::Reported(report) => {
+                let rejected = self.merger.add(&runner.name, report).err();
+                rejected.map(|rejected| format!("invalid report: {}", rejected.error))
             }
+            RunnerOutcome::Failed(message) => Some(text::line(message)),
             RunnerOutcome::NoReport { .. } => return self.add_missing(runner, None, true),
         };
         self.record_clock_offset(&runner);
-        self.runners.push(RunnerStatus {
+        self.push(runner, missing, "");
+    }
+
+    fn push(&mut self, runner: CollectedRunner, missing: Option<String>, log: &str) {
+        let lines: Vec<&str> = log.lines().filter(|line| !line.trim().is_empty()).collect();
+        let last_lines = lines.iter().skip(lines.len().saturating_sub(MAX_LOG_LINES));
+        let status = RunnerStatus {
             index: runner.index,
-            name: runner.name,
+            name: match runner.name.as_str() {
+                "" => format!("{}-{}", self.group, runner.index),
+                _ => runner.name,
+            },
             node: runner.node,
             missing,
-        });
+            log_lines: last_lines
+                .map(|line| text::one_line(line, MAX_LOG_LINE_BYTES))
+                .collect(),
+        };
+        if let Some(reason) = &status.missing {
+            let runner = format!("runner {} is missing", status.name_and_node());
+            self.merger.add_missing(&runner, reason);
+        }
+        self.runners.push(status);
     }
 
     /// Records a runner that sent neither a report nor an error. `details` is what the cluster or the process reveals
     /// about it.
     pub(super) fn add_missing(
         &mut self,
-        runner: CollectedRunner,
+        mut runner: CollectedRunner,
         details: Option<&MissingRunner>,
         is_finished: bool,
     ) {
         self.record_clock_offset(&runner);
         let was_ready = matches!(runner.outcome, RunnerOutcome::NoReport { was_ready: true });
-        let summary = match (was_ready, is_finished || details.is_some()) {
+        let has_exited = details.is_some_and(|details| details.has_exited);
+        let summary = match (was_ready, is_finished || has_exited) {
             (true, true) => "exited without a report",
             (false, true) => "never became ready",
             (_, false) => "has no report yet",
         };
-        let (name, node, reason) = match details {
-            Some(MissingRunner { name, node, reason }) => (
-                name.clone(),
-                node.clone(),
-                format!("{summary}: {}", text::line(reason)),
-            ),
-            None => (runner.name, runner.node, summary.to_owned()),
+        let Some(details) = details else {
+            return self.push(runner, Some(summary.to_owned()), "");
         };
-        let name = if name.is_empty() {
-            format!("{}-{}", self.group, runner.index)
-        } else {
-            name
-        };
-        self.merger.add_missing(&name, &reason);
-        self.runners.push(RunnerStatus {
-            index: runner.index,
-            name,
-            node,
-            missing: Some(reason),
-        });
+        if !details.name.is_empty() {
+            runner.name.clone_from(&details.name);
+            runner.node.clone_from(&details.node);
+        }
+        let reason = format!("{summary}: {}", text::line(&details.reason));
+        self.push(runner, Some(reason), &details.log);
     }
 
     pub(super) fn finish(mut self, plan: Plan, start: Option<AgreedStart>) -> GroupResult {

@@ -47,7 +47,7 @@ pub enum RunningGroup {
 impl RunningGroup {
     /// Waits until all runners have finished. After `timeout`, a group in a cluster keeps running and the result is
     /// false; local runners are stopped. `stop` also stops local runners, but for a group in a cluster it only ends the
-    /// wait. Failed runners are not an error.
+    /// wait. Failed runners are not an error, but a group whose pods can never start is.
     pub async fn wait(
         &mut self,
         timeout: Option<Duration>,
@@ -59,7 +59,10 @@ impl RunningGroup {
             Self::Cluster { .. } if timeout == Some(Duration::ZERO) => Ok(false),
             Self::Cluster { cluster, group } => {
                 let (namespace, name) = (&group.namespace, &group.name);
-                match wait_until_finished(cluster, namespace, name, timeout, stop, log).await {
+                let on_problem = |problem: &str| warn(problem);
+                match wait_until_finished(cluster, namespace, name, timeout, stop, log, &on_problem)
+                    .await
+                {
                     Ok(_) => Ok(true),
                     Err(error @ LaunchError::TimedOut { .. }) => {
                         log(&format!("{error}; merging the reports received so far"));

@@ -109,10 +109,14 @@ fn pending_runner_does_not_block_the_group() {
     let _ = only_runner.wait().assert_exit_code(0);
     let result = rg(&["result", "--timeout=0", "--output", "json=merged.json"]).assert_exit_code(1);
     result.assert_stderr_contains(&[
-        "runner pending-0 is missing: never became ready",
         "the result of runner group pending is incomplete: no report from 1 of 2 runners",
     ]);
     assert_eq!(kperf.json("merged.json")["overall"]["sent"], 40);
+    let findings = kperf.json("merged.json")["findings"].to_string();
+    assert!(
+        findings.contains("is missing: never became ready"),
+        "{findings}"
+    );
     rg(&["result", "--raw-data"])
         .assert_exit_code(1)
         .assert_stderr_contains(&["ran without --raw-data"]);
@@ -137,7 +141,7 @@ fn runners_synchronise_and_report_through_the_kubernetes_api() {
         .assert_stderr_contains(&["runner group carried already exists"]);
     rg(&["result", "carried", "--wait=false"])
         .assert_exit_code(1)
-        .assert_stderr_contains(&["runner carried-0 is missing: has no report yet"]);
+        .assert_stderr_contains(&["carried-0", ": has no report yet"]);
 
     let plan_dir = mount_projected_volume(&kperf, &client, "carried");
     let mut running: Vec<_> = (0..3)
@@ -183,12 +187,14 @@ fn runners_synchronise_and_report_through_the_kubernetes_api() {
     fs::write(&part, &bytes[..bytes.len() / 2]).unwrap();
     let mut damaged = start_runner(&kperf, &server, &plan_dir, "carried", 1);
     assert_ne!(damaged.wait().code, Some(0));
-    rg(&["result"])
-        .assert_exit_code(1)
-        .assert_stderr_contains(&[
-            "runner carried-1-abcde on here is missing: ",
-            "is corrupt: ",
-        ]);
+    let _ = rg(&["result", "--output", "json=merged.json"]).assert_exit_code(1);
+    let findings = kperf.json("merged.json")["findings"].to_string();
+    for part in [
+        "runner carried-1-abcde on here is missing: ",
+        "is corrupt: ",
+    ] {
+        assert!(findings.contains(part), "{findings}");
+    }
 
     rg(&["delete"]).assert_exit_code(0);
     let leftovers = get(

@@ -211,9 +211,10 @@ fn reports_killed_runner_as_missing() {
     });
     send_signal(victim.pid, "KILL");
     let output = group.wait().assert_exit_code(1);
+    let text = output.text();
+    assert_eq!(text.matches("SIGKILL").count(), 1, "{text}");
     output.assert_stderr_contains(&[
-        &format!("runner {name}-1"),
-        "is missing: exited without a report: signal: 9",
+        &format!("last log lines of runner {name}-1"),
         &format!("the result of runner group {name} is incomplete: no report from 1 of 3 runners"),
     ]);
     let merged = kperf.json("merged.json");
@@ -221,6 +222,8 @@ fn reports_killed_runner_as_missing() {
     assert_ne!(merged["verdict"], "certified", "a runner is missing");
     let findings = merged["findings"].to_string();
     assert!(findings.contains(&format!("{name}-1")), "{findings}");
+    let reason = "is missing: exited without a report: signal: 9";
+    assert!(findings.contains(reason), "{findings}");
     // The profile's threshold applies to the merged report.
     assert_eq!(merged["thresholds"][0]["expression"], "response p99 <= 5s");
     assert!(

@@ -2,13 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use kperf_cluster::{
-    api::{Cluster, json_accessors::string_or_empty},
-    pod_problems::diagnose_pod,
-};
 use tokio::task::JoinSet;
 
-use super::{plan_file::Plan, wait::list_pods};
+use super::plan_file::Plan;
 use crate::{
     error::LaunchError,
     report_store::{Store, StoreError},
@@ -17,8 +13,6 @@ use crate::{
 
 /// Maximum number of reports fetched concurrently, which also bounds how many are in memory.
 const MAX_CONCURRENT_FETCHES: u32 = 16;
-/// Annotation on a Job's pod that holds the runner's index.
-const COMPLETION_INDEX_ANNOTATION: &str = "batch.kubernetes.io/job-completion-index";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CollectedRunner {
@@ -108,34 +102,6 @@ async fn fetch_outcome(
         PodState::Failed => RunnerOutcome::Failed(status.message.clone()),
         PodState::Ready => RunnerOutcome::NoReport { was_ready: true },
     }
-}
-
-/// A runner without a report.
-#[derive(Debug)]
-pub struct MissingRunner {
-    pub name: String,
-    pub node: String,
-    pub reason: String,
-}
-
-/// Determines from the failed pods why runners have no report. The map is keyed by runner index.
-pub async fn diagnose_missing_runners(
-    cluster: &Cluster,
-    namespace: &str,
-    group: &str,
-) -> Result<BTreeMap<u32, MissingRunner>, LaunchError> {
-    let pods = list_pods(cluster, namespace, group, "status.phase=Failed").await?;
-    let missing = pods.iter().filter_map(|pod| {
-        let index = pod["metadata"]["annotations"][COMPLETION_INDEX_ANNOTATION].as_str()?;
-        let problem = diagnose_pod(pod)?;
-        let reason = match &*problem.message {
-            "" => problem.reason,
-            message => format!("{}: {message}", problem.reason),
-        };
-        let (name, node) = (problem.object, string_or_empty(&pod["spec"]["nodeName"]));
-        Some((index.parse().ok()?, MissingRunner { name, node, reason }))
-    });
-    Ok(missing.collect())
 }
 
 #[cfg(test)]

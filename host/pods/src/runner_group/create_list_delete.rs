@@ -159,6 +159,22 @@ async fn check_service_account(
     }
 }
 
+/// Returns false if [`create`] would create the namespace.
+pub async fn namespace_exists(cluster: &Cluster, name: &str) -> Result<bool, LaunchError> {
+    let lookup = async {
+        let namespaces = cluster.resolve_kind("v1", "Namespace").await?;
+        cluster.get(&namespaces, "", name).await
+    };
+    match lookup.await {
+        Ok(namespace) => Ok(namespace["metadata"]["deletionTimestamp"].is_null()),
+        Err(failure) if failure.code == Code::NotFound => Ok(false),
+        Err(failure) if failure.code == Code::Forbidden => Ok(true),
+        Err(failure) => Err(LaunchError::api(format!("cannot get namespace {name}"))(
+            failure,
+        )),
+    }
+}
+
 async fn ensure_namespace(
     cluster: &Cluster,
     name: &str,

@@ -4,7 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kperf_cluster::{
     RUN_LABEL,
-    api::{Cluster, Scope, json_accessors::string_or_empty},
+    api::{
+        Cluster, Scope,
+        json_accessors::{array_items, string_or_empty},
+    },
 };
 use serde::Serialize;
 use serde_json::Value;
@@ -56,11 +59,27 @@ pub struct GroupStatus {
     pub state: GroupState,
     /// Start time of the Job (RFC 3339); `None` if it has not started.
     pub start: Option<String>,
+    #[serde(skip)]
+    pub(super) job: JobDetails,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct JobDetails {
+    pub(super) uid: String,
+    /// Number of pods that are pending or running.
+    pub(super) active_pods: u32,
+    /// Number of pods that the Job has created, including those that have ended.
+    pub(super) created_pods: u32,
 }
 
 impl GroupStatus {
+    /// Returns whether a runner has delivered a report, or is working on one.
+    pub fn may_have_reports(&self) -> bool {
+        self.reported > 0 || self.active > 0
+    }
+
     /// `states` maps each state to the runners whose latest status message has that state.
-    fn from_job(job: &Value, states: &BTreeMap<String, BTreeSet<u32>>) -> Self {
+    pub(super) fn from_job(job: &Value, states: &BTreeMap<String, BTreeSet<u32>>) -> Self {
         let to_u32 = |value: &Value| u32::try_from(value.as_u64().unwrap_or(0)).unwrap_or(0);
         let labels = &job["metadata"]["labels"];
         let status = &job["status"];
@@ -74,6 +93,11 @@ impl GroupStatus {
         let runner_count =
             |runners: &BTreeSet<u32>| u32::try_from(runners.len()).unwrap_or(u32::MAX);
         let reported = runner_count(runners_in(PodState::Done));
+        let active_pods = to_u32(&status["active"]);
+        let uncounted = ["succeeded", "failed"]
+            .iter()
+            .flat_map(|key| array_items(&status["uncountedTerminatedPods"][key]));
+        let ending_pods = to_u32(&status["terminating"]) + uncounted.count() as u32;
         Self {
             name: string_or_empty(&labels[GROUP_LABEL]),
             run: string_or_empty(&labels[RUN_LABEL]),
@@ -89,6 +113,11 @@ impl GroupStatus {
                 Some(_) => GroupState::Running,
             },
             start,
+            job: JobDetails {
+                uid: string_or_empty(&job["metadata"]["uid"]),
+                active_pods,
+                created_pods: active_pods + ending_pods + succeeded + failed,
+            },
         }
     }
 }

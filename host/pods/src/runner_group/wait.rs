@@ -3,19 +3,17 @@
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use kperf_cluster::{
-    api::{Cluster, Scope, json_accessors::string_or_empty, retry_idempotent},
-    pod_problems::diagnose_pod,
+    api::{Cluster, retry_idempotent},
+    pod_problems::ProblemHistory,
 };
 use kperf_engine::StopSignal;
-use serde_json::Value;
 use tokio::time::Instant;
 
 use super::{
-    manifests::GROUP_LABEL,
+    diagnosis::diagnose_start,
     status::{GroupState, GroupStatus, list_statuses},
 };
 use crate::{
-    create_and_list::list,
     error::LaunchError,
     report_store::{ClusterStore, StoreError},
     status_messages::AgreedStart,
@@ -25,14 +23,16 @@ use crate::{
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Each poll lists one object per runner on the server under test, so large groups are polled less often.
 const POLL_INTERVAL_PER_RUNNER: Duration = Duration::from_millis(5);
-/// Interval between reads of events while a Job has no pods.
-const EVENT_POLL_INTERVAL: Duration = Duration::from_secs(5);
-/// Time after the start beyond which no runner can join, even with a skewed clock.
+/// Minimum interval between reads of pods and events while runners are not ready.
+const DIAGNOSIS_INTERVAL: Duration = Duration::from_secs(2);
+/// Time after the start beyond which an idle group is not waited for, even if the clocks are skewed.
 const JOIN_CUTOFF: Duration = Duration::from_secs(5);
 
 /// Waits until all runners of a group have exited or reported. Runners that missed the start are ignored: they will not
-/// run, and may never have had a pod. A `timeout` of `None` waits indefinitely. `on_progress` is called with each
-/// change, and with problems that keep pods from running.
+/// run, and may never have had a pod. Fails with [`LaunchError::CannotStart`] if no runner will ever start.
+///
+/// A `timeout` of `None` waits indefinitely. `on_progress` is called with each change, and `on_problem` with each new
+/// reason that keeps pods from running.
 pub async fn wait_until_finished(
     cluster: &Cluster,
     namespace: &str,
@@ -40,24 +40,24 @@ pub async fn wait_until_finished(
     timeout: Option<Duration>,
     stop: &StopSignal,
     on_progress: &(dyn Fn(&str) + Sync),
+    on_problem: &(dyn Fn(&str) + Sync),
 ) -> Result<GroupStatus, LaunchError> {
     let deadline = timeout.map(|timeout| Instant::now() + timeout);
     let store = ClusterStore::new(cluster.clone(), namespace, group, stop.clone());
-    let (mut progress, mut problem) = (String::new(), String::new());
-    let report_if_changed = |last: &mut String, text: String| {
-        if *last != text {
-            on_progress(&text);
-            *last = text;
-        }
-    };
-    let mut next_events = Instant::now();
+    let mut progress = String::new();
+    let mut history = ProblemHistory::default();
+    let mut next_diagnosis = Instant::now();
     while !stop.is_stopped() {
         let status = fetch_status(cluster, namespace, group, stop).await?;
         let (ready, count) = (status.ready, status.count);
         let (reported, failed) = (status.reported, status.failed);
-        let text =
-            format!("{ready} of {count} runners ready, {reported} reported, {failed} failed");
-        report_if_changed(&mut progress, format!("{group}: {text}"));
+        let text = format!(
+            "{group}: {ready} of {count} runners ready, {reported} reported, {failed} failed"
+        );
+        if text != progress {
+            on_progress(&text);
+            progress = text;
+        }
         if status.state == GroupState::Finished || reported == count {
             return Ok(status);
         }
@@ -68,25 +68,32 @@ pub async fn wait_until_finished(
         {
             return Ok(status);
         }
-        if ready + failed < count {
-            let pending = list_pods(cluster, namespace, group, "status.phase=Pending").await?;
-            let mut new_problem = pending
-                .iter()
-                .find_map(diagnose_pod)
-                .map(|pod_problem| pod_problem.to_string());
-            if pending.is_empty() && ready == 0 && Instant::now() >= next_events {
-                next_events = Instant::now() + EVENT_POLL_INTERVAL;
-                new_problem = pod_creation_failure(cluster, namespace, group).await;
-            }
-            if let Some(new_problem) = new_problem {
-                report_if_changed(&mut problem, format!("{group}: {new_problem}"));
+        if Instant::now() >= next_diagnosis {
+            next_diagnosis = Instant::now() + DIAGNOSIS_INTERVAL;
+            match diagnose_start(cluster, namespace, &status).await {
+                Ok(diagnosis) => {
+                    let now = std::time::Instant::now();
+                    let new_problems = history.update(diagnosis.problems, now);
+                    if diagnosis.blocks_all_runners
+                        && let Some(problem) = history.permanent(now)
+                    {
+                        return Err(LaunchError::CannotStart {
+                            group: group.to_owned(),
+                            problem: problem.to_string(),
+                        });
+                    }
+                    for problem in new_problems {
+                        on_problem(&format!("runner group {group}: {problem}"));
+                    }
+                }
+                // The server under test may be overloaded by the runners that have started.
+                Err(error) => tracing::debug!("{error}"),
             }
         }
         if deadline.is_some_and(|deadline| Instant::now() >= deadline) {
-            let separator = if problem.is_empty() { "" } else { "; " };
             return Err(LaunchError::TimedOut {
                 subject: format!("runner group {group}"),
-                last_status: format!("{progress}{separator}{problem}"),
+                last_status: progress,
             });
         }
         let next = Instant::now() + POLL_INTERVAL.max(POLL_INTERVAL_PER_RUNNER * count);
@@ -123,42 +130,4 @@ fn is_past_join_cutoff(start: Option<AgreedStart>) -> bool {
     let cutoff = |start: AgreedStart| Duration::from_micros(start.start_unix_us) + JOIN_CUTOFF;
     let now = SystemTime::now().duration_since(UNIX_EPOCH);
     start.is_some_and(|start| cutoff(start) < now.unwrap_or_default())
-}
-
-pub(super) async fn list_pods(
-    cluster: &Cluster,
-    namespace: &str,
-    group: &str,
-    field_selector: &str,
-) -> Result<Vec<Value>, LaunchError> {
-    let scope = Scope::namespace(namespace).labels(format!("{GROUP_LABEL}={group}"));
-    let context = format!("cannot list the pods of runner group {group}");
-    list(
-        cluster,
-        ("v1", "Pod"),
-        &scope.fields(field_selector),
-        &context,
-    )
-    .await
-}
-
-/// Returns the latest event about a pod that the Job could not create. Returns `None` if events cannot be read, because
-/// they are only diagnostic.
-async fn pod_creation_failure(cluster: &Cluster, namespace: &str, group: &str) -> Option<String> {
-    let selector =
-        format!("involvedObject.kind=Job,involvedObject.name={group},reason=FailedCreate");
-    let scope = Scope::namespace(namespace).fields(selector);
-    let events = list(cluster, ("v1", "Event"), &scope, "cannot list events").await;
-    newest_failure(&events.ok()?)
-}
-
-pub(super) fn newest_failure(events: &[Value]) -> Option<String> {
-    let time = |event: &&Value| {
-        let times = ["lastTimestamp", "eventTime"].map(|key| string_or_empty(&event[key]));
-        let time = times.into_iter().find(|time| !time.is_empty());
-        time.unwrap_or_else(|| string_or_empty(&event["metadata"]["creationTimestamp"]))
-    };
-    let is_failure = |event: &&Value| event["reason"] == "FailedCreate";
-    let message = string_or_empty(&events.iter().filter(is_failure).max_by_key(time)?["message"]);
-    Some(format!("cannot create pods: FailedCreate: {message}"))
 }

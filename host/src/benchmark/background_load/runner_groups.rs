@@ -326,6 +326,9 @@ impl GroupLoad {
     /// Adds the runners' measurements to the report of the run.
     fn record_outcome(&self, group_outcome: GroupResult) -> Result<LoadOutcome, ExitError> {
         let count = group_outcome.plan.count;
+        for excerpt in group_outcome.log_excerpts() {
+            self.progress.print_message(excerpt);
+        }
         let missing: Vec<String> = group_outcome
             .missing()
             .map(|line| {

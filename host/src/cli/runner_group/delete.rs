@@ -1,6 +1,9 @@
-//! `rg delete`: deletes runner groups and their objects, and the namespace with the last group.
+//! `rg delete`: deletes runner groups and their objects, and the namespace with the last group. A failed `rg run`
+//! does the same.
 
-use kperf_pods::runner_group;
+use std::time::Duration;
+
+use kperf_pods::runner_group::{self, GroupRef};
 
 use super::{
     DeleteArgs,
@@ -11,7 +14,11 @@ use crate::{
     output::live_progress::LiveView,
     process::exit_code::{Exit, ExitError, OrExit as _},
     run::cleanup::print_cleanup_report,
+    runner_group::Group,
 };
+
+/// The timeout for each deletion of a failed `rg run`.
+pub(super) const DELETE_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(super) fn run(args: &DeleteArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let connection = connect(&args.place.target)?;
@@ -37,9 +44,47 @@ pub(super) fn run(args: &DeleteArgs, live: &LiveView) -> Result<Exit, ExitError>
     if !reports.iter().all(|(_, report)| report.is_complete()) {
         return Ok(Exit::Leftovers);
     }
-    let deletion = runner_group::delete_namespace(cluster, namespace, args.timeout);
-    if runtime.block_on(deletion).or_exit(Exit::Leftovers)? {
+    delete_empty_namespace(&connection, namespace, args.timeout, live)?;
+    Ok(Exit::Success)
+}
+
+/// Deletes a namespace that was created for runner groups, unless it still has one.
+pub(super) fn delete_empty_namespace(
+    connection: &ClusterConnection,
+    namespace: &str,
+    timeout: Duration,
+    live: &LiveView,
+) -> Result<(), ExitError> {
+    let deletion = runner_group::delete_namespace(&connection.cluster, namespace, timeout);
+    if connection
+        .runtime
+        .block_on(deletion)
+        .or_exit(Exit::Leftovers)?
+    {
         live.print_message(&format!("deleted namespace {namespace}"));
     }
-    Ok(Exit::Success)
+    Ok(())
+}
+
+/// Deletes a group without results. Keeps a group with stored reports that this process could not read or merge.
+pub(super) fn delete_failed_group(
+    connection: &ClusterConnection,
+    namespace: &str,
+    group: &Group,
+    live: &LiveView,
+) -> Result<(), ExitError> {
+    let (runtime, cluster) = (&connection.runtime, &connection.cluster);
+    let listing = runner_group::list_statuses(cluster, namespace, Some(&group.name));
+    let statuses = runtime.block_on(listing)?;
+    if statuses.iter().any(|status| status.may_have_reports()) {
+        return Ok(());
+    }
+    let group = GroupRef {
+        name: group.name.clone(),
+        namespace: namespace.to_owned(),
+        run: group.run().clone(),
+    };
+    let report = runtime.block_on(runner_group::delete(cluster, &group, DELETE_TIMEOUT));
+    print_cleanup_report(&report, &group.run, live);
+    Ok(())
 }

@@ -4,6 +4,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use anyhow::anyhow;
 use kperf_engine::StopSignal;
+use kperf_pods::LaunchError;
 use kperf_report as report;
 use kperf_results::overall_result::ConclusionInputs;
 use tokio::task::JoinSet;
@@ -63,7 +64,7 @@ pub(super) fn run(args: &ResultArgs, live: &LiveView) -> Result<Exit, ExitError>
         observer: None,
     };
     let runtime = &connection.runtime;
-    wait(pending, &args.output, plugins, runtime, &stop, live)
+    wait(pending, runtime, &stop, live).report(&args.output, plugins, &stop, live)
 }
 
 /// Validates the outputs, and rejects destinations that several groups would share.
@@ -98,15 +99,22 @@ pub(super) struct PendingGroups {
     pub(super) observer: Option<Observer>,
 }
 
-/// Waits for all groups concurrently, then prints their results in order.
+/// The merged results of runner groups, in the order of [`PendingGroups::running`].
+pub(super) struct MergedGroups {
+    names: Vec<String>,
+    outcomes: Vec<Result<GroupResult, ExitError>>,
+    server: Option<ServerResults>,
+    /// The groups that cannot start, or that finished without any report.
+    pub(super) failed: Vec<String>,
+}
+
+/// Waits for all groups concurrently, and merges the reports of each.
 pub(super) fn wait(
     pending: PendingGroups,
-    outputs: &OutputArgs,
-    mut plugins: Plugins,
     runtime: &BlockingRuntime,
     stop: &StopSignal,
     live: &LiveView,
-) -> Result<Exit, ExitError> {
+) -> MergedGroups {
     let names: Vec<String> = pending
         .running
         .iter()
@@ -121,36 +129,64 @@ pub(super) fn wait(
         let stop = stop.clone();
         async move {
             match status {
-                Ok(is_finished) => group.merge_reports(is_finished, &stop).await,
-                Err(error) => Err(error),
+                Ok(is_finished) => {
+                    let merged = group.merge_reports(is_finished, &stop).await;
+                    let is_empty = merged.as_ref().is_ok_and(|merged| merged.report.is_none());
+                    (merged, is_finished && is_empty)
+                }
+                Err(error) => {
+                    let cause = error.error.downcast_ref::<LaunchError>();
+                    let cannot_start = matches!(cause, Some(LaunchError::CannotStart { .. }));
+                    (Err(error), cannot_start)
+                }
             }
         }
     });
-    let outcomes: Vec<Result<GroupResult, ExitError>> = runtime.block_on(join_ordered(merging));
-    let server = observed.map(|observed| combined_server_results(&observed, &outcomes));
-    let mut worst = Exit::Success;
-    let mut failure = None;
-    for (name, outcome) in names.iter().zip(outcomes) {
-        let printed = outcome.and_then(|outcome| {
-            if names.len() > 1 {
-                live.print_message(&format!("--- runner group {name}"));
-            }
-            report_group(name, outcome, server.as_ref(), outputs, &mut plugins, live)
-        });
-        match printed {
-            Ok(exit) => worst = first_failure(worst, exit),
-            Err(error) => {
+    let (mut outcomes, mut failed) = (Vec::new(), Vec::new());
+    let merged = runtime.block_on(join_ordered(merging));
+    for (name, (outcome, has_failed)) in names.iter().zip(merged) {
+        outcomes.push(outcome);
+        failed.extend(has_failed.then(|| name.clone()));
+    }
+    MergedGroups {
+        server: observed.map(|observed| combined_server_results(&observed, &outcomes)),
+        names,
+        outcomes,
+        failed,
+    }
+}
+
+impl MergedGroups {
+    /// Prints and exports the result of each group.
+    pub(super) fn report(
+        self,
+        outputs: &OutputArgs,
+        mut plugins: Plugins,
+        stop: &StopSignal,
+        live: &LiveView,
+    ) -> Result<Exit, ExitError> {
+        let (names, server) = (self.names, self.server);
+        let mut worst = Exit::Success;
+        let mut failure = None;
+        for (name, outcome) in names.iter().zip(self.outcomes) {
+            let printed = outcome.and_then(|outcome| {
                 if names.len() > 1 {
-                    live.print_message(&format!("runner group {name}: {error}"));
+                    live.print_message(&format!("--- runner group {name}"));
                 }
-                failure.get_or_insert(error);
+                report_group(name, outcome, server.as_ref(), outputs, &mut plugins, live)
+            });
+            match printed {
+                Ok(exit) => worst = first_failure(worst, exit),
+                Err(error) if failure.is_none() => failure = Some(error),
+                // The caller prints only the first error.
+                Err(error) => live.print_message(&format!("runner group {name}: {error}")),
             }
         }
-    }
-    match failure {
-        Some(error) => Err(error),
-        None if stop.is_stopped() => Ok(Exit::Interrupted),
-        None => Ok(worst),
+        match failure {
+            Some(error) => Err(error),
+            None if stop.is_stopped() => Ok(Exit::Interrupted),
+            None => Ok(worst),
+        }
     }
 }
 
@@ -246,16 +282,9 @@ fn report_group(
     plugins: &mut Plugins,
     live: &LiveView,
 ) -> Result<Exit, ExitError> {
-    let mut missing = 0;
-    for line in outcome.missing() {
-        missing += 1;
-        let reason = line.missing.as_deref().unwrap_or_default();
-        let node = if line.node.is_empty() {
-            String::new()
-        } else {
-            format!(" on {}", line.node)
-        };
-        live.print_message(&format!("runner {}{node} is missing: {reason}", line.name));
+    let missing = outcome.missing().count();
+    for excerpt in outcome.log_excerpts() {
+        live.print_message(&excerpt);
     }
     let count = outcome.plan.count;
     if outputs.raw_data && !outcome.plan.raw_data {

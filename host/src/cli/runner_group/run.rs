@@ -5,10 +5,11 @@ use std::time::Duration;
 use anyhow::{Context as _, anyhow, bail};
 use kperf_cluster::access::grant::Grant;
 use kperf_engine::StopSignal;
-use kperf_pods::runner_group::check_permissions;
+use kperf_pods::runner_group::{check_permissions, namespace_exists};
 
 use super::{
     MAX_LOCAL_RUNNERS, RunArgs,
+    delete::{DELETE_TIMEOUT, delete_empty_namespace, delete_failed_group},
     lookup::{connect, join_ordered},
     results::{self, PendingGroups},
     setup::with_setup,
@@ -55,9 +56,22 @@ pub(super) fn run(args: &RunArgs, live: &LiveView) -> Result<Exit, ExitError> {
         check_cluster(args, &groups, &connection)?;
         let stop = signals::new_stop();
         let target = || Ok(connection.resolved.clone());
-        return with_setup(&groups, target, &stop, live, || {
+        let (cluster, namespace) = (&connection.cluster, &args.place.namespace);
+        let has_namespace = connection
+            .runtime
+            .block_on(namespace_exists(cluster, namespace))?;
+        let result = with_setup(&groups, target, &stop, live, || {
             run_in_cluster(args, &groups, &connection, plugins, &stop, live)
         });
+        // `cleanup: true` deletes a group together with the objects of its load.
+        let may_be_empty = result.is_err() || groups.iter().any(|group| group.cleanup);
+        if !has_namespace && may_be_empty {
+            let deleted = delete_empty_namespace(&connection, namespace, DELETE_TIMEOUT, live);
+            if let Err(error) = deleted {
+                live.warn(error);
+            }
+        }
+        return result;
     }
     let local = args.place.target.for_local_runners()?;
     let stop = signals::new_stop();
@@ -205,7 +219,7 @@ fn run_locally(
         observer,
     };
     let runtime = BlockingRuntime::new().or_exit(Exit::Failure)?;
-    results::wait(pending, &args.output, plugins, &runtime, stop, live)
+    results::wait(pending, &runtime, stop, live).report(&args.output, plugins, stop, live)
 }
 
 /// Validates all groups and the user's permissions before anything is created.
@@ -262,7 +276,18 @@ fn run_in_cluster(
         timeout: wait_timeout(args),
         observer,
     };
-    results::wait(pending, &args.output, plugins, runtime, stop, live)
+    let merged = results::wait(pending, runtime, stop, live);
+    let failed = merged.failed.clone();
+    let result = merged.report(&args.output, plugins, stop, live);
+    for group in groups.iter().filter(|group| failed.contains(&group.name)) {
+        if let Err(error) = delete_failed_group(connection, namespace, group, live) {
+            live.warn(format_args!(
+                "{error}; run `kperf-host rg delete` to delete runner group {}",
+                group.name
+            ));
+        }
+    }
+    result
 }
 
 /// Prints the groups that were created. Fails if any group could not be created.

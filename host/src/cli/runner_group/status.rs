@@ -1,7 +1,8 @@
 //! `rg status`: prints kperf's status table, or the same data in a machine-readable format.
 
-use kperf_pods::runner_group::{GroupStatus, list_statuses};
-use serde_json::json;
+use kperf_cluster::pod_problems::{Persistence, PodProblem};
+use kperf_pods::runner_group::{GroupStatus, diagnose_start, list_statuses};
+use serde_json::{Value, json};
 
 use super::{
     StatusArgs,
@@ -24,21 +25,52 @@ pub(super) fn run(args: &StatusArgs) -> Result<Exit, ExitError> {
             .runtime
             .block_on(list_statuses(&connection.cluster, namespace, None))?;
     groups.retain(|status| args.groups.is_empty() || args.groups.contains(&status.name));
-    table::print(args.output, &json!(groups), &render_table(&groups))?;
+    let mut diagnosed = Vec::with_capacity(groups.len());
+    for status in groups {
+        let diagnosis = diagnose_start(&connection.cluster, namespace, &status);
+        let mut problems = connection.runtime.block_on(diagnosis)?.problems;
+        // The pods of a large group all have the same problem.
+        problems.sort_by(|a, b| a.reason.cmp(&b.reason));
+        problems.dedup_by(|a, b| a.reason == b.reason);
+        diagnosed.push((status, problems));
+    }
+    let data = diagnosed
+        .iter()
+        .map(|(status, problems)| to_json(status, problems));
+    table::print(args.output, &data.collect(), &render_table(&diagnosed))?;
     Ok(Exit::Success)
 }
 
-/// Renders kperf's columns, plus the number of ready runners.
-fn render_table(groups: &[GroupStatus]) -> String {
+fn to_json(status: &GroupStatus, problems: &[PodProblem]) -> Value {
+    let mut data = json!(status);
+    data["problems"] = problems
+        .iter()
+        .map(|problem| {
+            json!({
+                "object": problem.object, "reason": problem.reason, "message": problem.message,
+                "permanent": problem.persistence == Persistence::Permanent,
+            })
+        })
+        .collect();
+    data
+}
+
+/// Renders kperf's columns and the number of ready runners, followed by the problems of each group.
+fn render_table(groups: &[(GroupStatus, Vec<PodProblem>)]) -> String {
     let rows: Vec<Vec<String>> = groups
         .iter()
-        .map(|status| {
+        .map(|(status, problems)| {
+            let state = if problems.is_empty() || status.may_have_reports() {
+                status.state.as_str()
+            } else {
+                "pending"
+            };
             vec![
                 status.name.clone(),
                 status.count.to_string(),
                 status.succeeded.to_string(),
                 status.failed.to_string(),
-                status.state.as_str().to_owned(),
+                state.to_owned(),
                 status.start.clone().unwrap_or_else(|| "unknown".to_owned()),
                 status.ready.to_string(),
             ]
@@ -53,5 +85,12 @@ fn render_table(groups: &[GroupStatus]) -> String {
         "START",
         "READY",
     ];
-    table::table(&header, &rows)
+    let mut text = table::table(&header, &rows);
+    for (status, problems) in groups {
+        for problem in problems {
+            let name = kperf_text::line(&status.name);
+            text.push_str(&format!("\nrunner group {name}: {problem}\n"));
+        }
+    }
+    text
 }

@@ -61,3 +61,35 @@ fn start_skew_is_flagged_relative_to_phase_duration() {
     let message = flagged(0.4, 2_000).unwrap();
     assert!(message.contains("up to 20%"), "{message}");
 }
+
+#[test]
+fn prints_reason_once_and_only_last_log_lines() {
+    let plan = Plan::new("g", "r", 2, 1);
+    let mut collector = ReportCollector::new(&plan);
+    for index in 0..2 {
+        let runner = CollectedRunner {
+            index,
+            name: String::new(),
+            node: String::new(),
+            clock_ahead_ms: None,
+            outcome: RunnerOutcome::NoReport { was_ready: true },
+        };
+        let details = MissingRunner {
+            name: format!("pod-{index}"),
+            node: "n".to_owned(),
+            reason: "OOMKilled".to_owned(),
+            has_exited: true,
+            log: "1\n2\n3\n4\n\n5\n6\n7\n".to_owned(),
+        };
+        collector.add_missing(runner, Some(&details), false);
+    }
+    let result = collector.finish(plan, None);
+    assert_eq!(
+        result.log_excerpts()[1],
+        "last log lines of runner pod-1 on n:\n3\n4\n5\n6\n7"
+    );
+    assert_eq!(
+        result.into_report().unwrap_err().to_string(),
+        "no runner of group g delivered a report: pod-0 on n, pod-1 on n: exited without a report: OOMKilled"
+    );
+}

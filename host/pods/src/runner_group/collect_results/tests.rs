@@ -1,24 +1,5 @@
 use super::*;
-use crate::{report_store::DirectoryStore, runner_group::wait::newest_failure};
-
-#[test]
-fn reports_newest_failed_create_event() {
-    let event = |reason: &str, timestamp: &str, message: &str| serde_json::json!({"reason": reason, "lastTimestamp": timestamp, "message": message});
-    let events = [
-        event("FailedCreate", "2026-01-01T00:00:09Z", "quota exceeded"),
-        event(
-            "FailedCreate",
-            "2026-01-01T00:00:01Z",
-            "error looking up service account",
-        ),
-        event("SuccessfulCreate", "2026-01-01T00:01:00Z", "created pod"),
-    ];
-    assert_eq!(
-        newest_failure(&events).unwrap(),
-        "cannot create pods: FailedCreate: quota exceeded"
-    );
-    assert_eq!(newest_failure(&events[2..]), None);
-}
+use crate::report_store::DirectoryStore;
 
 #[tokio::test]
 async fn corrupt_status_fails_only_that_runner() {
