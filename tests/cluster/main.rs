@@ -38,7 +38,6 @@ mod operator_benchmark;
 mod pod_exec_measurements;
 mod prometheus;
 mod pushgateway;
-mod runner_groups;
 mod shell_completion;
 mod tenant_namespace;
 mod webhook_apf_incidents;

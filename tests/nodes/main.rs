@@ -9,3 +9,4 @@
 )]
 
 mod cluster;
+mod runner_groups;
