@@ -49,13 +49,11 @@ impl Source {
         if let Some(directory) = non_empty_variable(ASSETS_VARIABLE) {
             return find_assets(&resolve_path(Path::new(&directory)), needed).map(Self::Programs);
         }
-        let module = GoModule::open().map_err(|reason| {
-            format!("{reason}; without Go, set {ASSETS_VARIABLE} or {KUBECONFIG_VARIABLE}")
-        })?;
-        module
-            .control_plane()
+        GoModule::control_plane()
             .map(Self::Programs)
-            .map_err(|error| format!("{error:#}"))
+            .map_err(|error| {
+                format!("{error:#}; without Go, set {ASSETS_VARIABLE} or {KUBECONFIG_VARIABLE}")
+            })
     }
 }
 

@@ -207,9 +207,7 @@ fn ensure_safe_to_overwrite(path: &PathBuf) -> anyhow::Result<()> {
 
 fn build() -> anyhow::Result<()> {
     let start = Instant::now();
-    let programs = GoModule::open()
-        .map_err(anyhow::Error::msg)?
-        .control_plane()?;
+    let programs = GoModule::control_plane()?;
     for component in Component::ALL {
         let path = programs
             .get(component)

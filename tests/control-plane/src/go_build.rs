@@ -1,4 +1,5 @@
-//! Builds binaries from pinned Go modules: the control plane from this crate's `go` directory, and other tools.
+//! Builds binaries from pinned Go modules: the control plane from this crate's `go` and `kwok` directories, and
+//! other tools.
 
 use std::{
     fs,
@@ -24,7 +25,7 @@ pub struct GoModule {
 
 impl GoModule {
     /// Opens the control plane's module. The error is a one-line reason why it cannot be built on this host.
-    pub(crate) fn open() -> Result<Self, String> {
+    fn open() -> Result<Self, String> {
         let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("go");
         let module = read(&directory.join("go.mod"))?;
         let release = required_version(&module, "k8s.io/kubernetes")
@@ -85,11 +86,23 @@ impl GoModule {
         })
     }
 
-    /// The control plane's binaries. They are built together, because they share most of their packages.
-    pub(crate) fn control_plane(&self) -> anyhow::Result<Programs> {
-        let packages = Component::ALL.map(|component| (component.program(), component.package()));
-        let paths = self.programs(&packages)?;
-        Ok(Component::ALL.into_iter().zip(paths).collect())
+    /// The control plane's binaries. All but kwok are built together, because they share most of their packages.
+    pub(crate) fn control_plane() -> anyhow::Result<Programs> {
+        let kwok_directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("kwok");
+        let kwok = Self::from_directory(&kwok_directory, "kwok").map_err(anyhow::Error::msg)?;
+        let kubernetes = Self::open().map_err(anyhow::Error::msg)?;
+        let mut programs = Vec::new();
+        for (module, is_kwok) in [(kubernetes, false), (kwok, true)] {
+            let components = Component::ALL
+                .into_iter()
+                .filter(|component| (*component == Component::Kwok) == is_kwok);
+            let packages: Vec<_> = components
+                .clone()
+                .map(|component| (component.program(), component.package()))
+                .collect();
+            programs.extend(components.zip(module.programs(&packages)?));
+        }
+        Ok(programs.into_iter().collect())
     }
 
     /// Returns the binaries for these (name, package) pairs. Builds all of them if any is missing from the cache.
@@ -255,12 +268,14 @@ mod tests {
 
     #[test]
     fn go_mod_lists_every_control_plane_component_as_tool() {
-        let module = include_str!("../go/go.mod");
         for component in Component::ALL {
+            let module = match component {
+                Component::Kwok => include_str!("../kwok/go.mod"),
+                _ => include_str!("../go/go.mod"),
+            };
+            let mut lines = module.lines();
             assert!(
-                module
-                    .lines()
-                    .any(|line| line.trim() == component.package()),
+                lines.any(|line| line.trim().trim_start_matches("tool ") == component.package()),
                 "{component}"
             );
         }
