@@ -1,0 +1,54 @@
+# Runs the real-node tests on kind, once for each Pod Security default. See tests/README.md.
+# This workflow has not run yet. It has only been checked with actionlint.
+name: real-nodes
+on:
+  schedule:
+    - cron: "47 4 * * 1"
+  workflow_dispatch:
+permissions:
+  contents: read
+
+jobs:
+  kind:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        level: [restricted, privileged]
+    env:
+      LEVEL: ${{ matrix.level }}
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: stable
+          cache: false
+      - name: Install kind and the network tools
+        run: |
+          go install sigs.k8s.io/kind@v0.30.0
+          sudo apt-get update
+          sudo DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends iperf3 qperf
+      - name: Build the tests
+        run: cargo test --release --workspace --test nodes --no-run
+      - name: Create the cluster
+        run: |
+          mkdir -p target/kind
+          sed "s/POD_SECURITY/$LEVEL/" tests/nodes/fixture/admission.yaml >target/kind/admission.yaml
+          cp tests/nodes/fixture/audit-policy.yaml target/kind
+          # The API server would create a log that only root can read.
+          touch target/kind/audit.log
+          kind create cluster --config tests/nodes/kind.yaml --kubeconfig target/kind.kubeconfig
+          kubectl --kubeconfig target/kind.kubeconfig wait nodes --all --for condition=Ready --timeout 5m
+      - name: Run the tests
+        shell: bash
+        run: cargo test --release --workspace --test nodes 2>&1 | tee target/kind/tests.log
+        env:
+          KPERF_TESTS: all
+          KPERF_TEST_NODES_KUBECONFIG: target/kind.kubeconfig
+          KPERF_TEST_NODES_LOAD_IMAGES: kind load image-archive
+          KPERF_TEST_NODES_AUDIT_LOG: target/kind/audit.log
+      - name: Check that only the tests for the other level were skipped
+        run: if grep 'skipped:' target/kind/tests.log | grep -v "Pod Security default is $LEVEL,"; then exit 1; fi
