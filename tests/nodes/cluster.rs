@@ -7,6 +7,7 @@
 mod existing;
 mod fixture;
 pub(crate) mod images;
+mod tests;
 mod users;
 
 use std::{
@@ -111,6 +112,7 @@ fn lock_exclusive(level: PodSecurity) -> Option<ClusterGuard> {
 }
 
 /// Why there is no cluster for a Pod Security level.
+#[derive(Debug)]
 enum Unavailable {
     /// The machine cannot run the fixture.
     Unsupported(String),

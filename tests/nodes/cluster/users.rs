@@ -1,6 +1,6 @@
 //! Users with limited RBAC permissions. They are service accounts, because every cluster can issue tokens for those.
 
-use std::{fs::File, io::Write as _, os::unix::fs::OpenOptionsExt as _};
+use std::{fs::File, io::Write as _, os::unix::fs::OpenOptionsExt as _, path::Path};
 
 use kperf_tests::eventually;
 use serde_json::{Value, json};
@@ -41,6 +41,11 @@ impl Cluster {
         path.to_str().unwrap().to_owned()
     }
 
+    /// The user name of a kubeconfig from [`Self::kubeconfig_with_rules`], as it appears in the audit log.
+    pub(crate) fn user_name(&self, kubeconfig: &str) -> String {
+        account_user_name(Path::new(kubeconfig).file_stem().unwrap().to_str().unwrap())
+    }
+
     /// Binds `rules` to the service account, cluster-wide if `namespace` is `None`.
     #[track_caller]
     fn grant(&self, account: &str, namespace: Option<&str>, rules: &[Value]) {
@@ -61,9 +66,7 @@ impl Cluster {
         // The authorizer reads roles from a cache. The review has no groups, so only the new binding can allow it.
         let Some(rule) = rules.first() else { return };
         let mut spec = first_request(rule, namespace);
-        spec["user"] = json!(format!(
-            "system:serviceaccount:{ACCOUNT_NAMESPACE}:{account}"
-        ));
+        spec["user"] = json!(account_user_name(account));
         let review = json!({"spec": spec});
         eventually("the RBAC rules take effect", || {
             let path = "/apis/authorization.k8s.io/v1/subjectaccessreviews";
@@ -73,6 +76,10 @@ impl Cluster {
                 .ok_or_else(|| review.to_string())
         });
     }
+}
+
+fn account_user_name(account: &str) -> String {
+    format!("system:serviceaccount:{ACCOUNT_NAMESPACE}:{account}")
 }
 
 /// Returns the spec of a `SubjectAccessReview` for the first request that `rule` allows.
