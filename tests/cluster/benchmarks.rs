@@ -1,7 +1,6 @@
 //! Benchmarks on a real control plane. Their measurements must agree with independent observations, and they must leave
 //! no objects behind, however they end.
 
-mod in_cluster_manifests;
 mod interruptions;
 mod kubevirt_density;
 mod pod_startup;

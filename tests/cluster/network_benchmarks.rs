@@ -1,6 +1,6 @@
 //! Local network benchmarks with the real benchmark programs.
 
-pub(crate) mod benchmark_tools;
+mod benchmark_tools;
 mod manual_workers;
 mod traffic_paths;
 mod worker_pairs;

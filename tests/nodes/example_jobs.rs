@@ -1,116 +1,102 @@
-//! The manifests in `examples/in-cluster`: they can be applied, their pods are admitted, and each Job's service account
-//! has the RBAC permissions that its container needs.
+//! The Jobs in `examples/in-cluster`, run with the commands of the manual. Their namespace enforces `restricted`.
 
-use std::{path::Path, process::Command};
+use std::fs;
 
-use kperf_control_plane::ControlPlane;
-use kperf_tests::{ChildProcess, Kperf, ProcessOutput, eventually, kperf, repo_root, skip_without};
-use serde_json::Value;
+use kperf_tests::{
+    Kperf, kperf, repo_root,
+    report_assertions::{assert_matches_schema, distribution},
+    skip_without,
+};
+use serde_json::{Value, json};
 
-use super::assert_no_leftovers;
-use crate::kwok_cluster;
+use crate::{
+    cluster::{Cluster, images, under_both_policies},
+    shell,
+};
 
-const NAMESPACE: &str = "kperf-host";
+const BENCHMARK_PODS: u64 = 3;
 
-fn kubectl(plane: &ControlPlane, arguments: &[&str]) -> ProcessOutput {
-    let mut command = Command::new("kubectl");
+/// Returns the manual's command that contains `word`, adapted to an example and its overlay.
+fn documented_command(word: &str, example: &str) -> String {
+    let page = fs::read_to_string(repo_root().join("docs/guides/real-clusters.md")).unwrap();
+    let (_, section) = page
+        .split_once("## Run inside the cluster as a Job")
+        .unwrap();
+    let is_wanted = |line: &&str| line.starts_with("    ") && line.contains(word);
+    let command = section.lines().find(is_wanted).unwrap();
     command
-        .arg("--kubeconfig")
-        .arg(plane.kubeconfig())
-        .args(arguments);
-    ChildProcess::start(command).wait()
+        .replace("examples/in-cluster/", "overlays/")
+        .replace("load", example)
 }
 
-fn get_object(plane: &ControlPlane, path: &str) -> Value {
-    let client = plane.client().unwrap();
-    client.get(path).unwrap().error_for_status().unwrap().json()
+/// Writes an overlay that sets the image, in addition to the fields of `kustomization`.
+fn write_overlay(kperf: &Kperf, example: &str, mut kustomization: Value) {
+    // Kustomize accepts only relative paths.
+    let base = repo_root().join("examples/in-cluster").join(example);
+    std::os::unix::fs::symlink(base, kperf.path(example)).unwrap();
+    let (name, tag) = images::KPERF_HOST.rsplit_once(':').unwrap();
+    kustomization["resources"] = json!([format!("../../{example}")]);
+    kustomization["images"] = json!([{"name": "kperf-host", "newName": name, "newTag": tag}]);
+    let path = format!("overlays/{example}/kustomization.yaml");
+    kperf.write(&path, &kustomization.to_string());
 }
 
-/// Runs the command of a Job's container locally, as the Job's service account, because there is no kubelet.
-fn run_job_locally(kperf: &Kperf, plane: &ControlPlane, job: &str) -> ProcessOutput {
-    let path = format!("/apis/batch/v1/namespaces/{NAMESPACE}/jobs/{job}");
-    let pod = &get_object(plane, &path)["spec"]["template"]["spec"];
-    let container = &pod["containers"][0];
-    assert_eq!(container["command"], serde_json::json!(["kperf-host"]));
-    let mut arguments: Vec<String> = container["args"]
-        .as_array()
-        .unwrap()
-        .iter()
-        .map(|argument| argument.as_str().unwrap().to_owned())
-        .collect();
-    for volume in pod["volumes"].as_array().unwrap() {
-        let Some(name) = volume["configMap"]["name"].as_str() else {
-            continue;
-        };
-        let path = format!("/api/v1/namespaces/{NAMESPACE}/configmaps/{name}");
-        let data = get_object(plane, &path)["data"].clone();
-        let mount = container["volumeMounts"]
-            .as_array()
-            .unwrap()
-            .iter()
-            .find(|mount| mount["name"] == volume["name"])
-            .and_then(|mount| mount["mountPath"].as_str())
-            .unwrap()
-            .to_owned();
-        for (file, text) in data.as_object().unwrap() {
-            // Shorten the example's duration of one minute.
-            let text = text
-                .as_str()
-                .unwrap()
-                .replace("duration: 60", "duration: 2");
-            let local_path = kperf.write(file, &text);
-            for argument in &mut arguments {
-                *argument =
-                    argument.replace(&format!("{mount}/{file}"), local_path.to_str().unwrap());
-            }
-        }
-    }
-    let account = pod["serviceAccountName"].as_str().unwrap();
-    let user = format!("system:serviceaccount:{NAMESPACE}:{account}");
-    let kubeconfig = plane.kubeconfig_for_user(&user, &[]).unwrap();
-    let mut command = kperf.command(&[]);
-    command.args(&arguments).env("KUBECONFIG", kubeconfig);
-    ChildProcess::start(command).wait()
+fn write_overlays(kperf: &Kperf) {
+    let profile = repo_root().join("examples/in-cluster/load/profile.yaml");
+    let profile = fs::read_to_string(profile).unwrap();
+    kperf.write(
+        "overlays/load/profile.yaml",
+        &profile.replace("duration: 60", "duration: 2"),
+    );
+    let generator =
+        json!({"name": "kperf-profile", "behavior": "replace", "files": ["profile.yaml"]});
+    write_overlay(kperf, "load", json!({"configMapGenerator": [generator]}));
+
+    let patch = json!([{
+        "op": "add",
+        "path": "/spec/template/spec/containers/0/args/-",
+        "value": format!("--set=workload.pods={BENCHMARK_PODS}"),
+    }]);
+    let patch = json!({"target": {"kind": "Job"}, "patch": patch.to_string()});
+    write_overlay(kperf, "benchmark", json!({"patches": [patch]}));
 }
 
-fn apply(plane: &ControlPlane, directory: &Path) {
-    let directory = directory.to_str().unwrap();
-    kubectl(plane, &["apply", "-k", directory]).assert_exit_code(0);
-}
-
-#[test]
-fn in_cluster_example_jobs_are_admitted_and_have_permissions() {
-    if skip_without(&["kubectl"]) {
+under_both_policies!(reports_can_be_fetched_as_documented);
+fn reports_can_be_fetched_as_documented(cluster: &Cluster) {
+    if skip_without(&["bash", "jq"]) {
         return;
     }
-    let Some(plane) = kwok_cluster::lock_exclusive() else {
-        return;
-    };
     let kperf = kperf!();
-    for job in ["load", "benchmark"] {
-        let directory = repo_root().join("examples/in-cluster").join(job);
-        apply(&plane, &directory);
-        let job = format!("kperf-{job}");
-        // The namespace enforces the `restricted` Pod Security level, so a pod with too many privileges would never be
-        // created.
-        let pods = format!("/api/v1/namespaces/{NAMESPACE}/pods?labelSelector=job-name%3D{job}");
-        eventually(&format!("job {job} has a pod"), || {
-            let pods = get_object(&plane, &pods);
-            let has_pod = pods["items"]
-                .as_array()
-                .is_some_and(|pods| !pods.is_empty());
-            has_pod.then_some(()).ok_or(pods.to_string())
-        });
-
-        let output = run_job_locally(&kperf, &plane, &job).assert_exit_code(0);
-        let report: Value = serde_json::from_str(&output.stdout).unwrap();
-        assert!(report["verdict"].is_string(), "{report:#}");
-        if job == "kperf-load" {
-            let overall = &report["overall"];
-            assert_eq!(overall["failed"], 0, "{overall:#}");
-            assert!(overall["succeeded"].as_u64().unwrap() > 50, "{overall:#}");
-        }
-        kubectl(&plane, &["delete", "-k", directory.to_str().unwrap()]).assert_exit_code(0);
+    write_overlays(&kperf);
+    let run = |word: &str, example: &str| {
+        shell::run(cluster, &kperf, &documented_command(word, example)).stdout
+    };
+    let examples = ["load", "benchmark"];
+    for example in examples {
+        run(" apply ", example);
     }
-    assert_no_leftovers(&plane);
+    let [load, benchmark] = examples.map(|example| {
+        run(" wait ", example);
+        let log = run(" logs ", example);
+        println!("log of the {example} example:\n{log}");
+        assert!(!log.contains("kperf-host/report/v1"));
+        run(" get configmap ", example);
+        let result: Value = serde_json::from_str(&run(" jq ", example)).unwrap();
+        let report = kperf.json("report.json");
+        assert_eq!(result["outcome"], report["answer"]["outcome"]);
+        assert_matches_schema(&report);
+        report
+    });
+    // The examples share their namespace, so the second `delete` finds only its cluster-wide objects.
+    let delete = |example| documented_command(" delete ", example) + " --ignore-not-found";
+    shell::run(cluster, &kperf, &examples.map(delete).join("\n"));
+
+    assert_eq!(load["answer"]["outcome"], "measured");
+    assert_eq!(load["overall"]["failed"], 0);
+    assert!(load["overall"]["succeeded"].as_u64().unwrap() > 50);
+    // On a busy machine, the pods may exceed the benchmark's threshold of 5 s.
+    let outcome = benchmark["answer"]["outcome"].as_str().unwrap();
+    assert!(["passed", "missed"].contains(&outcome), "{outcome}");
+    let startup = &distribution(&benchmark, "pod_startup")["times"];
+    assert_eq!(startup["count"], BENCHMARK_PODS, "{startup}");
 }

@@ -9,4 +9,7 @@
 )]
 
 mod cluster;
+mod example_jobs;
+mod network_launch;
 mod runner_groups;
+mod shell;

@@ -1,325 +1,233 @@
-//! Successful launches.
+//! `net launch` with real pods and network tools, run by a user with exactly the documented permissions.
 
-use std::{fs, sync::PoisonError};
+mod interruptions;
+mod outage;
 
-use kperf_control_plane::Client;
-use kperf_tests::{ProcessOutput, eventually, kperf, plugin_build, skip_without};
-use serde_json::{Value, json};
+use std::fs;
 
-use super::{Launch, ORCHESTRATOR, count_with_status, result_keys};
-use crate::{
-    admin_kubeconfig,
-    local_pod_cluster::{TestCluster, lock_shared},
-    network_benchmarks::benchmark_tools::NUTTCP_LOCK,
+use kperf_tests::{
+    ChildProcess, Kperf, kperf, plugin_build,
+    rbac::{self, Roles},
+    report_assertions::metrics,
+    skip,
 };
+use serde_json::Value;
 
-/// Checks all traffic paths, the objects during the run, the results and the cleanup. Also checks that no log contains
-/// secrets.
-#[test]
-fn measures_pod_service_and_host_traffic_and_cleans_up() {
-    let Some(cluster) = lock_shared() else { return };
-    let kperf = kperf!();
-    let namespace = "net-whole";
-    let launch = Launch::iperf3(&cluster, kperf, namespace).with_args(&[
-        "--node-labels",
-        "kubernetes.io/hostname in (node-0,node-1)",
-        "--path",
-        "pod,service,host",
-        "--tolerance",
-        "pod within 95% of host",
-        "--output",
-        "json=r.json",
-        "--threshold",
-        "network_bandwidth_bits_per_second >= 1",
-        "-vvv",
-    ]);
-    let mut launcher = launch.start();
-    cluster.wait_for_orchestrator_log(&mut launcher, namespace, "[2/6]");
-    assert_objects(&cluster, namespace);
-    assert_service_accounts_restricted(&cluster, namespace);
-    let ProcessOutput { stdout, stderr, .. } = launcher.wait().assert_exit_code(0);
-    cluster.assert_cleaned_up(&launch.kperf, namespace);
+use crate::cluster::{self, Cluster, images, under_both_policies};
 
-    let results = launch.results();
-    assert_eq!(count_with_status(&results, 4), 6, "{results:#}");
-    let expected_pairs = |kind: &str, path: &str| {
-        [(0, 1), (1, 0)].map(|(client, server)| {
-            let name = |index| format!("kperf-{kind}-{index}");
-            (name(client), name(server), path.to_owned())
-        })
-    };
-    let mut expected: Vec<_> = expected_pairs("worker", "pod")
-        .into_iter()
-        .chain(expected_pairs("worker", "service"))
-        .chain(expected_pairs("host-worker", "host"))
-        .collect();
-    expected.sort();
-    assert_eq!(result_keys(&results), expected);
-    for result in results["results"].as_array().unwrap() {
-        let task = &result["task"];
-        assert_eq!(task["command"], "iperf3");
-        assert_eq!(result["exit_code"], 0);
-        assert!(
-            result["output"]
-                .as_str()
-                .unwrap()
-                .contains("bits_per_second")
-        );
-        let node = &task["client"]["vm"];
-        let zones = [("node-0", "zone-a"), ("node-1", "zone-b")];
-        assert!(
-            zones
-                .iter()
-                .any(|(host, zone)| node["hostname"] == *host && node["availability_zone"] == *zone),
-            "{node}"
-        );
-    }
-    for fragment in ["by pod", "by service", "by host", "\n  PASS  "] {
-        assert!(stdout.contains(fragment), "{fragment}: {stdout}");
-    }
-    let report = launch.kperf.json("r.json");
-    let metrics = report["metrics"].as_array().unwrap();
-    let bandwidths = metrics
-        .iter()
-        .filter(|metric| metric["name"] == "network_bandwidth_bits_per_second")
-        .count();
-    assert_eq!(bandwidths, 6);
+/// Task states in a results file.
+const DONE: i64 = 4;
+const FAILED: i64 = 5;
+const CANCELLED: i64 = 7;
 
-    let logs = [
-        ("launcher", stderr),
-        ("orchestrator", cluster.log(namespace, ORCHESTRATOR)),
-        ("worker", cluster.log(namespace, "kperf-worker-0")),
-    ];
-    for (component, log) in logs {
-        // A PEM key, base64-encoded PEM, and the prefix of a JWT.
-        for secret in ["PRIVATE KEY", "LS0tLS1CRUdJTi", "eyJhbGciOi"] {
-            assert!(
-                !log.contains(secret),
-                "{secret} found in the log of the {component}"
-            );
-        }
-    }
+/// The rate is limited because all nodes may share the CPUs with other tests.
+const IPERF3: [&str; 3] = [
+    "--benchmark=iperf3-tcp",
+    "--set=omitSeconds=0",
+    "--set=bitrateBitsPerSecond=10000000",
+];
+
+struct Launch<'a> {
+    cluster: &'a Cluster,
+    kperf: Kperf,
+    namespace: String,
+    kubeconfig: String,
+    worker_image: &'static str,
+    nodes: Vec<String>,
 }
 
-/// Checks the objects of a running benchmark through the API.
-fn assert_objects(cluster: &TestCluster, namespace_name: &str) {
-    let namespace = cluster.get(&format!("/api/v1/namespaces/{namespace_name}"));
-    let run_id = &namespace["metadata"]["labels"]["kperf-host.io/run"];
-    assert!(run_id.is_string(), "{namespace}");
-    let list = |resource: &str| {
-        let path = format!("/api/v1/namespaces/{namespace_name}/{resource}");
-        cluster.get(&path)["items"].as_array().unwrap().clone()
-    };
-    let sorted_names = |items: Vec<Value>| {
-        let name = |item: &Value| item["metadata"]["name"].as_str().unwrap().to_owned();
-        let mut names: Vec<String> = items
-            .iter()
-            // Skip the default objects that every namespace has.
-            .filter(|item| item["metadata"]["labels"]["kperf-host.io/run"] == *run_id)
-            .map(name)
-            .collect();
-        names.sort();
-        names
-    };
-    let workers = ["kperf-worker-0", "kperf-worker-1"];
-    let host_workers = ["kperf-host-worker-0", "kperf-host-worker-1"];
-    assert_eq!(
-        sorted_names(list("pods")),
-        [
-            host_workers[0],
-            host_workers[1],
-            ORCHESTRATOR,
-            workers[0],
-            workers[1]
-        ]
-    );
-    assert_eq!(
-        sorted_names(list("services")),
-        [ORCHESTRATOR, workers[0], workers[1]]
-    );
-    assert_eq!(
-        sorted_names(list("secrets")),
-        [ORCHESTRATOR, "kperf-worker"]
-    );
-    assert_eq!(
-        sorted_names(list("serviceaccounts")),
-        [ORCHESTRATOR, "kperf-worker"]
-    );
-    assert_eq!(sorted_names(list("configmaps")).len(), 33);
-
-    for pod in list("pods") {
-        let name = pod["metadata"]["name"].as_str().unwrap();
-        let has_token = pod["spec"]["volumes"]
-            .as_array()
-            .unwrap()
-            .iter()
-            .flat_map(|volume| {
-                volume["projected"]["sources"]
-                    .as_array()
-                    .into_iter()
-                    .flatten()
-            })
-            .any(|source| source["serviceAccountToken"].is_object());
-        assert_eq!(has_token, name == ORCHESTRATOR, "{name}");
-        let in_host_network = pod["spec"]["hostNetwork"] == true;
-        assert_eq!(in_host_network, host_workers.contains(&name), "{name}");
-        let node = pod["spec"]["nodeName"].as_str().unwrap();
-        assert!(["node-0", "node-1"].contains(&node), "{name} on {node}");
-        if name != ORCHESTRATOR {
-            assert_eq!(node.rsplit('-').next(), name.rsplit('-').next(), "{name}");
+impl<'a> Launch<'a> {
+    fn new(cluster: &'a Cluster, node_count: usize) -> Self {
+        let rules = Roles::for_command(rbac::NET_LAUNCH).cluster_rules();
+        Self {
+            cluster,
+            kperf: kperf!(),
+            namespace: cluster.unique_name("net"),
+            kubeconfig: cluster.kubeconfig_with_rules("net-launch", &rules, &[]),
+            worker_image: images::WORKER,
+            nodes: cluster.node_names()[..node_count].to_vec(),
         }
     }
-    let rbac = format!("/apis/rbac.authorization.k8s.io/v1/namespaces/{namespace_name}");
-    let role = cluster.get(&format!("{rbac}/roles/{ORCHESTRATOR}"));
-    let rules = role["rules"].as_array().unwrap();
-    assert_eq!(rules.len(), 1);
-    assert_eq!(rules[0]["verbs"], json!(["patch"]));
-    assert_eq!(rules[0]["resources"], json!(["configmaps"]));
-    assert_eq!(rules[0]["resourceNames"].as_array().unwrap().len(), 32);
-    let bindings = cluster.get(&format!("{rbac}/rolebindings"));
-    let bindings = bindings["items"].as_array().unwrap();
-    assert_eq!(bindings.len(), 1);
-    let subjects = json!([
-        {"kind": "ServiceAccount", "name": ORCHESTRATOR, "namespace": namespace_name},
-    ]);
-    assert_eq!(bindings[0]["subjects"], subjects);
-}
 
-/// Checks that the tokens of both service accounts are denied access to other objects.
-fn assert_service_accounts_restricted(cluster: &TestCluster, namespace: &str) {
-    let directory = tempfile::tempdir().unwrap();
-    for account in [ORCHESTRATOR, "kperf-worker"] {
-        let path = format!("/api/v1/namespaces/{namespace}/serviceaccounts/{account}/token");
-        let request =
-            json!({"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "spec": {}});
-        let response = cluster.client().post(&path, &request).unwrap();
-        let token = response.error_for_status().unwrap().json()["status"]["token"].clone();
-        let kubeconfig = json!({
-            "current-context": "c",
-            "clusters": [{"name": "c", "cluster": {
-                "server": cluster.plane.url(), "certificate-authority": cluster.plane.ca_file(),
-            }}],
-            "users": [{"name": "c", "user": {"token": token}}],
-            "contexts": [{"name": "c", "context": {"cluster": "c", "user": "c"}}],
+    fn start(&self, tool_args: &[&str], args: &[&str]) -> ChildProcess {
+        let selector = format!("kubernetes.io/hostname in ({})", self.nodes.join(","));
+        let mut command = self
+            .kperf
+            .command(&["net", "launch", "--set=durationSeconds=1"]);
+        command
+            .args([
+                "--kubeconfig",
+                &self.kubeconfig,
+                "--namespace",
+                &self.namespace,
+            ])
+            .args([
+                "--worker-image",
+                self.worker_image,
+                "--node-labels",
+                &selector,
+            ])
+            .args(["--output-directory=results", "--output=json=report.json"])
+            .args(tool_args)
+            .args(args);
+        ChildProcess::start(command)
+    }
+
+    fn path(&self, resource: &str) -> String {
+        format!("/api/v1/namespaces/{}/{resource}", self.namespace)
+    }
+
+    /// Waits for a progress line of the orchestrator. The launcher polls, so its own output may skip the line.
+    #[track_caller]
+    fn wait_for_orchestrator_log(&self, launcher: &mut ChildProcess, text: &str) {
+        let path = self.path("pods/kperf-orchestrator/log");
+        launcher.wait_until(text, || {
+            let log = self.cluster.client().get(&path).unwrap().text;
+            log.contains(text).then_some(()).ok_or(log)
         });
-        let file = directory.path().join(account);
-        fs::write(&file, kubeconfig.to_string()).unwrap();
-        let client = Client::from_kubeconfig(&file).unwrap();
-        let namespace_path = format!("/api/v1/namespaces/{namespace}");
-        for forbidden_path in [
-            format!("{namespace_path}/secrets"),
-            format!("{namespace_path}/secrets/{ORCHESTRATOR}"),
-            format!("{namespace_path}/configmaps/kperf-config"),
-            format!("{namespace_path}/configmaps/kperf-net.report-0"),
-            format!("{namespace_path}/pods"),
-            "/api/v1/nodes".to_owned(),
-            "/api/v1/namespaces".to_owned(),
-        ] {
-            let status = client.get(&forbidden_path).unwrap().status;
-            assert_eq!(status, 403, "{account}: {forbidden_path}");
-        }
-        let object = json!({"metadata": {"name": "more"}});
-        let response = client.post(&format!("{namespace_path}/configmaps"), &object);
-        assert_eq!(response.unwrap().status, 403, "{account}");
+    }
+
+    /// Reads the only results file.
+    fn results_file(&self) -> Value {
+        let files: Vec<_> = fs::read_dir(self.kperf.path("results")).unwrap().collect();
+        assert_eq!(files.len(), 1, "{files:?}");
+        serde_json::from_slice(&fs::read(files[0].as_ref().unwrap().path()).unwrap()).unwrap()
+    }
+
+    #[track_caller]
+    fn assert_cleaned_up(&self) {
+        let path = format!("/api/v1/namespaces/{}", self.namespace);
+        assert_eq!(self.cluster.client().get(&path).unwrap().status, 404);
     }
 }
 
-/// qperf needs two ports. Runs on three nodes, with the default path and node selection.
-#[test]
-fn qperf_runs_on_all_labelled_nodes() {
-    if skip_without(&["qperf"]) {
-        return;
-    }
-    let Some(cluster) = lock_shared() else { return };
-    let kperf = kperf!();
-    let namespace = "net-qperf";
-    let launch = Launch::new(&cluster, kperf, namespace, "qperf-tcp")
-        .with_args(&["--set", r#"tests=["latency"]"#])
-        .with_port("port")
-        .with_port("dataPort");
-    let stdout = launch.start().wait().assert_exit_code(0).stdout;
-    cluster.assert_cleaned_up(&launch.kperf, namespace);
-    let results = launch.results();
-    assert_eq!(count_with_status(&results, 4), 6, "{results:#}");
-    assert!(stdout.contains("qperf-tcp"), "{stdout}");
+fn results_with_status(results_file: &Value, status: i64) -> Vec<&Value> {
+    let results = results_file["results"].as_array().unwrap().iter();
+    results
+        .filter(|result| result["task"]["status"] == status)
+        .collect()
 }
 
-/// Two workers run on the only selected node.
-#[test]
-fn measures_same_node_pairs_on_single_node() {
-    let Some(cluster) = lock_shared() else { return };
-    let kperf = kperf!();
-    let namespace = "net-one-node";
-    let launch = Launch::iperf3(&cluster, kperf, namespace).with_args(&[
-        "--node-labels",
-        "kubernetes.io/hostname=node-2",
-        "--pairs",
-        "same-node",
-    ]);
-    let _ = launch.start().wait().assert_exit_code(0);
-    cluster.assert_cleaned_up(&launch.kperf, namespace);
-    let results = launch.results();
-    assert_eq!(count_with_status(&results, 4), 2, "{results:#}");
-    for result in results["results"].as_array().unwrap() {
-        assert_eq!(result["same_node"], true, "{result}");
+#[track_caller]
+fn assert_no_secrets(log: &str) {
+    // A PEM key, base64-encoded PEM, and the prefix of a JWT.
+    for secret in ["PRIVATE KEY", "LS0tLS1CRUdJTi", "eyJhbGciOi"] {
+        assert!(!log.contains(secret), "the log contains {secret}");
     }
 }
 
-/// The launcher sends the third-party component to the orchestrator. `--allow` permits its program.
-#[test]
-fn launches_third_party_tool_plugin() {
-    if skip_without(&["nuttcp"]) {
-        return;
+under_both_policies!(measures_pod_service_and_host_paths);
+fn measures_pod_service_and_host_paths(cluster: &Cluster) {
+    let launch = Launch::new(cluster, 2);
+    let args = [
+        "--path=pod,service,host",
+        "--orch-image",
+        images::KPERF_HOST,
+        "--tolerance=pod within 95% of host",
+        "-vvv",
+    ];
+    let output = launch.start(&IPERF3, &args).wait().assert_exit_code(0);
+    launch.assert_cleaned_up();
+    assert_no_secrets(&output.stderr);
+    for fragment in ["by pod", "by service", "by host", "\n  PASS  "] {
+        assert!(
+            output.stdout.contains(fragment),
+            "{fragment}: {}",
+            output.stdout
+        );
     }
-    let Some(cluster) = lock_shared() else { return };
-    let kperf = kperf!();
-    let _guard = NUTTCP_LOCK.lock().unwrap_or_else(PoisonError::into_inner);
-    let component = plugin_build::nuttcp();
-    let namespace = "net-third";
-    let launch = Launch::new(&cluster, kperf, namespace, component.to_str().unwrap()).with_args(&[
-        "--allow",
-        "nuttcp",
-        "--node-labels",
-        "kubernetes.io/hostname in (node-1,node-2)",
-    ]);
-    let _ = launch.start().wait().assert_exit_code(0);
-    cluster.assert_cleaned_up(&launch.kperf, namespace);
-    let results = launch.results();
-    assert_eq!(count_with_status(&results, 4), 2, "{results:#}");
-}
-
-/// `--keep` leaves all objects in place, and `cleanup` deletes them later.
-#[test]
-fn cleanup_deletes_objects_left_by_keep_flag() {
-    let Some(cluster) = lock_shared() else { return };
-    let kperf = kperf!();
-    let namespace = "net-keep";
-    let launch = Launch::iperf3(&cluster, kperf, namespace).with_args(&[
-        "--node-labels",
-        "kubernetes.io/hostname in (node-0,node-2)",
-        "--keep",
-    ]);
-    let stderr = launch.start().wait().assert_exit_code(0).stderr;
-    let pod = cluster.get(&format!(
-        "/api/v1/namespaces/{namespace}/pods/{ORCHESTRATOR}"
-    ));
-    // The orchestrator has published its results and is not restarted.
-    eventually("the orchestrator pod succeeds", || {
-        let pod = cluster.get(&format!(
-            "/api/v1/namespaces/{namespace}/pods/{ORCHESTRATOR}"
-        ));
-        let phase = pod["status"]["phase"].as_str().unwrap().to_owned();
-        (phase == "Succeeded").then_some(()).ok_or(phase)
-    });
-    let run_id = pod["metadata"]["labels"]["kperf-host.io/run"]
-        .as_str()
-        .unwrap();
-    assert!(
-        stderr.contains(&format!("cleanup --run {run_id}")),
-        "{stderr}"
+    let report = launch.kperf.json("report.json");
+    assert_eq!(
+        metrics(&report, "network_bandwidth_bits_per_second").len(),
+        6
     );
-    let admin = admin_kubeconfig(&cluster.plane);
-    let args = ["cleanup", "--run", run_id, "--kubeconfig", &admin];
-    let _ = launch.kperf.run(&args).assert_exit_code(0);
-    cluster.assert_cleaned_up(&launch.kperf, namespace);
+
+    let results = launch.results_file();
+    let mut measured = Vec::new();
+    for result in results_with_status(&results, DONE) {
+        let text = |pointer: &str| result.pointer(pointer).unwrap().as_str().unwrap();
+        let (path, client, server) = (
+            text("/path"),
+            text("/task/client/vm/hostname"),
+            text("/task/server/vm/hostname"),
+        );
+        measured.push(format!("{path} {client} {server}"));
+        // A node's address is reached only by the host path, and a name only by the service path.
+        let addresses = &cluster.get(&format!("/api/v1/nodes/{server}"))["status"]["addresses"];
+        let mut addresses = addresses.as_array().unwrap().iter();
+        let host = text("/server_host");
+        assert_eq!(
+            addresses.any(|entry| entry["address"] == host),
+            path == "host",
+            "{path}: {host}"
+        );
+        assert_eq!(host.ends_with(".svc"), path == "service", "{path}: {host}");
+    }
+    measured.sort();
+    let (first, second) = (&launch.nodes[0], &launch.nodes[1]);
+    let expected = ["host", "pod", "service"].map(|path| {
+        [
+            format!("{path} {first} {second}"),
+            format!("{path} {second} {first}"),
+        ]
+    });
+    assert_eq!(measured, expected.concat());
+
+    match cluster.audit_log() {
+        Some(log) => Roles::for_command(rbac::NET_LAUNCH)
+            .assert_matches_audit_log(&log, &cluster.user_name(&launch.kubeconfig)),
+        None => cluster::report_skip("the cluster has no audit log"),
+    }
+}
+
+/// The worker image has no nuttcp. The task gets as far as starting it, so the third-party plugin has reached the
+/// orchestrator, and `--allow` has reached the workers.
+#[test]
+fn missing_program_ends_run_after_first_task() {
+    if skip("a cluster with real nodes") {
+        return;
+    }
+    let plugin = plugin_build::nuttcp();
+    let Some(cluster) = cluster::restricted() else {
+        return;
+    };
+    let launch = Launch::new(&cluster, 2);
+    let tool = ["--benchmark", plugin.to_str().unwrap(), "--allow=nuttcp"];
+    let output = launch
+        .start(&tool, &["--samples=5"])
+        .wait()
+        .assert_exit_code(1);
+    launch.assert_cleaned_up();
+    // The summary wraps long lines.
+    let words: Vec<&str> = [&output.stdout, &output.stderr]
+        .iter()
+        .flat_map(|text| text.split_whitespace())
+        .collect();
+    let text = words.join(" ");
+    assert_eq!(text.matches("nuttcp not found").count(), 1, "{text}");
+    for fragment in [images::WORKER, "--worker-image"] {
+        assert!(text.contains(fragment), "{fragment}: {text}");
+    }
+    let results = launch.results_file();
+    let counts = [FAILED, CANCELLED].map(|status| results_with_status(&results, status).len());
+    assert_eq!(counts, [1, 9], "{results:#}");
+}
+
+#[test]
+fn failed_image_pull_ends_run_before_timeout() {
+    let Some(cluster) = cluster::restricted() else {
+        return;
+    };
+    let mut launch = Launch::new(&cluster, 2);
+    launch.worker_image = "localhost/missing:1";
+    // A launcher that waited for this timeout would outlast the test's own.
+    let mut launcher = launch.start(&IPERF3, &["--timeout=1h"]);
+    launcher.wait_for_stderr("ImagePull");
+    let output = launcher.wait().assert_exit_code(1);
+    output.assert_stderr_contains(&[
+        "pods are not running",
+        launch.worker_image,
+        "--worker-image",
+    ]);
+    launch.assert_cleaned_up();
 }

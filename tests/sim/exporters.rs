@@ -469,3 +469,55 @@ fn csv_writes_each_table_with_consistent_columns() {
         assert!(widths.all(|width| width == header), "{text}");
     }
 }
+
+#[test]
+fn config_map_destination_is_rejected_outside_pod() {
+    let kperf = kperf!();
+    for (output, message) in [
+        (
+            "json=configmap://results/report.json.gz",
+            "not running in a pod",
+        ),
+        (
+            "json=configmap://results",
+            "expected configmap://NAME/KEY.gz",
+        ),
+    ] {
+        kperf
+            .run(&["run", "--plugin=stale_get", "--sim", "--output", output])
+            .assert_exit_code(2)
+            .assert_stderr_contains(&[message]);
+    }
+}
+
+/// The report is larger than the pipe's buffer, so the signal arrives while it is being written.
+#[test]
+fn message_does_not_interrupt_report_on_shared_pipe() {
+    let kperf = kperf!();
+    let (reader, writer) = std::io::pipe().unwrap();
+    let mut run = kperf
+        .command(&[
+            "run",
+            "--plugin=stale_get",
+            "--sim",
+            "--total=5000",
+            "--raw-data",
+            "--output=json",
+        ])
+        .stdout(writer.try_clone().unwrap())
+        .stderr(writer)
+        .spawn()
+        .unwrap();
+    // Small reads give the message time to overtake the rest of the report.
+    let mut lines = BufReader::with_capacity(8, reader)
+        .lines()
+        .map(Result::unwrap);
+    lines.find(|line| line == "{").unwrap();
+    kperf_tests::send_signal(run.id(), "INT");
+    let rest: Vec<String> = lines.collect();
+    run.wait().unwrap();
+    let end = rest.iter().position(|line| line == "}").unwrap();
+    let report = format!("{{{}}}", rest[..end].join("\n"));
+    assert!(report.len() > 1 << 17, "{} bytes", report.len());
+    serde_json::from_str::<Value>(&report).unwrap();
+}

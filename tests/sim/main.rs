@@ -53,6 +53,7 @@ mod markdown_output;
 mod merge_command;
 mod misbehaving_plugins;
 mod network_benchmarks;
+mod network_launch;
 mod network_tool_parsers;
 mod node_pools;
 mod oci_registry_credentials;

@@ -1,39 +1,31 @@
-//! Usage and permission errors that are reported before any object is created, and dry runs.
+//! `net launch` up to the creation of its objects: usage errors, node selection and dry runs.
 
-use kperf_tests::kperf;
+use kperf_tests::{Kperf, ProcessOutput, SimServer, kperf};
 
-use super::Launch;
-use crate::local_pod_cluster::lock_shared;
+fn launch(kperf: &Kperf, sim: &SimServer, args: &[&str]) -> ProcessOutput {
+    let mut command = vec!["net", "launch", "--kubeconfig", sim.kubeconfig()];
+    command.extend(args);
+    for (flag, default) in [("--benchmark", "iperf3-tcp"), ("--node-labels", "")] {
+        if !args.contains(&flag) {
+            command.extend([flag, default]);
+        }
+    }
+    kperf.run(&command)
+}
 
 #[test]
 fn rejects_invalid_arguments_before_creating_objects() {
-    let Some(cluster) = lock_shared() else { return };
     let kperf = kperf!();
-    let namespace = "net-mistakes";
-    let mut launch = Launch::new(&cluster, kperf, namespace, "iperf3-tcp");
-    let base_args = launch.args.clone();
-    let mut assert_rejected = |extra_args: &[&str], exit_code: i32, expected_messages: &[&str]| {
-        launch.args = base_args.clone();
-        // Replace the value of a flag that is already present. --set is repeatable, so it is always appended.
-        for flag_and_value in extra_args.chunks(2) {
-            let existing = launch.args.iter().position(|arg| arg == flag_and_value[0]);
-            match (existing, flag_and_value) {
-                (Some(index), [flag, value]) if *flag != "--set" => {
-                    launch.args[index + 1] = (*value).to_owned();
-                }
-                _ => launch
-                    .args
-                    .extend(flag_and_value.iter().map(|arg| (*arg).to_owned())),
-            }
-        }
-        let output = launch.start().wait().assert_exit_code(exit_code);
-        output.assert_stderr_contains(expected_messages);
-        assert!(!cluster.namespace_exists(namespace), "{extra_args:?}");
+    let sim = kperf.start_sim(&[]);
+    let assert_rejected = |args: &[&str], messages: &[&str]| {
+        let args = [args, &["--worker-image", "registry.example/tools:1"]].concat();
+        let output = launch(&kperf, &sim, &args).assert_exit_code(2);
+        output.assert_stderr_contains(messages);
+        assert!(!output.stderr.contains("objects in namespace"), "{args:?}");
     };
     for benchmark in ["qperf-tcp", "netperf-tcp-rr", "netperf-tcp-stream"] {
         assert_rejected(
             &["--benchmark", benchmark, "--inject"],
-            2,
             &[
                 "--inject cannot be used with",
                 benchmark,
@@ -41,91 +33,56 @@ fn rejects_invalid_arguments_before_creating_objects() {
             ],
         );
     }
-    assert_rejected(&["--path", "host", "--inject"], 2, &["no sidecar"]);
+    assert_rejected(&["--path", "host", "--inject"], &["no sidecar"]);
     assert_rejected(
         &["--path", "loopback"],
-        2,
         &["loopback", "expected pod, service or host"],
     );
-    assert_rejected(&["--path", "pod", "--host-network"], 2, &["--host-network"]);
-    assert_rejected(&["--set", "durationSecond=1"], 2, &["durationSecond"]);
-    assert_rejected(&["--namespace", "No"], 2, &["invalid namespace name"]);
+    assert_rejected(&["--path", "pod", "--host-network"], &["--host-network"]);
+    assert_rejected(&["--set", "durationSecond=1"], &["durationSecond"]);
+    assert_rejected(&["--namespace", "No"], &["invalid namespace name"]);
     assert_rejected(
         &["--node-labels", "pool=none"],
-        2,
         &["pool=none", "--node-labels (empty selects all nodes)"],
     );
-    assert_rejected(&["--client-node", "node-9"], 2, &["node-9", "node-0"]);
+    assert_rejected(
+        &["--node-labels", "kubernetes.io/hostname=node-1"],
+        &["at least 2 nodes", "only node-1"],
+    );
+    assert_rejected(&["--client-node", "nowhere"], &["nowhere", "node-0"]);
     assert_rejected(
         &["--tolerance", "pod within 10% of host", "--path", "pod"],
-        2,
         &["host"],
     );
     assert_rejected(
-        &["--output-directory", "/proc/none"],
-        2,
+        &["--output-directory", "/dev/null/results"],
         &["--output-directory"],
     );
-    assert_rejected(&["--toleration", "gpu:Never"], 2, &["Never"]);
-}
-
-#[test]
-fn reports_missing_rbac_permissions() {
-    let Some(cluster) = lock_shared() else { return };
-    let kperf = kperf!();
-    let unprivileged_kubeconfig = cluster
-        .plane
-        .kubeconfig_for_user("net-visitor", &[])
-        .unwrap();
-    let mut launch = Launch::new(&cluster, kperf, "net-visitor", "iperf3-tcp");
-    for arg in &mut launch.args {
-        if *arg == cluster.launcher_kubeconfig {
-            *arg = unprivileged_kubeconfig.to_str().unwrap().to_owned();
-        }
-    }
-    let output = launch.start().wait().assert_exit_code(4);
-    output.assert_stderr_contains(&[
-        "list nodes",
-        "create/get/list/delete namespaces",
-        "create/list/deletecollection secrets in net-visitor",
-    ]);
+    assert_rejected(&["--toleration", "gpu:Never"], &["Never"]);
+    kperf.assert_no_leftovers(sim.kubeconfig(), None);
 }
 
 /// Also covers the camel-case aliases of the flags, which existing launchers use.
 #[test]
 fn dry_run_prints_manifests_without_private_keys() {
-    let Some(cluster) = lock_shared() else { return };
     let kperf = kperf!();
-    let output = kperf
-        .run(&[
-            "net",
-            "launch",
-            "--benchmark",
-            "fortio-http",
-            "--namespace",
-            "net-dry",
-            "--workerImage",
-            "registry.example/tools:1",
-            "--orchImage",
-            "registry.example/host:1",
-            "--outputFileDirectory",
-            "nowhere",
-            "--inject",
-            "--toleration",
-            "gpu=yes:NoSchedule",
-            "--worker-cpu",
-            "2",
-            "--kubeconfig",
-            &cluster.launcher_kubeconfig,
-            "--dry-run",
-        ])
-        .assert_exit_code(0);
-    assert!(!cluster.namespace_exists("net-dry"));
+    let sim = kperf.start_sim(&[]);
+    let args = [
+        "--benchmark",
+        "fortio-http",
+        "--node-labels",
+        "kubernetes.io/hostname in (node-0,node-1,node-2)",
+        "--workerImage=registry.example/tools:1",
+        "--orchImage=registry.example/host:1",
+        "--outputFileDirectory=nowhere",
+        "--inject",
+        "--toleration=gpu=yes:NoSchedule",
+        "--worker-cpu=2",
+        "--dry-run",
+    ];
+    let manifests = launch(&kperf, &sim, &args).assert_exit_code(0).stdout;
+    kperf.assert_no_leftovers(sim.kubeconfig(), None);
     assert!(!kperf.path("nowhere").exists());
-    assert!(
-        !output.stdout.contains("LS0tLS1CRUdJTi"),
-        "the dry run printed PEM data"
-    );
     for fragment in [
         "kind: Namespace",
         "istio-injection: enabled",
@@ -134,18 +91,12 @@ fn dry_run_prints_manifests_without_private_keys() {
         "key: gpu",
         "cpu: '2'",
         "name: http-",
-        "- kperf-worker-2.net-dry.svc",
     ] {
-        if fragment.starts_with('-') {
-            // Without --path service, no worker is addressed through its Service.
-            assert!(!output.stdout.contains(fragment), "{fragment}");
-        } else {
-            assert!(
-                output.stdout.contains(fragment),
-                "{fragment}: {}",
-                output.stdout
-            );
-        }
+        assert!(manifests.contains(fragment), "{fragment}: {manifests}");
     }
-    assert_eq!(output.stdout.matches("kind: Pod\n").count(), 4);
+    // Base64-encoded PEM, and the address of a worker's Service, which needs `--path service`.
+    for fragment in ["LS0tLS1CRUdJTi", "service=kperf-worker"] {
+        assert!(!manifests.contains(fragment), "{fragment}");
+    }
+    assert_eq!(manifests.matches("kind: Pod\n").count(), 4);
 }

@@ -1,14 +1,9 @@
 //! Benchmark programs other than iperf3.
 
-use std::sync::{Mutex, PoisonError};
-
 use kperf_control_plane::GoModule;
 use kperf_tests::{kperf, plugin_build, repo_root, report_assertions::metrics, skip_without};
 
 use super::net_run_with_bin_dir;
-
-/// Serialises the tests that run nuttcp, because the example plugin uses fixed ports.
-pub(crate) static NUTTCP_LOCK: Mutex<()> = Mutex::new(());
 
 /// The real fortio over TCP and HTTP, built from its Go module.
 #[test]
@@ -62,7 +57,6 @@ fn third_party_tool_runs_only_with_allow_flag() {
         return;
     }
     let kperf = kperf!();
-    let _guard = NUTTCP_LOCK.lock().unwrap_or_else(PoisonError::into_inner);
     let component = plugin_build::nuttcp();
     let component = component.to_str().unwrap();
     let run = |extra_args: &[&str]| {

@@ -1,20 +1,17 @@
 //! The launcher loses its connection to the API server while the benchmark continues in the cluster.
 
 use std::{
-    io,
+    fs, io,
     net::{Shutdown, TcpListener, TcpStream},
     sync::{Arc, Mutex},
     thread,
 };
 
-use kperf_tests::{eventually, kperf};
-use serde_json::Value;
+use kperf_tests::eventually;
+use serde_json::{Value, json};
 
-use super::{Launch, ORCHESTRATOR};
-use crate::{
-    admin_kubeconfig,
-    local_pod_cluster::{TestCluster, lock_shared},
-};
+use super::{DONE, Launch, assert_no_secrets, results_with_status};
+use crate::{cluster, shell};
 
 /// A TCP proxy between the launcher and the API server that can simulate an outage.
 struct TcpProxy {
@@ -66,67 +63,108 @@ impl TcpProxy {
     }
 }
 
-fn start_proxy(cluster: &TestCluster, kubeconfig: &std::path::Path) -> TcpProxy {
-    let url = cluster.plane.url();
-    let proxy = TcpProxy::new(url.trim_start_matches("https://").to_owned());
-    let text = std::fs::read_to_string(&cluster.launcher_kubeconfig).unwrap();
-    let proxy_url = format!("https://127.0.0.1:{}", proxy.port);
-    assert!(text.contains(url), "{text}");
-    std::fs::write(kubeconfig, text.replace(url, &proxy_url)).unwrap();
+/// Routes the launcher's requests through a new proxy.
+fn start_proxy(launch: &Launch<'_>) -> TcpProxy {
+    let mut kubeconfig: Value =
+        serde_json::from_slice(&fs::read(&launch.kubeconfig).unwrap()).unwrap();
+    let entry = &mut kubeconfig["clusters"][0]["cluster"];
+    let address = entry["server"]
+        .as_str()
+        .unwrap()
+        .trim_start_matches("https://");
+    let proxy = TcpProxy::new(address.to_owned());
+    entry["server"] = json!(format!("https://127.0.0.1:{}", proxy.port));
+    entry["tls-server-name"] = json!("kubernetes.default.svc");
+    fs::write(&launch.kubeconfig, kubeconfig.to_string()).unwrap();
     proxy
 }
 
+/// Measures with qperf, which needs two ports, between two workers on one node.
 #[test]
-fn results_stay_in_cluster_when_launcher_loses_api_server_connection() {
-    let Some(cluster) = lock_shared() else { return };
-    let kperf = kperf!();
-    let namespace_name = "net-outage";
-    let kubeconfig = kperf.path("proxy.kubeconfig");
-    let proxy = start_proxy(&cluster, &kubeconfig);
-    let mut launch = Launch::iperf3(&cluster, kperf, namespace_name);
-    for arg in &mut launch.args {
-        if *arg == cluster.launcher_kubeconfig {
-            *arg = kubeconfig.to_str().unwrap().to_owned();
-        }
-    }
-    let mut launcher = launch.start();
-    cluster.wait_for_orchestrator_log(&mut launcher, namespace_name, "[1/6]");
+fn results_can_be_recovered_after_launcher_loses_api_server() {
+    let Some(cluster) = cluster::restricted() else {
+        return;
+    };
+    let launch = Launch::new(&cluster, 1);
+    let proxy = start_proxy(&launch);
+    let tool = ["--benchmark=qperf-tcp", r#"--set=tests=["latency"]"#];
+    let mut launcher = launch.start(&tool, &["--pairs=same-node"]);
+    launcher.wait_for_stderr("objects in namespace");
     proxy.disconnect();
     launcher.interrupt();
-    let stderr = launcher.wait().assert_exit_code(7).stderr;
-    let namespace = cluster.get(&format!("/api/v1/namespaces/{namespace_name}"));
-    let run_id = namespace["metadata"]["labels"]["kperf-host.io/run"].as_str();
-    let run_id = run_id.unwrap();
-    for fragment in [
-        "nothing was deleted",
-        namespace_name,
-        &format!("cleanup --run {run_id}"),
-        "kubectl -n net-outage get configmap kperf-net.report-0$i",
-    ] {
-        assert!(stderr.contains(fragment), "{fragment}: {stderr}");
-    }
-    // The orchestrator received no stop request, so it finishes and publishes its results.
-    eventually("the orchestrator publishes its results", || {
-        let log = cluster.log(namespace_name, ORCHESTRATOR);
-        log.contains("published the results to")
+
+    // The orchestrator received no stop request, so it finishes, publishes its results, and is not restarted.
+    eventually("the orchestrator succeeds", || {
+        let pod = cluster.get(&launch.path("pods/kperf-orchestrator"));
+        (pod["status"]["phase"] == "Succeeded")
             .then_some(())
-            .ok_or(log)
+            .ok_or_else(|| pod["status"].to_string())
     });
-    let path = format!("/api/v1/namespaces/{namespace_name}/configmaps/kperf-net.report-0");
-    eventually("results", || {
-        let index = cluster.get(&path);
-        let mail = index["data"]["mail"].as_str().unwrap_or("{}");
-        let mail: Value = serde_json::from_str(mail).unwrap();
-        let is_published = mail["state"] == "done" && mail["parts"] == 1;
-        is_published.then_some(()).ok_or(index.to_string())
-    });
-    assert!(
-        !cluster
-            .log(namespace_name, ORCHESTRATOR)
-            .contains("stopped")
-    );
-    let admin = admin_kubeconfig(&cluster.plane);
-    let args = ["cleanup", "--run", run_id, "--kubeconfig", &admin];
-    let _ = launch.kperf.run(&args).assert_exit_code(0);
-    cluster.assert_cleaned_up(&launch.kperf, namespace_name);
+    assert_no_secrets(&cluster.logs(&launch.path("pods")));
+    assert_least_privilege(&launch);
+
+    let output = launcher.wait().assert_exit_code(7);
+    output.assert_stderr_contains(&["nothing was deleted", "cleanup --run"]);
+    let mut lines = output.stderr.lines();
+    let command = lines.find(|line| line.contains("gunzip")).unwrap();
+    shell::run(&cluster, &launch.kperf, &format!("PARTS=1\n{command}"));
+    let results = launch.kperf.json("results.json");
+    let done = results_with_status(&results, DONE);
+    assert_eq!(done.len(), 2, "{results:#}");
+    assert!(done.iter().all(|result| result["same_node"] == true));
+
+    let namespace = cluster.get(&format!("/api/v1/namespaces/{}", launch.namespace));
+    let run_id = namespace["metadata"]["labels"]["kperf-host.io/run"]
+        .as_str()
+        .unwrap();
+    let args = [
+        "cleanup",
+        "--run",
+        run_id,
+        "--kubeconfig",
+        cluster.kubeconfig(),
+    ];
+    launch.kperf.run(&args).assert_exit_code(0);
+    launch.assert_cleaned_up();
+}
+
+/// Only the orchestrator has a token, and it may only patch the ConfigMaps for its results.
+fn assert_least_privilege(launch: &Launch<'_>) {
+    let Launch {
+        cluster, namespace, ..
+    } = launch;
+    for pod in cluster.items(&launch.path("pods")) {
+        let name = &pod["metadata"]["name"];
+        let has_token = pod["spec"]["volumes"]
+            .to_string()
+            .contains("serviceAccountToken");
+        assert_eq!(has_token, name == "kperf-orchestrator", "{name}");
+    }
+    let requests = [
+        ("patch", "configmaps", "kperf-net.report-0"),
+        ("patch", "configmaps", "kperf-net.report-0.3"),
+        ("patch", "configmaps", "kperf-config"),
+        ("get", "configmaps", "kperf-net.report-0"),
+        ("delete", "configmaps", "kperf-net.report-0"),
+        ("create", "configmaps", ""),
+        ("list", "configmaps", ""),
+        ("get", "secrets", "kperf-orchestrator"),
+        ("list", "secrets", ""),
+        ("create", "pods", ""),
+    ];
+    for (account, allowed_count) in [("kperf-orchestrator", 2), ("kperf-worker", 0)] {
+        let is_allowed = |(verb, resource, name): &(&str, &str, &str)| {
+            let review = json!({"spec": {
+                "user": format!("system:serviceaccount:{namespace}:{account}"),
+                "resourceAttributes": {"namespace": namespace, "verb": verb, "resource": resource, "name": name},
+            }});
+            let review = cluster.create(
+                "/apis/authorization.k8s.io/v1/subjectaccessreviews",
+                &review,
+            );
+            review["status"]["allowed"] == true
+        };
+        let allowed: Vec<_> = requests.into_iter().filter(is_allowed).collect();
+        assert_eq!(allowed, requests[..allowed_count], "{account}");
+    }
 }
