@@ -272,6 +272,10 @@
       severity: [warning]
       meaning: "Pods cannot be scheduled. The message has the scheduler's reason."
       fix: "Add nodes, or change the pods' selectors, tolerations or requests."
+    - code: benchmark/pods-not-starting
+      severity: [warning]
+      meaning: "A pod was rejected, or the pods that the benchmark waits for do not start. The message has the reason."
+      fix: "Correct the pod's manifest or image, or the namespace's policy."
     - code: api/retries
       severity: [warning]
       meaning: "A benchmark retried transient API errors. Its latencies include the retries."

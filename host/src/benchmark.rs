@@ -25,6 +25,7 @@ mod retry_report;
 mod run_context;
 mod run_namespace;
 mod server_version;
+mod stalled_waits;
 mod threshold_validation;
 mod virtual_nodes;
 

@@ -11,6 +11,7 @@ mod error;
 mod exec;
 mod format_object_count;
 pub mod json_accessors;
+pub(crate) mod label_selector;
 mod manifest;
 mod pagination;
 mod request;

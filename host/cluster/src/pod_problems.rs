@@ -205,7 +205,7 @@ fn diagnose_status(pod: &Value, pulled_images: &BTreeSet<&str>) -> Option<PodPro
             persistence,
         })
     };
-    for container in container_statuses(pod) {
+    let diagnose_container = |container: &Value| {
         let waiting = &container["state"]["waiting"];
         let reason = string_or_empty(&waiting["reason"]);
         if !reason.is_empty() && !STARTUP_REASONS.contains(&reason.as_str()) {
@@ -239,6 +239,14 @@ fn diagnose_status(pod: &Value, pulled_images: &BTreeSet<&str>) -> Option<PodPro
                 Persistence::Transient,
             );
         }
+        None
+    };
+    // A container that restarts must not hide another container that can never start.
+    let container_problem = container_statuses(pod)
+        .filter_map(diagnose_container)
+        .min_by_key(|problem| problem.persistence == Persistence::Transient);
+    if container_problem.is_some() {
+        return container_problem;
     }
     let status = &pod["status"];
     if status["phase"] == "Failed" {

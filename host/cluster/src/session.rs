@@ -13,6 +13,7 @@ mod owned_namespaces;
 mod pod_security_labels;
 pub(crate) mod raw_get_and_exec;
 mod retry_stats;
+pub mod stall_diagnosis;
 mod verbs;
 
 use std::{collections::BTreeSet, sync::Arc, time::Instant};
@@ -37,6 +38,7 @@ use crate::{
 
 use created_objects::RunObjects;
 pub use retry_stats::RetryStats;
+use stall_diagnosis::Rejections;
 
 /// Memory budget for the unfinished actions of a run, in KiB.
 pub(crate) const ACTION_MEMORY_KIB: u32 = 256 << 10;
@@ -50,6 +52,7 @@ pub struct Session {
     terminating: Mutex<BTreeSet<String>>,
     objects: Arc<Mutex<RunObjects>>,
     timings: Arc<RequestTimings>,
+    rejections: Mutex<Rejections>,
     /// Whether the cluster's default policy rejects pods that the Pod Security level `baseline` allows. Determined on
     /// first use.
     strict_default: OnceCell<bool>,
@@ -84,6 +87,7 @@ impl Session {
             terminating: Mutex::default(),
             objects: Arc::new(Mutex::new(RunObjects::with_timings(Arc::clone(&timings)))),
             timings,
+            rejections: Mutex::default(),
             strict_default: OnceCell::new(),
             epoch,
             stop,

@@ -12,6 +12,7 @@ use kperf_cluster::{
     Operation, OperationType, RawRequest,
     access::grant::Verb,
     api::{ApiFailure, Command, PatchType, Scope as ApiScope},
+    session::stall_diagnosis::Selection,
 };
 use kperf_runtime::{
     Failure, Label, async_trait,
@@ -30,12 +31,20 @@ fn to_json_string(object: Result<Value, ApiFailure>) -> Result<String, Failure> 
         .map_err(to_plugin_failure)
 }
 
-fn to_api_scope(scope: Scope) -> ApiScope {
+pub(super) fn to_api_scope(scope: Scope) -> ApiScope {
     ApiScope {
         namespace: scope.namespace,
         label_selector: scope.label_selector,
         field_selector: scope.field_selector,
     }
+}
+
+pub(super) fn to_selection(kind: &Kind, scope: ApiScope) -> Arc<Selection> {
+    Arc::new(Selection {
+        api_version: kind.api_version.clone(),
+        kind: kind.kind.clone(),
+        scope,
+    })
 }
 
 fn parse_patch_type(text: &str) -> Result<PatchType, Failure> {
@@ -94,14 +103,20 @@ impl ClusterHost for Host {
 
     async fn get(&self, gvk: Kind, namespace: String, name: String) -> Result<String, Failure> {
         let (version, kind) = (&gvk.api_version, &gvk.kind);
-        to_json_string(self.session.get(version, kind, &namespace, &name).await)
+        let object = to_json_string(self.session.get(version, kind, &namespace, &name).await)?;
+        let scope = ApiScope::namespace(namespace).fields(format!("metadata.name={name}"));
+        self.stalls.on_read(&to_selection(&gvk, scope), 0);
+        Ok(object)
     }
 
     async fn list(&self, gvk: Kind, scope: Scope) -> Result<Vec<String>, Failure> {
         self.declare_access(&[Verb::List], &gvk, &scope.namespace);
         let (version, kind) = (&gvk.api_version, &gvk.kind);
-        let listed = self.session.list(version, kind, &to_api_scope(scope)).await;
+        let scope = to_api_scope(scope);
+        let listed = self.session.list(version, kind, &scope).await;
         let objects = listed.map_err(to_plugin_failure)?;
+        self.stalls
+            .on_read(&to_selection(&gvk, scope), objects.len() as u64);
         Ok(objects.iter().map(Value::to_string).collect())
     }
 

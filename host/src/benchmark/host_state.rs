@@ -30,6 +30,7 @@ use super::{
     result_recorder::Recorder,
     run_context::local_programs::Programs,
     server_version,
+    stalled_waits::StalledWaits,
     virtual_nodes::AddedPools,
 };
 use crate::{
@@ -50,6 +51,7 @@ pub(super) struct Host {
     pub(super) setup: Setup,
     pub(super) recorder: Arc<Recorder>,
     pub(super) progress: Arc<ProgressDisplay>,
+    pub(super) stalls: Arc<StalledWaits>,
     pub(super) target: Target,
     /// Whether the target is a simulator that was started for this run.
     pub(super) targets_simulator: bool,
@@ -115,6 +117,7 @@ impl Host {
             setup: run.job.setup.clone(),
             recorder,
             progress: Arc::new(ProgressDisplay::new(live.is_plain())),
+            stalls: Arc::default(),
             target,
             targets_simulator,
             epoch,

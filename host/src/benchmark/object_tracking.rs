@@ -13,6 +13,7 @@ use kperf_cluster::{
     access::grant::Verb,
     api::Resource,
     object_tracking::{self, ObjectRecord, TrackError, TrackOptions, Tracker},
+    session::stall_diagnosis::Selection,
 };
 use kperf_report::{self as report, Severity};
 use kperf_runtime::{
@@ -25,9 +26,11 @@ use kperf_runtime::{
 };
 
 use super::{
+    cluster_operations::{to_api_scope, to_selection},
     host_state::{Host, to_plugin_failure, unless_stopped},
     progress::ProgressDisplay,
     result_recorder::Recorder,
+    stalled_waits::{StalledWaits, TICK},
 };
 
 /// The number of objects that one call returns, and that are read under one lock.
@@ -51,8 +54,10 @@ impl TrackingHost for Host {
         self.session
             .retries()
             .add("list-watch", tracker.counts().failures);
+        let deletions = spec.milestones.iter().filter(|milestone| milestone.deleted);
         let named = Arc::new(NamedTracker {
             tracker,
+            deletion_milestones: deletions.map(|milestone| milestone.name.clone()).collect(),
             milestones: spec
                 .milestones
                 .into_iter()
@@ -64,6 +69,8 @@ impl TrackingHost for Host {
         Ok(Box::new(PluginTracker {
             named,
             resource,
+            selection: to_selection(&options.of, to_api_scope(options.within.clone())),
+            stalls: Arc::clone(&self.stalls),
             session: Arc::clone(&self.session),
             recorder: Arc::clone(&self.recorder),
             progress: Arc::clone(&self.progress),
@@ -111,6 +118,7 @@ impl Host {
 pub(super) struct NamedTracker {
     name: String,
     milestones: Vec<String>,
+    deletion_milestones: Vec<String>,
     tracker: Tracker,
 }
 
@@ -131,6 +139,14 @@ impl NamedTracker {
 
     pub(super) fn unschedulable_reason(&self) -> Option<String> {
         self.tracker.counts().unschedulable_summary()
+    }
+
+    fn is_deletion(&self, milestone: &str) -> bool {
+        matches!(milestone, "present" | "gone")
+            || self
+                .deletion_milestones
+                .iter()
+                .any(|name| name == milestone)
     }
 
     fn milestone_index(&self, milestone: &str) -> Result<usize, Failure> {
@@ -223,12 +239,43 @@ fn to_failure(error: TrackError) -> Failure {
 struct PluginTracker {
     named: Arc<NamedTracker>,
     resource: Arc<Resource>,
+    selection: Arc<Selection>,
+    stalls: Arc<StalledWaits>,
     session: Arc<Session>,
     recorder: Arc<Recorder>,
     progress: Arc<ProgressDisplay>,
 }
 
 impl PluginTracker {
+    /// Returns a number that grows while the tracked objects make progress. The events of pods do not count, because
+    /// the kubelet also reports each failed attempt.
+    fn progress_counter(&self) -> u64 {
+        let counts = self.named.tracker.counts();
+        if self.selection.is_pods() {
+            counts.seen + (counts.seen - counts.alive) + counts.reached.iter().sum::<u64>()
+        } else {
+            counts.events
+        }
+    }
+
+    fn record_read(&self) {
+        self.stalls
+            .on_read(&self.selection, self.progress_counter());
+    }
+
+    /// Returns once the pods that a wait depends on cannot start.
+    async fn wait_for_permanent_stall(&self) -> Failure {
+        loop {
+            if let Some(failure) = self
+                .stalls
+                .on_tracker_wait(&self.selection, self.progress_counter())
+            {
+                return failure;
+            }
+            tokio::time::sleep(TICK).await;
+        }
+    }
+
     /// Returns the timestamps of the request that created an object, or `None` if the run did not create it.
     fn creation_timestamps(&self, object: &ObjectRecord) -> Option<kperf_cluster::RequestTiming> {
         let stamps = self.session.timings();
@@ -245,6 +292,7 @@ impl Drop for PluginTracker {
 #[async_trait]
 impl TrackerHandle for PluginTracker {
     fn counts(&self) -> TrackerCounts {
+        self.record_read();
         let counts = self.named.tracker.counts();
         let milestones = self.named.milestones.iter().zip(&counts.reached);
         TrackerCounts {
@@ -264,11 +312,28 @@ impl TrackerHandle for PluginTracker {
 
     async fn wait(&self, milestone: String, count: u64, timeout_ms: u64) -> Result<(), Failure> {
         let timeout = Duration::from_millis(timeout_ms);
-        let wait = self.named.wait(&milestone, count, timeout);
-        unless_stopped(self.session.stop(), wait).await
+        let wait = unless_stopped(
+            self.session.stop(),
+            self.named.wait(&milestone, count, timeout),
+        );
+        if self.named.is_deletion(&milestone) {
+            return wait.await;
+        }
+        let result = tokio::select! {
+            biased;
+            result = wait => result,
+            failure = self.wait_for_permanent_stall() => Err(failure),
+        };
+        result.map_err(|mut failure| {
+            if let Some(reason) = self.stalls.reason().filter(|_| failure.code == "timeout") {
+                failure.message.push_str(&format!("; {reason}"));
+            }
+            failure
+        })
     }
 
     fn objects(&self, offset: u64) -> Vec<Tracked> {
+        self.record_read();
         let objects = self.named.page(offset);
         let tracked = objects.iter().map(|object| {
             let created = self.creation_timestamps(object);

@@ -14,7 +14,9 @@ use kperf_runtime::{
 };
 use kperf_text::file::{self, Kind};
 
-use super::{Benchmark, host_state::Host, run_namespace::NAMESPACE_LABEL};
+use super::{
+    Benchmark, host_state::Host, run_namespace::NAMESPACE_LABEL, stalled_waits::PODS_CANNOT_START,
+};
 use crate::{load_driver::required_grants, run::Run};
 
 /// How long a plugin may take to return after the run is stopped.
@@ -39,6 +41,7 @@ pub(super) async fn run_plugin(host: &Arc<Host>, run: &Run, stop: &StopSignal) -
         outcome = wait_for_plugin(plugin, stop, run.job.timeout) => outcome,
         () = host.progress.show() => PluginOutcome::Interrupted,
         () = host.warn_if_unschedulable() => PluginOutcome::Interrupted,
+        () = host.monitor_stalled_waits() => PluginOutcome::Interrupted,
     };
     host.programs.terminate_all().await;
     outcome
@@ -77,7 +80,7 @@ async fn wait_for_plugin(
         result = &mut plugin => return match result {
             _ if stop.is_stopped() => PluginOutcome::Interrupted,
             Ok(verdict) => PluginOutcome::Returned(verdict),
-            Err(error) => PluginOutcome::Failed(error),
+            Err(error) => PluginOutcome::from_error(error),
         },
         () = stop.stopped() => PluginOutcome::Interrupted,
         timeout = timer => {
@@ -121,6 +124,18 @@ fn config_location(error: &PluginError, benchmark: &Benchmark) -> Option<String>
 }
 
 impl PluginOutcome {
+    /// Pods that cannot start fail the benchmark, as the timeout of its wait would. They are not a plugin error.
+    fn from_error(error: PluginError) -> Self {
+        let details = error.details();
+        match (details.plugin_code.as_deref(), &details.plugin_message) {
+            (Some(PODS_CANNOT_START), Some(message)) => Self::Returned(Verdict {
+                passed: false,
+                message: message.clone(),
+            }),
+            _ => Self::Failed(error),
+        }
+    }
+
     pub(super) fn is_pass(&self) -> bool {
         matches!(self, Self::Returned(verdict) if verdict.passed)
     }

@@ -36,6 +36,7 @@ impl RunHost for Host {
     }
 
     async fn sleep(&self, ms: u64) -> Result<(), Failure> {
+        self.stalls.on_sleep()?;
         let sleep = async {
             tokio::time::sleep(Duration::from_millis(ms)).await;
             Ok(())
@@ -44,6 +45,7 @@ impl RunHost for Host {
     }
 
     async fn progress(&self, step: String, done: u64, total: u64) {
+        self.stalls.on_progress(&step, done, total);
         self.progress.set_step(&step, done, total);
     }
 

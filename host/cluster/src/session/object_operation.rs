@@ -248,6 +248,14 @@ impl Session {
                 self.record_created(prepared, body, timing);
             }
         }
+        if is_recorded {
+            self.record_admission(
+                &prepared.resource,
+                (&prepared.namespace, &prepared.name),
+                prepared.request.body(),
+                result.as_ref().err(),
+            );
+        }
         if is_recorded && is_outcome_known {
             let (resource, namespace) = (&prepared.resource, &prepared.namespace);
             self.objects

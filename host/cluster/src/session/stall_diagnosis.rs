@@ -1,0 +1,383 @@
+//! Finds out why the pods that a benchmark waits for do not start.
+//!
+//! A diagnosis covers only the selected objects in the run's namespaces. It is best effort: it sends a bounded number
+//! of requests without retries, and ignores their errors, because the user may lack the permissions.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Value, json};
+
+use super::Session;
+use crate::{
+    api::{
+        ApiFailure, Code, PreparedRequest, Resource, Scope,
+        json_accessors::{array_items, string_or_empty},
+        label_selector,
+    },
+    pod_problems::{self, FAILED_CREATE_SELECTOR, Persistence, PodProblem},
+};
+
+/// A diagnosis reads only the first page of each list.
+const PAGE_SIZE: u32 = 500;
+/// Each of these workloads costs a request for its events.
+const MAX_EVENT_LOOKUPS: usize = 3;
+
+/// The built-in kinds that have a pod template at `spec.template`.
+const WORKLOAD_KINDS: [(&str, &str); 6] = [
+    ("apps/v1", "Deployment"),
+    ("apps/v1", "ReplicaSet"),
+    ("apps/v1", "StatefulSet"),
+    ("apps/v1", "DaemonSet"),
+    ("batch/v1", "Job"),
+    ("v1", "ReplicationController"),
+];
+
+/// The objects that a benchmark watches or polls.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Selection {
+    pub api_version: String,
+    pub kind: String,
+    pub scope: Scope,
+}
+
+impl Selection {
+    pub fn is_pods(&self) -> bool {
+        self.api_version == "v1" && self.kind == "Pod"
+    }
+
+    pub fn is_pods_or_workloads(&self) -> bool {
+        self.is_pods() || is_workload(&self.api_version, &self.kind)
+    }
+}
+
+#[derive(Debug, Default)]
+pub struct StallDiagnosis {
+    pub problems: Vec<PodProblem>,
+    /// Whether the wait may still succeed despite the problems, because other selected pods are starting.
+    pub may_progress: bool,
+}
+
+/// The latest rejected pod or workload of each namespace and kind.
+#[derive(Debug, Default)]
+pub(super) struct Rejections(BTreeMap<(String, String), Rejection>);
+
+#[derive(Debug)]
+struct Rejection {
+    name: String,
+    pod_labels: Value,
+    problem: PodProblem,
+}
+
+impl Session {
+    /// Records the result of a create request, if the object is a pod or a workload.
+    pub(super) fn record_admission(
+        &self,
+        resource: &Resource,
+        (namespace, name): (&str, &str),
+        manifest: &[u8],
+        failure: Option<&ApiFailure>,
+    ) {
+        let mut rejections = self.rejections.lock();
+        if failure.is_none() && rejections.0.is_empty() {
+            return;
+        }
+        let labels_path = if resource.is("", "pods") {
+            "/metadata/labels"
+        } else if is_workload(&resource.api_version(), &resource.kind) {
+            "/spec/template/metadata/labels"
+        } else {
+            return;
+        };
+        let key = (namespace.to_owned(), resource.kind.clone());
+        let Some(failure) = failure else {
+            if rejections.0.get(&key).is_some_and(|last| last.name == name) {
+                rejections.0.remove(&key);
+            }
+            return;
+        };
+        let object = format!("{}/{name}", resource.kind);
+        if let Some(problem) = pod_problems::diagnose_rejection(&object, failure) {
+            let manifest: Value = serde_json::from_slice(manifest).unwrap_or_default();
+            let rejection = Rejection {
+                name: name.to_owned(),
+                pod_labels: manifest.pointer(labels_path).cloned().unwrap_or_default(),
+                problem: in_namespace(problem, namespace),
+            };
+            rejections.0.insert(key, rejection);
+        }
+    }
+
+    /// Returns a pod or workload of the run that the server has rejected. Sends no request.
+    pub fn first_rejection(&self) -> Option<PodProblem> {
+        let rejections = self.rejections.lock();
+        let rejection = rejections.0.values().next()?;
+        Some(rejection.problem.clone())
+    }
+
+    pub async fn diagnose_stall(&self, selection: &Selection) -> StallDiagnosis {
+        let namespace = &selection.scope.namespace;
+        if !namespace.is_empty() && !self.may_inspect(namespace) {
+            return StallDiagnosis::default();
+        }
+        if selection.is_pods() {
+            self.diagnose_selected_pods(&selection.scope).await
+        } else if selection.is_pods_or_workloads() {
+            self.diagnose_selected_workloads(selection).await
+        } else if namespace.is_empty() {
+            StallDiagnosis::default()
+        } else {
+            self.diagnose_namespace(namespace).await
+        }
+    }
+
+    async fn diagnose_selected_pods(&self, scope: &Scope) -> StallDiagnosis {
+        let mut scope = scope.clone();
+        // A benchmark that polls for running pods waits for the pods that are not running yet.
+        if scope.field_selector.starts_with("status.phase") {
+            scope.field_selector.clear();
+        }
+        let mut problems = Vec::new();
+        // A field selector cannot be evaluated for a pod that does not exist.
+        if scope.field_selector.is_empty() {
+            problems = self.selected_rejections(&scope);
+            let run_objects = self.objects();
+            let mut workloads = Vec::new();
+            for (resource, _) in run_objects.kinds() {
+                let api_version = resource.api_version();
+                if is_workload(&api_version, &resource.kind) {
+                    let unfiltered = Scope::namespace(&scope.namespace);
+                    let listed = self.list_page(&api_version, &resource.kind, &unfiltered);
+                    workloads.extend(listed.await.unwrap_or_default());
+                }
+            }
+            workloads.retain(|workload| {
+                let labels = &workload["spec"]["template"]["metadata"]["labels"];
+                label_selector::matches(&scope.label_selector, labels)
+            });
+            problems.extend(self.creation_problems(&workloads).await);
+        }
+        self.add_pod_problems(problems, &scope, None).await
+    }
+
+    async fn diagnose_selected_workloads(&self, selection: &Selection) -> StallDiagnosis {
+        let listed = self.list_page(&selection.api_version, &selection.kind, &selection.scope);
+        let workloads = listed.await.unwrap_or_default();
+        if workloads.is_empty() {
+            return StallDiagnosis::default();
+        }
+        let problems = self.creation_problems(&workloads).await;
+        let scope = Scope::namespace(&selection.scope.namespace);
+        self.add_pod_problems(problems, &scope, Some(&workloads))
+            .await
+    }
+
+    /// For kinds such as custom resources, whose dependence on pods is unknown.
+    async fn diagnose_namespace(&self, namespace: &str) -> StallDiagnosis {
+        let scope = Scope::namespace(namespace);
+        let failed_creates = scope.clone().fields(FAILED_CREATE_SELECTOR);
+        let events = self.list_page("v1", "Event", &failed_creates).await;
+        let problems = pod_problems::diagnose_events(&events.unwrap_or_default())
+            .into_iter()
+            .map(|problem| in_namespace(problem, namespace))
+            .collect();
+        StallDiagnosis {
+            may_progress: true,
+            ..self.add_pod_problems(problems, &scope, None).await
+        }
+    }
+
+    fn selected_rejections(&self, scope: &Scope) -> Vec<PodProblem> {
+        let rejections = self.rejections.lock();
+        let selected = rejections.0.iter().filter(|((namespace, _), rejection)| {
+            (scope.namespace.is_empty() || scope.namespace == *namespace)
+                && label_selector::matches(&scope.label_selector, &rejection.pod_labels)
+        });
+        selected
+            .map(|(_, rejection)| rejection.problem.clone())
+            .collect()
+    }
+
+    /// Returns why the controllers of workloads cannot create pods.
+    async fn creation_problems(&self, workloads: &[Value]) -> Vec<PodProblem> {
+        let mut problems = Vec::new();
+        let mut event_lookups = 0;
+        for workload in workloads {
+            let kind = workload["kind"].as_str().unwrap_or_default();
+            let mut problem = pod_problems::diagnose_workload(kind, workload);
+            if event_lookups < MAX_EVENT_LOOKUPS && reports_only_events(kind, workload) {
+                event_lookups += 1;
+                problem = self.failed_create_event(workload).await;
+            }
+            problems.extend(problem.map(|problem| in_namespace(problem, namespace_of(workload))));
+        }
+        problems
+    }
+
+    async fn failed_create_event(&self, workload: &Value) -> Option<PodProblem> {
+        let uid = workload["metadata"]["uid"].as_str()?;
+        let scope = Scope::namespace(namespace_of(workload))
+            .fields(format!("involvedObject.uid={uid},{FAILED_CREATE_SELECTOR}"));
+        match self.list_page("v1", "Event", &scope).await {
+            Ok(events) => pod_problems::diagnose_events(&events).pop(),
+            Err(failure) if failure.code == Code::Forbidden => {
+                self.pod_security_violation(workload).await
+            }
+            Err(_) => None,
+        }
+    }
+
+    /// Creates the workload's pod as a dry run. Only a Pod Security denial shows that the controller's pods are
+    /// rejected too: the controller is a different user, and adds fields to the template.
+    async fn pod_security_violation(&self, workload: &Value) -> Option<PodProblem> {
+        let (kind, name) = (
+            workload["kind"].as_str()?,
+            workload["metadata"]["name"].as_str()?,
+        );
+        let pod = json!({
+            "apiVersion": "v1", "kind": "Pod",
+            "metadata": {"generateName": format!("{name}-")},
+            "spec": workload["spec"]["template"]["spec"],
+        });
+        let pods = self.cluster.resolve_kind("v1", "Pod").await.ok()?;
+        let request =
+            PreparedRequest::create(&pods, namespace_of(workload), pod.to_string()).ok()?;
+        let failure = self.cluster.send(&request.dry_run()).await.err()?;
+        pod_problems::diagnose_rejection(&format!("{kind}/{name}"), &failure)
+            .filter(|problem| problem.message.contains("violates PodSecurity"))
+    }
+
+    /// Adds the problems of the pods in `scope`, or only of those that belong to one of `owners`.
+    async fn add_pod_problems(
+        &self,
+        mut problems: Vec<PodProblem>,
+        scope: &Scope,
+        owners: Option<&[Value]>,
+    ) -> StallDiagnosis {
+        let is_blocking = |problem: &PodProblem| problem.persistence != Persistence::Transient;
+        let mut pods = self.list_pods(scope, "status.phase=Pending", owners).await;
+        let is_blocked = |pod: &Value| {
+            pod_problems::diagnose_pod(pod)
+                .as_ref()
+                .is_some_and(is_blocking)
+        };
+        let mut may_progress = !pods.iter().all(is_blocked);
+        // Most pods of a large benchmark are running, so list them only if they can change the conclusion.
+        if problems.iter().any(is_blocking) || pods.iter().any(is_blocked) {
+            let started = self.list_pods(scope, "status.phase!=Pending", owners).await;
+            may_progress |= started.iter().any(is_awaiting_readiness);
+            pods.extend(started);
+        }
+        for pod in &mut pods {
+            let name = string_or_empty(&pod["metadata"]["name"]);
+            pod["metadata"]["name"] =
+                format!("Pod/{name} in namespace {}", namespace_of(pod)).into();
+        }
+        problems.extend(pod_problems::diagnose_pods(&pods));
+        StallDiagnosis {
+            problems,
+            may_progress,
+        }
+    }
+
+    async fn list_pods(&self, scope: &Scope, phase: &str, owners: Option<&[Value]>) -> Vec<Value> {
+        let fields = match scope.field_selector.as_str() {
+            "" => phase.to_owned(),
+            fields => format!("{fields},{phase}"),
+        };
+        let scope = scope.clone().fields(fields);
+        let mut pods = self
+            .list_page("v1", "Pod", &scope)
+            .await
+            .unwrap_or_default();
+        pods.retain(|pod| {
+            pod["metadata"]["deletionTimestamp"].is_null()
+                && owners.is_none_or(|owners| owners.iter().any(|owner| owns(owner, pod)))
+        });
+        pods
+    }
+
+    /// Returns the objects in the run's namespaces, each with its kind.
+    async fn list_page(
+        &self,
+        api_version: &str,
+        kind: &str,
+        scope: &Scope,
+    ) -> Result<Vec<Value>, ApiFailure> {
+        let resource = self.cluster.resolve_kind(api_version, kind).await?;
+        let request = PreparedRequest::list(&resource, scope, PAGE_SIZE)?;
+        let body = self.cluster.send(&request).await?;
+        let list: Value = serde_json::from_slice(&body).unwrap_or_default();
+        let objects = array_items(&list["items"])
+            .filter(|object| {
+                object["metadata"].is_object() && self.may_inspect(namespace_of(object))
+            })
+            .map(|object| {
+                let mut object = object.clone();
+                object["kind"] = kind.into();
+                object
+            });
+        Ok(objects.collect())
+    }
+
+    /// The diagnosis bypasses the grants and is passed to the plugin, so an untrusted plugin gets it only for its own
+    /// namespaces.
+    fn may_inspect(&self, namespace: &str) -> bool {
+        let has_run_objects = || {
+            let objects = self.objects.lock();
+            let mut kinds = objects.kinds();
+            kinds.any(|(_, namespaces)| namespaces.contains(namespace))
+        };
+        self.owns_namespace(namespace) || (self.gate.trusts_builtin() && has_run_objects())
+    }
+}
+
+fn is_workload(api_version: &str, kind: &str) -> bool {
+    WORKLOAD_KINDS.contains(&(api_version, kind))
+}
+
+fn namespace_of(object: &Value) -> &str {
+    object["metadata"]["namespace"].as_str().unwrap_or_default()
+}
+
+fn in_namespace(problem: PodProblem, namespace: &str) -> PodProblem {
+    PodProblem {
+        object: format!("{} in namespace {namespace}", problem.object),
+        ..problem
+    }
+}
+
+/// Returns whether a workload without a `ReplicaFailure` condition should have pods, but has none. With a pod, an
+/// earlier `FailedCreate` event would be outdated.
+fn reports_only_events(kind: &str, workload: &Value) -> bool {
+    let (spec, status) = (&workload["spec"], &workload["status"]);
+    let count = |field: &str| status[field].as_u64().unwrap_or(0);
+    match kind {
+        "Job" => {
+            count("active") + count("succeeded") + count("failed") == 0
+                && !array_items(&status["conditions"])
+                    .any(|condition| condition["status"] == "True")
+        }
+        "DaemonSet" => count("currentNumberScheduled") == 0 && count("desiredNumberScheduled") > 0,
+        "StatefulSet" => count("replicas") == 0 && spec["replicas"] != 0,
+        _ => false,
+    }
+}
+
+fn owns(workload: &Value, pod: &Value) -> bool {
+    let name = string_or_empty(&workload["metadata"]["name"]);
+    // A Deployment owns its pods through a ReplicaSet whose name ends with the hash of the pod template.
+    let owner_name = match pod["metadata"]["labels"]["pod-template-hash"].as_str() {
+        Some(hash) if workload["kind"] == "Deployment" => format!("{name}-{hash}"),
+        _ => name,
+    };
+    namespace_of(workload) == namespace_of(pod)
+        && array_items(&pod["metadata"]["ownerReferences"]).any(|owner| owner["name"] == owner_name)
+}
+
+fn is_awaiting_readiness(pod: &Value) -> bool {
+    let status = &pod["status"];
+    status["phase"] == "Running"
+        && pod_problems::diagnose_pod(pod).is_none()
+        && !array_items(&status["conditions"])
+            .any(|condition| condition["type"] == "Ready" && condition["status"] == "True")
+}
