@@ -1,3 +1,4 @@
+# Has no security context on purpose, so the policy denies it. Pod Security `restricted` denies it too.
 apiVersion: v1
 kind: Pod
 metadata:

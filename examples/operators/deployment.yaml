@@ -18,7 +18,13 @@ manifest:
         labels: {app: web-$index}
       spec:
         containers:
-          - {name: pause, image: registry.k8s.io/pause:3.10}
+          - name: pause
+            image: registry.k8s.io/pause:3.10
+            securityContext:
+              runAsNonRoot: true
+              allowPrivilegeEscalation: false
+              capabilities: {drop: [ALL]}
+              seccompProfile: {type: RuntimeDefault}
 ready: {condition: Available}
 # A change of the pod template starts a rollout.
 update:

@@ -4,4 +4,10 @@ kind: Pod
 metadata: {name: pause}
 spec:
   containers:
-    - {name: pause, image: registry.k8s.io/pause:3.10}
+    - name: pause
+      image: registry.k8s.io/pause:3.10
+      securityContext:
+        runAsNonRoot: true
+        allowPrivilegeEscalation: false
+        capabilities: {drop: [ALL]}
+        seccompProfile: {type: RuntimeDefault}

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use go_template::functions::cluster_loader::ReadFile;
 use serde_json::{Value, json};
+use workload::pod_security;
 
 use crate::config::Workload;
 
@@ -117,6 +118,12 @@ fn pod_template(workload: &Workload) -> Value {
             "key": "kwok.x-k8s.io/node", "operator": "Exists", "effect": "NoSchedule",
         }));
     }
+    // Other images may need the root user or its capabilities.
+    let is_default_image = workload.image == Workload::default().image;
+    let security_context = workload
+        .restricted
+        .unwrap_or(is_default_image)
+        .then(pod_security::restricted);
     json!({
         "apiVersion": "v1",
         "kind": "Pod",
@@ -125,7 +132,7 @@ fn pod_template(workload: &Workload) -> Value {
             "nodeSelector": node_selector,
             "tolerations": tolerations,
             "terminationGracePeriodSeconds": 1,
-            "containers": [{"name": "pause", "image": workload.image}],
+            "containers": [{"name": "pause", "image": workload.image, "securityContext": security_context}],
         },
     })
 }

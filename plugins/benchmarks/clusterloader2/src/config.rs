@@ -88,6 +88,9 @@ pub struct Workload {
     pub rate_per_second: f64,
     /// Container image of the pods.
     pub image: String,
+    /// Run the container as a non-root user without capabilities, as the Pod Security level `restricted` requires.
+    /// Defaults to true for the default image, and to false for other images.
+    pub restricted: Option<bool>,
     /// Run the pods only on KWOK's virtual nodes, and tolerate KWOK's taint.
     pub kwok: bool,
     /// Additional tolerations, in the format of a pod spec.
@@ -105,6 +108,7 @@ impl Default for Workload {
             namespaces: 1,
             rate_per_second: 10.0,
             image: "registry.k8s.io/pause:3.10".to_owned(),
+            restricted: None,
             kwok: false,
             tolerations: Vec::new(),
             node_selector: BTreeMap::new(),

@@ -11,6 +11,12 @@ use crate::{
 const PAUSE_MS: u64 = 5_000;
 /// The timeout for a Job to complete or to be deleted, as in kperf.
 const JOB_TIMEOUT_MS: u64 = 15 * 60 * 1_000;
+/// How long a scenario waits for the first pod after a short load has ended.
+const FIRST_POD_TIMEOUT_MS: u64 = 30_000;
+
+/// The milestones which show that a pod of a Job has run. A short pod may succeed before the Job counts it as ready.
+const POD_READY: &str = "pod-ready";
+const POD_SUCCEEDED: &str = "pod-succeeded";
 
 /// The parameters of a Job whose pods run to completion.
 #[derive(Clone, Copy, Debug)]
@@ -59,6 +65,8 @@ pub fn track(namespace: &str) -> Result<Tracker, Failure> {
     Tracker::start(
         &TrackerOptions::new("jobs", kind(), Scope::namespace(namespace))
             .milestone(Milestone::new("created").api_time("/metadata/creationTimestamp"))
+            .milestone(Milestone::new(POD_READY).when(Check::at_least("/status/ready", 1)))
+            .milestone(Milestone::new(POD_SUCCEEDED).when(Check::at_least("/status/succeeded", 1)))
             .milestone(
                 Milestone::new("complete")
                     .when(Check::condition("Complete"))
@@ -107,7 +115,8 @@ fn run_rounds(phase: &load::Phase, job: &JobParams<'_>) -> Result<String, Failur
     ))
 }
 
-/// Waits until `count` Jobs have reached the milestone. Returns false if the load ends first.
+/// Waits until `count` Jobs have reached the milestone. Returns false if the load ends first, and fails
+/// if no pod has run.
 pub fn wait_for_milestone(
     phase: &load::Phase,
     tracker: &Tracker,
@@ -120,19 +129,14 @@ pub fn wait_for_milestone(
             Err(failure) if failure.code == "timeout" => {}
             Err(failure) => return Err(failure),
         }
-        let counts = tracker.counts();
-        let failed = counts
-            .milestones
-            .iter()
-            .find(|milestone| milestone.name == "failed");
-        if failed.is_some_and(|failed| failed.reached > 0) {
+        if reached(tracker, "failed") > 0 {
             return Err(Failure::new(
                 "job",
                 "a Job failed in the background workload, although pods on virtual nodes should always succeed",
             ));
         }
         if phase.ended_within(0)? {
-            return Ok(false);
+            return wait_for_first_pod(tracker).map(|()| false);
         }
     }
     Err(Failure::new(
@@ -142,6 +146,28 @@ pub fn wait_for_milestone(
             JOB_TIMEOUT_MS / 60_000
         ),
     ))
+}
+
+pub fn reached(tracker: &Tracker, milestone: &str) -> u64 {
+    let milestones = tracker.counts().milestones;
+    let count = milestones.iter().find(|count| count.name == milestone);
+    count.map_or(0, |count| count.reached)
+}
+
+fn wait_for_first_pod(tracker: &Tracker) -> Result<(), Failure> {
+    let mut reason = String::new();
+    for _ in 0..FIRST_POD_TIMEOUT_MS / POLL_INTERVAL_MS {
+        if reached(tracker, POD_READY) > 0 {
+            return Ok(());
+        }
+        match tracker.wait(POD_SUCCEEDED, 1, POLL_INTERVAL_MS) {
+            Err(failure) if failure.code == "timeout" => reason = failure.message,
+            result => return result,
+        }
+    }
+    let seconds = FIRST_POD_TIMEOUT_MS / 1000;
+    let message = format!("no pod had run {seconds} s after the end of the load: {reason}");
+    Err(Failure::new("timeout", message))
 }
 
 #[cfg(test)]

@@ -60,6 +60,15 @@ pub fn pod_spec(pool: &str) -> Value {
             ]}],
         }}},
         "tolerations": [{"key": "kperf.io/nodepool", "operator": "Exists", "effect": "NoSchedule"}],
-        "containers": [{"name": "fake-container", "image": "fake-image"}],
+        "containers": [{
+            "name": "fake-container",
+            "image": "fake-image",
+            "securityContext": {
+                "runAsNonRoot": true,
+                "allowPrivilegeEscalation": false,
+                "capabilities": {"drop": ["ALL"]},
+                "seccompProfile": {"type": "RuntimeDefault"},
+            },
+        }],
     })
 }

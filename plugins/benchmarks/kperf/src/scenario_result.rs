@@ -30,6 +30,16 @@ impl WorkloadOutcome {
 
 /// Waits for the load to end, and returns the combined result of the load and the workload.
 pub fn conclude(phase: &load::Phase, workload: WorkloadOutcome) -> Result<Verdict, Failure> {
+    // Without pods, the rest of the load would measure an idle cluster.
+    if let WorkloadOutcome::Failed(failure) = &workload
+        && failure.code == "pods-cannot-start"
+    {
+        phase.stop()?;
+        return Ok(Verdict::failed(format!(
+            "the background workload failed: {}",
+            failure.message
+        )));
+    }
     let outcome = phase.wait()?;
     if !outcome.is_completed() {
         return Err(Failure::new(

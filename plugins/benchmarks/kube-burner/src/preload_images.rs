@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
-use workload::{label, manifest};
+use workload::{label, manifest, pod_security};
 
 use crate::{
     config_file::format_selector,
@@ -192,7 +192,12 @@ fn desired_nodes(tracked: &Tracked) -> Option<u64> {
 }
 
 fn daemon_set(plan: JobPlan<'_>, images: &BTreeSet<String>, namespace: &str) -> Value {
-    let pause = json!({"name": "pause", "image": "registry.k8s.io/pause:3.1"});
+    let pause = json!({
+        "name": "pause",
+        // kube-burner uses version 3.1, which runs as root.
+        "image": "registry.k8s.io/pause:3.10",
+        "securityContext": pod_security::restricted(),
+    });
     let pulls = images.iter().enumerate().map(|(index, image)| {
         json!({
             "name": format!("pull-{index}"),
@@ -200,6 +205,8 @@ fn daemon_set(plan: JobPlan<'_>, images: &BTreeSet<String>, namespace: &str) -> 
             // No program may run: the container fails to start once its image is pulled.
             "command": ["override", "command"],
             "imagePullPolicy": "Always",
+            // The kubelet checks the image's user only after the pull.
+            "securityContext": pod_security::restricted(),
         })
     });
     let containers: Vec<Value> = std::iter::once(pause).chain(pulls).collect();

@@ -258,7 +258,14 @@ impl WaitTarget {
                 problems.add("wait-timeout", message);
                 return Ok(());
             }
-            workload::background_task::sleep(POLL_INTERVAL_MS)?;
+            match workload::background_task::sleep(POLL_INTERVAL_MS) {
+                // As after a timeout, the job's measurements are reported and the next job runs.
+                Err(failure) if failure.code == workload::PODS_CANNOT_START => {
+                    problems.add("wait-timeout", failure.message);
+                    return Ok(());
+                }
+                result => result?,
+            }
         }
     }
 

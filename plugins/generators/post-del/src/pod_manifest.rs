@@ -1,4 +1,5 @@
-//! Pod bodies: the same as kperf's, plus labels for finding the pods later.
+//! Pod bodies: the same as kperf's, plus labels for finding the pods later, and the security context that the Pod
+//! Security level `restricted` requires.
 
 use kperf_sdk::generator::Part;
 use kperf_sdk::serde_json::{Value, json};
@@ -50,6 +51,12 @@ fn pod(namespace: &str, names: &NameGenerator, virtual_nodes: bool) -> Value {
             "name": "fake-container",
             "image": "registry.k8s.io/pause:3.10",
             "env": [{"name": "PAYLOAD", "value": PAYLOAD}],
+            "securityContext": {
+                "runAsNonRoot": true,
+                "allowPrivilegeEscalation": false,
+                "capabilities": {"drop": ["ALL"]},
+                "seccompProfile": {"type": "RuntimeDefault"},
+            },
         }],
     });
     if virtual_nodes && let Some(spec) = spec.as_object_mut() {

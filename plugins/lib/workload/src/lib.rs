@@ -17,6 +17,7 @@ pub mod finding_subjects;
 pub mod manifest;
 pub mod namespaces;
 mod object_group;
+pub mod pod_security;
 pub mod readiness;
 pub mod tracked_objects;
 
@@ -36,6 +37,9 @@ use kperf_sdk::{
         run,
     },
 };
+
+/// The failure code with which the host ends a wait whose pods cannot start.
+pub const PODS_CANNOT_START: &str = "pods-cannot-start";
 
 /// The problems of a run, one sentence each. The benchmark's result message reports the first.
 #[derive(Debug, Default)]

@@ -72,7 +72,16 @@ fn pod(namespace: &str, number: u64) -> Value {
         "apiVersion": "v1",
         "kind": "Pod",
         "metadata": { "namespace": namespace, "name": format!("pod-{number}") },
-        "spec": { "containers": [{ "name": "pause", "image": "registry.k8s.io/pause:3.10" }] },
+        "spec": { "containers": [{
+            "name": "pause",
+            "image": "registry.k8s.io/pause:3.10",
+            "securityContext": {
+                "runAsNonRoot": true,
+                "allowPrivilegeEscalation": false,
+                "capabilities": {"drop": ["ALL"]},
+                "seccompProfile": {"type": "RuntimeDefault"},
+            },
+        }] },
     })
 }
 

@@ -57,3 +57,20 @@ fn workload_values_are_not_expanded_as_templates() {
         "kwok.x-k8s.io/node"
     );
 }
+
+#[test]
+fn only_the_default_image_is_restricted_by_default() {
+    let is_restricted = |image: Option<&str>, restricted| {
+        let default = Workload::default();
+        let image = image.map_or(default.image.clone(), str::to_owned);
+        let pod = pod_template(&Workload {
+            image,
+            restricted,
+            ..default
+        });
+        pod["spec"]["containers"][0]["securityContext"]["runAsNonRoot"] == true
+    };
+    assert!(is_restricted(None, None));
+    assert!(!is_restricted(Some("nginx"), None));
+    assert!(is_restricted(Some("mirror/pause:3.10"), Some(true)));
+}

@@ -19,7 +19,8 @@ pub(super) type Task<'t, T> = Pin<Box<dyn Future<Output = T> + 't>>;
 pub(super) struct Executor {
     /// The earliest wake-up time of any sleeping task.
     next_wake_ns: Cell<u64>,
-    /// Set when the run is being stopped. Every sleep then returns this failure, so that no measurement loses its data.
+    /// Set when the run is being stopped or its pods cannot start. Every sleep then returns this failure, so that no
+    /// measurement loses its data.
     stop_reason: RefCell<Option<Failure>>,
 }
 

@@ -294,7 +294,12 @@ fn worker_manifests(workers: usize) -> [Value; 4] {
                         "image": "gcr.io/k8s-testimages/netperfbenchmark:0.3",
                         "args": ["--v=4", "--udpClientExtraArguments=-b 750M"],
                         "resources": {"limits": cpu, "requests": cpu},
-                        "env": [{"name": "POD_NAME", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}],
+                        "env": [
+                            {"name": "POD_NAME", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}},
+                            // siege writes its configuration to the home directory.
+                            {"name": "HOME", "value": "/tmp"},
+                        ],
+                        "securityContext": workload::pod_security::restricted_with_nonroot_user(),
                     }]},
                 },
             },

@@ -270,8 +270,13 @@ impl Measurement {
             .filter(|name| name.starts_with(&prefix))
             .map(String::as_str)
             .collect();
+        let security_context = workload::pod_security::restricted_with_nonroot_user();
         for (index, target) in targets.iter().enumerate() {
-            cluster::create(&self.deployment(setup, index, target).to_string())?;
+            cluster::create(
+                &self
+                    .deployment(setup, index, target, &security_context)
+                    .to_string(),
+            )?;
         }
         if !is_policy_creation {
             return Ok(());
@@ -289,7 +294,13 @@ impl Measurement {
         self.create_policies(setup, &targets)
     }
 
-    fn deployment(&self, setup: &Setup, index: usize, target: &str) -> Value {
+    fn deployment(
+        &self,
+        setup: &Setup,
+        index: usize,
+        target: &str,
+        security_context: &Value,
+    ) -> Value {
         let name = format!("{}-{CLIENT}-{index}", self.test_type.name());
         let mut command = format!(
             "./{} -HostNamespace=\"{}\" -TargetLabelSelector=\"net-pol-test = {}\" -TargetNamespace=\"{target}\" \
@@ -332,6 +343,7 @@ impl Measurement {
                                 {"containerPort": self.metrics_port, "name": "npdelaymetrics", "protocol": "TCP"},
                             ],
                             "resources": {"requests": {"cpu": "200m", "memory": "100Mi"}},
+                            "securityContext": security_context,
                         }],
                     },
                 },

@@ -204,6 +204,7 @@ fn deployment(name: &str, arguments: &[String], replicas: u32, registry: &str) -
                     "image": format!("{registry}/perf-tests/probes:v0.0.7"),
                     "args": arguments.collect::<Vec<_>>(),
                     "resources": {"limits": {"cpu": "100m", "memory": "100Mi"}},
+                    "securityContext": workload::pod_security::restricted_with_nonroot_user(),
                     "ports": [
                         {"containerPort": 8080, "name": "metrics"},
                         {"containerPort": 8081, "name": "http"},
@@ -276,14 +277,22 @@ async fn wait_for_targets(
         names.join("|")
     );
     let total = u64::from(replicas) * names.len() as u64;
+    let options = TrackerOptions::new(
+        "probes",
+        Kind::new("v1", "Pod"),
+        Scope::namespace(NAMESPACE),
+    );
+    let pods = Tracker::start(&options.milestone(Milestone::new("created")))?;
     execution
         .wait(timeout_ns, |_| {
+            // Reading the tracker also tells the host which pods this wait depends on.
+            let present = pods.counts().present;
             let done = prometheus::run_query(&query)?.len() as u64;
             Ok((done < total).then(|| WaitProgress {
                 done,
                 total,
                 reason: format!(
-                    "Prometheus has scraped {done} of {total} probe pods in namespace {NAMESPACE}"
+                    "Prometheus has scraped {done} of {total} probe pods; namespace {NAMESPACE} has {present} pods"
                 ),
             }))
         })

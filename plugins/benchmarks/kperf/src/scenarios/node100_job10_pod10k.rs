@@ -130,12 +130,7 @@ fn wait_for_jobs(
     config: &Config,
 ) -> Result<String, Failure> {
     jobs::wait_for_milestone(phase, tracker, "complete", config.jobs.into())?;
-    let counts = tracker.counts();
-    let complete = counts
-        .milestones
-        .iter()
-        .find(|milestone| milestone.name == "complete");
-    let completed = complete.map_or(0, |complete| complete.reached);
+    let completed = jobs::reached(tracker, "complete");
     run::report_metric("jobs_begun", f64::from(config.jobs), "objects", &[]);
     run::report_metric("jobs_completed", completed as f64, "objects", &[]);
     Ok(format!(

@@ -99,11 +99,6 @@ impl Scenario for Node100Pod10k {
         config.nodes.create_pool(POOL, NODES)?;
         create_deployments(config, context.seed)?;
         for index in 0..config.deployments {
-            run::progress(
-                "Deployments available",
-                index.into(),
-                config.deployments.into(),
-            );
             if !wait_for_rollout(index, None)? {
                 return Err(Failure::new(
                     "timeout",
@@ -214,7 +209,21 @@ fn wait_for_rollout(index: u32, phase: Option<&load::Phase>) -> Result<bool, Fai
         match phase {
             Some(phase) if phase.ended_within(POLL_INTERVAL_MS)? => return Ok(false),
             Some(_) => {}
-            None => run::sleep(POLL_INTERVAL_MS)?,
+            None => {
+                let [available, desired] =
+                    ["/status/availableReplicas", "/spec/replicas"].map(|path| {
+                        deployment
+                            .pointer(path)
+                            .and_then(Value::as_u64)
+                            .unwrap_or(0)
+                    });
+                run::progress(
+                    &format!("wait for the pods of Deployment benchmark-{index}"),
+                    available,
+                    desired,
+                );
+                run::sleep(POLL_INTERVAL_MS)?;
+            }
         }
     }
     Ok(false)

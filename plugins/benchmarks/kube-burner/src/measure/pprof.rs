@@ -192,7 +192,9 @@ fn start_collectors(labels: &BTreeMap<String, String>) -> Result<(), Failure> {
         {
             return Ok(());
         }
-        run::progress(&format!("wait for {COLLECTOR}"), 0, 0);
+        let [ready, desired] =
+            ["numberReady", "desiredNumberScheduled"].map(|key| status[key].as_u64().unwrap_or(0));
+        run::progress(&format!("wait for {COLLECTOR}"), ready, desired);
         run::sleep(200)?;
     }
     let message =

@@ -39,6 +39,7 @@ impl ServiceProber {
         cluster::create_namespace(NAMESPACE, &[])?;
         let labels = json!({"feature": "exec"});
         let image = format!("{registry}/e2e-test-images/agnhost:2.32");
+        let security_context = workload::pod_security::restricted_with_nonroot_user();
         let deployment = json!({
             "apiVersion": "apps/v1",
             "kind": "Deployment",
@@ -48,7 +49,7 @@ impl ServiceProber {
                 "selector": {"matchLabels": labels},
                 "template": {
                     "metadata": {"labels": labels},
-                    "spec": {"containers": [{"name": CONTAINER, "image": image}]},
+                    "spec": {"containers": [{"name": CONTAINER, "image": image, "securityContext": security_context}]},
                 },
             },
         });
