@@ -32,7 +32,6 @@ mod local_pod_cluster;
 mod malicious_plugins;
 mod network_benchmarks;
 mod network_launch;
-mod node_pools;
 mod oci_registry;
 mod operator_benchmark;
 mod pod_exec_measurements;

@@ -11,5 +11,6 @@
 mod cluster;
 mod example_jobs;
 mod network_launch;
+mod node_pools;
 mod runner_groups;
 mod shell;
