@@ -9,8 +9,11 @@
 )]
 
 mod cluster;
+mod data_command;
 mod example_jobs;
 mod network_launch;
 mod node_pools;
+mod openshift;
+mod resource_quota;
 mod runner_groups;
 mod shell;

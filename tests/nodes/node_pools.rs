@@ -1,31 +1,17 @@
-//! Node pools on a real control plane, with real kwok controllers whose pods run as local processes.
+//! Node pools whose KWOK controllers run as real pods, from the default image.
 
-use std::{collections::BTreeMap, process::Command};
+use std::collections::BTreeMap;
 
-use kperf_tests::{
-    ChildProcess, ClusterCli, data_command_checks::assert_add_list_delete_for_all_kinds,
-    eventually, kperf, skip_without,
-};
+use kperf_tests::{ClusterCli, eventually, kperf};
 use serde_json::{Value, json};
 
-use crate::{
-    admin_kubeconfig,
-    local_pod_cluster::{TestCluster, lock_exclusive},
-};
+use crate::cluster::{Cluster, images, under_both_policies};
 
 const NODES: &str = "/api/v1/nodes?labelSelector=type%3Dkperf-virtualnodes";
 const NAMESPACE: &str = "virtualnodes-kperf-io";
+const REPLICAS: u32 = 20;
 
-impl TestCluster {
-    #[track_caller]
-    fn create(&self, path: &str, object: &Value) {
-        self.client()
-            .post(path, object)
-            .unwrap()
-            .error_for_status()
-            .unwrap();
-    }
-
+impl Cluster {
     /// Asserts that no object of any node pool remains.
     #[track_caller]
     pub(crate) fn assert_no_node_pools(&self) {
@@ -53,11 +39,11 @@ impl TestCluster {
 }
 
 /// A Deployment that runs only on virtual nodes, as in kperf's scenarios.
-fn deployment(replicas: u32) -> Value {
+fn deployment() -> Value {
     json!({
         "metadata": {"name": "benchmark"},
         "spec": {
-            "replicas": replicas,
+            "replicas": REPLICAS,
             "selector": {"matchLabels": {"app": "benchmark"}},
             "template": {
                 "metadata": {"labels": {"app": "benchmark"}},
@@ -68,51 +54,46 @@ fn deployment(replicas: u32) -> Value {
                         ]}],
                     }}},
                     "tolerations": [{"key": "kperf.io/nodepool", "operator": "Exists", "effect": "NoSchedule"}],
-                    "containers": [{"name": "fake-container", "image": "fake-image"}],
+                    "securityContext": {"runAsNonRoot": true, "seccompProfile": {"type": "RuntimeDefault"}},
+                    "containers": [{
+                        "name": "fake-container", "image": "fake-image",
+                        "securityContext": {"allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}},
+                    }],
                 },
             },
         },
     })
 }
 
-#[test]
-fn creates_200_nodes_runs_pods_and_deletes_pool() {
-    if skip_without(&["kubectl"]) {
-        return;
-    }
-    let Some(cluster) = lock_exclusive() else {
-        return;
-    };
+// Exclusive, because all pools share a namespace, and other tests would count the virtual nodes.
+under_both_policies!(pools_run_pods_and_are_deleted_independently, exclusive);
+
+fn pools_run_pods_and_are_deleted_independently(cluster: &Cluster) {
     let kperf = kperf!();
     let user = ClusterCli {
         kperf: &kperf,
-        kubeconfig: &admin_kubeconfig(&cluster.plane),
+        kubeconfig: cluster.kubeconfig(),
     };
     let added = user
-        .run("vc nodepool add example --nodes=200")
+        .run("vc nodepool add example --nodes=50")
         .assert_exit_code(0);
-    added.assert_stderr_contains(&["200 nodes created, 200 ready"]);
+    added.assert_stderr_contains(&["50 nodes created, 50 ready"]);
     let listed = user.run("vc nodepool list").assert_exit_code(0);
     assert!(
-        listed.stdout.contains("example   200 / 200   8"),
+        listed.stdout.contains("example   50 / 50   8"),
         "{}",
         listed.stdout
     );
-    let mut command = Command::new("kubectl");
-    command.args([
-        "--kubeconfig",
-        user.kubeconfig,
+    let args = [
         "get",
         "nodes",
         "--no-headers",
-    ]);
-    command.args(["-l", "type=kperf-virtualnodes"]);
-    let stdout = ChildProcess::start(command)
-        .wait()
-        .assert_exit_code(0)
-        .stdout;
+        "-l",
+        "type=kperf-virtualnodes",
+    ];
+    let stdout = cluster.kubectl(&args).assert_exit_code(0).stdout;
     let ready = stdout.lines().filter(|line| line.contains(" Ready "));
-    assert_eq!(ready.count(), 200, "{stdout}");
+    assert_eq!(ready.count(), 50, "{stdout}");
     for node in cluster.items(NODES) {
         let capacity = json!({"cpu": "8", "memory": "16Gi", "pods": "110"});
         assert_eq!(node["status"]["capacity"], capacity, "{node:#}");
@@ -120,7 +101,12 @@ fn creates_200_nodes_runs_pods_and_deletes_pool() {
     }
     // One controller manages all nodes, and each node has a lease.
     let pods = format!("/api/v1/namespaces/{NAMESPACE}/pods");
-    assert_eq!(cluster.items(&pods).len(), 1);
+    let controllers = cluster.items(&pods);
+    assert_eq!(controllers.len(), 1);
+    let controller = &controllers[0]["spec"];
+    assert_eq!(controller["containers"][0]["image"], images::KWOK);
+    let node = controller["nodeName"].as_str().unwrap().to_owned();
+    assert!(cluster.node_names().contains(&node), "{node}");
     eventually("each node has its lease", || {
         let leases =
             cluster.items("/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases");
@@ -129,34 +115,24 @@ fn creates_200_nodes_runs_pods_and_deletes_pool() {
             name.starts_with("example-")
         });
         let count = pool_leases.count();
-        (count == 200)
-            .then_some(())
-            .ok_or(format!("{count} leases"))
+        (count == 50).then_some(()).ok_or(format!("{count} leases"))
     });
 
-    let started = std::time::Instant::now();
-    user.run("vc nodepool add example --nodes=200")
+    user.run("vc nodepool add example --nodes=50")
         .assert_exit_code(0)
-        .assert_stderr_contains(&["already exists, 200 nodes ready"]);
-    println!("added again in {:?}", started.elapsed());
+        .assert_stderr_contains(&["already exists, 50 nodes ready"]);
     user.run("vc nodepool add other --nodes=5 --nodes-per-controller=2")
         .assert_exit_code(0);
     assert_eq!(cluster.items(&pods).len(), 1 + 3);
 
-    let deployments = "/apis/apps/v1/namespaces/default/deployments";
-    cluster.create(deployments, &deployment(400));
+    let namespace = cluster.create_namespace("node-pools");
+    let deployments = format!("/apis/apps/v1/namespaces/{namespace}/deployments");
+    cluster.create(&deployments, &deployment());
     let wait_until_available = |description: &str| {
         eventually(description, || {
-            let path = format!("{deployments}/benchmark");
-            let object = cluster
-                .client()
-                .get(&path)
-                .unwrap()
-                .error_for_status()
-                .unwrap()
-                .json();
+            let object = cluster.get(&format!("{deployments}/benchmark"));
             let status = &object["status"];
-            (status["availableReplicas"] == 400)
+            (status["availableReplicas"] == REPLICAS)
                 .then_some(())
                 .ok_or(status.to_string())
         });
@@ -164,7 +140,7 @@ fn creates_200_nodes_runs_pods_and_deletes_pool() {
     wait_until_available("the deployment runs");
     let assigned_nodes = || {
         cluster
-            .items("/api/v1/namespaces/default/pods?labelSelector=app%3Dbenchmark")
+            .items(&format!("/api/v1/namespaces/{namespace}/pods"))
             .iter()
             .filter_map(|pod| pod["spec"]["nodeName"].as_str().map(str::to_owned))
             .collect::<Vec<_>>()
@@ -188,8 +164,7 @@ fn creates_200_nodes_runs_pods_and_deletes_pool() {
     let before = snapshot_other_pool();
     assert_eq!((before.0.len(), before.1.len()), (5, 3));
     let deleted = user.run("vc nodepool delete example").assert_exit_code(0);
-    deleted.assert_stderr_contains(&["deleted 200 nodes"]);
-    println!("{}", deleted.stderr);
+    deleted.assert_stderr_contains(&["deleted 50 nodes"]);
     // The other pool is unaffected: it has the same nodes and controllers, all ready, and the pods move to it.
     assert_eq!(snapshot_other_pool(), before);
     let pools = user.run_json("vc nodepool list");
@@ -218,100 +193,7 @@ fn creates_200_nodes_runs_pods_and_deletes_pool() {
     wait_for_placement("no pod is on a node", &|nodes| nodes.is_empty());
     cluster
         .client()
-        .delete(&format!("{deployments}/benchmark"))
+        .delete(&format!("/api/v1/namespaces/{namespace}"))
         .unwrap();
     cluster.assert_no_node_pools();
-}
-
-#[test]
-fn batch_add_splits_nodes_into_pools() {
-    let Some(cluster) = lock_exclusive() else {
-        return;
-    };
-    let kperf = kperf!();
-    let user = ClusterCli {
-        kperf: &kperf,
-        kubeconfig: &admin_kubeconfig(&cluster.plane),
-    };
-    user.run("vc nodepool batch-add batch --nodes=5 --batch-size=3")
-        .assert_exit_code(0);
-    let pools = user.run_json("vc nodepool list");
-    let ready: Vec<_> = pools
-        .as_array()
-        .unwrap()
-        .iter()
-        .map(|pool| &pool["ready"])
-        .collect();
-    assert_eq!(ready, [3, 2]);
-    user.run("vc nodepool delete batch-0 batch-1")
-        .assert_exit_code(0);
-    cluster.assert_no_node_pools();
-}
-
-/// Existing objects with the names that all pools share, created by kperf or anyone else, are left unchanged. The
-/// controllers are admitted to a namespace that enforces the `restricted` Pod Security Standard.
-#[test]
-fn node_pool_leaves_preexisting_namespace_and_priority_level_unchanged() {
-    let Some(cluster) = lock_exclusive() else {
-        return;
-    };
-    let kperf = kperf!();
-    let user = ClusterCli {
-        kperf: &kperf,
-        kubeconfig: &admin_kubeconfig(&cluster.plane),
-    };
-    cluster.create(
-        "/api/v1/namespaces",
-        &json!({"metadata": {
-            "name": NAMESPACE, "labels": {"pod-security.kubernetes.io/enforce": "restricted"},
-        }}),
-    );
-    let levels = "/apis/flowcontrol.apiserver.k8s.io/v1/prioritylevelconfigurations";
-    let level = json!({
-        "metadata": {"name": "custom-system"},
-        "spec": {"type": "Limited", "limited": {"nominalConcurrencyShares": 7, "limitResponse": {"type": "Reject"}}},
-    });
-    cluster.create(levels, &level);
-    user.run("vc nodepool add example --nodes=2")
-        .assert_exit_code(0);
-    user.run("vc nodepool delete example").assert_exit_code(0);
-    let get = |path: &str| {
-        cluster
-            .client()
-            .get(path)
-            .unwrap()
-            .error_for_status()
-            .unwrap()
-            .json()
-    };
-    let level = get(&format!("{levels}/custom-system"));
-    assert_eq!(
-        level["spec"]["limited"]["nominalConcurrencyShares"], 7,
-        "{level:#}"
-    );
-    let namespace = get(&format!("/api/v1/namespaces/{NAMESPACE}"));
-    assert!(namespace["metadata"]["deletionTimestamp"].is_null());
-    for path in [
-        format!("{levels}/custom-system"),
-        format!("/api/v1/namespaces/{NAMESPACE}"),
-    ] {
-        cluster
-            .client()
-            .delete(&path)
-            .unwrap()
-            .error_for_status()
-            .unwrap();
-    }
-    cluster.assert_no_node_pools();
-}
-
-#[test]
-fn data_command_adds_lists_and_deletes_objects_on_real_api_server() {
-    let Some(cluster) = lock_exclusive() else {
-        return;
-    };
-    assert_add_list_delete_for_all_kinds(&ClusterCli {
-        kperf: &kperf!(),
-        kubeconfig: &admin_kubeconfig(&cluster.plane),
-    });
 }

@@ -69,6 +69,7 @@ mod plugin_projects;
 mod plugin_roles;
 mod plugin_test_command;
 mod plugins;
+mod pod_manifests;
 mod preflight;
 mod reference;
 mod report_command;

@@ -368,6 +368,11 @@ impl Group {
     pub fn in_namespace(&self, namespace: &str) -> Result<GroupSpec, ExitError> {
         let (file, options) = (&self.file, &self.options);
         let image = options.image.clone().or_else(|| file.image.clone());
+        let resources = options
+            .resources
+            .resolve(&file.resources)
+            .with_context(|| format!("runner group {}", self.name))
+            .or_exit(Exit::Usage)?;
         let spec = GroupSpec {
             name: self.name.clone(),
             namespace: namespace.to_owned(),
@@ -399,7 +404,7 @@ impl Group {
                 options.affinity.clone()
             },
             tolerations: file.tolerations.clone(),
-            resources: options.resources.resolve(&file.resources).with_context(|| format!("runner group {}", self.name)).or_exit(Exit::Usage)?,
+            resources,
             labels: file.labels.clone(),
             flow: options.flow.clone(),
             verbosity: options.verbosity,
