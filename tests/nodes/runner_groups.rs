@@ -2,17 +2,18 @@
 
 mod failures;
 
-use std::{collections::BTreeSet, fs};
+use std::{collections::BTreeSet, fs, path::PathBuf};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kperf_tests::{
-    Kperf, ProcessOutput, kperf,
+    Kperf, ProcessOutput, kperf, plugin_build,
     report_assertions::metrics,
     runner_group_fixtures::{assert_start_offsets, write_mixed_example},
+    skip,
 };
 use serde_json::{Value, json};
 
-use crate::cluster::{Cluster, images, under_both_policies};
+use crate::cluster::{self, Cluster, ClusterGuard, images};
 
 const RBAC: &str = "rbac.authorization.k8s.io";
 
@@ -95,7 +96,32 @@ impl<'a> Groups<'a> {
     }
 }
 
-under_both_policies!(runs_merges_and_deletes_two_groups);
+#[test]
+fn runs_two_groups_under_restricted_default() {
+    if let Some(cluster) = lock_after_build(plugin_build::hot_configmaps, cluster::restricted) {
+        runs_merges_and_deletes_two_groups(&cluster);
+    }
+}
+
+#[test]
+fn runs_two_groups_under_privileged_default() {
+    if let Some(cluster) = lock_after_build(plugin_build::hot_configmaps, cluster::privileged) {
+        runs_merges_and_deletes_two_groups(&cluster);
+    }
+}
+
+/// Builds a plugin first, because cargo cannot download crates from the cluster's network namespace.
+fn lock_after_build(
+    build: fn() -> PathBuf,
+    lock: fn() -> Option<ClusterGuard>,
+) -> Option<ClusterGuard> {
+    if skip("a cluster with real nodes") {
+        return None;
+    }
+    build();
+    lock()
+}
+
 fn runs_merges_and_deletes_two_groups(cluster: &Cluster) {
     let groups = Groups::new(cluster, cluster.unique_name("runners"));
     let kperf = &groups.kperf;
@@ -151,6 +177,40 @@ fn runs_merges_and_deletes_two_groups(cluster: &Cluster) {
     groups.assert_nothing_left();
     let remaining = cluster.items(&format!("{config_maps}?labelSelector=app%3Dload"));
     assert_eq!(remaining.len(), 20, "objects outside the group must remain");
+}
+
+/// A runner group's service account may write the objects that coordinate its runners. A plugin may not, regardless of
+/// its grants.
+#[test]
+fn plugin_cannot_forge_runner_group_start_signal() {
+    let generator = || plugin_build::scripted("generator");
+    let Some(cluster) = lock_after_build(generator, cluster::restricted) else {
+        return;
+    };
+    let groups = Groups::new(&cluster, cluster.create_namespace("hostile"));
+    let start = groups.path("configmaps/forged.start");
+    let config = json!({"hide": false, "requests": [{
+        "method": "PATCH",
+        "path": start,
+        "headers": {"content-type": "application/merge-patch+json"},
+        "body": json!({"data": {"forged": "yes"}}).to_string(),
+    }]});
+    let entry = json!({"shares": 1, "plugin": generator(), "config": config});
+    let settings = json!({
+        "grants": ["patch:configmaps"],
+        "loadProfile": {"version": 1, "specs": [{"total": 1, "requests": [entry]}]},
+    });
+    groups.write_group("forged", &settings);
+    // `run --wait` would delete a group without reports, and with it the start signal.
+    let _ = groups
+        .rg("run --runnergroup=forged.yaml")
+        .assert_exit_code(0);
+    let output = groups.rg("result").text();
+    let denial = "the namespace is reserved for the runner group, so no grant can allow it";
+    assert!(output.contains(denial), "{output}");
+    let signal = cluster.get(&start);
+    assert_eq!(signal["data"]["forged"], Value::Null, "{signal}");
+    let _ = groups.rg("delete").assert_exit_code(0);
 }
 
 /// Returns a user who may only delete groups whose load stays in one namespace, without cluster-wide access to roles.
