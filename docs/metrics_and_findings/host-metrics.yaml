@@ -104,7 +104,7 @@
     - {name: goaways, meaning: "Connections that received a GOAWAY."}
     - {name: redials, meaning: "Connections that were reopened."}
     - {name: watch_events, in: [series-counters], meaning: "Watch events received."}
-    - {name: watches_ended, in: [series-counters], meaning: "Held watches that the server closed."}
+    - {name: watches_ended, in: [series-counters], meaning: "Held watches that the server closed, except at their own `timeoutSeconds`."}
     - {name: uncompressed_bytes, in: [series-counters], meaning: "Size of the response bodies after decompression."}
     - {name: extra_pages, in: [series-counters], meaning: "Pages of paginated lists after the first page."}
     - {name: failed_service_us, in: [series-counters], meaning: "Total service time, in microseconds, of requests that failed with an HTTP status other than 401, 403 and 429."}

@@ -63,8 +63,13 @@ impl BodyReader {
             return None;
         }
         let content_type = || header("content-type").unwrap_or_default();
-        let watch =
-            is_watch.then(|| WatchScanner::new(&content_type(), request.versions.is_some()));
+        let watch = is_watch.then(|| {
+            let mut watch = WatchScanner::new(&content_type(), request.versions.is_some());
+            if pointers.resource_version_index().is_some() {
+                watch.track_last_version();
+            }
+            watch
+        });
         let metadata = field.map(|field| MetadataScanner::new(field, &content_type()));
         let capture = (!pointers.is_empty()).then(|| {
             let mut capture = Capture::new(pointers);
@@ -161,6 +166,11 @@ impl BodyReader {
         };
         watch.consume(chunk);
         self.events.set(self.events.get() + watch.take_events());
+        if let Some(capture) = &mut self.capture
+            && let Some(version) = watch.take_last_version()
+        {
+            capture.set_resource_version(version);
+        }
         if watch.error_status().is_some() || (self.is_watch_list && watch.is_initial_end()) {
             self.cancel();
         }

@@ -4,12 +4,10 @@ use std::rc::Rc;
 
 use super::{
     cbor_lookup,
-    response_capture::{Capture, CapturePointers},
+    response_capture::{Capture, CapturePointers, PROTOBUF_HEAD_BYTES},
     watch_event_counter::protobuf,
 };
 
-/// In protobuf, the fields occur within this many leading bytes.
-const HEAD_BYTES: usize = 8 << 10;
 /// Maximum size of a CBOR page that is buffered.
 const MAX_CBOR_BYTES: usize = 64 << 20;
 
@@ -83,7 +81,7 @@ impl MetadataScanner {
     pub(super) fn is_reading(&self) -> bool {
         match &self.format {
             Format::Json(capture) => capture.is_reading(),
-            Format::Protobuf(head) => head.len() < HEAD_BYTES,
+            Format::Protobuf(head) => head.len() < PROTOBUF_HEAD_BYTES,
             Format::Cbor(_) => !self.is_too_large(),
             Format::Yaml {
                 value: field_value, ..
@@ -95,7 +93,9 @@ impl MetadataScanner {
         match &mut self.format {
             Format::Json(capture) => capture.consume(chunk),
             Format::Protobuf(head) => {
-                let len = HEAD_BYTES.saturating_sub(head.len()).min(chunk.len());
+                let len = PROTOBUF_HEAD_BYTES
+                    .saturating_sub(head.len())
+                    .min(chunk.len());
                 head.extend_from_slice(chunk.get(..len).unwrap_or_default());
             }
             Format::Cbor(body) if body.len() > MAX_CBOR_BYTES => {}

@@ -5,16 +5,20 @@
 //! the object or array that would contain the value has ended. If the body is truncated, the values captured so far
 //! remain valid.
 //!
-//! The JSON is not validated, only split into values. Bodies that are not JSON yield no values.
+//! The JSON is not validated, only split into values. A protobuf body yields only some fields of `metadata`, and other
+//! bodies yield no values.
 
 use std::rc::Rc;
 
 use serde_json::Value;
 
+use super::watch_event_counter::protobuf;
 use crate::request::HEADER_PREFIX;
 
 /// Only this many bytes of a response are scanned for a source's values.
 const MAX_SCAN_BYTES: usize = 1 << 20;
+/// In protobuf, the fields of `metadata` that can be captured occur within this many leading bytes.
+pub(super) const PROTOBUF_HEAD_BYTES: usize = 8 << 10;
 /// Maximum total size of the values captured from one response; further values become null.
 const MAX_VALUE_BYTES: usize = 64 << 10;
 /// Maximum number of pointers per template; a template with more is rejected.
@@ -63,6 +67,12 @@ impl CapturePointers {
         self.tokens.is_empty()
     }
 
+    /// The index of `/metadata/resourceVersion`.
+    pub(crate) fn resource_version_index(&self) -> Option<usize> {
+        let mut pointers = self.tokens.iter();
+        pointers.position(|tokens| tokens == &["metadata", "resourceVersion"])
+    }
+
     /// The pointers in a set, each with its index.
     fn iter_set(&self, set: PointerSet) -> impl Iterator<Item = (usize, &[String])> {
         let tokens = self.tokens.iter().map(Vec::as_slice).enumerate();
@@ -81,7 +91,7 @@ pub(crate) struct Capture {
     /// The open objects and arrays that lead to wanted values, outermost first.
     path: Vec<Container>,
     state: ScanState,
-    /// The received part of the current key or wanted value.
+    /// The received part of the current key or wanted value, or the start of a protobuf body.
     buffer: Vec<u8>,
     scanned_bytes: usize,
     /// Only this many bytes of the response are scanned.
@@ -108,6 +118,8 @@ enum ScanState {
     /// Before a value that is, or contains, the target of these pointers.
     BeforeValue(PointerSet),
     InValue(ValueState),
+    /// The body is not JSON, but may be protobuf.
+    Protobuf,
 }
 
 /// A value that is captured or skipped as a whole.
@@ -169,6 +181,13 @@ impl Capture {
 
     /// Scans the next chunk of the body.
     pub(crate) fn consume(&mut self, chunk: &[u8]) {
+        // The magic number of protobuf is `k8s\0`, and no JSON value starts with `k`.
+        if self.scanned_bytes == 0 && chunk.first() == Some(&b'k') {
+            self.state = ScanState::Protobuf;
+        }
+        if matches!(self.state, ScanState::Protobuf) {
+            return self.consume_protobuf(chunk);
+        }
         let remaining = self.max_bytes.saturating_sub(self.scanned_bytes);
         for &byte in chunk.iter().take(remaining) {
             if !self.is_reading() {
@@ -179,6 +198,35 @@ impl Capture {
         self.scanned_bytes += chunk.len();
         if self.scanned_bytes >= self.max_bytes {
             self.unresolved = 0;
+        }
+    }
+
+    fn consume_protobuf(&mut self, chunk: &[u8]) {
+        if !self.is_reading() {
+            return;
+        }
+        let length = chunk.len().min(PROTOBUF_HEAD_BYTES - self.buffer.len());
+        self.buffer
+            .extend_from_slice(chunk.get(..length).unwrap_or_default());
+        let pointers = Rc::clone(&self.pointers);
+        for (index, tokens) in pointers.iter_set(self.unresolved) {
+            if let [parent, name] = tokens
+                && parent == "metadata"
+                && let Some(text) = protobuf::metadata_text(&self.buffer, name)
+            {
+                self.store(index, &text.into());
+                self.unresolved &= !(1 << index);
+            }
+        }
+        if self.buffer.len() == PROTOBUF_HEAD_BYTES {
+            self.unresolved = 0;
+        }
+    }
+
+    /// Sets `/metadata/resourceVersion` for a watch, whose body has no such value.
+    pub(crate) fn set_resource_version(&mut self, version: u64) {
+        if let Some(index) = self.pointers.resource_version_index() {
+            self.store(index, &version.to_string().into());
         }
     }
 
@@ -218,6 +266,7 @@ impl Capture {
                 }
             }
             ScanState::InValue(state) => self.continue_value(state, byte),
+            ScanState::Protobuf => {}
         }
     }
 

@@ -33,6 +33,8 @@ pub(crate) struct WatchScanner {
     error_status: Option<u16>,
     /// The resource versions of the events; `None` if they are not extracted.
     versions: Option<Vec<u64>>,
+    tracks_last_version: bool,
+    last_version: Option<u64>,
 }
 
 #[derive(Debug)]
@@ -76,7 +78,24 @@ impl WatchScanner {
             is_initial_end: false,
             error_status: None,
             versions: reads_versions.then(Vec::new),
+            tracks_last_version: false,
+            last_version: None,
         }
+    }
+
+    /// Enables [`Self::take_last_version`].
+    pub(crate) fn track_last_version(&mut self) {
+        self.tracks_last_version = true;
+    }
+
+    /// Returns the resource version of the last event or bookmark since the previous call. A client resumes the watch
+    /// from this version.
+    pub(crate) fn take_last_version(&mut self) -> Option<u64> {
+        self.last_version.take()
+    }
+
+    fn reads_versions(&self) -> bool {
+        self.tracks_last_version || self.versions.is_some()
     }
 
     /// Drains the resource versions of the events received since the last call.
@@ -170,6 +189,13 @@ impl WatchScanner {
             cbor_lookup::value_len(rest).and_then(|length| rest.split_at_checked(length))
         {
             self.events += 1;
+            let version = || {
+                let path = ["object", "metadata", "resourceVersion"];
+                parse_u64(cbor_lookup::text(cbor_lookup::find(event, &path)?)?)
+            };
+            if self.tracks_last_version {
+                self.last_version = version().or(self.last_version);
+            }
             match cbor_lookup::find(event, &["type"]).and_then(cbor_lookup::text) {
                 Some(b"BOOKMARK") => {
                     let path = ["object", "metadata", "annotations", INITIAL_EVENTS_END];
@@ -182,10 +208,7 @@ impl WatchScanner {
                 }
                 _ => {
                     if let Some(versions) = &mut self.versions {
-                        let version = ["object", "metadata", "resourceVersion"];
-                        let version =
-                            cbor_lookup::find(event, &version).and_then(cbor_lookup::text);
-                        versions.extend(version.and_then(parse_u64));
+                        versions.extend(version());
                     }
                 }
             }
@@ -200,9 +223,10 @@ impl WatchScanner {
 
     /// Buffers the start of the current event, or all of a bookmark or an error.
     fn buffer(&mut self, bytes: &[u8]) {
-        let prefix_bytes = match self.versions {
-            Some(_) => VERSION_BYTES,
-            None => HEAD_BYTES,
+        let prefix_bytes = if self.reads_versions() {
+            VERSION_BYTES
+        } else {
+            HEAD_BYTES
         };
         if self.head.len() < prefix_bytes {
             let len = (prefix_bytes - self.head.len()).min(bytes.len());
@@ -246,14 +270,20 @@ impl WatchScanner {
             EventType::Undetermined => json_event_type(&self.head),
             event_type => event_type,
         };
+        let version = if !self.reads_versions() {
+            None
+        } else if is_protobuf {
+            protobuf::version(&self.head)
+        } else {
+            json_version(&self.head)
+        };
+        if self.tracks_last_version {
+            self.last_version = version.or(self.last_version);
+        }
         match event_type {
             EventType::Other | EventType::Undetermined => {
                 if let Some(versions) = &mut self.versions {
-                    versions.extend(if is_protobuf {
-                        protobuf::version(&self.head)
-                    } else {
-                        json_version(&self.head)
-                    });
+                    versions.extend(version);
                 }
             }
             EventType::Bookmark => {
@@ -328,6 +358,30 @@ pub(super) mod protobuf {
     pub(in crate::net) fn metadata(object: &[u8], field: u64) -> Option<&[u8]> {
         let unknown = object.strip_prefix(b"k8s\0")?;
         bytes_field(partial_field(partial_field(unknown, 2)?, 1)?, field)
+    }
+
+    /// A field of `metadata` by its JSON name, as JSON has it. Supports the fields that identify an object, and those
+    /// of a list. The object may be truncated.
+    pub(in crate::net) fn metadata_text(object: &[u8], name: &str) -> Option<String> {
+        // `Unknown.typeMeta(1)` → `kind(2)`. A list has a `ListMeta` in place of the `ObjectMeta`.
+        let kind = bytes_field(bytes_field(object.strip_prefix(b"k8s\0")?, 1)?, 2)?;
+        let number = match (kind.ends_with(b"List"), name) {
+            (true, "resourceVersion") => 2,
+            (true, "continue") | (false, "namespace") => 3,
+            (false, "name") => 1,
+            (false, "uid") => 5,
+            (false, "resourceVersion") => 6,
+            (false, "creationTimestamp") => {
+                let (1, Value::Number(seconds), _) = field(metadata(object, 8)?)? else {
+                    return None;
+                };
+                return Some(kperf_formats::rfc3339::format_seconds(seconds.into()));
+            }
+            _ => return None,
+        };
+        // Go encodes the empty strings that JSON omits.
+        let text = metadata(object, number).filter(|text| !text.is_empty())?;
+        String::from_utf8(text.to_vec()).ok()
     }
 
     /// The message of a `Status`, possibly truncated: `Unknown.raw(2)` → `Status.message(3)`.

@@ -298,7 +298,8 @@ impl Phase {
         if matches!(
             (&client.state, &completion.end),
             (ClientState::Holding(_), ExchangeEnd::Complete)
-        ) && let Some(series) = self.recorder.series.get_mut(request.series)
+        ) && !request.has_reached_watch_timeout()
+            && let Some(series) = self.recorder.series.get_mut(request.series)
         {
             series.watches_ended += 1;
         }

@@ -140,3 +140,25 @@ fn rejects_pointer_without_leading_slash() {
         "metadata"
     );
 }
+
+#[test]
+fn captures_metadata_of_protobuf_objects_and_lists() {
+    let pointers = [
+        "/metadata/resourceVersion",
+        "/metadata/uid",
+        "/metadata/creationTimestamp",
+        "/metadata/namespace",
+        "/spec/uid",
+    ];
+    // Both bodies are truncated after the metadata. The object has an empty namespace.
+    let node =
+        "k8s\0\x0a\x06\x12\x04Node\x12\x7f\x0a\x7d\x1a\x00\x2a\x01u\x32\x03812\x42\x02\x08\x3c";
+    assert_eq!(
+        scan(&pointers, node),
+        r#"["812","u","1970-01-01T00:01:00Z",null,null]"#
+    );
+    let list = "k8s\0\x0a\x09\x12\x07PodList\x12\x7f\x0a\x07\x12\x0277\x1a\x01c";
+    assert_eq!(scan(&pointers, list), r#"["77",null,null,null,null]"#);
+    assert_eq!(scan(&["/metadata/continue"], list), r#"["c"]"#);
+    assert_eq!(scan(&["/metadata/uid"], "kind: Node\n"), "[null]");
+}

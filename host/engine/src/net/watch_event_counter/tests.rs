@@ -137,3 +137,31 @@ fn parses_protobuf_watch_frames() {
     let scanner = scan(content_type, &[0xff; 4096], 11);
     assert_eq!(scanner.events, 0);
 }
+
+#[test]
+fn last_version_includes_bookmarks_but_not_errors() {
+    let object = |version: &[u8]| field(1, &field(6, version));
+    let added = r#"{"type":"ADDED","object":{"metadata":{"resourceVersion":"8"}}}"#;
+    let cbor = b"\xa2\x46object\xa1\x48metadata\xa1\x4fresourceVersion\x419\x44type\x48BOOKMARK";
+    for (content_type, events) in [
+        (
+            "application/json",
+            format!("{added}\n{PLAIN_BOOKMARK}\n{GONE}\n").into_bytes(),
+        ),
+        (
+            "application/vnd.kubernetes.protobuf;stream=watch",
+            [
+                frame("ADDED", &object(b"8")),
+                frame("BOOKMARK", &object(b"9")),
+            ]
+            .concat(),
+        ),
+        ("application/cbor-seq", cbor.to_vec()),
+    ] {
+        let mut scanner = WatchScanner::new(content_type.as_bytes(), false);
+        scanner.track_last_version();
+        events.chunks(7).for_each(|chunk| scanner.consume(chunk));
+        assert_eq!(scanner.take_last_version(), Some(9), "{content_type}");
+        assert_eq!(scanner.take_last_version(), None);
+    }
+}

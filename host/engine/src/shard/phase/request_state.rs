@@ -82,6 +82,21 @@ impl ActiveRequest {
         Some(self.fetched.hold.unwrap_or(hold))
     }
 
+    /// True if the `timeoutSeconds` of a watch have passed, so that the server closes it at the client's request.
+    #[cold]
+    pub(super) fn has_reached_watch_timeout(&self) -> bool {
+        let path = self.fetched.overrides.path.as_ref();
+        let query = path.unwrap_or(&self.template.path).query();
+        let mut parameters = query.unwrap_or_default().split('&');
+        let seconds: Option<u64> = parameters
+            .find_map(|parameter| parameter.strip_prefix("timeoutSeconds=")?.parse().ok());
+        let open_seconds = self
+            .first_sent_at
+            .map(|sent_at| sent_at.elapsed().as_secs());
+        // The server treats 0 as unset.
+        seconds.is_some_and(|seconds| seconds > 0 && open_seconds >= Some(seconds))
+    }
+
     /// True for a watch that is held for the whole phase.
     pub(super) fn is_whole_phase_watch(&self) -> bool {
         self.hold_duration()
