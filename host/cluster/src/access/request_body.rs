@@ -25,12 +25,18 @@ pub struct Labeller {
     /// The labels as members of a JSON object.
     labels: String,
     run_label: Finder<'static>,
+    /// The run label as an entry of a protobuf map.
+    protobuf_run_label: Finder<'static>,
 }
 
 impl Labeller {
     pub fn new(run: &RunId) -> Self {
         let run_label = format!(r#""{RUN_LABEL}":"{run}""#);
+        // A label's key and value are shorter than 128 bytes, so each length takes one byte.
+        let field = |tag: u8, text: &str| [&[tag, text.len() as u8], text.as_bytes()].concat();
+        let entry = [field(0x0a, RUN_LABEL), field(0x12, run.as_str())].concat();
         Self {
+            protobuf_run_label: Finder::new(&entry).into_owned(),
             run: run.clone(),
             labels: format!(r#"{run_label},"{CREATED_BY_LABEL}":"{CREATED_BY_LOAD}""#),
             run_label: Finder::new(&run_label).into_owned(),
@@ -39,7 +45,12 @@ impl Labeller {
 
     /// Returns whether the generator has written the run label itself.
     pub fn is_labelled(&self, body: &[u8]) -> bool {
-        self.run_label.find(body).is_some()
+        let label = if body.starts_with(b"k8s\0") {
+            &self.protobuf_run_label
+        } else {
+            &self.run_label
+        };
+        label.find(body).is_some()
     }
 
     /// Returns the body with the labels, or `None` if it is not a JSON object with metadata. All bytes outside

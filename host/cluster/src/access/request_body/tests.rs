@@ -37,6 +37,13 @@ fn labels_only_the_top_level_metadata() {
 }
 
 #[test]
+fn detects_the_run_label_in_protobuf() {
+    let labeller = Labeller::new(&run());
+    assert!(labeller.is_labelled(b"k8s\0\x5a\x17\x0a\x11kperf-host.io/run\x12\x02r1"));
+    assert!(!labeller.is_labelled(b"k8s\0\x5a\x18\x0a\x11kperf-host.io/run\x12\x03r12"));
+}
+
+#[test]
 fn removes_only_the_labels_of_this_run() {
     let object = |run: &str| {
         let fields = json!({"f:metadata": {"f:labels": {"f:kperf-host.io/run": {}}}});
