@@ -1,4 +1,4 @@
-//! Finds the later steps of workflows without a server, for previews, grants and RBAC permissions.
+//! Finds the later requests of workflows and reactive generators without a server, for previews, grants and RBAC permissions.
 //!
 //! A generator produces a later step only after a response, so responses are simulated. A value that only the server
 //! knows appears in the resulting paths as a placeholder: a part that contains `$`, as in the default path of a template.
@@ -7,7 +7,9 @@ use std::borrow::Cow;
 
 use http::Method;
 use kperf_cluster::access::grant::RequestClass;
-use kperf_engine::request::{Batch, NextStep, Row, Source, SourceError, StepOutcome, Template};
+use kperf_engine::request::{
+    Batch, ExchangeKind, NextStep, Outcomes, Row, Source, SourceError, StepOutcome, Template,
+};
 use serde_json::{Value, json};
 
 /// The simulated value of a capture that only the server knows. It needs no escaping in paths and in JSON.
@@ -75,7 +77,7 @@ fn respond(
 }
 
 /// The usual status of a successful request if the template expects it, or else the lowest expected status.
-pub fn success_status(template: &Template) -> u16 {
+fn success_status(template: &Template) -> u16 {
     let usual = if template.method == Method::POST {
         201
     } else {
@@ -88,6 +90,23 @@ pub fn success_status(template: &Template) -> u16 {
     expected
         .and_then(|expected| expected.iter().next())
         .unwrap_or(usual)
+}
+
+/// Simulates an empty, successful response to each request, so that a generator proceeds to its later requests, such as
+/// deleting the objects that it created. Watches stay open.
+pub fn simulate_successes(source: &dyn Source, batch: &Batch) -> Outcomes {
+    let mut outcomes = Outcomes::default();
+    for row in batch.rows() {
+        let template = source.templates().get(row.template as usize);
+        let ends = |kind: &ExchangeKind| !matches!(kind, ExchangeKind::Watch { .. });
+        if let Some(template) = template.filter(|template| ends(&template.kind)) {
+            outcomes.count += 1;
+            outcomes.tag.push(row.tag);
+            outcomes.template.push(row.template);
+            outcomes.status.push(success_status(template).into());
+        }
+    }
+    outcomes
 }
 
 /// The captured values as a JSON array, if the response is the object that `path` addresses.

@@ -13,7 +13,7 @@ use kperf_cluster::{
 };
 use kperf_engine::{
     config::ArrivalProcess,
-    request::{Batch, ExchangeKind, Outcomes, ShardContext, Source, SourceError},
+    request::{ShardContext, Source, SourceError},
 };
 use tracing::subscriber::NoSubscriber;
 
@@ -22,7 +22,7 @@ use crate::{
     load_driver::{
         generator_request_source::{self, PhaseContext, WeightedGenerator},
         phases::PreparedPhase,
-        workflow_sampling::{request_path, success_status},
+        workflow_sampling::{request_path, simulate_successes},
     },
     run_id,
 };
@@ -314,21 +314,4 @@ fn take(
         }
     }
     Ok(taken)
-}
-
-/// Simulates an empty, successful response to each request, so that a generator proceeds to its later requests, such as
-/// deleting the objects that it created. Watches stay open.
-fn simulate_successes(source: &dyn Source, batch: &Batch) -> Outcomes {
-    let mut outcomes = Outcomes::default();
-    for row in batch.rows() {
-        let template = source.templates().get(row.template as usize);
-        let ends = |kind: &ExchangeKind| !matches!(kind, ExchangeKind::Watch { .. });
-        if let Some(template) = template.filter(|template| ends(&template.kind)) {
-            outcomes.count += 1;
-            outcomes.tag.push(row.tag);
-            outcomes.template.push(row.template);
-            outcomes.status.push(success_status(template).into());
-        }
-    }
-    outcomes
 }

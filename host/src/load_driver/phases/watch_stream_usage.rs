@@ -17,6 +17,7 @@ use kperf_runtime::{OpenContext, SharedInstances};
 use tracing::subscriber::NoSubscriber;
 
 use super::PreparedPhase;
+use crate::load_driver::workflow_sampling::simulate_successes;
 
 /// Limits of the prediction. If watches exhaust the streams only later, the self-check reports it after the run.
 const MAX_REQUESTS: u64 = 100_000;
@@ -105,6 +106,13 @@ fn peak_stream_demand(source: &mut dyn Source, phase: &PhaseConfig) -> u64 {
         }
         if batch.done || batch.count == 0 {
             break;
+        }
+        // A watch may start only after the response to a list.
+        if source.wants_outcomes() {
+            let outcomes = simulate_successes(source, &batch);
+            if source.observe(outcomes).is_err() {
+                break;
+            }
         }
     }
     peak
