@@ -1,12 +1,14 @@
 //! Sends kubelet requests as load to a real control plane, which treats the senders as nodes.
 
 use kperf_control_plane::{Component, ControlPlane, Options};
+use kperf_formats::rfc3339;
 use kperf_tests::{eventually, kperf};
 use serde_json::{Value, json};
 
 use crate::admin_kubeconfig;
 
 const DAEMON_SETS: &str = "/apis/apps/v1/namespaces/kube-system/daemonsets";
+const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
 
 fn daemon_sets() -> [Value; 3] {
     let all_taints = json!({"operator": "Exists"});
@@ -25,6 +27,52 @@ fn daemon_sets() -> [Value; 3] {
             },
         })
     })
+}
+
+/// Checks the values of the protobuf bodies, and those that the generator captured from protobuf responses.
+fn assert_stored_values(node: &Value, lease: &Value, run_id: &str) {
+    let name = &node["metadata"]["name"];
+    assert_eq!(node["metadata"]["labels"]["kubernetes.io/hostname"], *name);
+    let taints = ["NoSchedule", "NoExecute"]
+        .map(|effect| json!({"key": "kperf-host.io/kubelets", "effect": effect}));
+    assert_eq!(node["spec"]["taints"], json!(taints));
+    let status = &node["status"];
+    let resources =
+        json!({"cpu": "32", "memory": "256Gi", "ephemeral-storage": "100Gi", "pods": "110"});
+    assert_eq!(
+        [&status["capacity"], &status["allocatable"]],
+        [&resources; 2]
+    );
+    assert_eq!(
+        status["addresses"],
+        json!([{"type": "Hostname", "address": name}])
+    );
+    assert_eq!(status["images"][49]["sizeBytes"], 50_000_049);
+    assert_eq!(
+        status["images"][49]["names"][1],
+        "registry.example/team-0/image-49:v1.49.0"
+    );
+    let ready = &status["conditions"][3];
+    assert_eq!(
+        [&ready["type"], &ready["reason"]],
+        ["Ready", "KubeletReady"]
+    );
+
+    assert_eq!(
+        lease["metadata"]["labels"],
+        json!({"kperf-host.io/run": run_id})
+    );
+    let owner =
+        json!({"apiVersion": "v1", "kind": "Node", "name": name, "uid": node["metadata"]["uid"]});
+    assert_eq!(lease["metadata"]["ownerReferences"], json!([owner]));
+    assert_eq!(lease["spec"]["holderIdentity"], *name);
+    assert_eq!(lease["spec"]["leaseDurationSeconds"], 40);
+    let seconds =
+        |time: &Value| rfc3339::parse_unix_ns(time.as_str().unwrap()).unwrap() as f64 / 1e9;
+    for time in [&ready["lastHeartbeatTime"], &lease["spec"]["renewTime"]] {
+        let age = seconds(time) - seconds(&node["metadata"]["creationTimestamp"]);
+        assert!(age.abs() < 30.0, "{time} for {}", node["metadata"]);
+    }
 }
 
 #[test]
@@ -61,7 +109,7 @@ fn simulated_kubelets_make_nodes_ready() {
     let kperf = kperf!();
     let kubeconfig = admin_kubeconfig(&plane);
     let load = "run --plugin kubelets --set nodes=100 --set startSeconds=2 --set impersonate=true \
-                --grant impersonate:users --conns 100 --client 500 --duration 13s --output json=r.json --kubeconfig";
+                --grant impersonate:users --conns 100 --client 500 --duration 14s --output json=r.json --kubeconfig";
     let load: Vec<&str> = load.split_whitespace().chain([&*kubeconfig]).collect();
     let mut load = kperf.start(&load);
     eventually(
@@ -92,7 +140,20 @@ fn simulated_kubelets_make_nodes_ready() {
     assert_eq!(desired_pods("kube-proxy"), 0);
     assert_eq!(desired_pods("no-schedule"), 0);
 
+    let succeeded = |method: &str| {
+        let mut series = report["series"].as_array().unwrap().iter();
+        let series = series.find(|series| series["name"].as_str().unwrap().starts_with(method));
+        series.unwrap()["succeeded"].as_u64().unwrap() as usize
+    };
+    assert_eq!([succeeded("LIST"), succeeded("WATCH")], [3 * NODES; 2]);
+    // The server rejects an update of a lease that lacks the current resource version.
+    assert!(succeeded("PUT") > 0);
     let run_id = report["run_id"].as_str().unwrap();
+    let node = &list_nodes()[0];
+    let name = node["metadata"]["name"].as_str().unwrap();
+    let lease = client.get(&format!("{LEASES}/{name}")).unwrap().json();
+    assert_stored_values(node, &lease, run_id);
+
     let _ = kperf
         .run(&["cleanup", "--run", run_id, "--kubeconfig", &kubeconfig])
         .assert_exit_code(0);

@@ -83,7 +83,9 @@ fn simulated_kubelets_register_nodes_and_open_watches() {
     let _ = kperf.run(&run).assert_exit_code(0);
     let report = kperf.json("r.json");
     assert_eq!(report["overall"]["errors"], json!({}));
+    assert_eq!(series(&report, "LIST")["succeeded"], 90);
     assert_eq!(series(&report, "WATCH")["succeeded"], 90);
+    assert_eq!(series(&report, "PATCH")["succeeded"], 30);
     // One POST per node, plus the leases created in the first two seconds of the ten-second interval.
     let created = series(&report, "POST")["succeeded"].as_u64().unwrap();
     assert!((31..=45).contains(&created), "{created}");

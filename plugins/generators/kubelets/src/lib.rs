@@ -1,27 +1,26 @@
 //! Simulates the API traffic of many kubelets, so that one host generates the load of thousands of nodes.
 //!
-//! Each kubelet registers its node, starts its watches, and then renews its lease every ten seconds and reports its
-//! status every five minutes, as in Kubernetes 1.36 (`pkg/kubelet/kubelet.go`, `pkg/kubelet/kubelet_node_status.go` and
-//! `k8s.io/component-helpers/apimachinery/lease`). No pods run on these nodes. The watches on CSIDrivers and
-//! RuntimeClasses, which rarely change, are omitted.
+//! Each kubelet registers its node, lists and then watches its node, its pods and the services, renews its lease every
+//! ten seconds and reports its status every five minutes, as in Kubernetes 1.34 (`pkg/kubelet/kubelet.go`,
+//! `pkg/kubelet/kubelet_node_status.go` and `k8s.io/component-helpers/apimachinery/lease`). No pods run on these nodes.
+//! `tests/sim/kubelet_trace.rs` compares the requests with those of a real kubelet, and lists the omitted requests.
 //!
-//! A kubelet's next request is scheduled when the previous response arrives, because updating a lease requires its
-//! current resource version. Watches start in rounds, with one watch per node in each round. A node's watches therefore
-//! share a connection if there are as many connections as nodes: the host's n-th client uses connection n modulo the
-//! number of connections.
+//! A kubelet's next request is scheduled when the previous response arrives, because lease updates and watches require
+//! the resource version of that response.
 
+mod protobuf;
+mod reflectors;
 mod request_bodies;
+mod request_queue;
 mod request_tag;
 
-use std::{
-    cmp::Reverse,
-    collections::{BinaryHeap, VecDeque},
-    time::Duration,
-};
+use std::time::Duration;
 
 use kperf_sdk::{generator::prelude::*, random::digest};
 
-use request_bodies::ObjectBuilder;
+use reflectors::Reflector;
+use request_bodies::{LEASES, NODES, ObjectBuilder};
+use request_queue::RequestQueue;
 use request_tag::{Action, Step};
 
 /// The nodes to simulate.
@@ -31,18 +30,26 @@ use request_tag::{Action, Step};
     rename_all = "camelCase",
     deny_unknown_fields
 )]
-#[schemars(extend("x-shares-schedule" = true))]
+#[schemars(extend("x-shares-schedule" = true, "x-grants" = [
+    "create,list,watch:nodes",
+    "patch:nodes/status",
+    "create,update,patch:leases.coordination.k8s.io@kube-node-lease",
+    "list,watch:pods",
+    "list,watch:services",
+    "list,watch:configmaps@default",
+    "list,watch:secrets@default",
+]))]
 struct Config {
     /// Number of nodes. Each node needs five clients, plus one for each of its `objects`. If `conns` equals the number
-    /// of nodes, each node has its own connection.
+    /// of nodes, the server has one connection for each node.
     #[schemars(range(min = 1, max = 100_000))]
     nodes: u32,
     /// Time over which all kubelets start, in seconds.
     #[serde(default = "default_start_seconds")]
     #[schemars(range(min = 1, max = 3600))]
     start_seconds: u32,
-    /// Number of ConfigMaps and Secrets that the pods of each node use; the node watches each of them. API servers deny
-    /// these watches to nodes that have no such pods, so leave this at 0 when using `impersonate`.
+    /// Number of ConfigMaps and Secrets that the pods of each node use; the node lists and watches each of them. API
+    /// servers deny these requests to nodes that have no such pods, so leave this at 0 when using `impersonate`.
     #[serde(default)]
     #[schemars(range(max = 100))]
     objects: u32,
@@ -62,20 +69,26 @@ const LEASE_RENEW_INTERVAL_NS: u64 = 10 * SECOND_NS;
 const STATUS_INTERVAL_NS: u64 = 300 * SECOND_NS;
 /// A kubelet's maximum backoff after a failure.
 const RETRY_BACKOFF_NS: u64 = 7 * SECOND_NS;
-/// How far beyond the latest response requests are handed to the host. This must reach past the next lease renewal:
-/// plugins have no clock, so time only advances with responses. Retries are sent after the requests that were already
-/// handed over.
-const LOOKAHEAD_NS: u64 = 11 * SECOND_NS;
-/// The maximum watch duration that the host allows. The host closes watches when the load ends.
+/// The delay before a request that a kubelet sends as soon as it has a response. It covers the rounding of the time in
+/// a tag, and the time until the host delivers the response.
+const FOLLOW_UP_DELAY_NS: u64 = SECOND_NS / 20;
+/// The timeout of the kubelet's client for leases and the node status.
+const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(10);
+/// `setContentTypeForClient` in `cmd/kubelet/app/server.go`.
+const ACCEPT: &str = "application/vnd.kubernetes.protobuf,application/json";
+/// The maximum watch duration that the host allows. The server closes a watch at its `timeoutSeconds`, and the host
+/// when the load ends.
 const WATCH_DURATION: Duration = Duration::from_secs(24 * 3600);
 /// The host's limit on the number of templates.
 const MAX_TEMPLATES: usize = 10_000;
+const TEMPLATES_PER_USER: usize = 5;
 
 /// The request templates of one node, or those shared by all nodes.
 struct NodeTemplates {
     post: TemplateId,
     put: TemplateId,
     patch: TemplateId,
+    list: TemplateId,
     watch: TemplateId,
 }
 
@@ -85,6 +98,9 @@ struct Node {
     uid: String,
     /// `resourceVersion` of the node's lease.
     lease_version: String,
+    /// The last resource version that each reflector has seen, or 0.
+    reflector_versions: Vec<u64>,
+    has_reported_status: bool,
 }
 
 struct Kubelets {
@@ -94,19 +110,13 @@ struct Kubelets {
     nodes: Vec<Node>,
     startup_ns: u64,
     random: Random,
-    scheduled: BinaryHeap<Reverse<Step>>,
-    /// Send times and requests that the host has not fetched yet.
-    send_times_ns: VecDeque<u64>,
-    requests: VecDeque<Step>,
-    /// Scheduled time of the last request handed to the host.
-    last_queued_ns: u64,
-    /// Time of the latest known response.
-    now_ns: u64,
+    queue: RequestQueue,
 }
 
 impl NodeTemplates {
     fn new(templates: &mut Templates, user: Option<String>) -> Self {
         let mut add = |template: Template| {
+            let template = template.header("accept", ACCEPT);
             templates.add(match &user {
                 Some(user) => template
                     .header("impersonate-user", user)
@@ -114,45 +124,41 @@ impl NodeTemplates {
                 None => template,
             })
         };
-        // Captures need JSON responses, whatever content type the load profile requests.
+        let version = "/metadata/resourceVersion";
         let write = |series: &str, method: &str, content_type: &str| {
             Template::new(series, method, "")
-                .header("accept", "application/json")
                 .header("content-type", content_type)
-                .capture("/metadata/resourceVersion")
+                .capture(version)
         };
-        let post = write("POST /:node-or-lease", "POST", "application/json");
-        let renewal = format!("PUT {}/:name", request_bodies::LEASES);
+        let post = write("POST /:node-or-lease", "POST", protobuf::MEDIA_TYPE);
+        let renewal = format!("PUT {LEASES}/:name");
         let patch = "application/strategic-merge-patch+json";
         Self {
             post: add(post
                 .capture("/metadata/uid")
                 .capture("/metadata/creationTimestamp")),
-            put: add(write(&renewal, "PUT", "application/json")),
+            put: add(write(&renewal, "PUT", protobuf::MEDIA_TYPE)),
             patch: add(write("PATCH /:node-status-or-lease", "PATCH", patch)),
-            watch: add(Template::watch("WATCH /:of-a-kubelet", "", WATCH_DURATION)),
+            list: add(Template::get("LIST /:of-a-kubelet", "").capture(version)),
+            watch: add(Template::watch("WATCH /:of-a-kubelet", "", WATCH_DURATION).capture(version)),
         }
     }
 }
 
-/// Spreads the node registrations, followed by each round of watches, evenly over `startup_ns`.
-fn startup_steps(config: &Config, nodes: &[Node], startup_ns: u64) -> BinaryHeap<Reverse<Step>> {
-    let watches = (0..request_bodies::BASE_WATCH_COUNT + config.objects).map(Action::Watch);
-    let rounds: Vec<Action> = [Action::Register].into_iter().chain(watches).collect();
-    let count = u64::from(config.nodes);
-    let spacing_ns = startup_ns / (rounds.len() as u64 * count).max(1);
-    let mut steps = BinaryHeap::new();
-    for (round, action) in (0_u64..).zip(rounds) {
-        for (node, state) in (0_u32..).zip(nodes) {
-            let scheduled_ns = spacing_ns * (round * count + u64::from(state.number));
-            steps.push(Reverse(Step {
-                scheduled_ns,
-                node,
-                action,
-            }));
+/// Spreads the starts of the kubelets evenly over `startup_ns`.
+fn schedule_starts(config: &Config, nodes: &[Node], startup_ns: u64) -> RequestQueue {
+    let spacing_ns = startup_ns / u64::from(config.nodes).max(1);
+    let mut queue = RequestQueue::new(startup_ns);
+    for (node, state) in (0_u32..).zip(nodes) {
+        for action in [
+            Action::List(Reflector::SERVICES),
+            Action::List(Reflector::NODE),
+            Action::Register,
+        ] {
+            queue.push(spacing_ns * u64::from(state.number), node, action);
         }
     }
-    steps
+    queue
 }
 
 /// Warns about the effects on a cluster that no field of a node can prevent.
@@ -193,6 +199,8 @@ impl Generator for Kubelets {
                 number,
                 uid: String::new(),
                 lease_version: String::new(),
+                reflector_versions: vec![0; (Reflector::BASE_COUNT + config.objects) as usize],
+                has_reported_status: false,
             })
             .collect();
         let users: Vec<Option<String>> = if config.impersonate {
@@ -207,11 +215,11 @@ impl Generator for Kubelets {
             .into_iter()
             .map(|user| NodeTemplates::new(templates, user))
             .collect();
-        if templates_by_user.len() * 4 > MAX_TEMPLATES {
+        if templates_by_user.len() * TEMPLATES_PER_USER > MAX_TEMPLATES {
             let message = format!(
                 "a thread can impersonate at most {} nodes, but one thread was assigned {}; use more threads (--shards) or more processes, or disable \
                  `impersonate`",
-                MAX_TEMPLATES / 4,
+                MAX_TEMPLATES / TEMPLATES_PER_USER,
                 templates_by_user.len()
             );
             return Err(Failure::invalid_config("impersonate", message));
@@ -235,14 +243,10 @@ impl Generator for Kubelets {
         Ok(Self {
             objects,
             templates_by_user,
-            scheduled: startup_steps(&config, &nodes, startup_ns),
+            queue: schedule_starts(&config, &nodes, startup_ns),
             nodes,
             startup_ns,
             random: context.random(),
-            send_times_ns: VecDeque::new(),
-            requests: VecDeque::new(),
-            last_queued_ns: 0,
-            now_ns: 0,
         })
     }
 
@@ -250,50 +254,10 @@ impl Generator for Kubelets {
         if self.nodes.is_empty() {
             batch.finish();
         }
-        while batch.has_room() && (!self.requests.is_empty() || self.queue_next()) {
-            let Some(step) = self.requests.pop_front() else {
-                break;
-            };
-            let templates = self.templates_by_user.get(step.node as usize);
-            let templates = templates.or(self.templates_by_user.first());
-            let (Some(templates), Some(node)) = (templates, self.nodes.get(step.node as usize))
-            else {
-                break;
-            };
-            let (objects, name) = (&self.objects, self.objects.name(node.number));
-            let lease = || objects.lease(&name, node, step.scheduled_ns);
-            let (template, path, body) = match step.action {
-                Action::Register => (
-                    templates.post,
-                    request_bodies::NODES.to_owned(),
-                    objects.node(&name),
-                ),
-                Action::CreateLease => (templates.post, request_bodies::LEASES.to_owned(), lease()),
-                Action::RenewLease => (
-                    templates.put,
-                    format!("{}/{name}", request_bodies::LEASES),
-                    lease(),
-                ),
-                Action::PatchLease => (
-                    templates.patch,
-                    format!("{}/{name}", request_bodies::LEASES),
-                    objects.renewal(step.scheduled_ns),
-                ),
-                Action::Status => (
-                    templates.patch,
-                    format!("{}/{name}/status", request_bodies::NODES),
-                    objects.status(step.scheduled_ns),
-                ),
-                Action::Watch(number) => (
-                    templates.watch,
-                    request_bodies::watch_path(&name, number),
-                    String::new(),
-                ),
-            };
-            let request = batch.request(template).path(&path).tag(step.tag());
-            if !body.is_empty() {
-                request.body(&body);
-            }
+        while batch.has_room()
+            && let Some(step) = self.queue.pop_request()
+        {
+            self.add_request(step, batch);
         }
         Ok(())
     }
@@ -302,58 +266,13 @@ impl Generator for Kubelets {
 impl ReactiveGenerator for Kubelets {
     fn observe(&mut self, outcomes: &Outcomes) -> Result<(), Failure> {
         for outcome in outcomes.iter() {
-            let Step {
-                scheduled_ns,
-                node,
-                action,
-            } = Step::from_tag(outcome.tag);
+            let step = Step::from_tag(outcome.tag);
             let service_ns = u64::try_from(outcome.service.as_nanos()).unwrap_or(u64::MAX);
-            let end_ns = scheduled_ns.saturating_add(service_ns);
-            self.now_ns = self.now_ns.max(end_ns);
-            let Some(state) = self.nodes.get_mut(node as usize) else {
-                continue;
-            };
-            let captured = |index| outcome.value(index).as_str().unwrap_or_default().to_owned();
-            let is_success = outcome.is_success();
-            let (next, delay_ns) = match action {
-                // After a timeout, the node may already exist.
-                Action::Register if is_success || outcome.status == Some(409) => {
-                    state.uid = captured(1);
-                    self.objects.sync_clock(&captured(2), end_ns);
-                    let jitter_ns = self.random.below(STATUS_INTERVAL_NS);
-                    self.schedule_step(
-                        end_ns + STATUS_INTERVAL_NS / 2 + jitter_ns,
-                        node,
-                        Action::Status,
-                    );
-                    // Kubelets that start at different times renew their leases at different times.
-                    let stagger_ns =
-                        LEASE_RENEW_INTERVAL_NS / self.nodes.len() as u64 * u64::from(node);
-                    let first_ns = (self.startup_ns + stagger_ns).saturating_sub(end_ns);
-                    (Action::CreateLease, first_ns)
-                }
-                Action::Register => (Action::Register, RETRY_BACKOFF_NS),
-                Action::CreateLease | Action::RenewLease | Action::PatchLease if is_success => {
-                    state.lease_version = captured(0);
-                    (
-                        Action::RenewLease,
-                        LEASE_RENEW_INTERVAL_NS + self.random.below(LEASE_RENEW_INTERVAL_NS / 25),
-                    )
-                }
-                Action::PatchLease if outcome.status == Some(404) => {
-                    state.lease_version.clear();
-                    (Action::CreateLease, 0)
-                }
-                Action::PatchLease => (Action::PatchLease, RETRY_BACKOFF_NS),
-                // Only an existing lease can be patched.
-                Action::CreateLease if outcome.status != Some(409) => (action, RETRY_BACKOFF_NS),
-                Action::CreateLease | Action::RenewLease => (Action::PatchLease, 0),
-                Action::Status if is_success => (Action::Status, STATUS_INTERVAL_NS),
-                Action::Status => (Action::Status, LEASE_RENEW_INTERVAL_NS),
-                // A watch's service time only covers establishing the watch.
-                Action::Watch(_) => (action, self.now_ns - end_ns + SECOND_NS),
-            };
-            self.schedule_step(end_ns + delay_ns, node, next);
+            let end_ns = step.scheduled_ns.saturating_add(service_ns);
+            self.queue.on_response(step, end_ns);
+            if let Some((action, delay_ns)) = self.on_outcome(step, &outcome, end_ns) {
+                self.queue.push(end_ns + delay_ns, step.node, action);
+            }
         }
         Ok(())
     }
@@ -361,37 +280,140 @@ impl ReactiveGenerator for Kubelets {
 
 impl ReplayGenerator for Kubelets {
     fn schedule(&mut self, limit: u32) -> Result<Vec<u64>, Failure> {
-        while self.send_times_ns.len() < limit as usize && self.queue_next() {}
-        let count = self.send_times_ns.len().min(limit as usize);
-        Ok(self.send_times_ns.drain(..count).collect())
+        Ok(self.queue.pop_send_times(limit as usize))
     }
 }
 
 impl Kubelets {
-    fn schedule_step(&mut self, scheduled_ns: u64, node: u32, action: Action) {
-        self.scheduled.push(Reverse(Step {
-            scheduled_ns,
-            node,
-            action,
-        }));
+    fn add_request(&mut self, step: Step, batch: &mut Batch) {
+        let templates = self.templates_by_user.get(step.node as usize);
+        let templates = templates.or(self.templates_by_user.first());
+        let (Some(templates), Some(node)) = (templates, self.nodes.get(step.node as usize)) else {
+            return;
+        };
+        let (objects, name) = (&self.objects, self.objects.name(node.number));
+        let lease = || objects.lease(&name, node, step.scheduled_ns);
+        let version = |Reflector(index)| {
+            node.reflector_versions
+                .get(index as usize)
+                .copied()
+                .unwrap_or(0)
+        };
+        let (template, path, body) = match step.action {
+            Action::Register => (templates.post, NODES.to_owned(), objects.node(&name)),
+            Action::CreateLease => (templates.post, LEASES.to_owned(), lease()),
+            Action::RenewLease => (templates.put, format!("{LEASES}/{name}"), lease()),
+            Action::PatchLease => (
+                templates.patch,
+                format!("{LEASES}/{name}"),
+                objects.renewal(step.scheduled_ns),
+            ),
+            Action::Status => (
+                templates.patch,
+                format!("{NODES}/{name}/status"),
+                objects.status(step.scheduled_ns),
+            ),
+            Action::List(reflector) => (
+                templates.list,
+                reflector.list_path(&name, version(reflector)),
+                Vec::new(),
+            ),
+            Action::Watch(reflector) => (
+                templates.watch,
+                reflector.watch_path(&name, version(reflector), &mut self.random),
+                Vec::new(),
+            ),
+        };
+        let mut request = batch.request(template).tag(step.tag()).path(&path);
+        if !matches!(
+            step.action,
+            Action::Register | Action::List(_) | Action::Watch(_)
+        ) {
+            request = request
+                .path(("?timeout=", HEARTBEAT_TIMEOUT.as_secs(), "s"))
+                .deadline(HEARTBEAT_TIMEOUT);
+        }
+        if !body.is_empty() {
+            request.body(&body);
+        }
     }
 
-    /// Queues the next scheduled request for the host. Returns false if none is scheduled within [`LOOKAHEAD_NS`] of
-    /// the latest response.
-    fn queue_next(&mut self) -> bool {
-        let horizon_ns = self.startup_ns.max(self.now_ns + LOOKAHEAD_NS);
-        let next = self.scheduled.peek();
-        if next.is_none_or(|Reverse(step)| step.scheduled_ns > horizon_ns) {
-            return false;
-        }
-        let Some(Reverse(mut step)) = self.scheduled.pop() else {
-            return false;
-        };
-        step.scheduled_ns = step.scheduled_ns.max(self.last_queued_ns);
-        self.last_queued_ns = step.scheduled_ns;
-        self.send_times_ns.push_back(step.scheduled_ns);
-        self.requests.push_back(step);
-        true
+    /// Updates the node's state. Returns the action that follows `step`, and its delay after `end_ns`.
+    fn on_outcome(
+        &mut self,
+        step: Step,
+        outcome: &Outcome<'_>,
+        end_ns: u64,
+    ) -> Option<(Action, u64)> {
+        let Step { node, action, .. } = step;
+        let node_count = self.nodes.len() as u64;
+        let state = self.nodes.get_mut(node as usize)?;
+        let captured = |index| outcome.value(index).as_str().unwrap_or_default().to_owned();
+        let is_success = outcome.is_success();
+        Some(match action {
+            // After a timeout, the node may already exist.
+            Action::Register if is_success || outcome.status == Some(409) => {
+                state.uid = captured(1);
+                self.objects.sync_clock(&captured(2), end_ns);
+                // A kubelet lists its pods about a second after its start, and then the objects that the pods use.
+                let reflectors = Reflector::PODS.0..state.reflector_versions.len() as u32;
+                let lists = reflectors.map(|index| Action::List(Reflector(index)));
+                for action in lists.chain([Action::Status]) {
+                    self.queue.push(end_ns + FOLLOW_UP_DELAY_NS, node, action);
+                }
+                // Kubelets that start at different times renew their leases at different times.
+                let stagger_ns = LEASE_RENEW_INTERVAL_NS / node_count * u64::from(node);
+                let first_ns = (self.startup_ns + stagger_ns).saturating_sub(end_ns);
+                (Action::CreateLease, first_ns.max(FOLLOW_UP_DELAY_NS))
+            }
+            Action::Register => (Action::Register, RETRY_BACKOFF_NS),
+            Action::CreateLease | Action::RenewLease | Action::PatchLease if is_success => {
+                state.lease_version = captured(0);
+                let jitter_ns = self.random.below(LEASE_RENEW_INTERVAL_NS / 25);
+                (Action::RenewLease, LEASE_RENEW_INTERVAL_NS + jitter_ns)
+            }
+            Action::PatchLease if outcome.status == Some(404) => {
+                state.lease_version.clear();
+                (Action::CreateLease, 0)
+            }
+            Action::PatchLease => (Action::PatchLease, RETRY_BACKOFF_NS),
+            // Only an existing lease can be patched.
+            Action::CreateLease if outcome.status != Some(409) => (action, RETRY_BACKOFF_NS),
+            Action::CreateLease | Action::RenewLease => (Action::PatchLease, 0),
+            Action::Status if !is_success => (action, LEASE_RENEW_INTERVAL_NS),
+            Action::Status if state.has_reported_status => (action, STATUS_INTERVAL_NS),
+            Action::Status => {
+                state.has_reported_status = true;
+                (
+                    action,
+                    STATUS_INTERVAL_NS / 2 + self.random.below(STATUS_INTERVAL_NS),
+                )
+            }
+            Action::List(reflector) => {
+                // A failed list has no version, so the retry accepts any version that the server has.
+                *state.reflector_versions.get_mut(reflector.0 as usize)? =
+                    captured(0).parse().unwrap_or(0);
+                if is_success {
+                    (Action::Watch(reflector), FOLLOW_UP_DELAY_NS)
+                } else {
+                    (action, RETRY_BACKOFF_NS)
+                }
+            }
+            Action::Watch(reflector) => {
+                if let Ok(version) = captured(0).parse() {
+                    *state.reflector_versions.get_mut(reflector.0 as usize)? = version;
+                }
+                // An error event, such as 410 for an expired version, is also of the class `http`.
+                let must_relist = outcome.failure == Some("http") && outcome.status != Some(429);
+                let next = if must_relist {
+                    Action::List(reflector)
+                } else {
+                    action
+                };
+                // A watch's service time only covers establishing the watch.
+                (next, self.queue.now_ns() - end_ns + SECOND_NS)
+            }
+        })
     }
 }
 

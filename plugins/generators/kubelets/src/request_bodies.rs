@@ -1,26 +1,26 @@
-//! The objects that kubelets write, and the paths that they watch.
+//! The objects that kubelets write. Field numbers are those of `generated.proto` in `k8s.io/api` and
+//! `k8s.io/apimachinery`.
 
 use kperf_formats::rfc3339;
 use kperf_sdk::generator::prelude::*;
 
-use crate::Node;
+use crate::{Node, SECOND_NS, protobuf::Message};
 
 pub(crate) const NODES: &str = "/api/v1/nodes";
 pub(crate) const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
-/// Number of watches of a node without pods.
-pub(crate) const BASE_WATCH_COUNT: u32 = 3;
 /// Kubelets report at most this many images, which make up most of a Node object's size.
 const IMAGE_COUNT: u32 = 50;
-/// Placeholder for the node name.
-const NAME_PLACEHOLDER: &str = "$name";
+const LEASE_DURATION_SECONDS: u64 = 40;
+/// `ObjectMeta.labels`.
+const LABELS: u64 = 11;
 
 /// Builds the request bodies of a run.
 pub(crate) struct ObjectBuilder {
     /// Common prefix of all node names.
     prefix: String,
-    labels: Value,
-    /// The JSON of a node, split at each occurrence of its name.
-    node_parts: Vec<String>,
+    run: String,
+    /// The `NodeStatus` of every node, without addresses.
+    node_status: Message,
     /// Start of the phase, in nanoseconds since the Unix epoch. Plugins have no clock, so this is `None` until a
     /// response contains a timestamp.
     start_unix_ns: Option<u64>,
@@ -28,15 +28,10 @@ pub(crate) struct ObjectBuilder {
 
 impl ObjectBuilder {
     pub(crate) fn new(run: &str, digest: u32) -> Self {
-        // `kperf-host cleanup` finds the objects by this label.
-        let labels = match run {
-            "" => json!({}),
-            run => json!({"kperf-host.io/run": run}),
-        };
         Self {
             prefix: format!("kubelet-{digest:08x}"),
-            node_parts: split_at_name(&node(&labels).to_string()),
-            labels,
+            run: run.to_owned(),
+            node_status: node_status(),
             start_unix_ns: None,
         }
     }
@@ -68,36 +63,89 @@ impl ObjectBuilder {
         )
     }
 
-    pub(crate) fn node(&self, name: &str) -> String {
-        self.node_parts.join(name)
+    /// An `ObjectMeta` with the label by which `kperf-host cleanup` finds the object.
+    fn metadata(&self, name: &str) -> Message {
+        let metadata = Message::new().string(1, name);
+        match &*self.run {
+            "" => metadata,
+            run => metadata.entry(LABELS, "kperf-host.io/run", run),
+        }
     }
 
-    pub(crate) fn status(&self, elapsed_ns: u64) -> String {
-        let now = rfc3339::format_seconds(u128::from(self.unix_ns(elapsed_ns) / 1_000_000_000));
+    /// A node that controllers ignore as far as Kubernetes allows. Some fields are absent on purpose:
+    ///
+    /// - The labels `kubernetes.io/os` and `kubernetes.io/arch`. DaemonSets such as kube-proxy tolerate every taint, but select nodes
+    ///   by these labels.
+    /// - `spec.podCIDR`, although the node IPAM controller then allocates one. A preset range outside the cluster CIDR prevents
+    ///   kube-controller-manager from starting, and a range shared with a real node is released when this node is deleted
+    ///   (`pkg/controller/nodeipam/ipam/range_allocator.go`).
+    /// - `spec.providerID`, so that no cloud controller acts on a real instance.
+    pub(crate) fn node(&self, name: &str) -> Vec<u8> {
+        let metadata = self
+            .metadata(name)
+            .entry(LABELS, "kubernetes.io/hostname", name)
+            .entry(
+                LABELS,
+                "node.kubernetes.io/exclude-from-external-load-balancers",
+                "true",
+            )
+            // The nodes become NotReady after the load. If they counted as an outage, evictions from failed real nodes would slow or stop.
+            .entry(LABELS, "node.kubernetes.io/exclude-disruption", "true");
+        // Many DaemonSets tolerate all taints of only one effect.
+        let taint = |effect| {
+            Message::new()
+                .string(1, "kperf-host.io/kubelets")
+                .string(3, effect)
+        };
+        let spec = Message::new()
+            .message(5, &taint("NoSchedule"))
+            .message(5, &taint("NoExecute"));
+        let address = Message::new().string(1, "Hostname").string(2, name);
+        let status = self.node_status.clone().message(5, &address);
+        let node = Message::new()
+            .message(1, &metadata)
+            .message(2, &spec)
+            .message(3, &status);
+        node.to_body("v1", "Node")
+    }
+
+    pub(crate) fn status(&self, elapsed_ns: u64) -> Vec<u8> {
+        let now = rfc3339::format_seconds(u128::from(self.unix_ns(elapsed_ns) / SECOND_NS));
+        let order = CONDITIONS.map(|(kind, ..)| json!({"type": kind}));
         let conditions =
             CONDITIONS.map(|(kind, ..)| json!({"type": kind, "lastHeartbeatTime": now}));
-        json!({"status": {"conditions": conditions}}).to_string()
+        let status = json!({"$setElementOrder/conditions": order, "conditions": conditions});
+        json!({"status": status}).to_string().into_bytes()
     }
 
-    pub(crate) fn lease(&self, name: &str, node: &Node, elapsed_ns: u64) -> String {
-        let mut lease = json!({
-            "apiVersion": "coordination.k8s.io/v1",
-            "kind": "Lease",
-            "metadata": {"name": name, "namespace": "kube-node-lease", "labels": self.labels},
-            "spec": {"holderIdentity": name, "leaseDurationSeconds": 40, "renewTime": self.micro_time(elapsed_ns)},
-        });
-        if !node.lease_version.is_empty() {
-            lease["metadata"]["resourceVersion"] = json!(node.lease_version);
-        }
+    pub(crate) fn lease(&self, name: &str, node: &Node, elapsed_ns: u64) -> Vec<u8> {
+        let mut metadata = self
+            .metadata(name)
+            .string(3, "kube-node-lease")
+            .string(6, &node.lease_version);
         if !node.uid.is_empty() {
-            let owner = json!({"apiVersion": "v1", "kind": "Node", "name": name, "uid": node.uid});
-            lease["metadata"]["ownerReferences"] = json!([owner]);
+            let owner = Message::new()
+                .string(1, "Node")
+                .string(3, name)
+                .string(4, &node.uid)
+                .string(5, "v1");
+            metadata = metadata.message(13, &owner);
         }
-        lease.to_string()
+        let unix_ns = self.unix_ns(elapsed_ns);
+        let renew_time = Message::new()
+            .integer(1, unix_ns / SECOND_NS)
+            .integer(2, unix_ns % SECOND_NS / 1000 * 1000);
+        let spec = Message::new()
+            .string(1, name)
+            .integer(2, LEASE_DURATION_SECONDS)
+            .message(4, &renew_time);
+        let lease = Message::new().message(1, &metadata).message(2, &spec);
+        lease.to_body("coordination.k8s.io/v1", "Lease")
     }
 
-    pub(crate) fn renewal(&self, elapsed_ns: u64) -> String {
-        json!({"spec": {"renewTime": self.micro_time(elapsed_ns)}}).to_string()
+    pub(crate) fn renewal(&self, elapsed_ns: u64) -> Vec<u8> {
+        let patch = json!({"spec": {"renewTime": self.micro_time(elapsed_ns)}});
+        patch.to_string().into_bytes()
     }
 }
 
@@ -109,76 +157,34 @@ const CONDITIONS: [(&str, &str, &str); 4] = [
     ("Ready", "True", "KubeletReady"),
 ];
 
-fn split_at_name(node: &str) -> Vec<String> {
-    node.split(NAME_PLACEHOLDER).map(str::to_owned).collect()
-}
-
-/// A node that controllers ignore as far as Kubernetes allows. Some fields are absent on purpose:
-///
-/// - The labels `kubernetes.io/os` and `kubernetes.io/arch`. DaemonSets such as kube-proxy tolerate every taint, but select nodes
-///   by these labels.
-/// - `spec.podCIDR`, although the node IPAM controller then allocates one. A preset range outside the cluster CIDR prevents
-///   kube-controller-manager from starting, and a range shared with a real node is released when this node is deleted
-///   (`pkg/controller/nodeipam/ipam/range_allocator.go`).
-/// - `spec.providerID`, so that no cloud controller acts on a real instance.
-fn node(labels: &Value) -> Value {
-    let mut labels = labels.clone();
-    labels["kubernetes.io/hostname"] = json!(NAME_PLACEHOLDER);
-    labels["node.kubernetes.io/exclude-from-external-load-balancers"] = json!("true");
-    // The nodes become NotReady after the load. If they counted as an outage, evictions from failed real nodes would slow or stop.
-    labels["node.kubernetes.io/exclude-disruption"] = json!("true");
-    // Many DaemonSets tolerate all taints of only one effect.
-    let taints = ["NoSchedule", "NoExecute"]
-        .map(|effect| json!({"key": "kperf-host.io/kubelets", "effect": effect}));
-    let resources =
-        json!({"cpu": "32", "memory": "256Gi", "ephemeral-storage": "100Gi", "pods": "110"});
-    let images = (0..IMAGE_COUNT).map(|number| {
-        let image = format!("registry.example/team-{}/image-{number}", number % 7);
-        json!({
-            "names": [format!("{image}@sha256:{number:064x}"), format!("{image}:v1.{number}.0")],
-            "sizeBytes": 50_000_000 + number,
-        })
-    });
-    let conditions = CONDITIONS.map(|(kind, status, reason)| {
-        json!({"type": kind, "status": status, "reason": reason, "message": "simulated node: no kubelet is running"})
-    });
-    json!({
-        "apiVersion": "v1",
-        "kind": "Node",
-        "metadata": {"name": NAME_PLACEHOLDER, "labels": labels},
-        "spec": {"taints": taints},
-        "status": {
-            "allocatable": resources,
-            "capacity": resources,
-            "addresses": [{"type": "Hostname", "address": NAME_PLACEHOLDER}],
-            "conditions": conditions,
-            "images": images.collect::<Vec<_>>(),
-        },
-    })
-}
-
-/// Returns the path of a node's watch by index: first the watches that every kubelet has, then one per ConfigMap and
-/// Secret.
-pub(crate) fn watch_path(name: &str, number: u32) -> String {
-    let (collection, selector) = match number {
-        0 => (NODES.to_owned(), format!("metadata.name%3D{name}")),
-        1 => ("/api/v1/pods".to_owned(), format!("spec.nodeName%3D{name}")),
-        // Headless services produce no environment variables in pods.
-        2 => (
-            "/api/v1/services".to_owned(),
-            "spec.clusterIP%21%3DNone".to_owned(),
-        ),
-        object => {
-            let kind = if object % 2 == 0 {
-                "secrets"
-            } else {
-                "configmaps"
-            };
-            let collection = format!("/api/v1/namespaces/default/{kind}");
-            (collection, format!("metadata.name%3D{name}-{object}"))
-        }
-    };
-    format!(
-        "{collection}?allowWatchBookmarks=true&fieldSelector={selector}&resourceVersion=0&watch=true"
-    )
+fn node_status() -> Message {
+    let mut status = Message::new();
+    for (resource, amount) in [
+        ("cpu", "32"),
+        ("memory", "256Gi"),
+        ("ephemeral-storage", "100Gi"),
+        ("pods", "110"),
+    ] {
+        let quantity = Message::new().string(1, amount);
+        let entry = Message::new().string(1, resource).message(2, &quantity);
+        // `capacity` and `allocatable`.
+        status = status.message(1, &entry).message(2, &entry);
+    }
+    for (kind, value, reason) in CONDITIONS {
+        let condition = Message::new()
+            .string(1, kind)
+            .string(2, value)
+            .string(5, reason)
+            .string(6, "simulated node: no kubelet is running");
+        status = status.message(4, &condition);
+    }
+    for number in 0..IMAGE_COUNT {
+        let name = format!("registry.example/team-{}/image-{number}", number % 7);
+        let image = Message::new()
+            .string(1, &format!("{name}@sha256:{number:064x}"))
+            .string(1, &format!("{name}:v1.{number}.0"))
+            .integer(2, 50_000_000 + u64::from(number));
+        status = status.message(8, &image);
+    }
+    status
 }

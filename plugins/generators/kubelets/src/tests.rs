@@ -29,79 +29,122 @@ fn created_response(request: &Request, version: &str) -> testing::Answer {
     request.answered(201).body(json!({"metadata": metadata}))
 }
 
-#[test]
-fn renews_lease_every_ten_seconds_with_resource_version() {
-    let opened = open(json!({"nodes": 1, "startSeconds": 4}));
-    let first = drain_requests(&opened);
-    let series: Vec<&str> = first.iter().map(|(_, request)| &*request.series).collect();
-    let watch = "WATCH /:of-a-kubelet";
-    assert_eq!(series, ["POST /:node-or-lease", watch, watch, watch]);
-    let times: Vec<f64> = first.iter().map(|entry| entry.0).collect();
-    assert_eq!(times, [0.0, 1.0, 2.0, 3.0]);
-    opened
-        .observe(&[created_response(&first[0].1, "7")])
-        .unwrap();
+/// Responds to all requests of the start-up with the resource version 7. Returns the requests that remain pending: the
+/// watches, and the first lease renewal.
+fn start(opened: &Opened<Kubelets>) -> Vec<(f64, Request)> {
+    let mut pending = Vec::new();
+    loop {
+        let (held, completed): (Vec<_>, Vec<_>) =
+            drain_requests(opened)
+                .into_iter()
+                .partition(|(_, request)| {
+                    request.series.starts_with("WATCH") || request.method == "PUT"
+                });
+        pending.extend(held);
+        if completed.is_empty() {
+            return pending;
+        }
+        let responses: Vec<_> = completed
+            .iter()
+            .map(|(_, request)| created_response(request, "7"))
+            .collect();
+        opened.observe(&responses).unwrap();
+    }
+}
 
-    let create = drain_requests(&opened);
-    let [(time_s, create)] = &create[..] else {
-        panic!("{create:?}");
-    };
-    assert_eq!((*time_s, &*create.path), (4.0, request_bodies::LEASES));
-    opened.observe(&[created_response(create, "8")]).unwrap();
-
-    let renew = drain_requests(&opened);
-    let [(time_s, renew)] = &renew[..] else {
-        panic!("{renew:?}");
-    };
-    assert!((14.0..14.5).contains(time_s), "{time_s}");
-    assert_eq!(renew.method, "PUT");
-    let lease: Value = serde_json::from_str(&renew.body).unwrap();
-    assert_eq!(lease["metadata"]["resourceVersion"], "8");
-    assert_eq!(lease["metadata"]["ownerReferences"][0]["uid"], "u");
-    let renewed = lease["spec"]["renewTime"].as_str().unwrap();
-    assert!(renewed.starts_with("2026-01-01T00:00:14."), "{renewed}");
-    assert_eq!(renewed.len(), "2026-01-01T00:00:14.000000Z".len());
-
-    // Another client has updated the lease: a patch needs no resource version, and its response contains the new one.
-    opened.observe(&[renew.answered(409)]).unwrap();
-    let patch = drain_requests(&opened);
-    assert_eq!(patch[0].1.method, "PATCH");
-    opened
-        .observe(&[created_response(&patch[0].1, "12")])
-        .unwrap();
-    assert!(
-        drain_requests(&opened)[0]
-            .1
-            .body
-            .contains(r#""resourceVersion":"12""#)
-    );
+fn next_request(opened: &Opened<Kubelets>, response: testing::Answer) -> Request {
+    opened.observe(&[response]).unwrap();
+    let mut requests = drain_requests(opened);
+    assert_eq!(requests.len(), 1, "{requests:?}");
+    requests.remove(0).1
 }
 
 #[test]
-fn watches_of_one_node_share_a_connection() {
-    let opened = open(json!({"nodes": 5, "objects": 2}));
-    let first = drain_requests(&opened);
-    assert_eq!(first.len(), 5 * (1 + 3 + 2));
-    let node = |request: &Request| {
-        let (_, rest) = request.path.split_once("kubelet-")?;
-        let (_, number) = rest.split_once('-')?;
-        number.chars().next()?.to_digit(10)
+fn renews_lease_every_ten_seconds_with_resource_version() {
+    let opened = open(json!({"nodes": 1, "startSeconds": 4}));
+    let (time_s, renew) = start(&opened).pop().unwrap();
+    assert!((14.0..14.5).contains(&time_s), "{time_s}");
+    assert_eq!(renew.deadline, Some(HEARTBEAT_TIMEOUT));
+    // `ObjectMeta.resourceVersion` and `OwnerReference.uid`.
+    assert!(
+        renew.body.contains("\x32\x017") && renew.body.contains("\x22\x01u"),
+        "{renew:?}"
+    );
+
+    // Another client has updated the lease: a patch needs no resource version, and its response contains the new one.
+    let patch = next_request(&opened, renew.answered(409));
+    assert_eq!(patch.method, "PATCH");
+    let body: Value = serde_json::from_str(&patch.body).unwrap();
+    let renewed = body["spec"]["renewTime"].as_str().unwrap();
+    assert!(renewed.starts_with("2026-01-01T00:00:14."), "{renewed}");
+    assert_eq!(renewed.len(), "2026-01-01T00:00:14.000000Z".len());
+    let renew = next_request(&opened, created_response(&patch, "12"));
+    assert!(renew.body.contains("\x32\x0212"), "{renew:?}");
+}
+
+#[test]
+fn resumes_closed_watches_and_relists_after_errors() {
+    let opened = open(json!({"nodes": 1}));
+    let (_, watch) = start(&opened).remove(0);
+    let assert_watches_from = |request: &Request, version: &str| {
+        let is_watch = request.path.ends_with("&watch=true");
+        assert!(
+            is_watch
+                && request
+                    .path
+                    .contains(&format!("&resourceVersion={version}&")),
+            "{}",
+            request.path
+        );
     };
-    for (client, (_, request)) in first.iter().enumerate().skip(5) {
-        if let Some(node) = node(request) {
-            assert_eq!(node as usize, client % 5, "{}", request.path);
-        }
-    }
-    assert!(first.is_sorted_by(|left, right| left.0 <= right.0));
+    assert_watches_from(&watch, "7");
+    let watch = next_request(&opened, watch.answered(200));
+    assert_watches_from(&watch, "7");
+    let watch = next_request(&opened, created_response(&watch, "9"));
+    assert_watches_from(&watch, "9");
+    let watch = next_request(&opened, watch.failed("connection"));
+    let watch = next_request(&opened, watch.answered(429));
+    assert_watches_from(&watch, "9");
+
+    let list = next_request(&opened, watch.answered(410));
+    assert!(
+        list.path.ends_with("None&resourceVersion=9"),
+        "{}",
+        list.path
+    );
+    let list = next_request(&opened, list.answered(504));
+    assert!(
+        list.path.ends_with("&limit=500&resourceVersion=0"),
+        "{}",
+        list.path
+    );
+    assert_watches_from(&next_request(&opened, created_response(&list, "20")), "20");
+}
+
+#[test]
+fn watches_start_before_the_lease_requests_of_the_next_seconds() {
+    let opened = open(json!({"nodes": 30, "startSeconds": 1, "objects": 2}));
+    let mut watches = start(&opened);
+    watches.retain(|(_, request)| request.method == "GET");
+    assert_eq!(watches.len(), 30 * 5);
+    let (last_s, _) = watches.last().unwrap();
+    assert!(*last_s < 2.0, "{last_s}");
 }
 
 #[test]
 fn impersonates_each_node_and_rejects_too_many_nodes() {
     let opened = open(json!({"nodes": 2, "impersonate": true}));
-    let user = |number: usize| &opened.templates[number].headers[2].value;
+    let user = |number: usize| {
+        let mut headers = opened.templates[number].headers.iter();
+        &headers
+            .find(|header| header.key == "impersonate-user")
+            .unwrap()
+            .value
+    };
+    assert_eq!(opened.templates.len(), 2 * TEMPLATES_PER_USER);
     assert!(user(0).starts_with("system:node:kubelet-"), "{}", user(0));
-    assert_ne!(user(0), user(4));
-    let many = json!({"nodes": 2501, "impersonate": true});
+    assert_ne!(user(0), user(TEMPLATES_PER_USER));
+    let many = json!({"nodes": 2001, "impersonate": true});
     assert_eq!(
         testing::open::<Kubelets>(many).err().unwrap().code,
         "invalid-config"
@@ -116,10 +159,11 @@ fn kubelet_action_round_trips_through_request_tag() {
         Action::RenewLease,
         Action::PatchLease,
         Action::Status,
-        Action::Watch(102),
+        Action::List(Reflector::SERVICES),
+        Action::Watch(Reflector(102)),
     ] {
         let step = Step {
-            scheduled_ns: 3_000_000 * SECOND_NS,
+            scheduled_ns: 2_600_000 * SECOND_NS,
             node: 99_999,
             action,
         };
