@@ -11,6 +11,7 @@
 mod cluster;
 mod data_command;
 mod example_jobs;
+mod kubelet_trace;
 mod network_launch;
 mod node_pools;
 mod openshift;

@@ -41,6 +41,7 @@ mod input_limits;
 mod invalid_input;
 mod kperf_scenarios;
 mod kube_burner;
+mod kubelet_trace;
 mod large_inputs;
 mod live_thresholds;
 mod load_cleanup;

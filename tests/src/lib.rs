@@ -14,6 +14,7 @@ mod cluster_command_runner;
 pub mod data_command_checks;
 pub mod fault_injection;
 pub mod generated_file_checks;
+pub mod kubelet_trace;
 pub mod openshift;
 pub mod process_memory;
 pub mod public_interface;
