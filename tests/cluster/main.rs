@@ -21,7 +21,6 @@ mod example_profiles;
 mod existing_cluster;
 mod grafana_dashboard;
 mod html_report;
-mod kperf_scenarios;
 mod kubectl;
 mod kubelet_load;
 mod kwok_cluster;
