@@ -1,22 +1,21 @@
-//! Scenarios and warm-ups whose load comes from runner pods. Real kwok simulates the pool's nodes, and the test kubelet
-//! runs kwok and the runners as local processes.
+//! `bench` scenarios: kwok runs in a pod and simulates the pool's nodes, and runner pods send the load.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use kperf_tests::{ChildProcess, Kperf, kperf};
+use kperf_tests::{
+    ChildProcess, Kperf, eventually, kperf,
+    report_assertions::{finding, metric},
+};
 use serde_json::{Value, json};
 
-use crate::{
-    admin_kubeconfig,
-    local_pod_cluster::{TestCluster, lock_exclusive},
-};
+use crate::cluster::{self, Cluster, images, under_both_policies};
 
 const NAMESPACE: &str = "runnergroups-kperf-io";
 const JOBS: &str = "/apis/batch/v1/namespaces/runnergroups-kperf-io/jobs";
 
 /// Waits for the Job of the scenario's runner group and returns it.
 #[track_caller]
-fn wait_for_runner_job(cluster: &TestCluster, scenario: &mut ChildProcess) -> Value {
+fn wait_for_runner_job(cluster: &Cluster, scenario: &mut ChildProcess) -> Value {
     scenario.wait_until("a runner group", || {
         let is_runner_job = |job: &Value| {
             job["metadata"]["name"]
@@ -33,7 +32,7 @@ fn wait_for_runner_job(cluster: &TestCluster, scenario: &mut ChildProcess) -> Va
 }
 
 #[track_caller]
-fn assert_no_runners(cluster: &TestCluster) {
+fn assert_no_runners(cluster: &Cluster) {
     for path in [
         "/api/v1/configmaps",
         "/api/v1/pods",
@@ -52,34 +51,44 @@ fn assert_no_runners(cluster: &TestCluster) {
     assert_eq!(cluster.client().get(&namespace).unwrap().status, 404);
 }
 
+#[track_caller]
+fn assert_no_virtual_nodes(cluster: &Cluster) {
+    let nodes = cluster.items("/api/v1/nodes?labelSelector=alpha.kperf.io%2Fnodepool");
+    assert_eq!(nodes, Vec::<Value>::new());
+}
+
 /// Starts a shortened scenario with two runners.
 fn start_scenario(kperf: &Kperf, kubeconfig: &str, total: &str) -> ChildProcess {
-    let args = "bench node10_job1_pod100 --runner-image kperf-host:test --runner-flowcontrol workload-low:500 \
-                 --rg-affinity pool=load --runners 2 --nodes 2 --pods 10 --result result.json \
+    let args = "bench node10_job1_pod100 --runner-flowcontrol workload-low:500 \
+                 --rg-affinity pool=load --runners 2 --nodes 2 --pods 2 --result result.json \
                  --output json=report.json --total";
     let mut args: Vec<&str> = args.split_whitespace().collect();
-    args.extend([total, "--kubeconfig", kubeconfig]);
+    args.extend([
+        total,
+        "--runner-image",
+        images::KPERF_HOST,
+        "--kubeconfig",
+        kubeconfig,
+    ]);
     kperf.start(&args)
 }
 
-/// Both run concurrently, as if started by two users. The namespace is deleted with the last group.
-#[test]
-fn scenario_and_warmup_run_concurrently_in_cluster() {
-    let Some(cluster) = lock_exclusive() else {
-        return;
-    };
+under_both_policies!(scenario_and_warmup_run_concurrently, exclusive);
+
+/// The runners' namespace is deleted with the last group.
+fn scenario_and_warmup_run_concurrently(cluster: &Cluster) {
     let kperf = kperf!();
-    let kubeconfig = &admin_kubeconfig(&cluster.plane);
+    let kubeconfig = cluster.kubeconfig();
     let mut running = start_scenario(&kperf, kubeconfig, "60");
-    let args = "warmup --runner-image kperf-host:test --rg-affinity pool=load --runner-flowcontrol workload-low:600 \
+    let args = "warmup --rg-affinity pool=load --runner-flowcontrol workload-low:600 \
                  --runners 2 --nodes 2 --pods 5 --parallelism 5 --total 60 --rate 10 \
                  --core-warmup-ready-threshold 1000 -o json --kubeconfig";
     let mut args: Vec<&str> = args.split_whitespace().collect();
-    args.push(kubeconfig);
+    args.extend([kubeconfig, "--runner-image", images::KPERF_HOST]);
 
     // Capture the objects during the run. Start the warm-up after the Job is found, because its group has the same name
     // prefix.
-    let job = wait_for_runner_job(&cluster, &mut running);
+    let job = wait_for_runner_job(cluster, &mut running);
     let mut warmup = kperf.start(&args);
     let group = job["metadata"]["name"].as_str().unwrap().to_owned();
     let selector = format!("labelSelector=kperf-host.io%2Frunner-group%3D{group}");
@@ -97,7 +106,7 @@ fn scenario_and_warmup_run_concurrently_in_cluster() {
     // Expect two pods with the node affinity, a service account that may only list, and the FlowSchema's precedence.
     assert_eq!(job["spec"]["completions"], 2);
     let pod = &job["spec"]["template"]["spec"];
-    assert_eq!(pod["containers"][0]["image"], "kperf-host:test");
+    assert_eq!(pod["containers"][0]["image"], images::KPERF_HOST);
     let affinity = pod["affinity"].to_string();
     assert!(
         affinity.contains("pool") && affinity.contains("load"),
@@ -143,25 +152,35 @@ fn scenario_and_warmup_run_concurrently_in_cluster() {
     );
     let report = kperf.json("report.json");
     assert_eq!(report["phases"][0]["overall"]["sent"], 120);
+    assert!(
+        metric(&report, "jobs_completed", &[]) >= Some(1.0),
+        "{}",
+        output.stdout
+    );
+    let cores = result_file["info"]["apiserver"]["cores"]["after"]
+        .as_object()
+        .unwrap();
+    assert!(!cores.is_empty(), "{result_file:#}");
+    assert!(cores.values().all(|cores| cores.as_u64() > Some(0)));
     let result: Value = serde_json::from_str(&warmup_output.stdout).unwrap();
     assert_eq!(
         result["requests"], 120,
         "{result:#}\n{}",
         warmup_output.stderr
     );
-    assert_no_runners(&cluster);
+    assert_no_runners(cluster);
     kperf.assert_no_leftovers(kubeconfig, Some(&output.run_id()));
-    cluster.assert_no_node_pools();
+    assert_no_virtual_nodes(cluster);
 }
 
 /// After Ctrl-C, the runners report partial results and are deleted.
 #[test]
 fn interrupted_scenario_collects_reports_and_deletes_runners() {
-    let Some(cluster) = lock_exclusive() else {
+    let Some(cluster) = cluster::restricted_exclusive() else {
         return;
     };
     let kperf = kperf!();
-    let mut running = start_scenario(&kperf, &admin_kubeconfig(&cluster.plane), "100000");
+    let mut running = start_scenario(&kperf, cluster.kubeconfig(), "100000");
     let job = wait_for_runner_job(&cluster, &mut running);
     let start_path = format!(
         "/api/v1/namespaces/{NAMESPACE}/configmaps/{}.start",
@@ -193,18 +212,18 @@ fn interrupted_scenario_collects_reports_and_deletes_runners() {
         "{stderr}\n{result_file:#}"
     );
     assert_no_runners(&cluster);
-    cluster.assert_no_node_pools();
+    assert_no_virtual_nodes(&cluster);
 }
 
 /// SIGKILL prevents any cleanup. `cleanup` finds the runners, the node pool and the namespaces by run ID and deletes
 /// them.
 #[test]
 fn cleanup_deletes_leftovers_of_killed_scenario() {
-    let Some(cluster) = lock_exclusive() else {
+    let Some(cluster) = cluster::restricted_exclusive() else {
         return;
     };
     let kperf = kperf!();
-    let kubeconfig = &admin_kubeconfig(&cluster.plane);
+    let kubeconfig = cluster.kubeconfig();
     let mut running = start_scenario(&kperf, kubeconfig, "100000");
     let job = wait_for_runner_job(&cluster, &mut running);
     running.kill();
@@ -223,7 +242,12 @@ fn cleanup_deletes_leftovers_of_killed_scenario() {
             "spec": {
                 "nodeName": node.unwrap(),
                 "terminationGracePeriodSeconds": 3600,
-                "containers": [{"name": "c", "image": "i"}],
+                "containers": [{"name": "c", "image": "i", "securityContext": {
+                    "runAsNonRoot": true,
+                    "allowPrivilegeEscalation": false,
+                    "capabilities": {"drop": ["ALL"]},
+                    "seccompProfile": {"type": "RuntimeDefault"},
+                }}],
             },
         });
         let pods = "/api/v1/namespaces/job1pod100/pods";
@@ -251,59 +275,75 @@ fn cleanup_deletes_leftovers_of_killed_scenario() {
         .assert_stderr_contains(&["deleted node pool node10job1pod100 with 2 nodes"]);
     assert_no_runners(&cluster);
     kperf.assert_no_leftovers(kubeconfig, Some(run_id));
-    cluster.assert_no_node_pools();
+    assert_no_virtual_nodes(&cluster);
 }
 
-/// An end-to-end scenario with nodes simulated by real kwok, the real Job controller and a real API server.
+/// The load ends before the host would notice the stalled Job, so the scenario itself must check that a pod has run.
 #[test]
-fn node10_job1_pod100_scenario_runs_on_virtual_nodes() {
-    let Some(cluster) = lock_exclusive() else {
+fn scenario_fails_if_the_pods_of_its_job_are_rejected() {
+    let Some(cluster) = cluster::restricted_exclusive() else {
         return;
     };
+    let name = cluster.unique_name("deny-job-pods");
+    let group = "/apis/admissionregistration.k8s.io/v1";
+    let collections = [
+        "validatingadmissionpolicies",
+        "validatingadmissionpolicybindings",
+    ];
+    let specs = [
+        json!({
+            "matchConstraints": {
+                "objectSelector": {"matchLabels": {"app": "fake-pod"}},
+                "resourceRules": [{"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["pods"]}],
+            },
+            "validations": [{"expression": "false", "message": "no fake pods", "reason": "Forbidden"}],
+        }),
+        json!({"policyName": name, "validationActions": ["Deny"]}),
+    ];
+    for (collection, spec) in collections.iter().zip(specs) {
+        cluster.create(
+            &format!("{group}/{collection}"),
+            &json!({"metadata": {"name": name}, "spec": spec}),
+        );
+    }
+    let pod = json!({
+        "metadata": {"name": "probe", "labels": {"app": "fake-pod"}},
+        "spec": {"containers": [{"name": "c", "image": "i", "securityContext": {
+            "runAsNonRoot": true,
+            "allowPrivilegeEscalation": false,
+            "capabilities": {"drop": ["ALL"]},
+            "seccompProfile": {"type": "RuntimeDefault"},
+        }}]},
+    });
+    eventually("the policy is in effect", || {
+        let response = cluster
+            .client()
+            .post("/api/v1/namespaces/default/pods?dryRun=All", &pod)
+            .unwrap();
+        response
+            .text
+            .contains("no fake pods")
+            .then_some(())
+            .ok_or(response.text)
+    });
+
     let kperf = kperf!();
-    let kubeconfig = &admin_kubeconfig(&cluster.plane);
-    let output = kperf
-        .run(&[
-            "bench",
-            "--kubeconfig",
-            kubeconfig,
-            "node10_job1_pod100",
-            "--total",
-            "350",
-            "--pods",
-            "20",
-            "--parallelism",
-            "20",
-            "--result",
-            "result.json",
-            "--output",
-            "json=report.json",
-        ])
-        .assert_exit_code(0);
-    println!("{}", output.stdout);
+    let args =
+        "bench node10_job1_pod100 --nodes 1 --total 10 --output json=report.json --kubeconfig";
+    let args: Vec<&str> = args.split(' ').chain([cluster.kubeconfig()]).collect();
+    let output = kperf.run(&args);
+    for collection in collections {
+        cluster
+            .kubectl(&["delete", collection, &name])
+            .assert_exit_code(0);
+    }
 
-    let result_file = kperf.json("result.json");
-    assert_eq!(result_file["result"]["total"], 350, "{result_file:#}");
-    assert_eq!(result_file["loadSpec"]["count"], 1);
-    let cores = result_file["info"]["apiserver"]["cores"]["after"].as_object();
-    let cores = cores.unwrap();
-    assert!(!cores.is_empty(), "{result_file:#}");
-    assert!(cores.values().all(|cores| cores.as_u64() > Some(0)));
-    let by_url = result_file["result"]["percentileLatenciesByURL"]
-        .as_object()
-        .unwrap();
-    assert_eq!(by_url.len(), 3, "{by_url:#?}");
-    // At least one Job was created, completed on the virtual nodes, and was deleted.
+    output.assert_exit_code(3);
     let report = kperf.json("report.json");
-    let metrics = report["metrics"].as_array().unwrap();
-    let completed = metrics
-        .iter()
-        .find(|metric| metric["name"] == "jobs_completed");
+    let reason = finding(&report, "benchmark/failed").unwrap();
     assert!(
-        completed.unwrap()["value"].as_f64() >= Some(1.0),
-        "{metrics:#?}"
+        reason.contains("Job/batchjobs") && reason.contains("no fake pods"),
+        "{reason}"
     );
-
-    kperf.assert_no_leftovers(kubeconfig, Some(&output.run_id()));
-    cluster.assert_no_node_pools();
+    assert_no_virtual_nodes(&cluster);
 }
