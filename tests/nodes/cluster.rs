@@ -229,6 +229,11 @@ impl Cluster {
         self.pod_security
     }
 
+    /// Returns false for an existing cluster, which may reach registries.
+    pub(crate) fn is_fixture(&self) -> bool {
+        self.fixture.is_some()
+    }
+
     /// The path of the administrator's kubeconfig.
     #[track_caller]
     pub(crate) fn kubeconfig(&self) -> &str {

@@ -8,13 +8,16 @@
     reason = "a panic is how a test fails"
 )]
 
+mod benchmarks;
 mod cluster;
 mod data_command;
 mod example_jobs;
+mod kperf_scenarios;
 mod kubelet_trace;
 mod network_launch;
 mod node_pools;
 mod openshift;
+mod pod_startup;
 mod resource_quota;
 mod runner_groups;
 mod shell;
