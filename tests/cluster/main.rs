@@ -36,8 +36,8 @@ mod operator_benchmark;
 mod pod_exec_measurements;
 mod prometheus;
 mod pushgateway;
+mod rbac;
 mod shell_completion;
-mod tenant_namespace;
 mod webhook_apf_incidents;
 
 /// Returns the path of the admin kubeconfig, for use as a command-line argument.

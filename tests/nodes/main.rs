@@ -18,6 +18,7 @@ mod network_launch;
 mod node_pools;
 mod openshift;
 mod pod_startup;
+mod rbac;
 mod resource_quota;
 mod runner_groups;
 mod shell;

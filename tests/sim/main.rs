@@ -72,6 +72,7 @@ mod plugin_test_command;
 mod plugins;
 mod pod_manifests;
 mod preflight;
+mod rbac_page;
 mod reference;
 mod report_command;
 mod request_entries;

@@ -18,6 +18,7 @@ pub mod kubelet_trace;
 pub mod openshift;
 pub mod process_memory;
 pub mod public_interface;
+pub mod rbac;
 pub mod report_assertions;
 pub mod runner_group_fixtures;
 pub mod service_proxy;

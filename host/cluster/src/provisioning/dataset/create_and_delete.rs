@@ -183,6 +183,8 @@ async fn ensure_namespace(session: &Session, name: &str) -> Result<bool, DataErr
     let to_error = DataError::api(format!("namespace {name}"));
     match session.get("v1", "Namespace", "", name).await {
         Ok(_) => return Ok(false),
+        // Users may be allowed to work in a namespace that they cannot read.
+        Err(failure) if failure.code == Code::Forbidden => return Ok(false),
         Err(failure) if failure.code == Code::NotFound => {}
         Err(failure) => return Err(to_error(failure)),
     }

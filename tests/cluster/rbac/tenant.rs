@@ -1,10 +1,8 @@
 //! A tenant who has only a Role in one namespace runs a load, an incident and the pod start-up benchmark.
 
-use kperf_control_plane::Client;
-use kperf_tests::{ClusterCli, eventually, kperf};
 use serde_json::json;
 
-use crate::kwok_cluster;
+use super::{User, create};
 
 const NAMESPACE: &str = "/api/v1/namespaces/tenant";
 
@@ -28,65 +26,14 @@ happens:
   - {name: writes, count: 3, manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: more-$index, namespace: $namespace}}}
 ";
 
-fn create_tenant(admin: &Client) {
-    let rbac = "/apis/rbac.authorization.k8s.io/v1/namespaces/tenant";
-    let verbs = ["create", "get", "list", "watch", "update", "delete"];
-    for (path, object) in [
-        (
-            "/api/v1/namespaces".to_owned(),
-            json!({"metadata": {"name": "tenant"}}),
-        ),
-        (
-            format!("{NAMESPACE}/configmaps"),
-            json!({"metadata": {"name": "mine"}}),
-        ),
-        (
-            format!("{rbac}/roles"),
-            json!({"metadata": {"name": "tenant"}, "rules": [
-                {"apiGroups": [""], "resources": ["configmaps", "pods"], "verbs": verbs},
-                {"apiGroups": [""], "resources": ["events"], "verbs": ["list", "watch"]},
-            ]}),
-        ),
-        (
-            format!("{rbac}/rolebindings"),
-            json!({
-                "metadata": {"name": "tenant"},
-                "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "Role", "name": "tenant"},
-                "subjects": [{"kind": "User", "name": "tenant"}],
-            }),
-        ),
-    ] {
-        admin
-            .post(&path, &object)
-            .unwrap()
-            .error_for_status()
-            .unwrap();
-    }
-    eventually("the namespace has a service account", || {
-        let account = admin.get(&format!("{NAMESPACE}/serviceaccounts/default"));
-        account
-            .unwrap()
-            .error_for_status()
-            .map(drop)
-            .map_err(|error| error.to_string())
-    });
-}
-
-#[test]
-fn tenant_runs_in_an_existing_namespace_and_leaves_only_its_other_objects() {
-    let Some(plane) = kwok_cluster::lock_shared() else {
-        return;
-    };
-    let admin = plane.client().unwrap();
-    create_tenant(admin);
-    let kperf = kperf!();
+/// The tenant's runs delete only their own objects.
+pub(super) fn run(user: &User<'_>) {
+    let (kperf, tenant) = (&user.kperf, user.cli());
+    let admin = user.plane.client().unwrap();
+    let own_object = json!({"metadata": {"name": "mine"}});
+    create(admin, &format!("{NAMESPACE}/configmaps"), &own_object);
     kperf.write("profile.yaml", PROFILE);
     kperf.write("incident.yaml", INCIDENT);
-    let kubeconfig = plane.kubeconfig_for_user("tenant", &[]).unwrap();
-    let tenant = ClusterCli {
-        kperf: &kperf,
-        kubeconfig: kubeconfig.to_str().unwrap(),
-    };
 
     // The other runs share the namespace with the incident, so each must delete only its own objects.
     let incident = "run incident.yaml --namespace tenant --output json=incident.json --kubeconfig";
@@ -97,7 +44,11 @@ fn tenant_runs_in_an_existing_namespace_and_leaves_only_its_other_objects() {
         .run("run profile.yaml --namespace tenant --dry-run")
         .assert_exit_code(0)
         .assert_stderr_contains(&["found no missing RBAC permission"]);
-    tenant
+    // Another user provokes this denial, so that the audit log of the tenant has none.
+    let outsider = User::new(user.plane, "outsider");
+    outsider.kperf.write("profile.yaml", PROFILE);
+    outsider
+        .cli()
         .run("run profile.yaml")
         .assert_exit_code(4)
         .assert_stderr_contains(&["--namespace NAME"]);
@@ -122,6 +73,9 @@ fn tenant_runs_in_an_existing_namespace_and_leaves_only_its_other_objects() {
         .run(&format!("{pods} --set threshold=10m"))
         .assert_exit_code(0)
         .assert_stderr_contains(&["deleted 2 pods\n"]);
+
+    user.run("data configmap add x --total 1 --namespace tenant");
+    user.run("data configmap delete x --namespace tenant");
 
     // On a busy machine, the result of the incident may be inconclusive.
     incident

@@ -1,0 +1,203 @@
+//! The commands of each row of the page, with small loads.
+
+use std::{fs, thread};
+
+use kperf_tests::report_assertions::metric;
+use serde_json::{Value, json};
+
+use super::{User, create};
+
+const SETUP_PROFILE: &str = "version: 1
+setup: [{count: 2, manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: map-$index}}}]
+specs: [{total: 5, requests: [{shares: 1, quorumList: {version: v1, resource: configmaps, namespace: $namespace}}]}]
+";
+const KUBELETS: &str = "run --plugin kubelets --set nodes=1 --set startSeconds=1 --client 20";
+const POD_STARTUP: &str =
+    "run --plugin pod_startup_latency --set workload.pods=2 --set threshold=10m";
+const POD_SEARCH: &str = "search examples/search/pod.yaml --from 10 --to 10 --step 1s --threshold 'pod_startup p50 < 10m'";
+/// Limits a search to one short step.
+const ONE_STEP: &str = "--from 20 --to 20 --step 1s --threshold 'response p50 < 10m'";
+
+/// Calls `run` for all commands concurrently.
+fn concurrently(commands: &[&str], run: impl Fn(&str) + Sync) {
+    let run = &run;
+    thread::scope(|scope| {
+        for command in commands {
+            scope.spawn(move || run(command));
+        }
+    });
+}
+
+/// Runs a load in which every request must succeed, and returns its report.
+#[track_caller]
+fn run_load(user: &User<'_>, args: &str) -> Value {
+    let report = user.cli().run_json(args);
+    let overall = &report["overall"];
+    assert_eq!(overall["failed"], 0, "{args}: {}", overall["errors"]);
+    assert!(overall["succeeded"].as_u64() > Some(0), "{args}");
+    report
+}
+
+/// Copies an example into the user's directory, with these replacements.
+fn write_example(user: &User<'_>, example: &str, name: &str, replacements: &[(&str, &str)]) {
+    let mut text = fs::read_to_string(user.kperf.path("examples").join(example)).unwrap();
+    for (old, new) in replacements {
+        assert!(text.contains(old), "{example} lacks {old}");
+        text = text.replace(old, new);
+    }
+    user.kperf.write(name, &text);
+}
+
+pub(super) fn requests(user: &User<'_>) {
+    // Equal shares make it certain that a short load sends every request type.
+    let shares = ["40", "10", "5", "2"].map(|shares| format!("shares: {shares},"));
+    let mut replacements = vec![("total: 2000", "total: 250")];
+    replacements.extend(shares.iter().map(|shares| (shares.as_str(), "shares: 1,")));
+    write_example(user, "profiles/nine-kinds.yaml", "nine.yaml", &replacements);
+    run_load(user, "run nine.yaml --cleanup");
+    run_load(user, "run examples/audit-logs/trace.txt");
+    let watch = "--set version=v1 --set resource=pods --set watchers=1 --duration 1s";
+    user.run(&format!("run --plugin watch {watch}"));
+
+    let replacements = [("duration: 10", "total: 5")];
+    write_example(user, "search/lists.yaml", "lists.yaml", &replacements);
+    user.run("runner run --config lists.yaml");
+    user.run_to_any_result(&format!("search lists.yaml {ONE_STEP}"));
+    write_example(user, "runner-groups/lists.yaml", "rg.yaml", &replacements);
+    run_load(user, "rg run --local 1 --runnergroup rg.yaml");
+}
+
+pub(super) fn setup(user: &User<'_>) {
+    user.kperf.write("setup.yaml", SETUP_PROFILE);
+    run_load(user, "run setup.yaml");
+}
+
+fn delete_kubelet_nodes(user: &User<'_>, report: &Value) {
+    let run_id = report["run_id"].as_str().unwrap();
+    user.run_as_admin(&format!("cleanup --run {run_id}"));
+}
+
+pub(super) fn kubelets(user: &User<'_>) {
+    // A lease is first renewed after ten seconds.
+    let report = run_load(user, &format!("{KUBELETS} --set objects=2 --duration 13s"));
+    delete_kubelet_nodes(user, &report);
+}
+
+pub(super) fn impersonation(user: &User<'_>) {
+    let replacements = [("duration: 10", "total: 5\n    as: kperf-requests")];
+    write_example(user, "search/lists.yaml", "lists.yaml", &replacements);
+    run_load(user, "run lists.yaml");
+    let flags = "--set impersonate=true --grant impersonate:users --duration 3s";
+    delete_kubelet_nodes(user, &run_load(user, &format!("{KUBELETS} {flags}")));
+}
+
+pub(super) fn pod_startup(user: &User<'_>) {
+    user.run(POD_STARTUP);
+}
+
+pub(super) fn clusterloader2(user: &User<'_>) {
+    user.run(
+        "run examples/workloads/clusterloader2/config.yaml \
+         --set overrides.CL2_REPLICAS=2 --set overrides.CL2_THRESHOLD=10m",
+    );
+}
+
+pub(super) fn kube_burner(user: &User<'_>) {
+    user.run("run examples/workloads/kube-burner/density.yml --set jobs.0.jobIterations=2");
+}
+
+pub(super) fn perfscale(user: &User<'_>) {
+    user.kperf.write_density_workload(|text| {
+        text.replace("replicas: 100", "replicas: 2")
+            .replace("waitWhenFinished: 30s", "waitWhenFinished: 0s")
+    });
+    user.run("run density.yaml");
+}
+
+pub(super) fn operator(user: &User<'_>) {
+    // The example's thresholds would assert speed.
+    let replacements = [("< 5s", "< 10m"), ("< 2s", "< 10m")];
+    write_example(user, "operators/deployment.yaml", "op.yaml", &replacements);
+    user.run("run op.yaml --set count=2");
+}
+
+pub(super) fn incidents(user: &User<'_>) {
+    let times = "--set times.before=8s --set times.during=8s --set times.after=8s";
+    concurrently(&["slow-webhook", "conversion"], |name| {
+        user.run_to_any_result(&format!("run examples/incidents/{name}.yaml {times}"));
+    });
+}
+
+pub(super) fn searches(user: &User<'_>) {
+    let grow = format!("search examples/search/lists.yaml --rate 20 {ONE_STEP} --grow");
+    let objects = format!("{grow} examples/search/configmap.yaml");
+    let watchers = format!("{grow} watchers");
+    concurrently(&[POD_SEARCH, &objects, &watchers], |args| {
+        user.run_to_any_result(args);
+    });
+}
+
+pub(super) fn node_pools(user: &User<'_>) {
+    user.run("vc nodepool add single --nodes 1");
+    user.run("vc nodepool batch-add batch --nodes 1");
+    user.run_to_any_result("search --grow nodes --from 1 --to 1");
+    let pod = json!({
+        "metadata": {"name": "on-pool"},
+        "spec": {"nodeName": "single-0", "containers": [{"name": "app", "image": "app"}]},
+    });
+    let admin = user.plane.client().unwrap();
+    create(admin, "/api/v1/namespaces/ns-0/pods", &pod);
+    user.run("vc nodepool delete single batch-0");
+}
+
+pub(super) fn list_node_pools(user: &User<'_>) {
+    user.run("vc nodepool list");
+}
+
+pub(super) fn scenarios(user: &User<'_>) {
+    let commands = [
+        "bench node10_job1_pod100 --nodes 1 --pods 1 --duration 5",
+        "bench node10_job1_pod1k --nodes 1 --pods 1 --duration 5",
+        "bench node100_job1_pod3k --nodes 1 --pods 1 --duration 5",
+        "bench node100_job10_pod10k --nodes 1 --jobs 1 --pods-per-job 1 --total 20",
+        "bench node100_pod10k --nodes 1 --deployments 1 --pods 1 --interval 1s --duration 5",
+        "bench list_configmaps --configmap-amount 2 --total 5",
+        "bench cilium_cr_list --num-cilium-endpoints 1 --num-cilium-identities 1 --total 5",
+        "bench read_update --read-update-configmap-total 1 --total 30",
+        "bench timeseries_replay --duration 3",
+        "warmup --nodes 1 --pods 1 --total 20",
+    ];
+    concurrently(&commands, |command| {
+        user.run(&format!("{command} --runners 1"));
+    });
+}
+
+pub(super) fn data(user: &User<'_>) {
+    for kind in ["configmap", "secret", "event", "pod", "daemonset"] {
+        let count = if kind == "daemonset" {
+            "count"
+        } else {
+            "total"
+        };
+        user.run(&format!("data {kind} add x --{count} 1 --namespace fill"));
+        user.run(&format!("data {kind} list --namespace fill"));
+        user.run(&format!("data {kind} delete x --namespace fill"));
+    }
+    let admin = user.plane.client().unwrap();
+    admin.delete("/api/v1/namespaces/fill").unwrap();
+}
+
+pub(super) fn cleanup(user: &User<'_>) {
+    user.kperf.write("setup.yaml", SETUP_PROFILE);
+    let run_id = user.run_as_admin("run setup.yaml --keep").run_id();
+    assert!(user.run("cleanup --list").stdout.contains(&run_id));
+    user.run(&format!("cleanup --run {run_id}"));
+}
+
+pub(super) fn optional(user: &User<'_>) {
+    let report = run_load(user, "run examples/search/lists.yaml --duration 1s");
+    assert!(metric(&report, "server_cores", &[]).is_some(), "{report}");
+    concurrently(&[POD_STARTUP, POD_SEARCH], |args| {
+        user.run_to_any_result(args);
+    });
+}
