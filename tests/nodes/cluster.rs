@@ -81,6 +81,11 @@ impl PodSecurity {
     }
 }
 
+/// Prints the skip line and returns true unless `KPERF_TESTS=all` is set. Locking a cluster includes this check.
+pub(crate) fn is_disabled() -> bool {
+    skip("a cluster with real nodes")
+}
+
 /// Shares the `restricted` cluster, for a test that stays in its own namespaces. `None` means that the test is skipped.
 pub(crate) fn restricted() -> Option<ClusterGuard> {
     lock_shared(PodSecurity::Restricted)
@@ -130,7 +135,7 @@ impl From<anyhow::Error> for Unavailable {
 fn get_or_start(level: PodSecurity) -> Option<&'static RwLock<Cluster>> {
     static CLUSTERS: [OnceLock<Result<RwLock<Cluster>, Unavailable>>; 2] =
         [const { OnceLock::new() }; 2];
-    if skip("a cluster with real nodes") {
+    if is_disabled() {
         return None;
     }
     let cluster = CLUSTERS[level as usize].get_or_init(|| {

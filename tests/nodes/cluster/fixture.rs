@@ -135,15 +135,15 @@ impl Launcher {
 
 #[cfg(test)]
 mod tests {
-    use kperf_tests::{eventually, skip};
+    use kperf_tests::eventually;
 
     use super::*;
-    use crate::cluster::{existing, report_skip, restricted, run};
+    use crate::cluster::{existing, is_disabled, report_skip, restricted, run};
 
     /// Stops during the start, which is the harder case for `down` and takes only seconds.
     #[test]
     fn fixture_is_removed_when_the_test_process_closes_its_pipe() {
-        if skip("a cluster with real nodes") || variable(existing::KUBECONFIG_VARIABLE).is_some() {
+        if is_disabled() || variable(existing::KUBECONFIG_VARIABLE).is_some() {
             return;
         }
         let launcher = match Launcher::new(PodSecurity::Privileged) {

@@ -237,7 +237,7 @@ mod tests {
 
         let worker = parse_stage("worker", &[format!("PATH={DEBIAN_PATH}")]);
         assert_eq!(worker.config, image_config(DEBIAN_PATH));
-        // The test image lacks fortio, so tests can use it as the example of a missing program.
+        // The test image omits fortio, which would take a Go build.
         assert_eq!(
             worker.copied,
             ["/usr/local/bin/fortio", BINARY_PATH, PRECOMPILED_PATH]
