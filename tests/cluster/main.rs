@@ -1,9 +1,9 @@
 //! Tests of the real binary that need external programs: a real control plane, kubectl, network tools, Prometheus. They
 //! run with `KPERF_TESTS=all` (see the README). Without it, each test prints a line saying that it was skipped.
 //!
-//! The tests share two control planes. In `kwok_cluster`, kwok simulates the nodes and their pods. In
-//! `local_pod_cluster`, pods run as local processes. The two cannot be merged, because kwok manages every node of a
-//! cluster. Tests that stop, kill or pause a server, or start it with other flags, use a dedicated control plane.
+//! The tests share the control plane of `kwok_cluster`, in which kwok simulates the nodes and their pods. Tests that stop,
+//! kill or pause a server, or start it with other flags, use a dedicated control plane. Tests whose pods must really run
+//! are in `tests/nodes`.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -27,7 +27,6 @@ mod kwok_cluster;
 mod latency_breakdown;
 mod live_view;
 mod load_cleanup;
-mod local_pod_cluster;
 mod malicious_plugins;
 mod network_benchmarks;
 mod network_launch;

@@ -184,7 +184,7 @@ fn measures_pod_service_and_host_paths(cluster: &Cluster) {
 /// orchestrator, and `--allow` has reached the workers.
 #[test]
 fn missing_program_ends_run_after_first_task() {
-    if skip("a cluster with real nodes") {
+    if cluster::is_disabled() {
         return;
     }
     let plugin = plugin_build::nuttcp();

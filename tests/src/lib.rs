@@ -190,22 +190,6 @@ impl Kperf {
     }
 }
 
-/// Writes a `kperf-host` wrapper script that stands in for the runner image on a kubelet that runs pods as local
-/// processes. The script runs the binary under test and caches compiled plugins, as a cache volume would.
-#[must_use]
-pub fn write_runner_wrapper(dir: &Path, binary: &str) -> PathBuf {
-    use std::os::unix::fs::PermissionsExt as _;
-    let path = dir.join("kperf-host");
-    let script = format!(
-        "#!/bin/sh\nexport KPERF_PLUGIN_DIR= KPERF_CACHE_DIR={}\nexec {binary} \"$@\"\n",
-        plugin_cache_dir().display(),
-    );
-    std::fs::write(&path, script).expect("cannot write the wrapper script");
-    let executable = std::fs::Permissions::from_mode(0o755);
-    std::fs::set_permissions(&path, executable).expect("cannot make the wrapper script executable");
-    path
-}
-
 /// A running simulator, which is killed on drop.
 #[derive(Debug)]
 pub struct SimServer {
