@@ -3,7 +3,8 @@
 
 use std::sync::Arc;
 
-use serde_json::{Value, json};
+use k8s_openapi::api::authorization::v1::ResourceAttributes;
+use serde_json::Value;
 use tokio::{task::JoinSet, time::Instant};
 
 use super::{
@@ -75,9 +76,13 @@ async fn search(
         // The cleanup retries, and reports an error that persists.
         Err(failure) if is_transient(&failure) => SearchResult::NeedsCleanup,
         Err(failure) if failure.code == Code::Forbidden => {
-            let attributes = json!({
-                "verb": "create", "group": resource.group, "resource": resource.plural, "namespace": scope.namespace,
-            });
+            let attributes = ResourceAttributes {
+                verb: Some("create".to_owned()),
+                group: Some(resource.group.clone()),
+                resource: Some(resource.plural.clone()),
+                namespace: Some(scope.namespace.clone()),
+                ..ResourceAttributes::default()
+            };
             match with_deadline(deadline, review_access(cluster, attributes)).await {
                 Ok(true) => SearchResult::Unlistable,
                 _ => SearchResult::Clean,
