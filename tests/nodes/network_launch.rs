@@ -9,7 +9,6 @@ use kperf_tests::{
     ChildProcess, Kperf, kperf, plugin_build,
     rbac::{self, Roles},
     report_assertions::metrics,
-    skip,
 };
 use serde_json::Value;
 

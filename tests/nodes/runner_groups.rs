@@ -9,7 +9,6 @@ use kperf_tests::{
     Kperf, ProcessOutput, kperf, plugin_build,
     report_assertions::metrics,
     runner_group_fixtures::{assert_start_offsets, write_mixed_example},
-    skip,
 };
 use serde_json::{Value, json};
 
@@ -115,7 +114,7 @@ fn lock_after_build(
     build: fn() -> PathBuf,
     lock: fn() -> Option<ClusterGuard>,
 ) -> Option<ClusterGuard> {
-    if skip("a cluster with real nodes") {
+    if cluster::is_disabled() {
         return None;
     }
     build();
