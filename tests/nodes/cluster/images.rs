@@ -6,8 +6,9 @@
 use std::{
     collections::BTreeMap,
     env,
-    fs::{self, File},
-    os::unix::fs::MetadataExt as _,
+    fs::{self, File, Permissions},
+    io,
+    os::unix::fs::{MetadataExt as _, PermissionsExt as _},
     path::{Path, PathBuf},
     process::Command,
 };
@@ -138,7 +139,7 @@ fn install_program(program: &Path, root: &Path, destination: &str) -> anyhow::Re
 /// Compiles the built-in plugins that are missing from `code_cache`, and returns the file names of all their entries.
 ///
 /// An entry is named after the digest of the plugin's code and a hash of the compiler and its settings, so it stays
-/// valid when the host is rebuilt. Compiling one plugin into the new directory `probe` reveals the current hash.
+/// valid when the host is rebuilt. Compiling two plugins into the new directory `probe` reveals the current hashes.
 fn precompile(code_cache: &Path, probe: &Path) -> anyhow::Result<Vec<String>> {
     let compile = |plugins: &[&str], output: &Path| {
         run(Command::new(BINARY_UNDER_TEST)
@@ -148,35 +149,38 @@ fn precompile(code_cache: &Path, probe: &Path) -> anyhow::Result<Vec<String>> {
             .env("KPERF_CACHE_DIR", "")
             .env("KPERF_PLUGIN_DIR", ""))
     };
-    compile(&["stale_get"], probe)?;
-    let probe_entry = fs::read_dir(probe)?
-        .next()
-        .context("nothing was compiled")??;
-    let probe_entry = probe_entry.file_name().display().to_string();
-    let (_, suffix) = probe_entry
-        .split_once('-')
-        .context("the entry's name has no compiler hash")?;
+    // Generators use the optimising compiler, and all other plugins the baseline compiler.
+    compile(&["stale_get", "json"], probe)?;
+    let probe_entries = file_names(probe)?;
+    let compilers: Vec<&str> = probe_entries
+        .iter()
+        .filter_map(|entry| Some(entry.split_once('-')?.1))
+        .collect();
 
-    let mut plugins_by_entry = BTreeMap::new();
+    let mut missing = BTreeMap::new();
     for plugin in kperf_plugins::all() {
         let digest = kperf_runtime::inspect(plugin.name, &plugin.wasm())?.code_sha256;
-        plugins_by_entry.insert(format!("{digest}-{suffix}"), plugin.name);
+        missing.insert(digest, plugin.name);
     }
-    for entry in fs::read_dir(code_cache).into_iter().flatten() {
-        let entry = entry?;
-        if !plugins_by_entry.contains_key(&entry.file_name().display().to_string()) {
-            fs::remove_file(entry.path())?;
+    fs::create_dir_all(code_cache)?;
+    fs::set_permissions(code_cache, Permissions::from_mode(0o755))?;
+    for entry in file_names(code_cache)? {
+        let (digest, compiler) = entry.split_once('-').unwrap_or_default();
+        let is_current = compilers.contains(&compiler) && missing.remove(digest).is_some();
+        if !is_current {
+            fs::remove_file(code_cache.join(entry))?;
         }
     }
-    let missing: Vec<&str> = plugins_by_entry
-        .iter()
-        .filter(|(entry, _)| !code_cache.join(entry).exists())
-        .map(|(_, plugin)| *plugin)
-        .collect();
     if !missing.is_empty() {
-        compile(&missing, code_cache)?;
+        compile(&missing.into_values().collect::<Vec<_>>(), code_cache)?;
     }
-    Ok(plugins_by_entry.into_keys().collect())
+    Ok(file_names(code_cache)?)
+}
+
+fn file_names(directory: &Path) -> io::Result<Vec<String>> {
+    fs::read_dir(directory)?
+        .map(|entry| Ok(entry?.file_name().display().to_string()))
+        .collect()
 }
 
 #[cfg(test)]
