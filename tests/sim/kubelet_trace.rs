@@ -79,7 +79,7 @@ fn generate() -> BTreeMap<String, Vec<Request>> {
     let mut requests = BTreeMap::<String, Vec<Request>>::new();
     let mut responses = BTreeMap::new();
     let mut last_versions = BTreeMap::new();
-    let (mut now_ns, mut version) = (0, 0_u64);
+    let (mut now_ns, mut last_sent_ns, mut version) = (0, 0, 0_u64);
     while now_ns < DURATION_NS {
         let batch = generator.next(16).unwrap();
         if batch.count == 0 {
@@ -101,6 +101,8 @@ fn generate() -> BTreeMap<String, Vec<Request>> {
                 uri: String::from_utf8_lossy(batch.bytes(&row.path)).replace(node, "$node"),
             };
             assert!(sent_ns >= now_ns, "scheduled in the past: {request:?}");
+            assert!(sent_ns > last_sent_ns, "sent in a burst: {request:?}");
+            last_sent_ns = sent_ns;
 
             version += 1;
             let key = format!("{node} {:?}", reflector(&request));

@@ -148,7 +148,9 @@ impl NodeTemplates {
 /// Spreads the starts of the kubelets evenly over `startup_ns`.
 fn schedule_starts(config: &Config, nodes: &[Node], startup_ns: u64) -> RequestQueue {
     let spacing_ns = startup_ns / u64::from(config.nodes).max(1);
-    let mut queue = RequestQueue::new(startup_ns);
+    // The registration, the first status report, and a list and a watch for each reflector.
+    let requests_per_node = 2 + 2 * u64::from(Reflector::BASE_COUNT + config.objects);
+    let mut queue = RequestQueue::new(startup_ns, requests_per_node * nodes.len() as u64);
     for (node, state) in (0_u32..).zip(nodes) {
         for action in [
             Action::List(Reflector::SERVICES),

@@ -10,7 +10,7 @@ use std::{
 };
 
 use crate::{
-    SECOND_NS,
+    LEASE_RENEW_INTERVAL_NS, SECOND_NS,
     request_tag::{Action, Step},
 };
 
@@ -19,6 +19,7 @@ const LOOKAHEAD_NS: u64 = 11 * SECOND_NS;
 /// The lookahead while a kubelet waits for a response to continue its start-up. Its next request must not be sent
 /// after the lease requests of the next ten seconds.
 const STARTUP_LOOKAHEAD_NS: u64 = SECOND_NS / 4;
+const MAX_SPACING_NS: u64 = SECOND_NS / 100;
 /// Number of send times that are handed over ahead of their requests: one batch of a reactive generator.
 const MAX_SEND_TIMES: usize = 16;
 
@@ -26,6 +27,8 @@ const MAX_SEND_TIMES: usize = 16;
 pub(crate) struct RequestQueue {
     /// All kubelets start before this time, whether or not the server responds.
     startup_ns: u64,
+    /// Minimum time between requests. Otherwise all requests that were held back would be sent in one burst.
+    spacing_ns: u64,
     scheduled: BinaryHeap<Reverse<Step>>,
     /// Send times and requests that the host has not fetched yet.
     send_times_ns: VecDeque<u64>,
@@ -39,9 +42,12 @@ pub(crate) struct RequestQueue {
 }
 
 impl RequestQueue {
-    pub(crate) fn new(startup_ns: u64) -> Self {
+    pub(crate) fn new(startup_ns: u64, startup_requests: u64) -> Self {
+        // The spacing allows twice the rate of the start-up, and many times the rate of lease renewals.
+        let spacing_ns = startup_ns.min(LEASE_RENEW_INTERVAL_NS) / (2 * startup_requests).max(1);
         Self {
             startup_ns,
+            spacing_ns: spacing_ns.min(MAX_SPACING_NS),
             ..Self::default()
         }
     }
@@ -98,7 +104,7 @@ impl RequestQueue {
         let Some(Reverse(mut step)) = self.scheduled.pop() else {
             return false;
         };
-        step.scheduled_ns = step.scheduled_ns.max(self.last_queued_ns);
+        step.scheduled_ns = step.scheduled_ns.max(self.last_queued_ns + self.spacing_ns);
         self.last_queued_ns = step.scheduled_ns;
         self.awaited_responses += u32::from(self.continues_startup(step));
         self.send_times_ns.push_back(step.scheduled_ns);

@@ -76,7 +76,10 @@ fn renews_lease_every_ten_seconds_with_resource_version() {
     assert_eq!(patch.method, "PATCH");
     let body: Value = serde_json::from_str(&patch.body).unwrap();
     let renewed = body["spec"]["renewTime"].as_str().unwrap();
-    assert!(renewed.starts_with("2026-01-01T00:00:14."), "{renewed}");
+    assert!(
+        ("2026-01-01T00:00:13.9".."2026-01-01T00:00:14.5").contains(&renewed),
+        "{renewed}"
+    );
     assert_eq!(renewed.len(), "2026-01-01T00:00:14.000000Z".len());
     let renew = next_request(&opened, created_response(&patch, "12"));
     assert!(renew.body.contains("\x32\x0212"), "{renew:?}");
