@@ -108,8 +108,9 @@ fn simulated_kubelets_make_nodes_ready() {
     }
     let kperf = kperf!();
     let kubeconfig = admin_kubeconfig(&plane);
+    // The start-up of a node takes nine requests, so the last five are lease renewals.
     let load = "run --plugin kubelets --set nodes=100 --set startSeconds=2 --set impersonate=true \
-                --grant impersonate:users --conns 100 --client 500 --duration 14s --output json=r.json --kubeconfig";
+                --grant impersonate:users --conns 100 --client 500 --shards 1 --total 905 --output json=r.json --kubeconfig";
     let load: Vec<&str> = load.split_whitespace().chain([&*kubeconfig]).collect();
     let mut load = kperf.start(&load);
     eventually(
