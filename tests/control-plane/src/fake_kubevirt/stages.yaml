@@ -9,10 +9,10 @@ spec:
     matchExpressions:
     - {key: .metadata.deletionTimestamp, operator: DoesNotExist}
     - {key: .status.phase, operator: DoesNotExist}
-  steps:
-  # A single patch: with two, the first watch event would show an instance without a phase and trigger this stage again.
-  - patch:
-      type: merge
+  next:
+    # A single patch: with two, the first watch event would show an instance without a phase and trigger this stage again.
+    patches:
+    - type: merge
       template: |
         {{ $now := Now }}
         metadata:
@@ -34,9 +34,9 @@ spec:
     - {key: .metadata.deletionTimestamp, operator: DoesNotExist}
     - {key: .status.phase, operator: In, values: [Pending]}
   delay: {durationMilliseconds: 20, jitterDurationMilliseconds: 60}
-  steps:
-  - patch:
-      root: status
+  next:
+    patches:
+    - root: status
       type: merge
       template: |
         {{ $now := Now }}
@@ -57,9 +57,9 @@ spec:
     - {key: .metadata.deletionTimestamp, operator: DoesNotExist}
     - {key: .status.phase, operator: In, values: [Scheduling]}
   delay: {durationMilliseconds: 20, jitterDurationMilliseconds: 60}
-  steps:
-  - patch:
-      root: status
+  next:
+    patches:
+    - root: status
       type: merge
       template: |
         {{ $now := Now }}
@@ -81,9 +81,9 @@ spec:
     - {key: .metadata.deletionTimestamp, operator: DoesNotExist}
     - {key: .status.phase, operator: In, values: [Scheduled]}
   delay: {durationMilliseconds: 20, jitterDurationMilliseconds: 60}
-  steps:
-  - patch:
-      root: status
+  next:
+    patches:
+    - root: status
       type: merge
       template: |
         {{ $now := Now }}
@@ -105,9 +105,9 @@ spec:
     matchExpressions:
     - {key: .metadata.deletionTimestamp, operator: Exists}
     - {key: .status.phase, operator: NotIn, values: [Succeeded]}
-  steps:
-  - patch:
-      root: status
+  next:
+    patches:
+    - root: status
       type: merge
       template: |
         phase: Succeeded
@@ -122,5 +122,5 @@ spec:
     - {key: .metadata.deletionTimestamp, operator: Exists}
     - {key: .status.phase, operator: In, values: [Succeeded]}
   delay: {durationMilliseconds: 20}
-  steps:
-  - finalizers: {empty: true}
+  next:
+    finalizers: {empty: true}
