@@ -171,7 +171,8 @@ pub(crate) fn report_skip(reason: &str) {
     let thread = thread::current();
     let test = thread.name().unwrap_or("this test");
     // Bypass eprintln!, because libtest discards the captured output of passing tests.
-    writeln!(io::stderr(), "skipped: {test}: {reason}").ok();
+    let line = format!("skipped: {test}: {reason}\n");
+    io::stderr().write_all(line.as_bytes()).ok();
 }
 
 /// Reads an environment variable. An empty variable counts as unset.

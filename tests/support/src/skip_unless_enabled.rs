@@ -24,13 +24,10 @@ pub fn skip(needs: &str) -> bool {
         "invalid {TESTS_ENV_VAR}={}: the only valid value is `all`",
         value.display()
     );
-    // Bypass eprintln!, because libtest discards the captured output of passing tests.
-    writeln!(
-        io::stderr(),
-        "{}",
-        skip_message(&current_test_name(), needs)
-    )
-    .ok();
+    // Bypass eprintln!, because libtest discards the captured output of passing tests. CI parses these lines, and a
+    // single write keeps those of concurrent tests apart.
+    let line = skip_message(&current_test_name(), needs) + "\n";
+    io::stderr().write_all(line.as_bytes()).ok();
     true
 }
 
