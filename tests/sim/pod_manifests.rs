@@ -34,7 +34,7 @@ fn security_contexts(user: &ClusterCli<'_>, client: &Client, name: &str) -> Vec<
     ];
     user.run(&format!("vc nodepool delete {name}"))
         .assert_exit_code(0);
-    let launch = "net launch --dry-run --benchmark iperf3-tcp --worker-image x";
+    let launch = "net launch --dry-run --benchmark iperf3-tcp --worker-image x --node-labels=";
     let manifests = user.run(launch).assert_exit_code(0).stdout;
     for object in yaml::documents(&manifests).unwrap() {
         if object["kind"] == "Pod" {
@@ -116,4 +116,60 @@ fn bench_passes_resource_flags_to_its_runners() {
         job["spec"]["template"]["spec"]["containers"][0]["resources"],
         json!({"requests": {"cpu": "2"}, "limits": {"memory": "1Gi"}})
     );
+}
+
+#[test]
+fn data_sets_are_restricted_unless_they_exist_without_a_security_context() {
+    let kperf = kperf!();
+    let sim = kperf.start_sim(&["--objects", "nodes=1,pods=0"]);
+    let client = Client::from_kubeconfig(&sim.kubeconfig).unwrap();
+    let user = ClusterCli {
+        kperf: &kperf,
+        kubeconfig: sim.kubeconfig(),
+    };
+    for (kind, count_flag, path, pod_pointer) in [
+        ("pod", "--total", "/api/v1/namespaces/default/pods", "/spec"),
+        (
+            "daemonset",
+            "--count",
+            "/apis/apps/v1/namespaces/default/daemonsets",
+            "/spec/template/spec",
+        ),
+    ] {
+        let add = |count: u32| {
+            user.run(&format!("data {kind} add x {count_flag} {count}"))
+                .assert_exit_code(0);
+            client.get(path).unwrap().json()["items"]
+                .as_array()
+                .unwrap()
+                .clone()
+        };
+        let non_root = |members: &[Value]| -> Vec<bool> {
+            let pods = members
+                .iter()
+                .map(|member| member.pointer(pod_pointer).unwrap());
+            pods.map(|pod| pod["securityContext"]["runAsNonRoot"] == true)
+                .collect()
+        };
+        let mut first = add(1).remove(0);
+        assert_eq!(non_root(&add(2)), [true, true], "{kind}");
+        user.run(&format!("data {kind} delete x"))
+            .assert_exit_code(0);
+
+        // Recreate the first member as an earlier release did.
+        let metadata = &first["metadata"];
+        first["metadata"] = json!({"name": metadata["name"], "labels": metadata["labels"]});
+        let pod = first.pointer_mut(pod_pointer).unwrap();
+        pod.as_object_mut().unwrap().remove("securityContext");
+        pod["containers"][0]
+            .as_object_mut()
+            .unwrap()
+            .remove("securityContext");
+        client
+            .post(path, &first)
+            .unwrap()
+            .error_for_status()
+            .unwrap();
+        assert_eq!(non_root(&add(2)), [false, false], "{kind}");
+    }
 }

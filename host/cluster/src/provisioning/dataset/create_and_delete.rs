@@ -2,7 +2,10 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use super::{DataKind, DataSpec, check_name, check_namespace, manifests::manifest};
+use super::{
+    DataKind, DataSpec, check_name, check_namespace,
+    manifests::{PodSecurity, manifest},
+};
 use crate::{
     api::{ApiFailure, Cluster, Code, DeleteOptions, Scope, typed_objects},
     session::{
@@ -55,6 +58,9 @@ pub async fn add(
     if is_new_namespace && spec.kind == DataKind::Pod {
         wait_for_service_account(&session, spec).await;
     }
+    let security = pod_security(&session, spec)
+        .await
+        .map_err(DataError::api(&action))?;
     let options = BulkOptions {
         name: action.clone(),
         rate_per_sec,
@@ -64,7 +70,10 @@ pub async fn add(
         stop_on_failure: true,
     };
     let operations = (0..spec.total).map(|index| {
-        Operation::from_manifest(OperationType::Apply, manifest(spec, index).to_string())
+        Operation::from_manifest(
+            OperationType::Apply,
+            manifest(spec, index, security).to_string(),
+        )
     });
     let on_progress = |done, _| progress(done);
     let outcome = bulk::perform_all(&session, &options, operations, &on_progress).await;
@@ -178,6 +187,31 @@ pub(super) async fn for_each_member(
         .await
 }
 
+/// Returns the security context for the set's pods. An existing set keeps its own: a pod's spec is immutable, and a
+/// changed template would restart the pods of a DaemonSet.
+async fn pod_security(session: &Session, spec: &DataSpec) -> Result<PodSecurity, ApiFailure> {
+    let kind = spec.kind;
+    if !matches!(kind, DataKind::Pod | DataKind::DaemonSet) {
+        return Ok(PodSecurity::Restricted);
+    }
+    let first_name = kind.member_name(&spec.name, 0);
+    match session
+        .get(
+            kind.api_version(),
+            kind.kind(),
+            &spec.namespace,
+            &first_name,
+        )
+        .await
+    {
+        Ok(member) => Ok(PodSecurity::from_member(&member)),
+        Err(failure) if matches!(failure.code, Code::NotFound | Code::Forbidden) => {
+            Ok(PodSecurity::Restricted)
+        }
+        Err(failure) => Err(failure),
+    }
+}
+
 /// Creates the namespace if it does not exist. Returns true if it was created.
 async fn ensure_namespace(session: &Session, name: &str) -> Result<bool, DataError> {
     let to_error = DataError::api(format!("namespace {name}"));
@@ -226,7 +260,7 @@ async fn remove_if_empty(cluster: &Cluster, name: &str) -> Result<bool, ApiFailu
 /// Retries the first pod until the namespace's default ServiceAccount exists. The API server rejects pods until its
 /// controllers have created that ServiceAccount.
 async fn wait_for_service_account(session: &Session, spec: &DataSpec) {
-    let first_pod = manifest(spec, 0).to_string();
+    let first_pod = manifest(spec, 0, PodSecurity::Restricted).to_string();
     for _ in 0..SERVICE_ACCOUNT_ATTEMPTS {
         match session.apply(&first_pod).await {
             Err(failure) if failure.message.contains("serviceaccount") => {

@@ -28,8 +28,28 @@ use crate::{
     provisioning::nodepool::{TAINT_KEY, TYPE_LABEL, TYPE_VALUE},
 };
 
+/// The security context of a set's pods.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum PodSecurity {
+    Restricted,
+    /// No security context, as in the sets of kperf and of earlier releases.
+    Unset,
+}
+
+impl PodSecurity {
+    /// Returns the setting of an existing Pod or DaemonSet.
+    pub(super) fn from_member(member: &Value) -> Self {
+        let pod = member.pointer("/spec/template").unwrap_or(member);
+        if pod["spec"]["securityContext"]["runAsNonRoot"] == true {
+            Self::Restricted
+        } else {
+            Self::Unset
+        }
+    }
+}
+
 /// Builds a member's manifest. The payload depends only on the set name and the index, so a set is reproducible.
-pub(super) fn manifest(spec: &DataSpec, index: u64) -> Value {
+pub(super) fn manifest(spec: &DataSpec, index: u64, security: PodSecurity) -> Value {
     let name = spec.kind.member_name(&spec.name, index);
     let metadata = object_meta(Some(&spec.namespace), &name, spec.labels(index));
     match spec.kind {
@@ -51,13 +71,13 @@ pub(super) fn manifest(spec: &DataSpec, index: u64) -> Value {
         }
         DataKind::DaemonSet => DaemonSet {
             metadata,
-            spec: daemon_set_spec(spec, index),
+            spec: daemon_set_spec(spec, index, security),
             ..DaemonSet::default()
         }
         .into_json(),
         DataKind::Pod => Pod {
             metadata,
-            spec: Some(pod_spec(spec, index)),
+            spec: Some(pod_spec(spec, index, security)),
             ..Pod::default()
         }
         .into_json(),
@@ -104,28 +124,28 @@ fn involved_object(spec: &DataSpec) -> ObjectReference {
     }
 }
 
-fn daemon_set_spec(spec: &DataSpec, index: u64) -> DaemonSetSpec {
+fn daemon_set_spec(spec: &DataSpec, index: u64, security: PodSecurity) -> DaemonSetSpec {
     DaemonSetSpec {
         selector: match_labels(spec.labels(index)),
         template: PodTemplateSpec {
             metadata: Some(template_meta(spec.labels(index))),
-            spec: Some(virtual_node_pod_spec(None)),
+            spec: Some(virtual_node_pod_spec(None, security)),
         },
         ..DaemonSetSpec::default()
     }
 }
 
-fn pod_spec(spec: &DataSpec, index: u64) -> PodSpec {
+fn pod_spec(spec: &DataSpec, index: u64, security: PodSecurity) -> PodSpec {
     PodSpec {
         // Without a grace period the pod is deleted immediately, even if its node is no longer simulated.
         termination_grace_period_seconds: Some(0),
         scheduler_name: spec.is_unscheduled.then(|| "nobody".to_owned()),
-        ..virtual_node_pod_spec(Some(payload(spec, index)))
+        ..virtual_node_pod_spec(Some(payload(spec, index)), security)
     }
 }
 
 /// A pod spec that can only be scheduled on virtual nodes.
-fn virtual_node_pod_spec(payload: Option<String>) -> PodSpec {
+fn virtual_node_pod_spec(payload: Option<String>, security: PodSecurity) -> PodSpec {
     let mut pod = PodSpec {
         affinity: node_label_affinity(vec![requirement_in(TYPE_LABEL, strings(&[TYPE_VALUE]))]),
         tolerations: Some(vec![Toleration {
@@ -142,8 +162,10 @@ fn virtual_node_pod_spec(payload: Option<String>) -> PodSpec {
         }],
         ..PodSpec::default()
     };
-    // Virtual nodes start no containers, so the pod needs no user on any cluster.
-    set_restricted_security_context(&mut pod, PodUser::Unset);
+    if security == PodSecurity::Restricted {
+        // Virtual nodes start no containers, so the pod needs no user on any cluster.
+        set_restricted_security_context(&mut pod, PodUser::Unset);
+    }
     pod
 }
 
