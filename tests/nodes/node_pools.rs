@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use kperf_tests::{ClusterCli, eventually, kperf};
 use serde_json::{Value, json};
 
-use crate::cluster::{Cluster, images, under_both_policies};
+use crate::cluster::{self, Cluster, images, under_both_policies};
 
 const NODES: &str = "/api/v1/nodes?labelSelector=type%3Dkperf-virtualnodes";
 const NAMESPACE: &str = "virtualnodes-kperf-io";
@@ -195,5 +195,42 @@ fn pools_run_pods_and_are_deleted_independently(cluster: &Cluster) {
         .client()
         .delete(&format!("/api/v1/namespaces/{namespace}"))
         .unwrap();
+    cluster.assert_no_node_pools();
+}
+
+/// kperf, or anyone else, may have created objects with the names that all pools share.
+#[test]
+fn pool_leaves_preexisting_namespace_and_priority_level_unchanged() {
+    let Some(cluster) = cluster::restricted_exclusive() else {
+        return;
+    };
+    cluster.assert_no_node_pools();
+    let levels = "/apis/flowcontrol.apiserver.k8s.io/v1/prioritylevelconfigurations";
+    let level = json!({
+        "metadata": {"name": "custom-system"},
+        "spec": {"type": "Limited", "limited": {"nominalConcurrencyShares": 7, "limitResponse": {"type": "Reject"}}},
+    });
+    let namespace = json!({"metadata": {"name": NAMESPACE}});
+    let created = [
+        (
+            format!("{levels}/custom-system"),
+            cluster.create(levels, &level),
+        ),
+        (
+            format!("/api/v1/namespaces/{NAMESPACE}"),
+            cluster.create("/api/v1/namespaces", &namespace),
+        ),
+    ];
+    let user = ClusterCli {
+        kperf: &kperf!(),
+        kubeconfig: cluster.kubeconfig(),
+    };
+    user.run("vc nodepool add example --nodes=2")
+        .assert_exit_code(0);
+    user.run("vc nodepool delete example").assert_exit_code(0);
+    for (path, object) in created {
+        assert_eq!(cluster.get(&path), object);
+        cluster.client().delete(&path).unwrap();
+    }
     cluster.assert_no_node_pools();
 }

@@ -1,6 +1,5 @@
 //! Virtual node pools on the simulator, which emulates KWOK.
 
-use kperf_control_plane::Client;
 use kperf_tests::{ClusterCli, kperf};
 use serde_json::{Value, json};
 
@@ -169,44 +168,4 @@ fn unreachable_cluster_error_names_failed_operation() {
     output
         .assert_exit_code(4)
         .assert_stderr_contains(&["listing ConfigMaps"]);
-}
-
-/// kperf, or anyone else, may have created objects with the names that all pools share.
-#[test]
-fn node_pool_leaves_preexisting_namespace_and_priority_level_unchanged() {
-    let kperf = kperf!();
-    let sim = kperf.start_sim(&["--objects", "nodes=1,pods=0"]);
-    let client = Client::from_kubeconfig(&sim.kubeconfig).unwrap();
-    let shared = [
-        (
-            "/api/v1/namespaces",
-            json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "virtualnodes-kperf-io"}}),
-        ),
-        (
-            "/apis/flowcontrol.apiserver.k8s.io/v1/prioritylevelconfigurations",
-            json!({
-                "apiVersion": "flowcontrol.apiserver.k8s.io/v1", "kind": "PriorityLevelConfiguration",
-                "metadata": {"name": "custom-system"},
-                "spec": {"type": "Limited", "limited": {"nominalConcurrencyShares": 7, "limitResponse": {"type": "Reject"}}},
-            }),
-        ),
-    ];
-    let created = shared.map(|(path, object)| {
-        let response = client.post(path, &object).unwrap();
-        let name = object["metadata"]["name"].as_str().unwrap();
-        (
-            format!("{path}/{name}"),
-            response.error_for_status().unwrap().json(),
-        )
-    });
-    let user = ClusterCli {
-        kperf: &kperf,
-        kubeconfig: sim.kubeconfig(),
-    };
-    user.run("vc nodepool add example --nodes=2")
-        .assert_exit_code(0);
-    user.run("vc nodepool delete example").assert_exit_code(0);
-    for (path, object) in created {
-        assert_eq!(client.get(&path).unwrap().json(), object);
-    }
 }
