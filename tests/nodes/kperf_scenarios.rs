@@ -51,12 +51,6 @@ fn assert_no_runners(cluster: &Cluster) {
     assert_eq!(cluster.client().get(&namespace).unwrap().status, 404);
 }
 
-#[track_caller]
-fn assert_no_virtual_nodes(cluster: &Cluster) {
-    let nodes = cluster.items("/api/v1/nodes?labelSelector=alpha.kperf.io%2Fnodepool");
-    assert_eq!(nodes, Vec::<Value>::new());
-}
-
 /// Starts a shortened scenario with two runners.
 fn start_scenario(kperf: &Kperf, kubeconfig: &str, total: &str) -> ChildProcess {
     let args = "bench node10_job1_pod100 --runner-flowcontrol workload-low:500 \
@@ -170,7 +164,7 @@ fn scenario_and_warmup_run_concurrently(cluster: &Cluster) {
     );
     assert_no_runners(cluster);
     kperf.assert_no_leftovers(kubeconfig, Some(&output.run_id()));
-    assert_no_virtual_nodes(cluster);
+    cluster.assert_no_node_pools();
 }
 
 /// After Ctrl-C, the runners report partial results and are deleted.
@@ -212,7 +206,7 @@ fn interrupted_scenario_collects_reports_and_deletes_runners() {
         "{stderr}\n{result_file:#}"
     );
     assert_no_runners(&cluster);
-    assert_no_virtual_nodes(&cluster);
+    cluster.assert_no_node_pools();
 }
 
 /// SIGKILL prevents any cleanup. `cleanup` finds the runners, the node pool and the namespaces by run ID and deletes
@@ -275,7 +269,7 @@ fn cleanup_deletes_leftovers_of_killed_scenario() {
         .assert_stderr_contains(&["deleted node pool node10job1pod100 with 2 nodes"]);
     assert_no_runners(&cluster);
     kperf.assert_no_leftovers(kubeconfig, Some(run_id));
-    assert_no_virtual_nodes(&cluster);
+    cluster.assert_no_node_pools();
 }
 
 /// The load ends before the host would notice the stalled Job, so the scenario itself must check that a pod has run.
@@ -345,5 +339,5 @@ fn scenario_fails_if_the_pods_of_its_job_are_rejected() {
         reason.contains("Job/batchjobs") && reason.contains("no fake pods"),
         "{reason}"
     );
-    assert_no_virtual_nodes(&cluster);
+    cluster.assert_no_node_pools();
 }

@@ -264,11 +264,12 @@ impl PluginTracker {
     }
 
     /// Returns once the pods that a wait depends on cannot start.
-    async fn wait_for_permanent_stall(&self) -> Failure {
+    async fn wait_for_permanent_stall(&self, count: u64) -> Failure {
         loop {
-            if let Some(failure) = self
-                .stalls
-                .on_tracker_wait(&self.selection, self.progress_counter())
+            let spare = self.named.tracker.counts().seen.saturating_sub(count);
+            if let Some(failure) =
+                self.stalls
+                    .on_tracker_wait(&self.selection, self.progress_counter(), spare)
             {
                 return failure;
             }
@@ -322,7 +323,7 @@ impl TrackerHandle for PluginTracker {
         let result = tokio::select! {
             biased;
             result = wait => result,
-            failure = self.wait_for_permanent_stall() => Err(failure),
+            failure = self.wait_for_permanent_stall(count) => Err(failure),
         };
         result.map_err(|mut failure| {
             if let Some(reason) = self.stalls.reason().filter(|_| failure.code == "timeout") {

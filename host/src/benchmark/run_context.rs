@@ -36,7 +36,9 @@ impl RunHost for Host {
     }
 
     async fn sleep(&self, ms: u64) -> Result<(), Failure> {
-        self.stalls.on_sleep()?;
+        if self.benchmark.is_builtin {
+            self.stalls.on_sleep()?;
+        }
         let sleep = async {
             tokio::time::sleep(Duration::from_millis(ms)).await;
             Ok(())

@@ -8,7 +8,8 @@
 //! | calls `tracker.wait` | the tracker's objects | `tracker.wait` |
 //! | repeats `run.progress` with `done < total` | the pods and workloads that it reads meanwhile | the next `run.sleep` |
 //!
-//! The host sends no request until a wait has stalled.
+//! The WIT promises that `run.sleep` fails only after an interruption, so a third-party plugin that polls gets only the
+//! warning. The host sends no request until a wait has stalled.
 
 use std::{
     collections::BTreeSet,
@@ -63,6 +64,8 @@ struct State {
     /// The latest problem of the current stall.
     reason: Option<String>,
     is_permanent: bool,
+    /// The number of pods and workloads whose problem is not transient.
+    blocked: u64,
     fails_next_sleep: bool,
 }
 
@@ -138,14 +141,19 @@ pub(super) struct StalledWaits(Mutex<State>);
 
 impl StalledWaits {
     /// Called at least once per [`TICK`] during a `tracker.wait`. Returns the failure with which the wait must end.
+    /// `spare` is the number of tracked objects that the wait can do without.
     pub(super) fn on_tracker_wait(
         &self,
         selection: &Arc<Selection>,
         progress: u64,
+        spare: u64,
     ) -> Option<Failure> {
         let mut state = self.0.lock();
         let call = Call::TrackerWait(Arc::clone(selection));
         state.record(call, progress, Instant::now());
+        if state.blocked <= spare {
+            return None;
+        }
         state.take_failure()
     }
 
@@ -234,6 +242,10 @@ impl Host {
             let mut state = self.stalls.0.lock();
             if state.last_progress == Some(stalled_since) {
                 state.reason = permanent.or(any_problem).map(PodProblem::to_string);
+                let problems = current.history.current();
+                let blocked =
+                    problems.filter(|(problem, _)| problem.persistence != Persistence::Transient);
+                state.blocked = blocked.count() as u64;
                 state.is_permanent = permanent.is_some() && !diagnosis.may_progress;
             }
         }

@@ -1,9 +1,9 @@
 //! Finds out why the pods that a benchmark waits for do not start.
 //!
 //! A diagnosis covers only the selected objects in the run's namespaces. It is best effort: it sends a bounded number
-//! of requests without retries, and ignores their errors, because the user may lack the permissions.
+//! of requests without retries, and the user may lack the permissions for them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
@@ -19,6 +19,8 @@ use crate::{
 
 /// A diagnosis reads only the first page of each list.
 const PAGE_SIZE: u32 = 500;
+/// Bounds the requests for a selection that spans all namespaces.
+const MAX_NAMESPACES: usize = 8;
 /// Each of these workloads costs a request for its events.
 const MAX_EVENT_LOOKUPS: usize = 3;
 
@@ -53,8 +55,16 @@ impl Selection {
 #[derive(Debug, Default)]
 pub struct StallDiagnosis {
     pub problems: Vec<PodProblem>,
-    /// Whether the wait may still succeed despite the problems, because other selected pods are starting.
+    /// Whether the wait may still succeed despite the problems, because other selected pods are starting or could not
+    /// be listed.
     pub may_progress: bool,
+}
+
+#[derive(Default)]
+struct Sample {
+    objects: Vec<Value>,
+    /// Whether a list was truncated, or failed for a reason other than a missing permission.
+    is_incomplete: bool,
 }
 
 /// The latest rejected pod or workload of each namespace and kind.
@@ -146,8 +156,8 @@ impl Session {
                 let api_version = resource.api_version();
                 if is_workload(&api_version, &resource.kind) {
                     let unfiltered = Scope::namespace(&scope.namespace);
-                    let listed = self.list_page(&api_version, &resource.kind, &unfiltered);
-                    workloads.extend(listed.await.unwrap_or_default());
+                    let listed = self.sample(&api_version, &resource.kind, &unfiltered);
+                    workloads.extend(listed.await.objects);
                 }
             }
             workloads.retain(|workload| {
@@ -160,8 +170,8 @@ impl Session {
     }
 
     async fn diagnose_selected_workloads(&self, selection: &Selection) -> StallDiagnosis {
-        let listed = self.list_page(&selection.api_version, &selection.kind, &selection.scope);
-        let workloads = listed.await.unwrap_or_default();
+        let listed = self.sample(&selection.api_version, &selection.kind, &selection.scope);
+        let workloads = listed.await.objects;
         if workloads.is_empty() {
             return StallDiagnosis::default();
         }
@@ -175,8 +185,8 @@ impl Session {
     async fn diagnose_namespace(&self, namespace: &str) -> StallDiagnosis {
         let scope = Scope::namespace(namespace);
         let failed_creates = scope.clone().fields(FAILED_CREATE_SELECTOR);
-        let events = self.list_page("v1", "Event", &failed_creates).await;
-        let problems = pod_problems::diagnose_events(&events.unwrap_or_default())
+        let events = self.sample("v1", "Event", &failed_creates).await;
+        let problems = pod_problems::diagnose_events(&events.objects)
             .into_iter()
             .map(|problem| in_namespace(problem, namespace))
             .collect();
@@ -218,7 +228,7 @@ impl Session {
         let scope = Scope::namespace(namespace_of(workload))
             .fields(format!("involvedObject.uid={uid},{FAILED_CREATE_SELECTOR}"));
         match self.list_page("v1", "Event", &scope).await {
-            Ok(events) => pod_problems::diagnose_events(&events).pop(),
+            Ok(events) => pod_problems::diagnose_events(&events.objects).pop(),
             Err(failure) if failure.code == Code::Forbidden => {
                 self.pod_security_violation(workload).await
             }
@@ -254,69 +264,118 @@ impl Session {
         owners: Option<&[Value]>,
     ) -> StallDiagnosis {
         let is_blocking = |problem: &PodProblem| problem.persistence != Persistence::Transient;
-        let mut pods = self.list_pods(scope, "status.phase=Pending", owners).await;
         let is_blocked = |pod: &Value| {
             pod_problems::diagnose_pod(pod)
                 .as_ref()
                 .is_some_and(is_blocking)
         };
-        let mut may_progress = !pods.iter().all(is_blocked);
+        let pending = self.list_pods(scope, "status.phase=Pending", owners).await;
+        let mut pods = pending.objects;
+        let has_starting_pod = pods
+            .iter()
+            .any(|pod| pod_problems::diagnose_pod(pod).is_none());
+        // A full page of blocked pods is sufficient evidence.
+        let mut may_progress = !pods.iter().all(is_blocked)
+            || (pending.is_incomplete && pods.len() < PAGE_SIZE as usize);
         // Most pods of a large benchmark are running, so list them only if they can change the conclusion.
         if problems.iter().any(is_blocking) || pods.iter().any(is_blocked) {
             let started = self.list_pods(scope, "status.phase!=Pending", owners).await;
-            may_progress |= started.iter().any(is_awaiting_readiness);
-            pods.extend(started);
+            may_progress |=
+                started.is_incomplete || started.objects.iter().any(is_awaiting_readiness);
+            pods.extend(started.objects);
         }
         for pod in &mut pods {
             let name = string_or_empty(&pod["metadata"]["name"]);
             pod["metadata"]["name"] =
                 format!("Pod/{name} in namespace {}", namespace_of(pod)).into();
         }
-        problems.extend(pod_problems::diagnose_pods(&pods));
+        // A pod that is still starting explains the stall. Other pods may fail on purpose, as in an image pre-pull.
+        let pod_problems = pod_problems::diagnose_pods(&pods).into_iter();
+        problems.extend(pod_problems.filter(|problem| is_blocking(problem) || !has_starting_pod));
         StallDiagnosis {
             problems,
             may_progress,
         }
     }
 
-    async fn list_pods(&self, scope: &Scope, phase: &str, owners: Option<&[Value]>) -> Vec<Value> {
+    async fn list_pods(&self, scope: &Scope, phase: &str, owners: Option<&[Value]>) -> Sample {
         let fields = match scope.field_selector.as_str() {
             "" => phase.to_owned(),
             fields => format!("{fields},{phase}"),
         };
-        let scope = scope.clone().fields(fields);
         let mut pods = self
-            .list_page("v1", "Pod", &scope)
-            .await
-            .unwrap_or_default();
-        pods.retain(|pod| {
+            .sample("v1", "Pod", &scope.clone().fields(fields))
+            .await;
+        pods.objects.retain(|pod| {
             pod["metadata"]["deletionTimestamp"].is_null()
                 && owners.is_none_or(|owners| owners.iter().any(|owner| owns(owner, pod)))
         });
         pods
     }
 
-    /// Returns the objects in the run's namespaces, each with its kind.
+    /// Lists each namespace separately, because a cluster-wide list would scan the objects of all users.
+    async fn sample(&self, api_version: &str, kind: &str, scope: &Scope) -> Sample {
+        let namespaces = match scope.namespace.as_str() {
+            "" => self.sample_namespaces(),
+            namespace => vec![namespace.to_owned()],
+        };
+        let mut sample = Sample::default();
+        for namespace in namespaces {
+            let scope = Scope {
+                namespace,
+                ..scope.clone()
+            };
+            match self.list_page(api_version, kind, &scope).await {
+                Ok(page) => {
+                    sample.objects.extend(page.objects);
+                    sample.is_incomplete |= page.is_incomplete;
+                }
+                Err(failure) => sample.is_incomplete |= failure.code != Code::Forbidden,
+            }
+        }
+        sample
+    }
+
+    /// Returns evenly spaced namespaces in which the run has requested pods or workloads.
+    fn sample_namespaces(&self) -> Vec<String> {
+        let run_objects = self.objects();
+        let mut namespaces = BTreeSet::new();
+        for (resource, names) in run_objects.kinds() {
+            if resource.is("", "pods") || is_workload(&resource.api_version(), &resource.kind) {
+                namespaces.extend(names);
+            }
+        }
+        namespaces.retain(|namespace| {
+            let is_deleted =
+                run_objects.created_namespace(namespace) && !self.owns_namespace(namespace);
+            !is_deleted && self.may_inspect(namespace)
+        });
+        let step = namespaces.len().div_ceil(MAX_NAMESPACES).max(1);
+        namespaces.into_iter().step_by(step).cloned().collect()
+    }
+
+    /// Returns the objects of the first page, each with its kind.
     async fn list_page(
         &self,
         api_version: &str,
         kind: &str,
         scope: &Scope,
-    ) -> Result<Vec<Value>, ApiFailure> {
+    ) -> Result<Sample, ApiFailure> {
         let resource = self.cluster.resolve_kind(api_version, kind).await?;
         let request = PreparedRequest::list(&resource, scope, PAGE_SIZE)?;
         let body = self.cluster.send(&request).await?;
         let list: Value = serde_json::from_slice(&body).unwrap_or_default();
         let objects = array_items(&list["items"])
-            .filter(|object| {
-                object["metadata"].is_object() && self.may_inspect(namespace_of(object))
-            })
+            .filter(|object| object["metadata"].is_object())
             .map(|object| {
                 let mut object = object.clone();
                 object["kind"] = kind.into();
                 object
             });
-        Ok(objects.collect())
+        Ok(Sample {
+            objects: objects.collect(),
+            is_incomplete: !string_or_empty(&list["metadata"]["continue"]).is_empty(),
+        })
     }
 
     /// The diagnosis bypasses the grants and is passed to the plugin, so an untrusted plugin gets it only for its own

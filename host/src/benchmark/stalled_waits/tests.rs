@@ -72,3 +72,14 @@ fn only_the_sleep_of_a_stalled_polling_loop_fails() {
     assert_eq!(stalls.on_sleep().unwrap_err().code, PODS_CANNOT_START);
     assert!(stalls.on_sleep().is_ok());
 }
+
+#[test]
+fn tracker_wait_continues_while_it_can_do_without_the_blocked_pods() {
+    let (stalls, selection) = (StalledWaits::default(), pods("a"));
+    assert!(stalls.on_tracker_wait(&selection, 0, 0).is_none());
+    let mut state = stalls.0.lock();
+    (state.reason, state.is_permanent, state.blocked) = (Some("denied".to_owned()), true, 2);
+    drop(state);
+    assert!(stalls.on_tracker_wait(&selection, 0, 2).is_none());
+    assert!(stalls.on_tracker_wait(&selection, 0, 1).is_some());
+}

@@ -42,7 +42,7 @@ impl From<Failure> for StepError {
         if aborts_run {
             Self::Abort(failure)
         } else if failure.code == workload::PODS_CANNOT_START {
-            Self::Fatal(failure.message)
+            Self::Failed(failure.message)
         } else {
             Self::Failed(format!("{}: {}", failure.code, failure.message))
         }

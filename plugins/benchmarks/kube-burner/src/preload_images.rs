@@ -198,6 +198,7 @@ fn daemon_set(plan: JobPlan<'_>, images: &BTreeSet<String>, namespace: &str) -> 
         "image": "registry.k8s.io/pause:3.10",
         "securityContext": pod_security::restricted(),
     });
+    let security_context = pod_security::restricted_with_nonroot_user();
     let pulls = images.iter().enumerate().map(|(index, image)| {
         json!({
             "name": format!("pull-{index}"),
@@ -205,8 +206,7 @@ fn daemon_set(plan: JobPlan<'_>, images: &BTreeSet<String>, namespace: &str) -> 
             // No program may run: the container fails to start once its image is pulled.
             "command": ["override", "command"],
             "imagePullPolicy": "Always",
-            // The kubelet checks the image's user only after the pull.
-            "securityContext": pod_security::restricted(),
+            "securityContext": security_context,
         })
     });
     let containers: Vec<Value> = std::iter::once(pause).chain(pulls).collect();

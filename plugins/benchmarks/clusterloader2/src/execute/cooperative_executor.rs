@@ -19,9 +19,10 @@ pub(super) type Task<'t, T> = Pin<Box<dyn Future<Output = T> + 't>>;
 pub(super) struct Executor {
     /// The earliest wake-up time of any sleeping task.
     next_wake_ns: Cell<u64>,
-    /// Set when the run is being stopped or its pods cannot start. Every sleep then returns this failure, so that no
-    /// measurement loses its data.
+    /// Set when the run is being stopped. Every sleep then returns this failure, so that no measurement loses its data.
     stop_reason: RefCell<Option<Failure>>,
+    /// Set when the pods that the current step waits for cannot start.
+    stall: RefCell<Option<Failure>>,
 }
 
 impl Executor {
@@ -40,6 +41,11 @@ impl Executor {
         .await
     }
 
+    /// Fails if the pods that the current step waits for cannot start.
+    pub(super) fn check_stall(&self) -> Result<(), Failure> {
+        self.stall.borrow().clone().map_or(Ok(()), Err)
+    }
+
     /// Runs all tasks and returns their results in completion order. `on_idle` is called whenever all tasks are
     /// sleeping.
     pub(super) fn run_all<T>(
@@ -47,6 +53,7 @@ impl Executor {
         mut tasks: Vec<Task<'_, T>>,
         mut on_idle: impl FnMut(),
     ) -> Vec<T> {
+        self.stall.take();
         let mut results = Vec::with_capacity(tasks.len());
         let mut context = Context::from_waker(Waker::noop());
         loop {
@@ -63,8 +70,12 @@ impl Executor {
             }
             on_idle();
             let remaining_ms = ms(self.next_wake_ns.get().saturating_sub(run::now_ns()));
-            if let Err(failure) = run::sleep(remaining_ms.min(MAX_SLEEP_MS)) {
-                *self.stop_reason.borrow_mut() = Some(failure);
+            match run::sleep(remaining_ms.min(MAX_SLEEP_MS)) {
+                Ok(()) => {}
+                Err(failure) if failure.code == workload::PODS_CANNOT_START => {
+                    *self.stall.borrow_mut() = Some(failure);
+                }
+                Err(failure) => *self.stop_reason.borrow_mut() = Some(failure),
             }
         }
     }

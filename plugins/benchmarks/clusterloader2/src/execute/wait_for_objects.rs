@@ -49,6 +49,7 @@ impl Execution<'_> {
             if is_last {
                 return Err(StepError::Failed(format!("timed out; {}", progress.reason)));
             }
+            self.shared.executor.check_stall()?;
             run::progress(&self.location, progress.done, progress.total);
             let (min_ms, max_ms) = POLL_INTERVAL_BOUNDS_MS;
             self.sleep((elapsed_ns / 10_000_000).clamp(min_ms, max_ms))

@@ -25,13 +25,7 @@ pub(super) fn start(
                 "name": name,
                 "image": image,
                 "command": command,
-                "securityContext": {
-                    "allowPrivilegeEscalation": false,
-                    "capabilities": {"drop": ["ALL"]},
-                    "runAsNonRoot": true,
-                    "runAsUser": 1000,
-                    "seccompProfile": {"type": "RuntimeDefault"},
-                },
+                "securityContext": workload::pod_security::restricted_with_nonroot_user(),
             }],
         },
     });
