@@ -488,6 +488,9 @@ fn config_map_destination_is_rejected_outside_pod() {
             .assert_exit_code(2)
             .assert_stderr_contains(&[message]);
     }
+    let output = "--output=json=configmap://results/report.json.gz";
+    let dry_run = ["run", "--plugin=stale_get", "--sim", "--dry-run", output];
+    kperf.run(&dry_run).assert_exit_code(0);
 }
 
 /// The report is larger than the pipe's buffer, so the signal arrives while it is being written.

@@ -68,6 +68,20 @@ impl ExportTarget {
             ))
         })
     }
+
+    /// A failure is an error, unlike for a URL: a fallback file would be deleted with its pod.
+    fn clear_config_map(&self) -> Result<(), ExitError> {
+        let Destination::ConfigMap(config_map) = &self.destination else {
+            return Ok(());
+        };
+        config_map.clear().map_err(|failure| {
+            Exit::Usage.with_error(anyhow!(
+                "{}: {}; run in a pod whose service account may patch this ConfigMap in its namespace",
+                kperf_text::flag("--output", &self.name),
+                failure.message
+            ))
+        })
+    }
 }
 
 /// The result of writing all outputs.
@@ -109,6 +123,9 @@ impl Exporters {
         labels: &[(String, String)],
     ) -> Result<Self, ExitError> {
         outputs.iter().try_for_each(ExportTarget::check)?;
+        outputs
+            .iter()
+            .try_for_each(ExportTarget::clear_config_map)?;
         let (messages, inbox) = mpsc::unbounded_channel();
         let mut exporters = Self {
             messages,
@@ -277,7 +294,7 @@ impl OpenExporter {
         if !output.is_builtin {
             sinks = sinks.untrusted(run_id);
         }
-        if let Err(failure) = sinks.prepare().await {
+        if let Err(failure) = sinks.probe().await {
             terminal::warn(format_args!(
                 "output {}: {}; if the export fails after the run, the report will be saved to a file instead",
                 output.name, failure.message

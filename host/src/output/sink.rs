@@ -108,11 +108,11 @@ impl Destination {
         matches!(self, Self::Stdout)
     }
 
-    /// Creates missing directories, and checks that a file can be created there. URLs are not checked.
+    /// Creates missing directories, and checks that a file can be created there. Sends no request, because dry runs
+    /// call it too.
     pub fn check(&self) -> Result<(), Failure> {
         let file = match self {
-            Self::Stdout | Self::Http(_) => return Ok(()),
-            Self::ConfigMap(config_map) => return config_map.check(),
+            Self::Stdout | Self::Http(_) | Self::ConfigMap(_) => return Ok(()),
             Self::File(path) => path.clone(),
             Self::Directory(path) => path.join(".kperf-check"),
         };
@@ -173,12 +173,14 @@ impl ExporterSink {
     }
 
     /// Connects to the server of a URL destination, so that a wrong address is reported before the run. Nothing is
-    /// sent. Removes an earlier run's output from a ConfigMap.
-    pub async fn prepare(&self) -> Result<(), Failure> {
+    /// sent.
+    pub async fn probe(&self) -> Result<(), Failure> {
         match &self.destination {
             Destination::Http(destination) => self.client.probe(destination).await,
-            Destination::ConfigMap(config_map) => config_map.clear(),
-            Destination::Stdout | Destination::File(_) | Destination::Directory(_) => Ok(()),
+            Destination::Stdout
+            | Destination::File(_)
+            | Destination::Directory(_)
+            | Destination::ConfigMap(_) => Ok(()),
         }
     }
 

@@ -43,18 +43,9 @@ impl ConfigMapKey {
         })
     }
 
-    /// Checks that the ConfigMap can be patched, without changing it.
-    pub(super) fn check(&self) -> Result<(), Failure> {
-        self.patch(&json!({})).map_err(|mut failure| {
-            failure.message.push_str(
-                "; run in a pod whose service account may patch this ConfigMap in its namespace",
-            );
-            failure
-        })
-    }
-
-    /// Removes the output of an earlier run, which could be mistaken for the output of a run that is killed.
-    pub(super) fn clear(&self) -> Result<(), Failure> {
+    /// Removes the output of an earlier run, which could be mistaken for the output of a run that is killed. This also
+    /// checks that the ConfigMap can be patched.
+    pub fn clear(&self) -> Result<(), Failure> {
         self.patch(&json!({"binaryData": {&self.key: null}}))
     }
 
