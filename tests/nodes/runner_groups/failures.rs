@@ -120,7 +120,7 @@ fn killed_runner_is_reported_once_and_other_results_are_kept() {
     groups.write_group("healthy", &json!({}));
     groups.write_group(
         "killed",
-        &json!({"resources": {"limits": {"memory": "16Mi"}}}),
+        &json!({"resources": {"limits": {"memory": "8Mi"}}}),
     );
     let output = groups
         .rg("run --wait --runnergroup=healthy.yaml --runnergroup=killed.yaml")

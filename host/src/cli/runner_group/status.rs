@@ -11,6 +11,7 @@ use super::{
 use crate::{
     cli::table,
     process::exit_code::{Exit, ExitError},
+    terminal::warn,
 };
 
 pub(super) fn run(args: &StatusArgs) -> Result<Exit, ExitError> {
@@ -28,7 +29,13 @@ pub(super) fn run(args: &StatusArgs) -> Result<Exit, ExitError> {
     let mut diagnosed = Vec::with_capacity(groups.len());
     for status in groups {
         let diagnosis = diagnose_start(&connection.cluster, namespace, &status);
-        let mut problems = connection.runtime.block_on(diagnosis)?.problems;
+        let mut problems = match connection.runtime.block_on(diagnosis) {
+            Ok(diagnosis) => diagnosis.problems,
+            Err(error) => {
+                warn(error);
+                Vec::new()
+            }
+        };
         // The pods of a large group all have the same problem.
         problems.sort_by(|a, b| a.reason.cmp(&b.reason));
         problems.dedup_by(|a, b| a.reason == b.reason);
