@@ -7,6 +7,7 @@ use kperf_formats::go_duration;
 use kperf_host::plugins;
 use kperf_runtime::{Generator, OpenContext, Runtime, RuntimeConfig};
 use kperf_tests::{
+    kperf,
     kubelet_trace::{self, OMITTED, Request},
     plugin_cache_dir,
 };
@@ -217,4 +218,33 @@ fn generator_sends_the_requests_of_a_real_kubelet() {
             assert!((ratio - 1.0).abs() < tolerance, "{ratio}");
         }
     }
+}
+
+#[test]
+fn runners_may_read_secrets_only_with_objects() {
+    let kperf = kperf!();
+    for objects in [0, 1] {
+        let request =
+            json!({"shares": 1, "plugin": "kubelets", "config": {"nodes": 1, "objects": objects}});
+        let spec = json!({"conns": 1, "client": 6, "duration": 5, "requests": [request]});
+        let group = json!({"count": 1, "loadProfile": {"version": 1, "specs": [spec]}});
+        kperf.write("group.yaml", &group.to_string());
+        let sim = kperf.start_sim(&[]);
+        let command = "rg run --wait --runnergroup=group.yaml --runner-image=x --affinity=no=node --kubeconfig";
+        let arguments: Vec<&str> = command.split(' ').chain([sim.kubeconfig()]).collect();
+        let mut launcher = kperf.start(&arguments);
+        let line = launcher.wait_for_stderr_line("the group", |line| {
+            line.contains("service account permissions")
+        });
+        assert!(line.contains("update,patch:leases"), "{line}");
+        assert_eq!(line.contains("secrets"), objects > 0, "{line}");
+    }
+}
+
+#[test]
+fn impersonates_fewer_nodes_than_threads() {
+    let command = "run --plugin kubelets --set nodes=1 --set impersonate=true --grant impersonate:users --shards 2 \
+                   --conns 2 --client 10 --duration 1s --sim";
+    let arguments: Vec<&str> = command.split_whitespace().collect();
+    kperf!().run(&arguments).assert_exit_code(0);
 }

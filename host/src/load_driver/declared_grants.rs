@@ -1,6 +1,6 @@
 //! `x-grants`: the grants that a plugin declares, as patterns over its configuration.
 //!
-//! A pattern is `VERBS:RESOURCE[.GROUP][@NAMESPACE][#NAME]`, in which `{key}` stands for the value of a top-level key. A
+//! A pattern is `VERBS:RESOURCE[.GROUP][@NAMESPACE][#NAME][?CONDITION]`, in which `{key}` stands for the value of a top-level key. A
 //! declaration is untrusted, and grants nothing.
 
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
@@ -55,8 +55,13 @@ pub fn resolve(
     Ok(Some(grants))
 }
 
-/// Omits an empty group, namespace or name. Returns `None` if the verbs or the resource are empty.
+/// Omits an empty group, namespace or name. Returns `None` if the verbs or the resource are empty, or if the condition is
+/// empty or 0.
 fn resolve_pattern(pattern: &str, schema: &Value, config: &Value) -> Result<Option<Grant>> {
+    let (pattern, condition) = pattern.split_once('?').unwrap_or((pattern, "1"));
+    if matches!(&*substitute(condition, schema, config)?, "" | "0") {
+        return Ok(None);
+    }
     let (pattern, name) = pattern.split_once('#').unwrap_or((pattern, ""));
     let text = substitute(pattern, schema, config)?;
     let (rest, namespace) = text.split_once('@').unwrap_or((&text, ""));

@@ -36,8 +36,8 @@ use request_tag::{Action, Step};
     "create,update,patch:leases.coordination.k8s.io@kube-node-lease",
     "list,watch:pods",
     "list,watch:services",
-    "list,watch:configmaps@default",
-    "list,watch:secrets@default",
+    "list,watch:configmaps@default?{objects}",
+    "list,watch:secrets@default?{objects}",
 ]))]
 struct Config {
     /// Number of nodes. Each node needs five clients, plus one for each of its `objects`. If `conns` equals the number
@@ -205,7 +205,8 @@ impl Generator for Kubelets {
                 has_reported_status: false,
             })
             .collect();
-        let users: Vec<Option<String>> = if config.impersonate {
+        // A shard without nodes must also declare templates.
+        let users: Vec<Option<String>> = if config.impersonate && !nodes.is_empty() {
             let names = nodes.iter().map(|node| objects.name(node.number));
             names
                 .map(|name| Some(format!("system:node:{name}")))
