@@ -867,6 +867,18 @@ fn counts_watches_ended_by_server() {
     let (result, _) = watch("/watch-none", ExchangeKind::Watch { hold });
     assert_all_succeeded(&result, 5);
     assert_eq!(result.series[0].counters[counter::WATCHES_ENDED], 5);
+
+    let (result, _) = watch(
+        "/watch-none?timeoutSeconds=600",
+        ExchangeKind::Watch { hold },
+    );
+    assert_eq!(result.series[0].counters[counter::WATCHES_ENDED], 5);
+    let (result, _) = watch(
+        "/watch-one-second?timeoutSeconds=1",
+        ExchangeKind::Watch { hold },
+    );
+    assert_all_succeeded(&result, 5);
+    assert_eq!(result.series[0].counters.get(counter::WATCHES_ENDED), None);
 }
 
 /// Reads bodies of 1 MiB at 4 MiB/s, concurrently with other requests on the same connection.

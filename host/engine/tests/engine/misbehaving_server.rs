@@ -408,6 +408,15 @@ async fn handle_request(
                 .send_data(format!("{BOOKMARK}\n").into(), true)
                 .unwrap();
         }
+        "/watch-one-second" => {
+            let mut stream = respond
+                .send_response(status(200).body(()).unwrap(), false)
+                .unwrap();
+            tokio::time::sleep(Duration::from_secs(1)).await;
+            stream
+                .send_data(format!("{BOOKMARK}\n").into(), true)
+                .unwrap();
+        }
         "/watch" | "/watch-open" | "/watch-gone" | "/watch-none" => {
             let mut stream = respond
                 .send_response(status(200).body(()).unwrap(), false)
