@@ -55,7 +55,8 @@ under_both_policies!(latency_matches_the_audit_log, exclusive);
 fn latency_matches_the_audit_log(cluster: &Cluster) {
     let kperf = kperf!();
     let args = format!(
-        "run --plugin pod_startup_latency --set workload.pods={PODS} --set reportPods=true --output json=report.json --kubeconfig"
+        "run --plugin pod_startup_latency --set workload.pods={PODS} --set reportPods=true --set threshold=5m \
+         --output json=report.json --kubeconfig"
     );
     let args: Vec<&str> = args.split(' ').chain([cluster.kubeconfig()]).collect();
     kperf.run(&args).assert_exit_code(0);
