@@ -4,7 +4,15 @@
 mod cases;
 mod tenant;
 
-use std::{collections::BTreeSet, thread};
+use std::{
+    collections::BTreeSet,
+    fs, iter,
+    panic::{AssertUnwindSafe, catch_unwind},
+    path::Path,
+    sync::Mutex,
+    thread,
+    time::Instant,
+};
 
 use kperf_control_plane::{Client, ControlPlane, Seed};
 use kperf_tests::{
@@ -29,43 +37,51 @@ const TENANT: &str = "tenant";
 /// The first role of a row, and a function that runs the row's commands.
 type Case = (&'static str, fn(&User<'_>));
 
-/// The outer entries run concurrently, and the inner entries in order.
+/// More concurrent cases overload a control plane on two cores.
+const WORKERS: usize = 6;
+
+/// The outer entries run concurrently, the slowest first. The inner entries run in order.
 const CASES: &[&[Case]] = &[
-    &[("kperf-tenant", tenant::run)],
-    &[("kperf-incident", cases::incidents)],
     // The first case must delete the last pool, and with it the objects that pools share.
     &[
         ("kperf-node-pools", cases::node_pools),
-        ("kperf-node-pool-reader", cases::list_node_pools),
         ("kperf-scenarios", cases::scenarios),
     ],
-    &[("kperf-requests", cases::requests)],
-    &[("kperf-setup", cases::setup), ("kperf-data", cases::data)],
-    &[("kperf-kubelets", cases::kubelets)],
-    &[("kperf-impersonate", cases::impersonation)],
-    &[("kperf-pod-startup", cases::pod_startup)],
-    &[("kperf-clusterloader2", cases::clusterloader2)],
+    &[("kperf-tenant", tenant::run)],
+    &[("kperf-incident", cases::incidents)],
     &[("kperf-kube-burner", cases::kube_burner)],
-    &[("kperf-perfscale", cases::perfscale)],
-    &[("kperf-operator", cases::operator)],
     &[("kperf-search", cases::searches)],
-    &[("kperf-cleanup", cases::cleanup)],
+    &[("kperf-requests", cases::requests)],
+    &[("kperf-kubelets", cases::kubelets)],
     &[(rbac::OPTIONAL, cases::optional)],
+    &[("kperf-clusterloader2", cases::clusterloader2)],
+    &[("kperf-perfscale", cases::perfscale)],
+    &[("kperf-pod-startup", cases::pod_startup)],
+    &[("kperf-operator", cases::operator)],
+    &[("kperf-cleanup", cases::cleanup)],
+    &[("kperf-setup", cases::setup)],
+    &[("kperf-impersonate", cases::impersonation)],
+    &[("kperf-data", cases::data)],
+    &[("kperf-node-pool-reader", cases::list_node_pools)],
 ];
 
 /// A user who has the roles of one row, and is named after its first role.
 struct User<'a> {
+    name: &'a str,
+    audit_log: &'a Path,
     kperf: Kperf,
     kubeconfig: String,
     plane: &'a ControlPlane,
 }
 
 impl<'a> User<'a> {
-    fn new(plane: &'a ControlPlane, name: &str) -> Self {
+    fn new(plane: &'a ControlPlane, audit_log: &'a Path, name: &'a str) -> Self {
         let kperf = kperf!();
         std::os::unix::fs::symlink(repo_root().join("examples"), kperf.path("examples")).unwrap();
         let kubeconfig = plane.kubeconfig_for_user(name, &["documented"]).unwrap();
         Self {
+            name,
+            audit_log,
             kperf,
             kubeconfig: kubeconfig.to_str().unwrap().to_owned(),
             plane,
@@ -88,11 +104,37 @@ impl<'a> User<'a> {
     /// Runs a search or an incident, whose result depends on the machine's speed. The audit log shows that it ran.
     #[track_caller]
     fn run_to_any_result(&self, args: &str) {
+        let output = self.start(args).wait();
+        assert!(matches!(output.code, Some(0 | 3)), "{}", output.text());
+    }
+
+    /// Interrupts a long run once it has sent a request that it sends only after some time.
+    #[track_caller]
+    fn run_until_request(&self, args: &str, verb: &str, resource: &str) -> ProcessOutput {
+        let fields = [
+            ("username", self.name),
+            ("verb", verb),
+            ("resource", resource),
+        ]
+        .map(|(key, value)| format!(r#""{key}":"{value}""#));
+        let mut process = self.start(args);
+        process.wait_until(&format!("a request to {verb} {resource}"), || {
+            let log = fs::read_to_string(self.audit_log).unwrap_or_default();
+            let is_request = |line: &str| fields.iter().all(|field| line.contains(field));
+            let is_logged = log.lines().any(is_request);
+            is_logged
+                .then_some(())
+                .ok_or_else(|| "not in the audit log".to_owned())
+        });
+        process.interrupt();
+        process.wait().assert_exit_code(130)
+    }
+
+    fn start(&self, args: &str) -> ChildProcess {
         let mut command = self.kperf.command(&[]);
         command.args(shlex::split(args).unwrap());
         command.args(["--kubeconfig", &self.kubeconfig]);
-        let output = ChildProcess::start(command).wait();
-        assert!(matches!(output.code, Some(0 | 3)), "{}", output.text());
+        ChildProcess::start(command)
     }
 
     #[track_caller]
@@ -191,7 +233,7 @@ fn commands_need_exactly_the_documented_roles() {
         .seed(Seed {
             namespaces: 2,
             pods: 2,
-            configmaps: 100,
+            configmaps: 2,
         })
         .api_server_flag(format!("--audit-policy-file={}", policy.display()))
         .api_server_flag(format!("--audit-log-path={}", log.display()));
@@ -205,23 +247,24 @@ fn commands_need_exactly_the_documented_roles() {
     let initial_objects = cluster_scoped_objects(admin);
 
     // A failed case does not end the test, so that one run reports all differences.
-    let mut failures: Vec<String> = thread::scope(|scope| {
-        let run_in_order = |cases: &'static [Case]| {
-            let has_failed = |(name, case): &&Case| {
-                let run = std::panic::AssertUnwindSafe(|| case(&User::new(plane, name)));
-                std::panic::catch_unwind(run).is_err()
-            };
-            let failed = cases.iter().filter(has_failed);
-            let messages = failed.map(|(name, _)| format!("{name}: a command failed"));
-            messages.collect::<Vec<_>>()
-        };
-        let threads: Vec<_> = CASES
-            .iter()
-            .map(|&cases| scope.spawn(move || run_in_order(cases)))
-            .collect();
-        let results = threads.into_iter().map(|thread| thread.join().unwrap());
-        results.flatten().collect()
+    let (queue, failures) = (Mutex::new(CASES.iter()), Mutex::new(Vec::new()));
+    let next_cases = || queue.lock().unwrap().next().copied();
+    thread::scope(|scope| {
+        for _ in 0..WORKERS {
+            scope.spawn(|| {
+                for (name, case) in iter::from_fn(next_cases).flatten() {
+                    let start = Instant::now();
+                    let run = AssertUnwindSafe(|| case(&User::new(plane, &log, name)));
+                    if catch_unwind(run).is_err() {
+                        let failure = format!("{name}: a command failed");
+                        failures.lock().unwrap().push(failure);
+                    }
+                    eprintln!("{name}: {:.1?}", start.elapsed());
+                }
+            });
+        }
     });
+    let mut failures = failures.into_inner().unwrap();
     for name in case_names() {
         failures.extend(Roles::for_command(name).differences_from_audit_log(&log, name));
     }

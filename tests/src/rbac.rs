@@ -163,17 +163,14 @@ impl Roles {
         let optional = Self(vec![Role::named(OPTIONAL)]).cluster_rules();
         let optional: Vec<Request> = optional.iter().flat_map(Request::from_rule).collect();
         let first_role = &self.0[0];
-        let denied = requests
-            .denied
+        let mut denied = requests.denied;
+        // In an existing namespace, the cleanup searches every kind.
+        if !first_role.is_namespaced() {
+            denied.extend(requests.denied_label_searches);
+        }
+        let denied = denied
             .iter()
             .filter(|request| !optional.iter().any(|rule| rule.covers(request)))
-            .chain(
-                // In an existing namespace, the cleanup searches every kind.
-                requests
-                    .denied_label_searches
-                    .iter()
-                    .filter(|_| !first_role.is_namespaced()),
-            )
             .map(|request| format!("{}: denied: {request}", first_role.name));
         let unused = first_role
             .expected_requests()

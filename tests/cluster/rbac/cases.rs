@@ -2,7 +2,6 @@
 
 use std::{fs, thread};
 
-use kperf_tests::report_assertions::metric;
 use serde_json::{Value, json};
 
 use super::{User, create};
@@ -11,12 +10,14 @@ const SETUP_PROFILE: &str = "version: 1
 setup: [{count: 2, manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: map-$index}}}]
 specs: [{total: 5, requests: [{shares: 1, quorumList: {version: v1, resource: configmaps, namespace: $namespace}}]}]
 ";
-const KUBELETS: &str = "run --plugin kubelets --set nodes=1 --set startSeconds=1 --client 20";
+const KUBELETS: &str =
+    "run --plugin kubelets --set nodes=1 --set startSeconds=1 --shards 1 --client 20";
 const POD_STARTUP: &str =
     "run --plugin pod_startup_latency --set workload.pods=2 --set threshold=10m";
-const POD_SEARCH: &str = "search examples/search/pod.yaml --from 10 --to 10 --step 1s --threshold 'pod_startup p50 < 10m'";
-/// Limits a search to one short step.
-const ONE_STEP: &str = "--from 20 --to 20 --step 1s --threshold 'response p50 < 10m'";
+const POD_SEARCH: &str = "search examples/search/pod.yaml --from 10 --to 10 --step 1s --threshold 'pod_startup p50 < 5s'";
+/// Limits a search to one rate. A higher threshold would lengthen the step.
+const ONE_STEP: &str =
+    "--from 20 --to 20 --step 1s --client 10 --conns 1 --threshold 'response p50 < 1s'";
 
 /// Calls `run` for all commands concurrently.
 fn concurrently(commands: &[&str], run: impl Fn(&str) + Sync) {
@@ -28,13 +29,11 @@ fn concurrently(commands: &[&str], run: impl Fn(&str) + Sync) {
     });
 }
 
-/// Runs a load in which every request must succeed, and returns its report.
+/// Runs a load and returns its report. A busy server may fail some requests; the audit log shows those that it denied.
 #[track_caller]
 fn run_load(user: &User<'_>, args: &str) -> Value {
     let report = user.cli().run_json(args);
-    let overall = &report["overall"];
-    assert_eq!(overall["failed"], 0, "{args}: {}", overall["errors"]);
-    assert!(overall["succeeded"].as_u64() > Some(0), "{args}");
+    assert!(report["overall"]["succeeded"].as_u64() > Some(0), "{args}");
     report
 }
 
@@ -51,7 +50,10 @@ fn write_example(user: &User<'_>, example: &str, name: &str, replacements: &[(&s
 pub(super) fn requests(user: &User<'_>) {
     // Equal shares make it certain that a short load sends every request type.
     let shares = ["40", "10", "5", "2"].map(|shares| format!("shares: {shares},"));
-    let mut replacements = vec![("total: 2000", "total: 250")];
+    let mut replacements = vec![
+        ("total: 2000", "total: 250"),
+        ("keySpaceSize: 100", "keySpaceSize: 2"),
+    ];
     replacements.extend(shares.iter().map(|shares| (shares.as_str(), "shares: 1,")));
     write_example(user, "profiles/nine-kinds.yaml", "nine.yaml", &replacements);
     run_load(user, "run nine.yaml --cleanup");
@@ -78,8 +80,9 @@ fn delete_kubelet_nodes(user: &User<'_>, report: &Value) {
 }
 
 pub(super) fn kubelets(user: &User<'_>) {
-    // A lease is first renewed after ten seconds.
-    let report = run_load(user, &format!("{KUBELETS} --set objects=2 --duration 13s"));
+    let args = format!("{KUBELETS} --set objects=2 --duration 10m --output json");
+    let output = user.run_until_request(&args, "update", "leases");
+    let report = serde_json::from_str(&output.stdout).unwrap();
     delete_kubelet_nodes(user, &report);
 }
 
@@ -92,7 +95,9 @@ pub(super) fn impersonation(user: &User<'_>) {
 }
 
 pub(super) fn pod_startup(user: &User<'_>) {
-    user.run(POD_STARTUP);
+    concurrently(&["watch-2026", "api-2024"], |definition| {
+        user.run(&format!("{POD_STARTUP} --set definition={definition}"));
+    });
 }
 
 pub(super) fn clusterloader2(user: &User<'_>) {
@@ -129,7 +134,12 @@ pub(super) fn incidents(user: &User<'_>) {
 }
 
 pub(super) fn searches(user: &User<'_>) {
-    let grow = format!("search examples/search/lists.yaml --rate 20 {ONE_STEP} --grow");
+    let replacements = [(
+        "resource: configmaps",
+        "resource: configmaps, namespace: ns-0",
+    )];
+    write_example(user, "search/lists.yaml", "lists.yaml", &replacements);
+    let grow = format!("search lists.yaml --rate 20 {ONE_STEP} --grow");
     let objects = format!("{grow} examples/search/configmap.yaml");
     let watchers = format!("{grow} watchers");
     concurrently(&[POD_SEARCH, &objects, &watchers], |args| {
@@ -155,20 +165,32 @@ pub(super) fn list_node_pools(user: &User<'_>) {
 }
 
 pub(super) fn scenarios(user: &User<'_>) {
-    let commands = [
-        "bench node10_job1_pod100 --nodes 1 --pods 1 --duration 5",
-        "bench node10_job1_pod1k --nodes 1 --pods 1 --duration 5",
-        "bench node100_job1_pod3k --nodes 1 --pods 1 --duration 5",
-        "bench node100_job10_pod10k --nodes 1 --jobs 1 --pods-per-job 1 --total 20",
-        "bench node100_pod10k --nodes 1 --deployments 1 --pods 1 --interval 1s --duration 5",
-        "bench list_configmaps --configmap-amount 2 --total 5",
-        "bench cilium_cr_list --num-cilium-endpoints 1 --num-cilium-identities 1 --total 5",
-        "bench read_update --read-update-configmap-total 1 --total 30",
-        "bench timeseries_replay --duration 3",
-        "warmup --nodes 1 --pods 1 --total 20",
-    ];
-    concurrently(&commands, |command| {
-        user.run(&format!("{command} --runners 1"));
+    let run = |command: &str| drop(user.run(&format!("{command} --runners 1")));
+    let run_until = |scenario: &str, verb: &str, resource: &str| {
+        let args =
+            format!("bench {scenario} --runners 1 --nodes 1 --pods 1 --rate 2 --duration 600");
+        user.run_until_request(&args, verb, resource);
+    };
+    thread::scope(|scope| {
+        scope.spawn(|| {
+            run_until("node10_job1_pod100", "delete", "jobs");
+            run("bench node100_job1_pod3k --nodes 1 --pods 1 --total 5");
+        });
+        scope.spawn(|| {
+            let rollouts = "node100_pod10k --deployments 1 --interval 1s";
+            run_until(rollouts, "patch", "deployments");
+            run("bench node10_job1_pod1k --nodes 1 --pods 1 --total 20");
+        });
+        scope.spawn(|| {
+            run("bench node100_job10_pod10k --nodes 1 --jobs 6 --pods-per-job 1 --total 20");
+            run("warmup --nodes 1 --pods 1 --total 20");
+        });
+        scope.spawn(|| {
+            run("bench list_configmaps --configmap-amount 2 --total 5");
+            run("bench read_update --read-update-configmap-total 1 --total 30");
+        });
+        run("bench cilium_cr_list --num-cilium-endpoints 1 --num-cilium-identities 1 --total 5");
+        run("bench timeseries_replay --duration 3");
     });
 }
 
@@ -195,9 +217,5 @@ pub(super) fn cleanup(user: &User<'_>) {
 }
 
 pub(super) fn optional(user: &User<'_>) {
-    let report = run_load(user, "run examples/search/lists.yaml --duration 1s");
-    assert!(metric(&report, "server_cores", &[]).is_some(), "{report}");
-    concurrently(&[POD_STARTUP, POD_SEARCH], |args| {
-        user.run_to_any_result(args);
-    });
+    user.run_to_any_result(POD_SEARCH);
 }

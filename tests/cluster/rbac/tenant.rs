@@ -1,5 +1,6 @@
 //! A tenant who has only a Role in one namespace runs a load, an incident and the pod start-up benchmark.
 
+use kperf_tests::eventually;
 use serde_json::json;
 
 use super::{User, create};
@@ -40,12 +41,16 @@ pub(super) fn run(user: &User<'_>) {
     let arguments: Vec<&str> = incident.split(' ').chain([tenant.kubeconfig]).collect();
     let mut incident = kperf.start(&arguments);
 
-    tenant
-        .run("run profile.yaml --namespace tenant --dry-run")
-        .assert_exit_code(0)
-        .assert_stderr_contains(&["found no missing RBAC permission"]);
+    let dry_run = eventually("the dry run does not time out", || {
+        let output = user.run("run profile.yaml --namespace tenant --dry-run");
+        if output.stderr.contains("timed out") {
+            return Err(output.stderr);
+        }
+        Ok(output)
+    });
+    dry_run.assert_stderr_contains(&["found no missing RBAC permission"]);
     // Another user provokes this denial, so that the audit log of the tenant has none.
-    let outsider = User::new(user.plane, "outsider");
+    let outsider = User::new(user.plane, user.audit_log, "outsider");
     outsider.kperf.write("profile.yaml", PROFILE);
     outsider
         .cli()
