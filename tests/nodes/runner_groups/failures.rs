@@ -100,6 +100,7 @@ fn benchmark_fails_early_if_its_runners_cannot_start() {
         "search",
         "--plugin=stale_get",
         "--from=1",
+        "--grant=get:nodes",
         "--threshold=response p50 < 1s",
         "--runner-image=INVALID",
         "--kubeconfig",
