@@ -78,8 +78,7 @@ fn reports_can_be_fetched_as_documented(cluster: &Cluster) {
     let [load, benchmark] = examples.map(|example| {
         run(" wait ", example);
         let log = run(" logs ", example);
-        println!("log of the {example} example:\n{log}");
-        assert!(!log.contains("kperf-host/report/v1"));
+        assert!(!log.contains("kperf-host/report/v1"), "{log}");
         run(" get configmap ", example);
         let result: Value = serde_json::from_str(&run(" jq ", example)).unwrap();
         let report = kperf.json("report.json");
