@@ -165,10 +165,25 @@ fn scenario_and_warmup_run_concurrently(cluster: &Cluster) {
     cluster.assert_no_node_pools();
 }
 
+/// kwok delays each of a pod's stages by up to 5 s, so the load has to last half a minute.
+#[test]
+fn scenario_completes_its_job_on_virtual_nodes() {
+    let Some(cluster) = cluster::privileged_exclusive() else {
+        return;
+    };
+    let kperf = kperf!();
+    let args = "bench node10_job1_pod100 --total 350 --nodes 2 --pods 2 --output json=report.json --kubeconfig";
+    let args: Vec<&str> = args.split(' ').chain([cluster.kubeconfig()]).collect();
+    let output = kperf.run(&args).assert_exit_code(0);
+    let completed = metric(&kperf.json("report.json"), "jobs_completed", &[]);
+    assert!(completed >= Some(1.0), "{}", output.stdout);
+    cluster.assert_no_node_pools();
+}
+
 /// After Ctrl-C, the runners report partial results and are deleted.
 #[test]
 fn interrupted_scenario_collects_reports_and_deletes_runners() {
-    let Some(cluster) = cluster::restricted_exclusive() else {
+    let Some(cluster) = cluster::privileged_exclusive() else {
         return;
     };
     let kperf = kperf!();
@@ -211,7 +226,7 @@ fn interrupted_scenario_collects_reports_and_deletes_runners() {
 /// them.
 #[test]
 fn cleanup_deletes_leftovers_of_killed_scenario() {
-    let Some(cluster) = cluster::restricted_exclusive() else {
+    let Some(cluster) = cluster::privileged_exclusive() else {
         return;
     };
     let kperf = kperf!();
