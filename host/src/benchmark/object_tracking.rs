@@ -266,7 +266,11 @@ impl PluginTracker {
     /// Returns once the pods that a wait depends on cannot start.
     async fn wait_for_permanent_stall(&self, count: u64) -> Failure {
         loop {
-            let spare = self.named.tracker.counts().seen.saturating_sub(count);
+            let spare = match self.named.tracker.counts().seen.saturating_sub(count) {
+                // The diagnosis counts pods, and a spare workload may own any number of them.
+                1.. if !self.selection.is_pods() => u64::MAX,
+                spare => spare,
+            };
             if let Some(failure) =
                 self.stalls
                     .on_tracker_wait(&self.selection, self.progress_counter(), spare)

@@ -141,7 +141,7 @@ pub(super) struct StalledWaits(Mutex<State>);
 
 impl StalledWaits {
     /// Called at least once per [`TICK`] during a `tracker.wait`. Returns the failure with which the wait must end.
-    /// `spare` is the number of tracked objects that the wait can do without.
+    /// `spare` is the number of pods that the wait can do without.
     pub(super) fn on_tracker_wait(
         &self,
         selection: &Arc<Selection>,
