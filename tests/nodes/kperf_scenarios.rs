@@ -1,6 +1,9 @@
 //! `bench` scenarios: kwok runs in a pod and simulates the pool's nodes, and runner pods send the load.
 
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::{
+    collections::BTreeSet,
+    time::{SystemTime, UNIX_EPOCH},
+};
 
 use kperf_tests::{
     ChildProcess, Kperf, eventually, kperf,
@@ -165,18 +168,26 @@ fn scenario_and_warmup_run_concurrently(cluster: &Cluster) {
     cluster.assert_no_node_pools();
 }
 
-/// kwok delays each of a pod's stages by up to 5 s, so the load has to last half a minute.
+/// The scenario replaces its Job only after the Job has completed.
 #[test]
 fn scenario_completes_its_job_on_virtual_nodes() {
     let Some(cluster) = cluster::privileged_exclusive() else {
         return;
     };
     let kperf = kperf!();
-    let args = "bench node10_job1_pod100 --total 350 --nodes 2 --pods 2 --output json=report.json --kubeconfig";
+    let args = "bench node10_job1_pod100 --total 3000 --nodes 2 --pods 2 --kubeconfig";
     let args: Vec<&str> = args.split(' ').chain([cluster.kubeconfig()]).collect();
-    let output = kperf.run(&args).assert_exit_code(0);
-    let completed = metric(&kperf.json("report.json"), "jobs_completed", &[]);
-    assert!(completed >= Some(1.0), "{}", output.stdout);
+    let mut running = kperf.start(&args);
+    let mut job_uids = BTreeSet::new();
+    running.wait_until("the scenario has replaced its first Job", || {
+        let jobs = cluster.items("/apis/batch/v1/namespaces/job1pod100/jobs");
+        job_uids.extend(jobs.iter().map(|job| job["metadata"]["uid"].to_string()));
+        (job_uids.len() > 1)
+            .then_some(())
+            .ok_or(format!("{jobs:?}"))
+    });
+    running.interrupt();
+    let _ = running.wait().assert_exit_code(130);
     cluster.assert_no_node_pools();
 }
 

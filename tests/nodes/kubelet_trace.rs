@@ -18,8 +18,11 @@ fn requests_of_node(audit_log: &Path, node: &str) -> Vec<Request> {
     let user = format!(r#""user":{{"username":"system:node:{node}""#);
     let log = fs::read(audit_log).unwrap();
     let log = String::from_utf8_lossy(&log);
+    // kubeadm uses the node's credentials too.
+    let is_kubelet =
+        |line: &&str| line.contains(&user) && line.contains(r#""userAgent":"kubelet/"#);
+    let lines = log.lines().filter(is_kubelet);
     // The server may still be writing the last line.
-    let lines = log.lines().filter(|line| line.contains(&user));
     let events = lines.filter_map(|line| serde_json::from_str::<Value>(line).ok());
     let to_request = |event: Value| {
         let text = |key: &str| event[key].as_str().unwrap().to_owned();

@@ -34,5 +34,8 @@ fn network_benchmark_runs_without_user_and_group_ids() {
             json!({"runAsNonRoot": true, "seccompProfile": {"type": "RuntimeDefault"}})
         );
     }
-    cluster.client().delete(&path).unwrap();
+    // Wait for the deletion, because the next test may look for leftover namespaces.
+    cluster
+        .kubectl(&["delete", "namespace", &namespace])
+        .assert_exit_code(0);
 }

@@ -8,7 +8,7 @@ use kperf_tests::{
 
 use crate::cluster::{self, images};
 
-/// The load is cluster-wide, so the group also has a ClusterRole.
+/// The load is cluster-wide, so the group also has a ClusterRole. The role for runner groups already permits its request.
 const GROUP: &str = "count: 1
 loadProfile:
   version: 1
@@ -20,7 +20,7 @@ fn runner_groups_need_exactly_the_documented_roles() {
     let Some(cluster) = cluster::restricted() else {
         return;
     };
-    let roles = Roles::for_command(RUNNER_GROUPS);
+    let roles = Roles::for_command(RUNNER_GROUPS).only_first();
     let kubeconfig = &cluster.kubeconfig_with_rules("rg", &roles.cluster_rules(), &[]);
     let kperf = &kperf!();
     kperf.write("rbac.yaml", GROUP);

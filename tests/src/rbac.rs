@@ -134,6 +134,13 @@ impl Roles {
         Self(row.roles.iter().map(|name| Role::named(name)).collect())
     }
 
+    /// Drops the row's further roles, whose rules could hide a rule that the first role lacks.
+    #[must_use]
+    pub fn only_first(mut self) -> Self {
+        self.0.truncate(1);
+        self
+    }
+
     /// The rules of the ClusterRoles.
     #[must_use]
     pub fn cluster_rules(&self) -> Vec<Value> {

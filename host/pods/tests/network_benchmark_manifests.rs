@@ -321,3 +321,13 @@ fn assert_base_spec_is_valid() {
     );
     Credentials::from_directory(Path::new("/no/such")).expect_err("no files");
 }
+
+#[test]
+fn orchestrator_restarts_with_its_journal() {
+    let objects = objects(&spec("ns"));
+    let pod = &find(&objects, "Pod", "orchestrator")["spec"];
+    assert_eq!(pod["restartPolicy"], "OnFailure");
+    let volumes = pod["volumes"].as_array().unwrap();
+    let state = volumes.iter().find(|volume| volume["name"] == "state");
+    assert!(state.unwrap()["emptyDir"].is_object(), "{volumes:?}");
+}
