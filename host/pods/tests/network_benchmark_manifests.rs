@@ -325,7 +325,7 @@ fn assert_base_spec_is_valid() {
 #[test]
 fn orchestrator_restarts_with_its_journal() {
     let objects = objects(&spec("ns"));
-    let pod = &find(&objects, "Pod", "orchestrator")["spec"];
+    let pod = &find(&objects, "Pod", "kperf-orchestrator")["spec"];
     assert_eq!(pod["restartPolicy"], "OnFailure");
     let volumes = pod["volumes"].as_array().unwrap();
     let state = volumes.iter().find(|volume| volume["name"] == "state");
