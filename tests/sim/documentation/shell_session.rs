@@ -115,6 +115,14 @@ impl Session {
 
     fn check_input_files(&self, words: &[&str]) -> Result<(), String> {
         for (flag, word) in words.iter().zip(words.iter().skip(1)) {
+            // The command does not run, but later commands may name its output.
+            if let Some(output) = word
+                .strip_prefix('>')
+                .filter(|path| !path.is_empty() && !path.contains('/'))
+            {
+                self.kperf.write(output, "");
+                continue;
+            }
             let input = match (OUTPUT_FLAGS.contains(flag), word.split_once('=')) {
                 (true, Some((exporter, _destination))) => exporter,
                 (true, None) => continue,

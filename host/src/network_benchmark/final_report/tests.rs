@@ -213,7 +213,9 @@ fn names_missing_program_once() {
     let conclusion = conclude_with(&run, "pod within 10% of host");
     assert_eq!(conclusion.exit, Exit::Failure);
     let text = summary_text(&conclusion);
-    assert_eq!(text.matches("qperf not found").count(), 1, "{text}");
+    // A threshold has its own reason for not being evaluated.
+    let (findings, _) = text.split_once("Thresholds").unwrap();
+    assert_eq!(findings.matches("qperf not found").count(), 1, "{text}");
     assert!(text.contains("install the program"), "{text}");
 }
 
