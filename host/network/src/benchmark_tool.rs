@@ -112,7 +112,7 @@ pub struct ToolError {
 }
 
 impl ToolError {
-    /// The class of a task that the end of the run cut short, or kept from starting.
+    /// The class of a task that was interrupted or never started, because the run ended.
     pub const CANCELLED: &'static str = "cancelled";
     /// The class of a task whose program is missing on a worker.
     pub const NOT_INSTALLED: &'static str = "not_installed";

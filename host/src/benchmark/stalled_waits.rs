@@ -29,7 +29,7 @@ use super::host_state::Host;
 
 /// The failure code of a wait that cannot succeed.
 pub(super) const PODS_CANNOT_START: &str = "pods-cannot-start";
-/// The interval at which a blocked `tracker.wait` and the monitor look at the state.
+/// The interval at which a blocked `tracker.wait` and the monitor poll the state.
 pub(super) const TICK: Duration = Duration::from_millis(250);
 
 /// A wait without progress for this long has stalled. Also the initial interval between diagnoses.
