@@ -148,6 +148,12 @@ fn example_config_loads_as_in_clusterloader2() {
                             "name": "test-deployment-0",
                             "image": "registry.k8s.io/pause:3.10",
                             "resources": {"requests": {"cpu": "10m", "memory": "10M"}},
+                            "securityContext": {
+                                "runAsNonRoot": true,
+                                "allowPrivilegeEscalation": false,
+                                "capabilities": {"drop": ["ALL"]},
+                                "seccompProfile": {"type": "RuntimeDefault"},
+                            },
                         }],
                     },
                 },
