@@ -1,6 +1,6 @@
 //! Checks that the trace to which the generator `kubelets` is held still describes a real kubelet.
 
-use std::{fs, path::Path};
+use std::{collections::BTreeSet, fs, path::Path};
 
 use kperf_formats::rfc3339;
 use kperf_tests::{
@@ -11,7 +11,6 @@ use serde_json::Value;
 
 use crate::cluster;
 
-const LAST_OF_STARTUP: &str = "create leases";
 const ADVICE: &str = "the kubelet has changed; see tests/data/kubelet/README.md";
 
 fn requests_of_node(audit_log: &Path, node: &str) -> Vec<Request> {
@@ -38,18 +37,11 @@ fn requests_of_node(audit_log: &Path, node: &str) -> Vec<Request> {
     requests
 }
 
-/// The requests of the start-up that do not depend on pods; `None` if the start-up is incomplete.
-fn startup(mut requests: Vec<Request>) -> Option<Vec<Request>> {
-    let first = |operation| {
-        requests
-            .iter()
-            .position(|request| request.operation() == operation)
-    };
-    let end = first(LAST_OF_STARTUP)?.max(first("watch pods")?);
-    requests.truncate(end + 1);
-    // On a slow machine, the first renewal can precede the end of the start-up.
-    requests.retain(|request| !request.is_in_pod_namespace() && request.verb != "update");
-    Some(requests)
+/// Returns the first request of each operation, except for the requests in the namespaces of pods.
+fn first_of_each_operation(mut requests: Vec<Request>) -> Vec<Request> {
+    let mut seen = BTreeSet::new();
+    requests.retain(|request| !request.is_in_pod_namespace() && seen.insert(request.operation()));
+    requests
 }
 
 #[test]
@@ -60,20 +52,21 @@ fn live_kubelets_start_as_in_the_trace() {
     let Some(audit_log) = cluster.audit_log() else {
         return cluster::report_skip("the cluster has no audit log");
     };
-    let recorded = startup(kubelet_trace::recorded()).unwrap();
+    let recorded = first_of_each_operation(kubelet_trace::recorded());
+    let expected = kubelet_trace::operations(&recorded);
     for node in cluster.node_names() {
-        let live = eventually(
-            "the kubelet has created its lease and watches its pods",
-            || startup(requests_of_node(&audit_log, &node)).ok_or_else(|| node.clone()),
-        );
+        // Concurrent goroutines send the requests, so no request marks the end of the start-up.
+        let mut live = eventually("the kubelet has sent each request of the trace", || {
+            let live = first_of_each_operation(requests_of_node(&audit_log, &node));
+            let missing = &expected - &kubelet_trace::operations(&live);
+            (missing.is_empty().then_some(live))
+                .ok_or_else(|| format!("{node} has not sent {missing:?}; {ADVICE}"))
+        });
+        // Other tests cause further requests, such as an access review for `kubectl logs`, but no further watches.
+        live.retain(|request| request.verb == "watch" || expected.contains(&request.operation()));
         assert_eq!(
             kubelet_trace::patterns(&live),
             kubelet_trace::patterns(&recorded),
-            "{ADVICE}"
-        );
-        assert_eq!(
-            kubelet_trace::operations(&live),
-            kubelet_trace::operations(&recorded),
             "{ADVICE}"
         );
         kubelet_trace::assert_startup_order(&live);
