@@ -1,0 +1,278 @@
+//! The exporter thread: opens the exporters, and passes intervals, checkpoints and the final report to them.
+
+use std::{sync::Arc, time::Duration};
+
+use anyhow::Context as _;
+use kperf_report as report;
+use kperf_results::interval_buffer::Intervals;
+use kperf_runtime::{BeginContext, Exporter, Reports};
+use tokio::sync::mpsc;
+
+use super::{ExportResult, ExportTarget, Message, save_fallback_report};
+use crate::{
+    output::sink::{Destination, ExporterSink},
+    process::{blocking_runtime::BlockingRuntime, shutdown},
+    terminal,
+};
+
+/// Total time that deliveries to URLs may take after a signal.
+const SHUTDOWN_GRACE: Duration = Duration::from_secs(12);
+/// Time that sending intervals to a URL may take after a signal. File outputs are blocked meanwhile.
+const INTERVALS_GRACE: Duration = Duration::from_secs(2);
+const CANCELLED: &str = "timed out waiting for a response after the run was interrupted";
+
+/// The body of the exporter thread. Reports through `started` whether all exporters could be opened.
+pub(super) fn run(
+    outputs: Vec<ExportTarget>,
+    run_id: &str,
+    labels: &[(String, String)],
+    started: &std::sync::mpsc::Sender<anyhow::Result<()>>,
+    inbox: mpsc::UnboundedReceiver<Message>,
+) -> ExportResult {
+    let mut checkpointed = outputs.clone();
+    checkpointed.retain(ExportTarget::supports_checkpoints);
+    let opened = BlockingRuntime::new().and_then(|runtime| {
+        let exporters = runtime.block_on(async {
+            let mut exporters = Vec::with_capacity(outputs.len());
+            for output in outputs {
+                exporters.push(OpenExporter::open(output, run_id, labels).await?);
+            }
+            anyhow::Ok(exporters)
+        })?;
+        Ok((runtime, exporters))
+    });
+    match opened {
+        Ok((runtime, exporters)) => {
+            started.send(Ok(())).ok();
+            runtime.block_on(serve(exporters, &checkpointed, inbox))
+        }
+        Err(error) => {
+            started.send(Err(error)).ok();
+            ExportResult::default()
+        }
+    }
+}
+
+struct OpenExporter {
+    name: String,
+    exporter: Exporter,
+    sinks: Arc<ExporterSink>,
+    is_builtin: bool,
+    writes_whole_report: bool,
+    is_remote: bool,
+    /// True after a call was cancelled, which leaves the exporter's instance unusable.
+    is_cancelled: bool,
+    failure: Option<String>,
+}
+
+impl OpenExporter {
+    async fn open(
+        output: ExportTarget,
+        run_id: &str,
+        labels: &[(String, String)],
+    ) -> anyhow::Result<Self> {
+        let facts = labels
+            .iter()
+            .map(|(name, value)| (format!("label/{name}"), value.clone()).into());
+        let context = BeginContext {
+            run_id: run_id.to_owned(),
+            sink: ExporterSink::NAME.to_owned(),
+            sink_kind: output.destination.kind().to_owned(),
+            labels: facts.collect(),
+        };
+        let writes_whole_report = output.writes_whole_report();
+        let is_remote = matches!(output.destination, Destination::Http(_));
+        let mut sinks = ExporterSink::new(output.destination);
+        if !output.is_builtin {
+            sinks = sinks.untrusted(run_id);
+        }
+        if let Err(failure) = sinks.probe().await {
+            terminal::warn(format_args!(
+                "output {}: {}; if the export fails after the run, the report will be saved to a file instead",
+                output.name, failure.message
+            ));
+        }
+        let sinks = Arc::new(sinks);
+        let exporter = output
+            .plugin
+            .open_exporter(context, &output.config, sinks.clone())
+            .await
+            .with_context(|| format!("output {}", output.name))?;
+        Ok(Self {
+            is_builtin: output.is_builtin,
+            writes_whole_report,
+            is_remote,
+            is_cancelled: false,
+            name: output.name,
+            exporter,
+            sinks,
+            failure: None,
+        })
+    }
+
+    async fn send_intervals(&mut self, batch: &[report::Interval]) {
+        if self.failure.is_some() || self.is_cancelled {
+            return;
+        }
+        let sent = self.exporter.intervals(batch);
+        let sent = if self.is_remote {
+            shutdown::with_grace(INTERVALS_GRACE, sent).await
+        } else {
+            Some(sent.await)
+        };
+        self.is_cancelled = sent.is_none();
+        self.failure = sent.and_then(Result::err).map(|error| error.to_string());
+    }
+
+    /// Passes the report to the exporter. The error contains all failures of this output during the run.
+    async fn finish(mut self, reports: &Arc<Reports>) -> Result<(), String> {
+        if self.is_cancelled {
+            return Err(CANCELLED.to_owned());
+        }
+        let finished = self.exporter.finish(reports).await;
+        let finish_error = finished.err().map(|error| error.to_string());
+        let denial = self.sinks.first_denial().map(str::to_owned);
+        let mut messages: Vec<String> = Vec::new();
+        for message in [self.failure, finish_error, denial].into_iter().flatten() {
+            // An exporter that fails because of a denial quotes the denial.
+            if !messages.iter().any(|earlier| earlier.contains(&message)) {
+                messages.push(message);
+            }
+        }
+        if messages.is_empty() {
+            Ok(())
+        } else {
+            Err(messages.join("; then "))
+        }
+    }
+}
+
+async fn serve(
+    mut exporters: Vec<OpenExporter>,
+    checkpointed: &[ExportTarget],
+    mut inbox: mpsc::UnboundedReceiver<Message>,
+) -> ExportResult {
+    let mut intervals = Intervals::default();
+    let mut count = 0;
+    while let Some(message) = inbox.recv().await {
+        // Exporters that are slower than the run receive several intervals at once.
+        let mut batch = Vec::new();
+        let mut next = Some(message);
+        while let Some(Message::Interval(mut interval)) =
+            next.take_if(|message| matches!(message, Message::Interval(_)))
+        {
+            interval.index = count;
+            count += 1;
+            batch.push(*interval);
+            next = inbox.try_recv().ok();
+        }
+        if !batch.is_empty() {
+            for output in &mut exporters {
+                output.send_intervals(&batch).await;
+            }
+        }
+        batch
+            .into_iter()
+            .for_each(|interval| intervals.push(interval));
+        match next {
+            Some(Message::Checkpoint(mut report, _done)) => {
+                report.intervals = intervals.clone().into_sorted();
+                if let Err(error) = write_checkpoint(checkpointed, *report).await {
+                    // If the failure persists, it is reported with the final report.
+                    tracing::debug!("cannot save a provisional report: {error:#}");
+                }
+            }
+            Some(Message::Finish(mut report, runs)) => {
+                if report.intervals.is_empty() {
+                    report.intervals = intervals.into_sorted();
+                }
+                let reports = std::iter::once(*report).chain(runs);
+                return finish(exporters, reports.collect()).await;
+            }
+            Some(Message::Interval(_)) | None => {}
+        }
+    }
+    // The run was abandoned before it finished, so there is nothing to write.
+    ExportResult::default()
+}
+
+/// Uses new instances of the exporters, because an instance finishes only once.
+async fn write_checkpoint(outputs: &[ExportTarget], report: report::Report) -> anyhow::Result<()> {
+    let run_id = report.run_id.clone();
+    let reports = Arc::new(Reports::new(vec![report])?);
+    let mut result = Ok(());
+    for output in outputs {
+        let finished = OpenExporter::open(output.clone(), &run_id, &[])
+            .await?
+            .finish(&reports);
+        result = result.and(finished.await.map_err(anyhow::Error::msg));
+    }
+    result
+}
+
+/// Serialises the reports for built-in exporters and for third-party exporters, in this order. The latter do not receive
+/// the server's messages, which may quote the contents of objects.
+fn serialise(
+    reports: Vec<report::Report>,
+    has_third_party: bool,
+) -> serde_json::Result<[Arc<Reports>; 2]> {
+    let has_messages =
+        |report: &report::Report| run_result::server_messages(report).next().is_some();
+    let needs_redaction = has_third_party && reports.iter().any(has_messages);
+    let redacted = needs_redaction.then(|| reports.clone());
+    let complete = Arc::new(Reports::new(reports)?);
+    let Some(mut redacted) = redacted else {
+        return Ok([Arc::clone(&complete), complete]);
+    };
+    for report in &mut redacted {
+        report
+            .findings
+            .retain(|finding| finding.code != run_result::SERVER_MESSAGE);
+    }
+    Ok([complete, Arc::new(Reports::new(redacted)?)])
+}
+
+async fn finish(exporters: Vec<OpenExporter>, reports: Vec<report::Report>) -> ExportResult {
+    let has_third_party = exporters.iter().any(|output| !output.is_builtin);
+    let [reports, redacted] = match serialise(reports, has_third_party) {
+        Ok(reports) => reports,
+        Err(error) => {
+            return ExportResult::all_failed(format!(
+                "cannot serialise the report as JSON: {error}"
+            ));
+        }
+    };
+    // Write files first, so that an unresponsive server cannot block them.
+    let (remote, local): (Vec<OpenExporter>, Vec<OpenExporter>) =
+        exporters.into_iter().partition(|output| output.is_remote);
+    let grace = SHUTDOWN_GRACE / u32::try_from(remote.len().max(1)).unwrap_or(u32::MAX);
+    let mut failures = Vec::new();
+    let mut is_saved = false;
+    for output in local.into_iter().chain(remote) {
+        let name = output.name.clone();
+        // A report from which the server's messages were withheld does not replace the fallback file.
+        let saves_report =
+            output.writes_whole_report && (output.is_builtin || Arc::ptr_eq(&reports, &redacted));
+        let reports = if output.is_builtin {
+            &reports
+        } else {
+            &redacted
+        };
+        let finished = if output.is_remote {
+            let finished = shutdown::with_grace(grace, output.finish(reports)).await;
+            finished.unwrap_or_else(|| Err(CANCELLED.to_owned()))
+        } else {
+            output.finish(reports).await
+        };
+        match finished {
+            Ok(()) => is_saved |= saves_report,
+            Err(message) => failures.push((name, message)),
+        }
+    }
+    let is_lost = !failures.is_empty() && !is_saved;
+    let lost = is_lost.then(|| reports.first()).flatten();
+    ExportResult {
+        fallback_message: lost.map(|report| save_fallback_report(&report)),
+        failures,
+    }
+}
