@@ -3,10 +3,13 @@
 //! A diagnosis covers only the selected objects in the run's namespaces. It is best effort: it sends a bounded number
 //! of requests without retries, and the user may lack the permissions for them.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod sampling;
+
+use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
+use self::sampling::{PAGE_SIZE, Sample};
 use super::Session;
 use crate::{
     api::{
@@ -17,10 +20,6 @@ use crate::{
     pod_problems::{self, FAILED_CREATE_SELECTOR, Persistence, PodProblem},
 };
 
-/// A diagnosis reads only the first page of each list.
-const PAGE_SIZE: u32 = 500;
-/// Bounds the requests for a selection that spans all namespaces.
-const MAX_NAMESPACES: usize = 8;
 /// Each of these workloads costs a request for its events.
 const MAX_EVENT_LOOKUPS: usize = 3;
 
@@ -58,13 +57,6 @@ pub struct StallDiagnosis {
     /// Whether the wait may still succeed despite the problems, because other selected pods are starting or could not
     /// be listed.
     pub may_progress: bool,
-}
-
-#[derive(Default)]
-struct Sample {
-    objects: Vec<Value>,
-    /// Whether a list was truncated, or failed for a reason other than a missing permission.
-    is_incomplete: bool,
 }
 
 /// The latest rejected pod or workload of each namespace and kind.
@@ -311,82 +303,6 @@ impl Session {
                 && owners.is_none_or(|owners| owners.iter().any(|owner| owns(owner, pod)))
         });
         pods
-    }
-
-    /// Lists each namespace separately, because a cluster-wide list would scan the objects of all users.
-    async fn sample(&self, api_version: &str, kind: &str, scope: &Scope) -> Sample {
-        let namespaces = match scope.namespace.as_str() {
-            "" => self.sample_namespaces(),
-            namespace => vec![namespace.to_owned()],
-        };
-        let mut sample = Sample::default();
-        for namespace in namespaces {
-            let scope = Scope {
-                namespace,
-                ..scope.clone()
-            };
-            match self.list_page(api_version, kind, &scope).await {
-                Ok(page) => {
-                    sample.objects.extend(page.objects);
-                    sample.is_incomplete |= page.is_incomplete;
-                }
-                Err(failure) => sample.is_incomplete |= failure.code != Code::Forbidden,
-            }
-        }
-        sample
-    }
-
-    /// Returns evenly spaced namespaces in which the run has requested pods or workloads.
-    fn sample_namespaces(&self) -> Vec<String> {
-        let run_objects = self.objects();
-        let mut namespaces = BTreeSet::new();
-        for (resource, names) in run_objects.kinds() {
-            if resource.is("", "pods") || is_workload(&resource.api_version(), &resource.kind) {
-                namespaces.extend(names);
-            }
-        }
-        namespaces.retain(|namespace| {
-            let is_deleted =
-                run_objects.created_namespace(namespace) && !self.owns_namespace(namespace);
-            !is_deleted && self.may_inspect(namespace)
-        });
-        let step = namespaces.len().div_ceil(MAX_NAMESPACES).max(1);
-        namespaces.into_iter().step_by(step).cloned().collect()
-    }
-
-    /// Returns the objects of the first page, each with its kind.
-    async fn list_page(
-        &self,
-        api_version: &str,
-        kind: &str,
-        scope: &Scope,
-    ) -> Result<Sample, ApiFailure> {
-        let resource = self.cluster.resolve_kind(api_version, kind).await?;
-        let request = PreparedRequest::list(&resource, scope, PAGE_SIZE)?;
-        let body = self.cluster.send(&request).await?;
-        let list: Value = serde_json::from_slice(&body).unwrap_or_default();
-        let objects = array_items(&list["items"])
-            .filter(|object| object["metadata"].is_object())
-            .map(|object| {
-                let mut object = object.clone();
-                object["kind"] = kind.into();
-                object
-            });
-        Ok(Sample {
-            objects: objects.collect(),
-            is_incomplete: !string_or_empty(&list["metadata"]["continue"]).is_empty(),
-        })
-    }
-
-    /// The diagnosis bypasses the grants and is passed to the plugin, so an untrusted plugin gets it only for its own
-    /// namespaces.
-    fn may_inspect(&self, namespace: &str) -> bool {
-        let has_run_objects = || {
-            let objects = self.objects.lock();
-            let mut kinds = objects.kinds();
-            kinds.any(|(_, namespaces)| namespaces.contains(namespace))
-        };
-        self.owns_namespace(namespace) || (self.gate.trusts_builtin() && has_run_objects())
     }
 }
 
