@@ -5,7 +5,7 @@
 //! | the status of a pod | [`diagnose_pod`], [`diagnose_pods`] |
 //! | the response to a create request | [`diagnose_rejection`] |
 //! | the `ReplicaFailure` condition of a Deployment, ReplicaSet or ReplicationController | [`diagnose_workload`] |
-//! | `FailedCreate` events, the only source for Jobs, DaemonSets and StatefulSets | [`diagnose_events`] |
+//! | `FailedCreate` events, the only source for Jobs, DaemonSets and StatefulSets | [`diagnose_events`], [`diagnose_workload_events`] |
 //!
 //! [`ProblemHistory`] decides from successive diagnoses when to stop waiting.
 
@@ -112,13 +112,37 @@ pub fn diagnose_rejection(object: &str, failure: &ApiFailure) -> Option<PodProbl
 
 /// `kind` is a parameter because the items of a list have no kind.
 pub fn diagnose_workload(kind: &str, workload: &Value) -> Option<PodProblem> {
-    let condition = array_items(&workload["status"]["conditions"]).find(|condition| {
+    let message = &replica_failure(workload)?["message"];
+    Some(failed_create(kind, &workload["metadata"]["name"], message))
+}
+
+fn replica_failure(workload: &Value) -> Option<&Value> {
+    array_items(&workload["status"]["conditions"]).find(|condition| {
         condition["type"] == "ReplicaFailure"
             && condition["status"] == "True"
             && condition["reason"] == "FailedCreate"
-    })?;
-    let name = &workload["metadata"]["name"];
-    Some(failed_create(kind, name, &condition["message"]))
+    })
+}
+
+/// Returns the latest `FailedCreate` event of a workload, or of the ReplicaSets of a Deployment. Events from before the
+/// workload's `ReplicaFailure` condition are outdated.
+pub fn diagnose_workload_events(workload: &Value, events: &[Value]) -> Option<PodProblem> {
+    let (kind, name) = (workload["kind"].as_str()?, &workload["metadata"]["name"]);
+    let since =
+        replica_failure(workload).and_then(|failure| failure["lastTransitionTime"].as_str());
+    let is_involved = |event: &Value| {
+        let involved = event["involvedObject"]["name"].as_str().unwrap_or_default();
+        // The name of a ReplicaSet ends with the hash of the pod template.
+        match involved.rsplit_once('-') {
+            Some((deployment, _)) if kind == "Deployment" => name == deployment,
+            _ => name == involved,
+        }
+    };
+    let latest = events
+        .iter()
+        .filter(|event| is_involved(event) && event_time(event) >= since.unwrap_or_default())
+        .max_by_key(|event| event_time(event))?;
+    Some(failed_create(kind, name, &latest["message"]))
 }
 
 /// Returns the latest `FailedCreate` event of each workload. An event outlives its cause, so the caller must check that
@@ -132,18 +156,23 @@ pub fn diagnose_events(events: &[Value]) -> Vec<PodProblem> {
         let workload = &event["involvedObject"];
         let kind = workload["kind"].as_str().unwrap_or_default();
         let problem = failed_create(kind, &workload["name"], &event["message"]);
-        let time = event["lastTimestamp"]
-            .as_str()
-            .or(event["eventTime"].as_str())
-            .or(event["metadata"]["creationTimestamp"].as_str())
-            .unwrap_or_default();
-        // Timestamps have a resolution of one second. Event names end with a finer one, so lists are in order.
+        let time = event_time(event);
         let previous = latest.get(&problem.object);
         if previous.is_none_or(|(previous_time, _)| *previous_time <= time) {
             latest.insert(problem.object.clone(), (time, problem));
         }
     }
     latest.into_values().map(|(_, problem)| problem).collect()
+}
+
+/// Timestamps have a resolution of one second. Event names end with a finer one, so the last of equal timestamps in a
+/// list is the latest.
+fn event_time(event: &Value) -> &str {
+    event["lastTimestamp"]
+        .as_str()
+        .or(event["eventTime"].as_str())
+        .or(event["metadata"]["creationTimestamp"].as_str())
+        .unwrap_or_default()
 }
 
 fn failed_create(kind: &str, name: &Value, message: &Value) -> PodProblem {

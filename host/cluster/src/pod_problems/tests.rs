@@ -177,3 +177,29 @@ fn failed_pulls_are_permanent_after_the_grace_period_unless_the_image_was_pulled
     history.update(diagnose_pods(&pods), end);
     assert_eq!(history.permanent(end + IMAGE_PULL_GRACE_PERIOD), None);
 }
+
+#[test]
+fn deployment_has_the_latest_event_of_its_replica_sets_since_its_condition() {
+    let deployment = json!({
+        "kind": "Deployment", "metadata": {"name": "web"},
+        "status": {"conditions": [{
+            "type": "ReplicaFailure", "status": "True", "reason": "FailedCreate",
+            "lastTransitionTime": "2026-01-01T00:00:02Z",
+        }]},
+    });
+    let event = |replica_set: &str, second: u8, message: &str| {
+        json!({
+            "involvedObject": {"kind": "ReplicaSet", "name": replica_set},
+            "lastTimestamp": format!("2026-01-01T00:00:0{second}Z"), "message": message,
+        })
+    };
+    let events = [
+        event("web-old", 1, "outdated"),
+        event("web-canary-new", 9, "another Deployment"),
+        event("web-new", 4, "latest"),
+        event("web-new", 3, "earlier"),
+    ];
+    assert_eq!(diagnose_workload_events(&deployment, &events[..2]), None);
+    let problem = diagnose_workload_events(&deployment, &events).unwrap();
+    assert_eq!(problem.to_string(), "Deployment/web: FailedCreate (latest)");
+}

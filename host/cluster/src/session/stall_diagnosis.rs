@@ -22,6 +22,7 @@ use crate::{
 
 /// Each of these workloads costs a request for its events.
 const MAX_EVENT_LOOKUPS: usize = 3;
+const PENDING: &str = "status.phase=Pending";
 
 /// The built-in kinds that have a pod template at `spec.template`.
 const WORKLOAD_KINDS: [(&str, &str); 6] = [
@@ -54,8 +55,8 @@ impl Selection {
 #[derive(Debug, Default)]
 pub struct StallDiagnosis {
     pub problems: Vec<PodProblem>,
-    /// Whether the wait may still succeed despite the problems, because other selected pods are starting or could not
-    /// be listed.
+    /// Whether the wait may still succeed despite the problems, because other selected pods may become ready or could
+    /// not be listed. The diagnosis does not know how many pods the wait can do without.
     pub may_progress: bool,
 }
 
@@ -206,9 +207,13 @@ impl Session {
         for workload in workloads {
             let kind = workload["kind"].as_str().unwrap_or_default();
             let mut problem = pod_problems::diagnose_workload(kind, workload);
-            if event_lookups < MAX_EVENT_LOOKUPS && reports_only_events(kind, workload) {
+            // A controller does not update the condition's message, so a transient cause may hide a later one.
+            let may_be_outdated = problem.as_ref().is_some_and(|first| !is_blocking(first));
+            if event_lookups < MAX_EVENT_LOOKUPS
+                && (may_be_outdated || reports_only_events(kind, workload))
+            {
                 event_lookups += 1;
-                problem = self.failed_create_event(workload).await;
+                problem = self.failed_create_event(workload).await.or(problem);
             }
             problems.extend(problem.map(|problem| in_namespace(problem, namespace_of(workload))));
         }
@@ -216,11 +221,17 @@ impl Session {
     }
 
     async fn failed_create_event(&self, workload: &Value) -> Option<PodProblem> {
-        let uid = workload["metadata"]["uid"].as_str()?;
-        let scope = Scope::namespace(namespace_of(workload))
-            .fields(format!("involvedObject.uid={uid},{FAILED_CREATE_SELECTOR}"));
+        // The events of a Deployment's pods refer to its ReplicaSets.
+        let involved_object = if workload["kind"] == "Deployment" {
+            "kind=ReplicaSet".to_owned()
+        } else {
+            format!("uid={}", workload["metadata"]["uid"].as_str()?)
+        };
+        let scope = Scope::namespace(namespace_of(workload)).fields(format!(
+            "involvedObject.{involved_object},{FAILED_CREATE_SELECTOR}"
+        ));
         match self.list_page("v1", "Event", &scope).await {
-            Ok(events) => pod_problems::diagnose_events(&events.objects).pop(),
+            Ok(events) => pod_problems::diagnose_workload_events(workload, &events.objects),
             Err(failure) if failure.code == Code::Forbidden => {
                 self.pod_security_violation(workload).await
             }
@@ -255,25 +266,22 @@ impl Session {
         scope: &Scope,
         owners: Option<&[Value]>,
     ) -> StallDiagnosis {
-        let is_blocking = |problem: &PodProblem| problem.persistence != Persistence::Transient;
-        let is_blocked = |pod: &Value| {
-            pod_problems::diagnose_pod(pod)
-                .as_ref()
-                .is_some_and(is_blocking)
-        };
-        let pending = self.list_pods(scope, "status.phase=Pending", owners).await;
+        let pending = self.list_pods(scope, PENDING, owners).await;
         let mut pods = pending.objects;
         let has_starting_pod = pods
             .iter()
             .any(|pod| pod_problems::diagnose_pod(pod).is_none());
         // A full page of blocked pods is sufficient evidence.
-        let mut may_progress = !pods.iter().all(is_blocked)
+        let mut may_progress = !problems.iter().all(is_blocking)
+            || !pods.iter().all(is_blocked)
             || (pending.is_incomplete && pods.len() < PAGE_SIZE as usize);
         // Most pods of a large benchmark are running, so list them only if they can change the conclusion.
         if problems.iter().any(is_blocking) || pods.iter().any(is_blocked) {
             let started = self.list_pods(scope, "status.phase!=Pending", owners).await;
-            may_progress |=
-                started.is_incomplete || started.objects.iter().any(is_awaiting_readiness);
+            may_progress = may_progress
+                || started.is_incomplete
+                || started.objects.iter().any(is_awaiting_readiness)
+                || self.has_starting_pod_outside_sample(scope).await;
             pods.extend(started.objects);
         }
         for pod in &mut pods {
@@ -291,23 +299,52 @@ impl Session {
     }
 
     async fn list_pods(&self, scope: &Scope, phase: &str, owners: Option<&[Value]>) -> Sample {
-        let fields = match scope.field_selector.as_str() {
-            "" => phase.to_owned(),
-            fields => format!("{fields},{phase}"),
-        };
-        let mut pods = self
-            .sample("v1", "Pod", &scope.clone().fields(fields))
-            .await;
+        let mut pods = self.sample("v1", "Pod", &with_phase(scope, phase)).await;
         pods.objects.retain(|pod| {
             pod["metadata"]["deletionTimestamp"].is_null()
                 && owners.is_none_or(|owners| owners.iter().any(|owner| owns(owner, pod)))
         });
         pods
     }
+
+    /// Sends one cluster-wide request, and only if the sample leaves out some of the run's namespaces.
+    async fn has_starting_pod_outside_sample(&self, scope: &Scope) -> bool {
+        let unsampled = self.unsampled_namespaces(scope);
+        if unsampled.is_empty() {
+            return false;
+        }
+        let scope = with_phase(scope, PENDING);
+        let page = match self.list_page("v1", "Pod", &scope).await {
+            Ok(page) => page,
+            Err(failure) => return failure.code != Code::Forbidden,
+        };
+        let is_starting = |pod: &Value| {
+            // The run's pods may follow the starting pods of other users.
+            (page.is_incomplete || unsampled.contains(namespace_of(pod)))
+                && pod["metadata"]["deletionTimestamp"].is_null()
+                && !is_blocked(pod)
+        };
+        page.objects.iter().any(is_starting)
+    }
 }
 
 fn is_workload(api_version: &str, kind: &str) -> bool {
     WORKLOAD_KINDS.contains(&(api_version, kind))
+}
+
+fn is_blocking(problem: &PodProblem) -> bool {
+    problem.persistence != Persistence::Transient
+}
+
+fn is_blocked(pod: &Value) -> bool {
+    pod_problems::diagnose_pod(pod).is_some_and(|problem| is_blocking(&problem))
+}
+
+fn with_phase(scope: &Scope, phase: &str) -> Scope {
+    scope.clone().fields(match scope.field_selector.as_str() {
+        "" => phase.to_owned(),
+        fields => format!("{fields},{phase}"),
+    })
 }
 
 fn namespace_of(object: &Value) -> &str {
@@ -352,7 +389,7 @@ fn owns(workload: &Value, pod: &Value) -> bool {
 fn is_awaiting_readiness(pod: &Value) -> bool {
     let status = &pod["status"];
     status["phase"] == "Running"
-        && pod_problems::diagnose_pod(pod).is_none()
+        && !is_blocked(pod)
         && !array_items(&status["conditions"])
             .any(|condition| condition["type"] == "Ready" && condition["status"] == "True")
 }

@@ -19,15 +19,24 @@ pub(crate) struct TestCluster {
 
 impl TestCluster {
     pub(crate) async fn start() -> Self {
-        Self::start_with(SimConfig::default().tls).await
+        Self::start_with(SimConfig::default().tls, Lifecycle::default()).await
+    }
+
+    /// Starts the simulator with pods that keep the status which a test gives them.
+    pub(crate) async fn start_with_frozen_pods() -> Self {
+        let lifecycle = Lifecycle {
+            schedule: Duration::from_secs(3600),
+            ..Lifecycle::default()
+        };
+        Self::start_with(SimConfig::default().tls, lifecycle).await
     }
 
     /// Starts the simulator without TLS, so that [`crate::fault_proxy::proxied_cluster`] can intercept its requests.
     pub(crate) async fn start_plain() -> Self {
-        Self::start_with(false).await
+        Self::start_with(false, Lifecycle::default()).await
     }
 
-    async fn start_with(tls: bool) -> Self {
+    async fn start_with(tls: bool, lifecycle: Lifecycle) -> Self {
         let sim = Sim::start(SimConfig {
             tls,
             // Credentials are not sent without TLS.
@@ -37,7 +46,7 @@ impl TestCluster {
                 .unwrap(),
             lifecycle: Lifecycle {
                 terminate: Duration::from_millis(5),
-                ..Lifecycle::default()
+                ..lifecycle
             },
             ..SimConfig::default()
         })

@@ -14,3 +14,4 @@ mod fault_proxy;
 mod harness;
 mod namespace_ownership;
 mod nodepool;
+mod stall_diagnosis;

@@ -29,8 +29,8 @@ impl Session {
     /// Lists each namespace separately, because a cluster-wide list would scan the objects of all users.
     pub(super) async fn sample(&self, api_version: &str, kind: &str, scope: &Scope) -> Sample {
         let namespaces = match scope.namespace.as_str() {
-            "" => self.sample_namespaces(),
-            namespace => vec![namespace.to_owned()],
+            "" => evenly_spaced(&self.workload_namespaces()),
+            namespace => BTreeSet::from([namespace.to_owned()]),
         };
         let mut sample = Sample::default();
         for namespace in namespaces {
@@ -49,8 +49,17 @@ impl Session {
         sample
     }
 
-    /// Returns evenly spaced namespaces in which the run has requested pods or workloads.
-    fn sample_namespaces(&self) -> Vec<String> {
+    /// Returns the run's namespaces that `scope` includes, but [`Self::sample`] leaves out.
+    pub(super) fn unsampled_namespaces(&self, scope: &Scope) -> BTreeSet<String> {
+        if !scope.namespace.is_empty() {
+            return BTreeSet::new();
+        }
+        let namespaces = self.workload_namespaces();
+        &namespaces - &evenly_spaced(&namespaces)
+    }
+
+    /// Returns the namespaces in which the run has requested pods or workloads.
+    fn workload_namespaces(&self) -> BTreeSet<String> {
         let run_objects = self.objects();
         let mut namespaces = BTreeSet::new();
         for (resource, names) in run_objects.kinds() {
@@ -63,8 +72,7 @@ impl Session {
                 run_objects.created_namespace(namespace) && !self.owns_namespace(namespace);
             !is_deleted && self.may_inspect(namespace)
         });
-        let step = namespaces.len().div_ceil(MAX_NAMESPACES).max(1);
-        namespaces.into_iter().step_by(step).cloned().collect()
+        namespaces.into_iter().cloned().collect()
     }
 
     /// Returns the objects of the first page, each with its kind.
@@ -101,4 +109,9 @@ impl Session {
         };
         self.owns_namespace(namespace) || (self.gate.trusts_builtin() && has_run_objects())
     }
+}
+
+fn evenly_spaced(namespaces: &BTreeSet<String>) -> BTreeSet<String> {
+    let step = namespaces.len().div_ceil(MAX_NAMESPACES).max(1);
+    namespaces.iter().step_by(step).cloned().collect()
 }
