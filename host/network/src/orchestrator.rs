@@ -172,6 +172,7 @@ impl PreparedRun {
             total_tasks: 0,
             task_number: 0,
             retried_tasks: HashSet::new(),
+            last_join: Instant::now(),
         };
         let result = run.execute().await;
         // Not fatal: without this journal entry, a resumed run merely has less time until its deadline.
@@ -216,6 +217,8 @@ struct ActiveRun {
     records: Vec<TaskRecord>,
     /// Tasks that were interrupted by the loss of a worker. Each is retried once.
     retried_tasks: HashSet<TaskKey>,
+    /// When a worker last registered or reconnected.
+    last_join: Instant,
     total_tasks: usize,
     /// Sequence number of the current task, used to recognise late reports of earlier tasks.
     task_number: u64,
@@ -416,6 +419,7 @@ impl ActiveRun {
             Some(Event::Report { connection, report }) => Wakeup::Report { connection, report },
             Some(Event::JoinRequested(request)) => {
                 self.registry.join(request);
+                self.last_join = Instant::now();
                 Wakeup::WorkersChanged
             }
             Some(Event::Disconnected { connection }) => {

@@ -98,6 +98,29 @@ async fn measures_every_pair_one_at_a_time() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn retries_a_refused_connection_only_through_a_new_service() {
+    for (path, done) in [("service", 2), ("pod", 1)] {
+        let directory = tempfile::tempdir().unwrap();
+        let marker = directory.path().join("endpoint");
+        let scripts = Scripts::client(&format!(
+            "if mkdir {} 2>/dev/null; then echo refused >&2; exit 1; fi; echo value=1",
+            marker.display()
+        ));
+        let set_path = |options: &mut kperf_network::worker::WorkerOptions| {
+            options.info.addresses.push(kperf_network::Address {
+                path: path.to_owned(),
+                host: "localhost".to_owned(),
+            });
+        };
+        let mut options = options(directory.path(), 2);
+        options.selection.paths = vec![path.to_owned()];
+        let result = run(options, scripts, set_path, pending()).await.0.unwrap();
+        assert_eq!(result.tasks.len(), 2, "{path}");
+        assert_eq!(result.count_tasks(TaskState::Done), done, "{path}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn reuses_server_when_workers_have_separate_network_namespaces() {
     let directory = tempfile::tempdir().unwrap();
     let starts = directory.path().join("starts");

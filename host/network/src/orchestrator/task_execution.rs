@@ -17,6 +17,12 @@ use crate::{
 
 /// Time allowed for a worker to stop a command and send its output, on top of the command's own timeout.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
+/// The network path through a Kubernetes Service.
+const SERVICE_PATH: &str = "service";
+/// A worker registers as soon as its process starts. Its Service refuses connections until the kubelet has reported
+/// the pod as ready, and kube-proxy has programmed the endpoint on the client's node.
+const SERVICE_STARTUP_TIMEOUT: Duration = Duration::from_secs(30);
+const SERVICE_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// Why a task ended before its client finished.
 enum TaskInterruption {
@@ -50,7 +56,7 @@ impl ActiveTask {
 
 impl ActiveRun {
     /// Runs a task; both of its workers must be connected. Returns the task's key if it should be retried, because it
-    /// lost a worker for the first time and that worker may reconnect.
+    /// lost a worker for the first time and that worker may reconnect, or because the server's Service is starting.
     pub(super) async fn run_task(&mut self, key: TaskKey) -> Result<Option<TaskKey>, NetworkError> {
         self.task_number += 1;
         (self.options.progress)(Progress::TaskStarted {
@@ -80,7 +86,15 @@ impl ActiveRun {
         let result = self.run_server_and_client(&mut task).await;
         let is_final = !matches!(result, Ok(Err(TaskInterruption::Cancelled)));
         match result? {
-            Ok(ended) => self.evaluate(&mut task.record, ended).await,
+            Ok(ended) => {
+                self.evaluate(&mut task.record, ended).await;
+                if self.is_service_starting(&task.record) {
+                    self.stop_server(&mut task).await;
+                    self.registry.release();
+                    self.next_wakeup(Instant::now() + SERVICE_RETRY_DELAY).await;
+                    return Ok(Some(task.record.key));
+                }
+            }
             Err(TaskInterruption::Failed(error)) => {
                 task.record.finish(TaskState::Failed, Some(error))
             }
@@ -126,6 +140,14 @@ impl ActiveRun {
         self.registry.release();
         self.record(task.record);
         Ok(None)
+    }
+
+    fn is_service_starting(&self, record: &TaskRecord) -> bool {
+        let is_unreachable =
+            |error: &ToolError| matches!(&*error.class, "connection_refused" | "host_unresolved");
+        record.key.path == SERVICE_PATH
+            && record.error.as_ref().is_some_and(is_unreachable)
+            && self.last_join.elapsed() < SERVICE_STARTUP_TIMEOUT
     }
 
     fn advance(&mut self, task: &mut ActiveTask, state: TaskState) -> Result<(), NetworkError> {

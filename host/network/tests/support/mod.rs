@@ -77,6 +77,9 @@ impl Tool for Scripts {
             Some(0) if !readings.is_empty() => Ok(readings),
             _ if output.timed_out => Err(ToolError::new("timed_out", "timed out")),
             _ if !output.signal.is_empty() => Err(ToolError::new("interrupted", output.signal)),
+            _ if output.stderr == "refused\n" => {
+                Err(ToolError::new("connection_refused", "refused"))
+            }
             _ => Err(ToolError::new("malformed", output.stderr)),
         }
     }
