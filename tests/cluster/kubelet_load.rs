@@ -109,7 +109,7 @@ fn simulated_kubelets_make_nodes_ready() {
     let kperf = kperf!();
     let kubeconfig = admin_kubeconfig(&plane);
     // The start-up of a node takes nine requests, so the last five are lease renewals.
-    let load = "run --plugin kubelets --set nodes=100 --set startSeconds=2 --set impersonate=true \
+    let load = "run --plugin kubelets --set nodes=100 --set startSeconds=6 --set impersonate=true \
                 --grant impersonate:users --conns 100 --client 500 --shards 1 --total 905 --output json=r.json --kubeconfig";
     let load: Vec<&str> = load.split_whitespace().chain([&*kubeconfig]).collect();
     let mut load = kperf.start(&load);

@@ -46,7 +46,7 @@ fn write_overlays(kperf: &Kperf) {
     let profile = fs::read_to_string(profile).unwrap();
     kperf.write(
         "overlays/load/profile.yaml",
-        &profile.replace("duration: 60", "duration: 2"),
+        &profile.replace("duration: 60", "total: 100"),
     );
     let generator =
         json!({"name": "kperf-profile", "behavior": "replace", "files": ["profile.yaml"]});
@@ -92,7 +92,7 @@ fn reports_can_be_fetched_as_documented(cluster: &Cluster) {
 
     assert_eq!(load["answer"]["outcome"], "measured");
     assert_eq!(load["overall"]["failed"], 0);
-    assert!(load["overall"]["succeeded"].as_u64().unwrap() > 50);
+    assert_eq!(load["overall"]["succeeded"], 100);
     // On a busy machine, the pods may exceed the benchmark's threshold of 5 s.
     let outcome = benchmark["answer"]["outcome"].as_str().unwrap();
     assert!(["passed", "missed"].contains(&outcome), "{outcome}");

@@ -13,7 +13,7 @@ use crate::cluster::{self, Cluster, under_both_policies};
 
 const PODS: usize = 6;
 /// The time within which at least one watch event of each milestone reaches the host, even on a busy machine.
-const WATCH_DELAY_NS: u64 = 500_000_000;
+const WATCH_DELAY_NS: u64 = 2_000_000_000;
 /// The error of converting the host's monotonic timestamps to Unix time.
 const CLOCK_ERROR_NS: u64 = 50_000_000;
 

@@ -78,7 +78,8 @@ fn measures_watch_delivery_latency() {
 #[test]
 fn simulated_kubelets_register_nodes_and_open_watches() {
     let kperf = kperf!();
-    let run = "run --plugin kubelets --set nodes=30 --set startSeconds=1 --sim --conns 30 --client 150 --duration 3s";
+    // The start-up of a node takes nine requests.
+    let run = "run --plugin kubelets --set nodes=30 --set startSeconds=1 --sim --conns 30 --client 150 --shards 1 --total 270";
     let run: Vec<&str> = run.split(' ').chain(["--output", "json=r.json"]).collect();
     let _ = kperf.run(&run).assert_exit_code(0);
     let report = kperf.json("r.json");
@@ -86,9 +87,8 @@ fn simulated_kubelets_register_nodes_and_open_watches() {
     assert_eq!(series(&report, "LIST")["succeeded"], 90);
     assert_eq!(series(&report, "WATCH")["succeeded"], 90);
     assert_eq!(series(&report, "PATCH")["succeeded"], 30);
-    // One POST per node, plus the leases created in the first two seconds of the ten-second interval.
-    let created = series(&report, "POST")["succeeded"].as_u64().unwrap();
-    assert!((31..=45).contains(&created), "{created}");
+    // The node and its lease.
+    assert_eq!(series(&report, "POST")["succeeded"], 60);
 }
 
 #[test]

@@ -165,7 +165,10 @@ pub(super) fn list_node_pools(user: &User<'_>) {
 }
 
 pub(super) fn scenarios(user: &User<'_>) {
-    let run = |command: &str| drop(user.run(&format!("{command} --runners 1")));
+    // Without this pool, one scenario could delete the pools' namespace while another starts to use it.
+    user.run_as_admin("vc nodepool add placeholder --nodes 1");
+    // The seed decides whether a short load sends every request of its mix.
+    let run = |command: &str| drop(user.run(&format!("{command} --runners 1 --seed 1")));
     let run_until = |scenario: &str, verb: &str, resource: &str| {
         let args =
             format!("bench {scenario} --runners 1 --nodes 1 --pods 1 --rate 2 --duration 600");
@@ -183,7 +186,7 @@ pub(super) fn scenarios(user: &User<'_>) {
         });
         scope.spawn(|| {
             run("bench node100_job10_pod10k --nodes 1 --jobs 6 --pods-per-job 1 --total 20");
-            run("warmup --nodes 1 --pods 1 --total 20");
+            run("warmup --nodes 1 --pods 1 --total 200 --rate 100");
         });
         scope.spawn(|| {
             run("bench list_configmaps --configmap-amount 2 --total 5");
@@ -192,16 +195,18 @@ pub(super) fn scenarios(user: &User<'_>) {
         run("bench cilium_cr_list --num-cilium-endpoints 1 --num-cilium-identities 1 --total 5");
         run("bench timeseries_replay --duration 3");
     });
+    user.run_as_admin("vc nodepool delete placeholder");
 }
 
 pub(super) fn data(user: &User<'_>) {
     for kind in ["configmap", "secret", "event", "pod", "daemonset"] {
-        let count = if kind == "daemonset" {
-            "count"
-        } else {
-            "total"
+        let flags = match kind {
+            "daemonset" => "--count 1",
+            // Deleting another case's node pool would delete a pod on its nodes.
+            "pod" => "--total 1 --unscheduled",
+            _ => "--total 1",
         };
-        user.run(&format!("data {kind} add x --{count} 1 --namespace fill"));
+        user.run(&format!("data {kind} add x {flags} --namespace fill"));
         user.run(&format!("data {kind} list --namespace fill"));
         user.run(&format!("data {kind} delete x --namespace fill"));
     }
