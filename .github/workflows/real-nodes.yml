@@ -30,7 +30,7 @@ jobs:
         run: |
           go install sigs.k8s.io/kind@v0.30.0
           sudo apt-get update
-          sudo DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends iperf3 qperf
+          sudo DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends iperf3 qperf nuttcp
       - name: Build the tests
         run: cargo test --release --workspace --test nodes --no-run
       - name: Create the cluster

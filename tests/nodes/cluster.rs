@@ -4,6 +4,7 @@
 //! calling thread into the cluster's network namespace for good. Threads and processes that the test starts afterwards
 //! inherit the namespace. Nothing else is reachable from there, so build plugins before locking a cluster.
 
+pub(crate) mod containers;
 mod existing;
 mod fixture;
 pub(crate) mod images;

@@ -76,14 +76,24 @@ impl<'a> Launch<'a> {
         format!("/api/v1/namespaces/{}/{resource}", self.namespace)
     }
 
-    /// Waits for a progress line of the orchestrator. The launcher polls, so its own output may skip the line.
-    #[track_caller]
-    fn wait_for_orchestrator_log(&self, launcher: &mut ChildProcess, text: &str) {
+    /// The log of the orchestrator's current container, or the API server's error if there is none yet.
+    fn orchestrator_log(&self) -> String {
         let path = self.path("pods/kperf-orchestrator/log");
+        self.cluster.client().get(&path).unwrap().text
+    }
+
+    /// Waits for a progress line of the orchestrator, and returns its log. The launcher polls, so its own output may
+    /// skip the line.
+    #[track_caller]
+    fn wait_for_orchestrator_log(&self, launcher: &mut ChildProcess, text: &str) -> String {
         launcher.wait_until(text, || {
-            let log = self.cluster.client().get(&path).unwrap().text;
-            log.contains(text).then_some(()).ok_or(log)
-        });
+            let log = self.orchestrator_log();
+            if log.contains(text) {
+                Ok(log)
+            } else {
+                Err(log)
+            }
+        })
     }
 
     /// Reads the only results file.
@@ -179,8 +189,34 @@ fn measures_pod_service_and_host_paths(cluster: &Cluster) {
     }
 }
 
-/// The worker image has no nuttcp. The task gets as far as starting it, so the third-party plugin has reached the
-/// orchestrator, and `--allow` has reached the workers.
+/// The plugin is in neither image, so the launcher has to deliver it to the orchestrator.
+#[test]
+fn third_party_tool_plugin_measures_between_pods() {
+    if cluster::is_disabled() {
+        return;
+    }
+    let plugin = plugin_build::nuttcp();
+    let Some(cluster) = cluster::restricted() else {
+        return;
+    };
+    let mut launch = Launch::new(&cluster, 2);
+    launch.worker_image = images::NUTTCP_WORKER;
+    let tool = ["--benchmark", plugin.to_str().unwrap(), "--allow=nuttcp"];
+    let _ = launch.start(&tool, &[]).wait().assert_exit_code(0);
+    launch.assert_cleaned_up();
+    let results = launch.results_file();
+    let done = results_with_status(&results, DONE);
+    let programs: Vec<_> = done
+        .iter()
+        .map(|result| &result["task"]["command"])
+        .collect();
+    assert_eq!(programs, ["nuttcp"; 2], "{results:#}");
+    let report = launch.kperf.json("report.json");
+    let bandwidths = metrics(&report, "network_bandwidth_bits_per_second");
+    assert_eq!(bandwidths.len(), 2, "{report:#}");
+}
+
+/// The release's worker image has no nuttcp.
 #[test]
 fn missing_program_ends_run_after_first_task() {
     if cluster::is_disabled() {

@@ -23,6 +23,8 @@ use super::{fixture::script, run};
 pub(crate) const KPERF_HOST: &str = "localhost/kperf-host:test";
 /// The `worker` image of the release's Containerfile, with iperf3 and qperf.
 pub(crate) const WORKER: &str = "localhost/kperf-host-worker:test";
+/// The worker image with an additional layer for nuttcp, as the user of a third-party tool plugin would build it.
+pub(crate) const NUTTCP_WORKER: &str = "localhost/kperf-host-worker-nuttcp:test";
 /// The default image of node pools.
 pub(crate) const KWOK: &str = kperf_cluster::provisioning::nodepool::KWOK_IMAGE;
 /// The default image of workload pods. It runs as user 65535.
@@ -47,7 +49,8 @@ fn image_config(path: &str) -> Value {
     })
 }
 
-/// Returns an archive with both product images. Test processes share it until one of the executables changes.
+/// Returns an archive with the product images and [`NUTTCP_WORKER`]. Test processes share it until one of the
+/// executables changes.
 pub(super) fn archive() -> anyhow::Result<PathBuf> {
     let cache = target_dir().join("test-images");
     fs::create_dir_all(&cache)?;
@@ -73,8 +76,8 @@ pub(super) fn archive() -> anyhow::Result<PathBuf> {
 
 /// Builds the archive in the new directory `staging`, and returns its path.
 fn build(staging: &Path, code_cache: &Path) -> anyhow::Result<PathBuf> {
-    let [base, tools, home, images] =
-        ["base", "tools", "home", "images"].map(|name| staging.join(name));
+    let [base, tools, nuttcp, home, images] =
+        ["base", "tools", "nuttcp", "home", "images"].map(|name| staging.join(name));
     install_program(Path::new(BINARY_UNDER_TEST), &base, BINARY_PATH)?;
     for entry in precompile(code_cache, &staging.join("probe"))? {
         let destination = format!("{PRECOMPILED_PATH}/{entry}");
@@ -84,19 +87,17 @@ fn build(staging: &Path, code_cache: &Path) -> anyhow::Result<PathBuf> {
         install_file(Path::new(CA_BUNDLE_PATH), &base, CA_BUNDLE_PATH)?;
     }
     for tool in WORKER_TOOLS {
-        let program = env::split_paths(&env::var_os("PATH").unwrap_or_default())
-            .map(|directory| directory.join(tool))
-            .find(|program| program.is_file())
-            .with_context(|| format!("`{tool}` is not installed, but the worker image needs it"))?;
-        install_program(&program, &tools, &format!("/usr/bin/{tool}"))?;
+        install_tool(tool, &tools)?;
     }
+    install_tool("nuttcp", &nuttcp)?;
     fs::create_dir_all(home.join("tmp"))?;
 
-    let layers = [(0, base), (USER_ID, home), (0, tools)]
+    let layers = [(0, base), (USER_ID, home), (0, tools), (0, nuttcp)]
         .map(|(owner, root)| format!("{owner}:{}", root.display()));
     for (name, path, layers) in [
         (KPERF_HOST, "/usr/local/bin", &layers[..2]),
-        (WORKER, DEBIAN_PATH, &layers[..]),
+        (WORKER, DEBIAN_PATH, &layers[..3]),
+        (NUTTCP_WORKER, DEBIAN_PATH, &layers[..]),
     ] {
         let config = image_config(path).to_string();
         run(script("image")
@@ -134,6 +135,15 @@ fn install_program(program: &Path, root: &Path, destination: &str) -> anyhow::Re
         .split_whitespace()
         .filter(|word| word.starts_with('/'))
         .try_for_each(|library| install_file(Path::new(library), root, library))
+}
+
+/// Copies a measurement tool from `PATH` to `/usr/bin` below `root`.
+fn install_tool(tool: &str, root: &Path) -> anyhow::Result<()> {
+    let program = env::split_paths(&env::var_os("PATH").unwrap_or_default())
+        .map(|directory| directory.join(tool))
+        .find(|program| program.is_file())
+        .with_context(|| format!("`{tool}` is not installed, but a worker image needs it"))?;
+    install_program(&program, root, &format!("/usr/bin/{tool}"))
 }
 
 /// Compiles the built-in plugins that are missing from `code_cache`, and returns the file names of all their entries.

@@ -1,10 +1,15 @@
 //! Runners that are rejected, cannot start or are killed. The timeouts are long, so a command that waits fails its test.
 
+use std::time::{Duration, SystemTime};
+
 use kperf_tests::{eventually, kperf, report_assertions::finding};
 use serde_json::{Value, json};
 
 use super::Groups;
-use crate::cluster;
+use crate::cluster::{
+    self,
+    containers::{self, Container},
+};
 
 /// Creates a ResourceQuota, and waits until the admission plugin can enforce it.
 fn create_quota(groups: &Groups<'_>, hard: &Value) {
@@ -113,7 +118,7 @@ fn benchmark_fails_early_if_its_runners_cannot_start() {
 }
 
 #[test]
-fn killed_runner_is_reported_once_and_other_results_are_kept() {
+fn out_of_memory_group_is_reported_once_and_other_group_is_kept() {
     let Some(cluster) = cluster::restricted() else {
         return;
     };
@@ -127,11 +132,84 @@ fn killed_runner_is_reported_once_and_other_results_are_kept() {
         .rg("run --wait --runnergroup=healthy.yaml --runnergroup=killed.yaml")
         .assert_exit_code(1);
     let text = output.text();
-    assert_eq!(text.matches("exit code 137, signal 9").count(), 1, "{text}");
+    // If runc's init process already exceeds the limit, the container does not start.
+    let [killed, not_started] = ["exit code 137, signal 9", "never became ready: StartError"]
+        .map(|reason| text.matches(reason).count());
+    assert_eq!(killed + not_started, 1, "{text}");
 
     assert_eq!(groups.names(), ["healthy"]);
     let _ = groups.rg("result").assert_exit_code(0);
     let _ = groups.rg("delete").assert_exit_code(0);
+}
+
+/// The load lasts 15 s, and the kill needs no API request after the start time is known.
+#[test]
+fn runner_killed_during_load_is_reported_once_and_other_reports_are_merged() {
+    let Some(cluster) = cluster::restricted() else {
+        return;
+    };
+    if !containers::can_kill(&cluster) {
+        return;
+    }
+    let groups = Groups::new(&cluster, cluster.unique_name("crash"));
+    let request = json!({"shares": 1, "staleList": {"version": "v1", "resource": "nodes"}});
+    let spec = json!({"rate": 2, "total": 30, "conns": 1, "client": 4, "requests": [request]});
+    let profile = json!({"version": 1, "specs": [spec]});
+    groups.write_group("crash", &json!({"count": 3, "loadProfile": profile}));
+    let _ = groups
+        .rg("run --runnergroup=crash.yaml")
+        .assert_exit_code(0);
+
+    let selector = "labelSelector=batch.kubernetes.io%2Fjob-completion-index%3D1";
+    let pod = eventually("the Job has created the pod", || {
+        let mut pods = cluster.items(&groups.path(&format!("pods?{selector}")));
+        pods.pop().ok_or_else(String::new)
+    });
+    let name = pod["metadata"]["name"].as_str().unwrap();
+    let container = Container::find(&cluster, &groups.path(&format!("pods/{name}")));
+    wait_for_load(&groups, "crash");
+    container.kill();
+
+    let output = groups
+        .rg("result --output=json=merged.json")
+        .assert_exit_code(1);
+    output.assert_stderr_contains(&["no report from 1 of 3 runners"]);
+    // The summary wraps long lines.
+    let text = output
+        .text()
+        .split_whitespace()
+        .collect::<Vec<_>>()
+        .join(" ");
+    let reason = "exited without a report: exit code 137, signal 9";
+    for fragment in [reason, "last log lines of runner"] {
+        assert_eq!(text.matches(fragment).count(), 1, "{fragment}: {text}");
+    }
+    let merged = groups.kperf.json("merged.json");
+    assert_eq!(merged["overall"]["succeeded"], 60, "{merged:#}");
+    let missing = finding(&merged, "merge/absent").unwrap();
+    assert!(
+        missing.contains(name) && missing.contains(reason),
+        "{missing}"
+    );
+    let status = &groups.statuses()[0];
+    assert_eq!(status["state"], "finished", "{status:#}");
+    assert_eq!([&status["succeeded"], &status["failed"]], [2, 1]);
+    let _ = groups.rg("delete").assert_exit_code(0);
+}
+
+/// Waits until the start time of a group has passed. The fixture's nodes share the test's clock.
+fn wait_for_load(groups: &Groups<'_>, group: &str) {
+    let path = groups.path(&format!("configmaps/{group}.start"));
+    let start: Value = eventually("the runners agree on a start time", || {
+        let signal = groups.cluster.get(&path);
+        serde_json::from_str(signal["data"]["start"].as_str().unwrap_or_default())
+            .map_err(|_| signal.to_string())
+    });
+    let start_time =
+        SystemTime::UNIX_EPOCH + Duration::from_micros(start["start_unix_us"].as_u64().unwrap());
+    eventually("the start time has passed", || {
+        start_time.elapsed().map_err(|error| error.to_string())
+    });
 }
 
 /// The quota requires limits, which only the LimitRange supplies. It admits one of the two runners.
