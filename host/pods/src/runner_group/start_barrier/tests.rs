@@ -151,7 +151,10 @@ async fn barrier_does_not_wait_for_failed_runner() {
     let later = tokio::spawn({
         let (store, plan) = (as_store, plan.clone());
         async move {
-            sleep(Duration::from_millis(300)).await;
+            // Become ready after the leader, so that the leader has to wait for this runner.
+            while store.read_status(0).await.unwrap().is_none() {
+                tokio::task::yield_now().await;
+            }
             agree_on_start(&store, &plan, 2, &ready_status(), None, &StopSignal::new()).await
         }
     });
