@@ -2,11 +2,14 @@
 
 use std::{
     collections::BTreeSet,
-    time::{SystemTime, UNIX_EPOCH},
+    fs::File,
+    io::{BufRead as _, BufReader, Seek as _, SeekFrom},
+    path::Path,
 };
 
 use kperf_tests::{
     ChildProcess, Kperf, eventually, kperf,
+    rbac::{OPTIONAL, RUNNER_GROUPS, Roles, SCENARIOS},
     report_assertions::{finding, metric},
 };
 use serde_json::{Value, json};
@@ -34,8 +37,33 @@ fn wait_for_runner_job(cluster: &Cluster, scenario: &mut ChildProcess) -> Value 
     })
 }
 
+/// Waits until the API server has served a list request of each runner of `job`. Runners list only during the load.
 #[track_caller]
-fn assert_no_runners(cluster: &Cluster) {
+fn wait_for_load(audit_log: &Path, job: &Value, scenario: &mut ChildProcess) {
+    let account = job["spec"]["template"]["spec"]["serviceAccountName"].as_str();
+    let user = format!("system:serviceaccount:{NAMESPACE}:{}", account.unwrap());
+    // Each poll reads only the new lines. A partly written line is lost, but the load sends more requests.
+    let mut log = BufReader::new(File::open(audit_log).unwrap());
+    log.seek(SeekFrom::End(0)).unwrap();
+    let mut pods = BTreeSet::new();
+    scenario.wait_until("each runner has sent a request", || {
+        let lines = (&mut log).lines().map_while(Result::ok);
+        let events = lines
+            .filter(|line| line.contains(&user))
+            .filter_map(|line| serde_json::from_str::<Value>(&line).ok())
+            .filter(|event| event["user"]["username"] == *user)
+            .filter(|event| event["verb"] == "list" && event["responseStatus"]["code"] == 200);
+        pods.extend(events.map(|event| {
+            event["user"]["extra"]["authentication.kubernetes.io/pod-name"].to_string()
+        }));
+        (job["spec"]["completions"] == pods.len())
+            .then_some(())
+            .ok_or_else(|| format!("requests from {pods:?}"))
+    });
+}
+
+#[track_caller]
+pub(crate) fn assert_no_runners(cluster: &Cluster) {
     for path in [
         "/api/v1/configmaps",
         "/api/v1/pods",
@@ -72,16 +100,22 @@ fn start_scenario(kperf: &Kperf, kubeconfig: &str, total: &str) -> ChildProcess 
 
 under_both_policies!(scenario_and_warmup_run_concurrently, exclusive);
 
-/// The runners' namespace is deleted with the last group.
+/// Both commands have only the roles in `docs/guides/rbac.md`. The runners' namespace is deleted with the last group.
 fn scenario_and_warmup_run_concurrently(cluster: &Cluster) {
     let kperf = kperf!();
-    let kubeconfig = cluster.kubeconfig();
-    let mut running = start_scenario(&kperf, kubeconfig, "60");
+    let required_roles = || Roles::for_command(SCENARIOS).with_role(RUNNER_GROUPS);
+    // The scenario reads the API server's cores from `/metrics`. The warm-up runs without the optional permissions.
+    let (bench_roles, warmup_roles) = (required_roles().with_role(OPTIONAL), required_roles());
+    let bench_kubeconfig =
+        &cluster.kubeconfig_with_rules("bench", &bench_roles.cluster_rules(), &[]);
+    let warmup_kubeconfig =
+        &cluster.kubeconfig_with_rules("warmup", &warmup_roles.cluster_rules(), &[]);
+    let mut running = start_scenario(&kperf, bench_kubeconfig, "60");
     let args = "warmup --rg-affinity pool=load --runner-flowcontrol workload-low:600 \
                  --runners 2 --nodes 2 --pods 5 --parallelism 5 --total 60 --rate 10 \
                  --core-warmup-ready-threshold 1000 -o json --kubeconfig";
     let mut args: Vec<&str> = args.split_whitespace().collect();
-    args.extend([kubeconfig, "--runner-image", images::KPERF_HOST]);
+    args.extend([warmup_kubeconfig, "--runner-image", images::KPERF_HOST]);
 
     // Capture the objects during the run. Start the warm-up after the Job is found, because its group has the same name
     // prefix.
@@ -164,8 +198,13 @@ fn scenario_and_warmup_run_concurrently(cluster: &Cluster) {
         warmup_output.stderr
     );
     assert_no_runners(cluster);
-    kperf.assert_no_leftovers(kubeconfig, Some(&output.run_id()));
+    kperf.assert_no_leftovers(cluster.kubeconfig(), Some(&output.run_id()));
     cluster.assert_no_node_pools();
+    let Some(log) = cluster.audit_log() else {
+        return cluster::report_skip("the cluster has no audit log");
+    };
+    bench_roles.assert_no_unexpected_denials(&log, &cluster.user_name(bench_kubeconfig));
+    warmup_roles.assert_no_unexpected_denials(&log, &cluster.user_name(warmup_kubeconfig));
 }
 
 /// The scenario replaces its Job only after the Job has completed.
@@ -197,27 +236,13 @@ fn interrupted_scenario_collects_reports_and_deletes_runners() {
     let Some(cluster) = cluster::privileged_exclusive() else {
         return;
     };
+    let Some(audit_log) = cluster.audit_log() else {
+        return cluster::report_skip("the cluster has no audit log");
+    };
     let kperf = kperf!();
     let mut running = start_scenario(&kperf, cluster.kubeconfig(), "100000");
     let job = wait_for_runner_job(&cluster, &mut running);
-    let start_path = format!(
-        "/api/v1/namespaces/{NAMESPACE}/configmaps/{}.start",
-        job["metadata"]["name"].as_str().unwrap()
-    );
-    running.wait_until("both runners have sent requests", || {
-        let response = cluster.client().get(&start_path).unwrap();
-        let start: Value = serde_json::from_str(
-            response.json()["data"]["start"]
-                .as_str()
-                .unwrap_or_default(),
-        )
-        .map_err(|error| error.to_string())?;
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
-        // Allow two seconds of load at 10 req/s.
-        let wait_until_us = start["start_unix_us"].as_u64().unwrap() + 2_000_000;
-        let has_elapsed = u128::from(wait_until_us) < now.as_micros();
-        has_elapsed.then_some(()).ok_or(start.to_string())
-    });
+    wait_for_load(&audit_log, &job, &mut running);
     running.interrupt();
     let stderr = running.wait().assert_exit_code(130).stderr;
     let result_file = kperf.json("result.json");

@@ -1,12 +1,20 @@
-//! Runs the `rg` commands with exactly the roles in `docs/guides/rbac.md`. `tests/cluster/rbac.rs` covers the commands
-//! that need no running pods.
+//! Runs the `rg` commands and `search --runner-image` with exactly the roles in `docs/guides/rbac.md`.
+//! `kperf_scenarios.rs` does the same for `bench` and `warmup`, and `tests/cluster/rbac.rs` for the commands that need
+//! no running pods.
+
+use std::fs;
 
 use kperf_tests::{
     ClusterCli, kperf,
-    rbac::{RUNNER_GROUPS, Roles},
+    rbac::{REQUESTS, RUNNER_GROUPS, Roles},
+    repo_root,
+    report_assertions::metrics,
 };
 
-use crate::cluster::{self, images};
+use crate::{
+    cluster::{self, images},
+    kperf_scenarios::assert_no_runners,
+};
 
 /// The load is cluster-wide, so the group also has a ClusterRole. The role for runner groups already permits its request.
 const GROUP: &str = "count: 1
@@ -53,6 +61,48 @@ fn runner_groups_need_exactly_the_documented_roles() {
     }
     match cluster.audit_log() {
         Some(log) => roles.assert_matches_audit_log(&log, &cluster.user_name(kubeconfig)),
+        None => cluster::report_skip("the cluster has no audit log"),
+    }
+}
+
+/// The lock is exclusive because `search` always creates its groups in the default namespace for runners.
+#[test]
+fn search_with_runner_pods_needs_only_the_documented_roles() {
+    let Some(cluster) = cluster::restricted_exclusive() else {
+        return;
+    };
+    let roles = Roles::for_command(REQUESTS).with_role(RUNNER_GROUPS);
+    let kubeconfig = &cluster.kubeconfig_with_rules("search", &roles.cluster_rules(), &[]);
+    let kperf = &kperf!();
+    let profile = repo_root().join("examples/search/lists.yaml");
+    fs::copy(profile, kperf.path("lists.yaml")).unwrap();
+
+    // The first step always runs, and the timeout prevents a retry. One step cannot find a capacity, so the search is
+    // inconclusive on any machine.
+    let search = format!(
+        "search lists.yaml --from 2 --to 2 --step 3s --timeout 1s --output json=report.json \
+         --grant list:configmaps --runner-image {}",
+        images::KPERF_HOST
+    );
+    let output = ClusterCli { kperf, kubeconfig }
+        .run(&search)
+        .assert_exit_code(3);
+    output.assert_stderr_contains(&["deleted namespace runnergroups-kperf-io"]);
+
+    let report = kperf.json("report.json");
+    assert_eq!(
+        metrics(&report, "search_step").len(),
+        1,
+        "{}",
+        output.text()
+    );
+    let overall = &report["phases"][0]["overall"];
+    assert!(overall["succeeded"].as_u64() > Some(0), "{}", output.text());
+    assert_eq!(overall["failed"], 0, "{}", output.text());
+    assert_no_runners(&cluster);
+    kperf.assert_no_leftovers(cluster.kubeconfig(), Some(&output.run_id()));
+    match cluster.audit_log() {
+        Some(log) => roles.assert_no_unexpected_denials(&log, &cluster.user_name(kubeconfig)),
         None => cluster::report_skip("the cluster has no audit log"),
     }
 }

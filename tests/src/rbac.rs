@@ -4,15 +4,19 @@
 
 mod audit_log;
 
-use std::{fs, path::Path};
+use std::{collections::BTreeSet, fs, path::Path};
 
 use serde_json::Value;
 
-use self::audit_log::Request;
+use self::audit_log::{Request, UserRequests};
 use crate::repo_root;
 
 /// The row of `net launch`.
 pub const NET_LAUNCH: &str = "kperf-net-launch";
+/// The row of loads.
+pub const REQUESTS: &str = "kperf-requests";
+/// The row of `bench` and `warmup`.
+pub const SCENARIOS: &str = "kperf-scenarios";
 /// The row of the `rg` commands.
 pub const RUNNER_GROUPS: &str = "kperf-runner-groups";
 /// The role whose requests may be denied in every row.
@@ -141,6 +145,14 @@ impl Roles {
         self
     }
 
+    /// Adds the role of another row, such as [`RUNNER_GROUPS`] for `--runner-image`.
+    #[must_use]
+    #[track_caller]
+    pub fn with_role(mut self, name: &str) -> Self {
+        self.0.push(Role::named(name));
+        self
+    }
+
     /// The rules of the ClusterRoles.
     #[must_use]
     pub fn cluster_rules(&self) -> Vec<Value> {
@@ -162,28 +174,51 @@ impl Roles {
             .collect()
     }
 
+    /// Describes the denied requests that are not optional.
+    fn unexpected_denials(&self, requests: &UserRequests) -> Vec<String> {
+        let optional = Self(vec![Role::named(OPTIONAL)]).cluster_rules();
+        let optional: Vec<Request> = optional.iter().flat_map(Request::from_rule).collect();
+        let first_role = &self.0[0];
+        let mut denied: BTreeSet<&Request> = requests.denied.iter().collect();
+        // In an existing namespace, the cleanup searches every kind.
+        if !first_role.is_namespaced() {
+            denied.extend(&requests.denied_label_searches);
+        }
+        denied
+            .into_iter()
+            .filter(|request| !optional.iter().any(|rule| rule.covers(request)))
+            .map(|request| format!("{}: denied: {request}", first_role.name))
+            .collect()
+    }
+
+    /// Asserts that `user` sent requests, and that only optional requests were denied. Permissions may be unused.
+    #[track_caller]
+    pub fn assert_no_unexpected_denials(&self, log: &Path, user: &str) {
+        let requests = audit_log::requests_of(log, user);
+        assert!(
+            !requests.allowed.is_empty(),
+            "the audit log has no allowed request of {user}"
+        );
+        let denials = self.unexpected_denials(&requests);
+        assert!(
+            denials.is_empty(),
+            "rbac.md lacks permissions of {user}:\n{}",
+            denials.join("\n")
+        );
+    }
+
     /// Describes the requests of `user` that were denied and are not optional, and the permissions of the first role
     /// that `user` did not use.
     #[must_use]
     pub fn differences_from_audit_log(&self, log: &Path, user: &str) -> Vec<String> {
         let requests = audit_log::requests_of(log, user);
-        let optional = Self(vec![Role::named(OPTIONAL)]).cluster_rules();
-        let optional: Vec<Request> = optional.iter().flat_map(Request::from_rule).collect();
         let first_role = &self.0[0];
-        let mut denied = requests.denied;
-        // In an existing namespace, the cleanup searches every kind.
-        if !first_role.is_namespaced() {
-            denied.extend(requests.denied_label_searches);
-        }
-        let denied = denied
-            .iter()
-            .filter(|request| !optional.iter().any(|rule| rule.covers(request)))
-            .map(|request| format!("{}: denied: {request}", first_role.name));
         let unused = first_role
             .expected_requests()
             .filter(|rule| !requests.allowed.iter().any(|request| rule.covers(request)))
             .map(|rule| format!("{}: unused: {rule}", first_role.name));
-        denied.chain(unused).collect()
+        let denials = self.unexpected_denials(&requests);
+        denials.into_iter().chain(unused).collect()
     }
 
     /// Asserts that there are no [differences](Self::differences_from_audit_log).
