@@ -329,11 +329,12 @@ impl ActiveRun {
                 postponed.push(key);
             }
         }
-        let until = Instant::now() + self.options.reconnect_timeout;
+        let mut until = Instant::now() + self.options.reconnect_timeout;
         while self.end == RunEnd::Complete && !postponed.is_empty() {
             if let Some(next) = postponed.iter().position(|key| self.is_runnable(key)) {
                 let key = postponed.remove(next);
                 postponed.extend(self.run_task(key).await?);
+                until = Instant::now() + self.options.reconnect_timeout;
             } else if matches!(
                 self.next_wakeup(until).await,
                 Wakeup::Timeout | Wakeup::Cancelled
