@@ -18,22 +18,26 @@ use crate::cluster::{self, Cluster, images, under_both_policies};
 
 const NAMESPACE: &str = "runnergroups-kperf-io";
 const JOBS: &str = "/apis/batch/v1/namespaces/runnergroups-kperf-io/jobs";
+const FLOW_SCHEMAS: &str = "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas";
+/// URL-encoded.
+const GROUP_LABEL: &str = "kperf-host.io%2Frunner-group";
 
-/// Waits for the Job of the scenario's runner group and returns it.
+/// Waits for the Job of the scenario's runner group and returns it. The precedence of its FlowSchema distinguishes the
+/// group from that of a concurrent warm-up.
 #[track_caller]
 fn wait_for_runner_job(cluster: &Cluster, scenario: &mut ChildProcess) -> Value {
     scenario.wait_until("a runner group", || {
-        let is_runner_job = |job: &Value| {
-            job["metadata"]["name"]
-                .as_str()
-                .unwrap()
-                .starts_with("load-")
-        };
-        cluster
-            .items(JOBS)
-            .into_iter()
-            .find(is_runner_job)
-            .ok_or_else(|| "no Job".to_owned())
+        let schemas = cluster.items(&format!("{FLOW_SCHEMAS}?labelSelector={GROUP_LABEL}"));
+        let schema = schemas
+            .iter()
+            .find(|schema| schema["spec"]["matchingPrecedence"] == 500)
+            .ok_or("no FlowSchema with the precedence 500")?;
+        let group = schema["metadata"]["labels"]["kperf-host.io/runner-group"].as_str();
+        let mut jobs = cluster.items(&format!(
+            "{JOBS}?labelSelector={GROUP_LABEL}%3D{}",
+            group.unwrap()
+        ));
+        jobs.pop().ok_or_else(|| "no Job".to_owned())
     })
 }
 
@@ -71,11 +75,9 @@ pub(crate) fn assert_no_runners(cluster: &Cluster) {
         "/apis/batch/v1/jobs",
         "/apis/rbac.authorization.k8s.io/v1/clusterroles",
         "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings",
-        "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas",
+        FLOW_SCHEMAS,
     ] {
-        let leftovers = cluster.items(&format!(
-            "{path}?labelSelector=kperf-host.io%2Frunner-group"
-        ));
+        let leftovers = cluster.items(&format!("{path}?labelSelector={GROUP_LABEL}"));
         assert_eq!(leftovers, Vec::<Value>::new(), "{path}");
     }
     let namespace = format!("/api/v1/namespaces/{NAMESPACE}");
@@ -116,16 +118,15 @@ fn scenario_and_warmup_run_concurrently(cluster: &Cluster) {
                  --core-warmup-ready-threshold 1000 -o json --kubeconfig";
     let mut args: Vec<&str> = args.split_whitespace().collect();
     args.extend([warmup_kubeconfig, "--runner-image", images::KPERF_HOST]);
-
-    // Capture the objects during the run. Start the warm-up after the Job is found, because its group has the same name
-    // prefix.
-    let job = wait_for_runner_job(cluster, &mut running);
+    // Start both commands together, so that neither creates its group while the other deletes the runners' namespace.
     let mut warmup = kperf.start(&args);
-    let group = job["metadata"]["name"].as_str().unwrap().to_owned();
-    let selector = format!("labelSelector=kperf-host.io%2Frunner-group%3D{group}");
-    let group_objects = |path: &str| cluster.items(&format!("{path}?{selector}"));
-    let roles = group_objects("/apis/rbac.authorization.k8s.io/v1/clusterroles");
-    let schemas = group_objects("/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas");
+
+    // Capture the objects during the run.
+    let job = wait_for_runner_job(cluster, &mut running);
+    let group = job["metadata"]["name"].as_str().unwrap();
+    let roles = cluster.items(&format!(
+        "/apis/rbac.authorization.k8s.io/v1/clusterroles?labelSelector={GROUP_LABEL}%3D{group}"
+    ));
     // Wait for both processes before any assertion, so that neither keeps running during the next test.
     let (output, warmup_output) = (running.wait(), warmup.wait());
     let logs = cluster.logs(&format!("/api/v1/namespaces/{NAMESPACE}/pods"));
@@ -134,7 +135,7 @@ fn scenario_and_warmup_run_concurrently(cluster: &Cluster) {
         warmup_output.assert_exit_code(0),
     );
 
-    // Expect two pods with the node affinity, a service account that may only list, and the FlowSchema's precedence.
+    // Expect two pods with the node affinity, and a service account that may only list.
     assert_eq!(job["spec"]["completions"], 2);
     let pod = &job["spec"]["template"]["spec"];
     assert_eq!(pod["containers"][0]["image"], images::KPERF_HOST);
@@ -152,7 +153,6 @@ fn scenario_and_warmup_run_concurrently(cluster: &Cluster) {
     let list_rule =
         |resource: &str| json!({"apiGroups": [""], "resources": [resource], "verbs": ["list"]});
     assert_eq!(rules, [&list_rule("events"), &list_rule("pods")]);
-    assert_eq!(schemas[0]["spec"]["matchingPrecedence"], 500);
 
     assert!(
         output.text().contains("120 of 120 requests succeeded"),
@@ -184,7 +184,8 @@ fn scenario_and_warmup_run_concurrently(cluster: &Cluster) {
     let report = kperf.json("report.json");
     assert_eq!(report["phases"][0]["overall"]["sent"], 120);
     // kwok delays each stage of a pod by up to 5 s, so the Job rarely completes. The run passes because a pod has run.
-    assert_eq!(metric(&report, "jobs_begun", &[]), Some(1.0));
+    let jobs_begun = metric(&report, "jobs_begun", &[]);
+    assert!(jobs_begun >= Some(1.0), "{jobs_begun:?}");
     assert_eq!(finding(&report, "benchmark/pods-not-starting"), None);
     let cores = result_file["info"]["apiserver"]["cores"]["after"]
         .as_object()

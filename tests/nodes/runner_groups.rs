@@ -131,7 +131,11 @@ fn runs_merges_and_deletes_two_groups(cluster: &Cluster) {
         cluster.create(&config_maps, &json!({"metadata": metadata}));
     }
     write_mixed_example(kperf, |text| {
-        text.replace("count: 5", "count: 3")
+        // On a busy machine, a threshold would decide the exit code.
+        let thresholds = "  thresholds: ['response p99 <= 5s']\n";
+        assert!(text.contains(thresholds), "{text}");
+        text.replace(thresholds, "")
+            .replace("count: 5", "count: 3")
             .replace("total: 200", "total: 80")
             .replace("ns-0", &load_namespace)
     });
