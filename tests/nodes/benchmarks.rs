@@ -2,7 +2,7 @@
 //!
 //! Each wait has a timeout of at least five minutes, so a run that does not fail early exceeds the test's own timeout.
 
-use kperf_tests::{ChildProcess, Kperf, eventually, kperf, repo_root, report_assertions::finding};
+use kperf_tests::{ChildProcess, Kperf, kperf, repo_root, report_assertions::finding};
 use serde_json::{Value, json};
 
 use crate::cluster::{self, images};
@@ -161,7 +161,8 @@ fn rejected_pods_fail_only_the_runs_that_wait_for_them() {
     not_waiting.process.wait().assert_exit_code(0);
 }
 
-/// The Deployment's condition keeps the message about the service account.
+/// The conditions of the Deployments keep the message about the service account. There are more Deployments than event
+/// lookups in a diagnosis.
 #[test]
 fn rejection_is_found_behind_an_earlier_transient_failure() {
     let Some(cluster) = cluster::restricted() else {
@@ -169,28 +170,22 @@ fn rejection_is_found_behind_an_earlier_transient_failure() {
     };
     let mut pod = unrestricted_pod();
     pod["serviceAccountName"] = "late".into();
-    let (namespace, deployment) = (cluster.unique_name("late"), workload("Deployment", &pod));
-    let run = Run::kube_burner(
+    let mut deployment = workload("Deployment", &pod);
+    deployment["metadata"]["name"] = "workload-{{.Replica}}".into();
+    let namespace = cluster.unique_name("late");
+    let settings = json!({
+        "namespacedIterations": false, "objects": [{"objectTemplate": "object.yml", "replicas": 5}],
+    });
+    let mut run = Run::kube_burner(
         cluster.kubeconfig(),
         &namespace,
         &deployment,
-        &json!({}),
+        &settings,
         &[],
     );
 
-    let namespace = eventually("the Deployment lacks its service account", || {
-        let deployments = cluster.items("/apis/apps/v1/deployments");
-        let mut namespaces = deployments
-            .iter()
-            .filter(|deployment| {
-                deployment["status"]
-                    .to_string()
-                    .contains("looking up service account")
-            })
-            .filter_map(|deployment| deployment["metadata"]["namespace"].as_str());
-        let own = namespaces.find(|name| name.starts_with(&namespace));
-        own.map(str::to_owned).ok_or_else(String::new)
-    });
+    run.process
+        .wait_for_stderr("error looking up service account");
     let path = format!("/api/v1/namespaces/{namespace}/serviceaccounts");
     cluster.create(&path, &json!({"metadata": {"name": "late"}}));
     run.assert_fails_with(POD_SECURITY_DENIAL);

@@ -251,12 +251,17 @@ impl Host {
         }
     }
 
-    /// Warns once per run for each reason.
-    fn report_pod_problem(&self, problem: &PodProblem, reported_reasons: &mut BTreeSet<String>) {
+    /// Warns once per run for each reason, and again if the same reason becomes permanent.
+    fn report_pod_problem(
+        &self,
+        problem: &PodProblem,
+        reported_reasons: &mut BTreeSet<(String, Persistence)>,
+    ) {
         // A tracker of pods reports unschedulable pods itself, with their number.
         let is_reported_by_tracker =
             problem.reason == "Unschedulable" && self.progress.unschedulable_reason().is_some();
-        if is_reported_by_tracker || !reported_reasons.insert(problem.reason.clone()) {
+        let reason = (problem.reason.clone(), problem.persistence);
+        if is_reported_by_tracker || !reported_reasons.insert(reason) {
             return;
         }
         let message = format!("pods are not starting: {problem}");

@@ -1,6 +1,6 @@
 //! Finds out why the pods that a benchmark waits for do not start.
 //!
-//! A diagnosis covers only the selected objects in the run's namespaces. It is best effort: it sends a bounded number
+//! A diagnosis reports only the selected objects in the run's namespaces. It is best effort: it sends a bounded number
 //! of requests without retries, and the user may lack the permissions for them.
 
 mod sampling;
@@ -202,20 +202,27 @@ impl Session {
 
     /// Returns why the controllers of workloads cannot create pods.
     async fn creation_problems(&self, workloads: &[Value]) -> Vec<PodProblem> {
-        let mut problems = Vec::new();
+        let (mut problems, mut unverified) = (Vec::new(), Vec::new());
         let mut event_lookups = 0;
         for workload in workloads {
             let kind = workload["kind"].as_str().unwrap_or_default();
-            let mut problem = pod_problems::diagnose_workload(kind, workload);
+            let locate = |problem| in_namespace(problem, namespace_of(workload));
+            let condition = pod_problems::diagnose_workload(kind, workload).map(locate);
             // A controller does not update the condition's message, so a transient cause may hide a later one.
-            let may_be_outdated = problem.as_ref().is_some_and(|first| !is_blocking(first));
-            if event_lookups < MAX_EVENT_LOOKUPS
-                && (may_be_outdated || reports_only_events(kind, workload))
-            {
+            let may_be_outdated = condition.as_ref().is_some_and(|first| !is_blocking(first));
+            if !may_be_outdated && !reports_only_events(kind, workload) {
+                problems.extend(condition);
+            } else if event_lookups < MAX_EVENT_LOOKUPS {
                 event_lookups += 1;
-                problem = self.failed_create_event(workload).await.or(problem);
+                let event = self.failed_create_event(workload).await;
+                problems.extend(event.map(locate).or(condition));
+            } else {
+                unverified.extend(condition);
             }
-            problems.extend(problem.map(|problem| in_namespace(problem, namespace_of(workload))));
+        }
+        // Unverified conditions must not keep a wait alive whose other pods are rejected.
+        if !problems.iter().any(is_blocking) {
+            problems.extend(unverified);
         }
         problems
     }
