@@ -419,8 +419,9 @@ impl ActiveRun {
         match event {
             Some(Event::Report { connection, report }) => Wakeup::Report { connection, report },
             Some(Event::JoinRequested(request)) => {
-                self.registry.join(request);
-                self.last_join = Instant::now();
+                if self.registry.join(request) {
+                    self.last_join = Instant::now();
+                }
                 Wakeup::WorkersChanged
             }
             Some(Event::Disconnected { connection }) => {

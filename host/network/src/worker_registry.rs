@@ -90,8 +90,8 @@ impl WorkerRegistry {
     }
 
     /// Admits a worker, or rejects it with a reason. The worker replaces an existing worker of the same name, unless
-    /// the existing worker is busy.
-    pub(crate) fn join(&mut self, request: JoinRequest) {
+    /// the existing worker is busy. Returns whether the worker was admitted.
+    pub(crate) fn join(&mut self, request: JoinRequest) -> bool {
         let name = request.info.name.clone();
         let result = self.check_admission(&request.info);
         if let Err(status) = &result {
@@ -122,8 +122,10 @@ impl WorkerRegistry {
                 }),
             }
         }
+        let is_admitted = result.is_ok();
         // This fails if the worker has already disconnected, which is reported separately.
         let _ = request.reply.send(result);
+        is_admitted
     }
 
     fn check_admission(&self, info: &WorkerInfo) -> Result<(), Status> {

@@ -3,6 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use tokio::time::Instant;
+use tracing::warn;
 
 use super::{ActiveRun, Progress, Wakeup, unix_ms};
 use crate::{
@@ -88,7 +89,12 @@ impl ActiveRun {
         match result? {
             Ok(ended) => {
                 self.evaluate(&mut task.record, ended).await;
-                if self.is_service_starting(&task.record) {
+                if let Some(error) = self.service_startup_error(&task.record) {
+                    let key = &task.record.key;
+                    warn!(
+                        "{key} will be repeated, because its Service may have no endpoints yet: {}",
+                        kperf_text::one_line(&error.message, 200)
+                    );
                     self.stop_server(&mut task).await;
                     self.registry.release();
                     self.next_wakeup(Instant::now() + SERVICE_RETRY_DELAY).await;
@@ -142,12 +148,13 @@ impl ActiveRun {
         Ok(None)
     }
 
-    fn is_service_starting(&self, record: &TaskRecord) -> bool {
-        let is_unreachable =
-            |error: &ToolError| matches!(&*error.class, "connection_refused" | "host_unresolved");
-        record.key.path == SERVICE_PATH
-            && record.error.as_ref().is_some_and(is_unreachable)
-            && self.last_join.elapsed() < SERVICE_STARTUP_TIMEOUT
+    /// Returns the task's error if a Service without endpoints can explain it.
+    fn service_startup_error<'a>(&self, record: &'a TaskRecord) -> Option<&'a ToolError> {
+        record.error.as_ref().filter(|error| {
+            record.key.path == SERVICE_PATH
+                && matches!(&*error.class, "connection_refused" | "host_unresolved")
+                && self.last_join.elapsed() < SERVICE_STARTUP_TIMEOUT
+        })
     }
 
     fn advance(&mut self, task: &mut ActiveTask, state: TaskState) -> Result<(), NetworkError> {
