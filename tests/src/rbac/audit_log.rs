@@ -106,7 +106,8 @@ impl UserRequests {
             let uri = text(&event["requestURI"]).replace("%2F", "/");
             if request.verb == "list" && uri.contains(RUN_LABEL) {
                 self.denied_label_searches.insert(request);
-            } else {
+            } else if !(request.resource == "pods" && uri.contains("dryRun=All")) {
+                // The dry run is optional: after a stall, it looks for the reason why pods are rejected.
                 self.denied.insert(request);
             }
         }
