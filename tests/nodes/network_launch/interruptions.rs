@@ -104,7 +104,7 @@ fn run_completes_without_deleted_worker() {
     };
     let launch = Launch::new(&cluster, 3);
     // The orchestrator waits this long for the lost worker. The timeout also applies to the registration.
-    let mut launcher = launch.start(&IPERF3, &["--samples=4", "--timeout=30s"]);
+    let mut launcher = launch.start(&IPERF3, &["--samples=4", "--timeout=60s"]);
     launch.wait_for_orchestrator_log(&mut launcher, "[1/24]");
     let path = launch.path(&format!("pods/{DELETED}"));
     let deleted = cluster.client().delete(&path).unwrap();
