@@ -37,15 +37,9 @@ fn measures_resource_claim_allocation_latency() {
     let kubeconfig = admin_kubeconfig(&plane);
     let args = ["run", config.to_str().unwrap(), "--kubeconfig", &kubeconfig];
     let mut running = kperf.start(&[&args[..], &["--output", "json=r.json"]].concat());
-    // Publish the devices later. Otherwise, on a busy machine, the events for a claim's creation and allocation arrive
-    // together, and the claim has no latency sample.
-    running.wait_until("the scheduler has tried to schedule all three pods", || {
-        let pods = client
-            .get("/api/v1/pods?labelSelector=app%3Dclaims")
-            .unwrap();
-        let is_waiting = pods.text.matches("cannot allocate all claims").count() >= 3;
-        is_waiting.then_some(()).ok_or(pods.text)
-    });
+    // Publish the devices only after the tracker has received the claims. Otherwise, on a busy machine, it reads the
+    // events for a claim's creation and allocation together, and the claim has no latency sample.
+    running.wait_for_stderr("create 3, allocate 0");
     create("resourceslices", &slice);
     let output = running.wait();
     for resource in ["deviceclasses", "resourceslices"] {
@@ -57,7 +51,7 @@ fn measures_resource_claim_allocation_latency() {
     let report = kperf.json("r.json");
     for name in ["claim_allocation", "pod_create_to_claim_create"] {
         let latency = &distribution(&report, name)["times"];
-        assert_eq!(latency["count"], 3, "{name}: {latency:#}");
+        assert_eq!(latency["count"], 3, "{name}: {latency:#}\n{output:?}");
     }
     let latency = &distribution(&report, "claim_allocation")["times"];
     assert!(latency["min_ns"].as_u64().unwrap() > 0, "{latency:#}");

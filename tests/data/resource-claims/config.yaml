@@ -13,4 +13,7 @@ steps:
 - name: Wait
   measurements:
   - {identifier: Pods, method: WaitForRunningPods, params: {labelSelector: app = claims, desiredPodCount: 3, timeout: 1m}}
+# The measurements of one step run concurrently.
+- name: Gather
+  measurements:
   - {identifier: Claims, method: ResourceClaimAllocationLatency, params: {action: gather}}
