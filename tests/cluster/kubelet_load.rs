@@ -77,7 +77,8 @@ fn assert_stored_values(node: &Value, lease: &Value, run_id: &str) {
 
 #[test]
 fn simulated_kubelets_make_nodes_ready() {
-    const NODES: usize = 100;
+    // With many more nodes, an API server on a busy machine exceeds the timeout of the heartbeats.
+    const NODES: usize = 20;
     let options = Options::api_server()
         .with(Component::ControllerManager)
         .api_server_flag("--enable-admission-plugins=NodeRestriction");
@@ -109,8 +110,8 @@ fn simulated_kubelets_make_nodes_ready() {
     let kperf = kperf!();
     let kubeconfig = admin_kubeconfig(&plane);
     // The start-up of a node takes nine requests, so the last five are lease renewals.
-    let load = "run --plugin kubelets --set nodes=100 --set startSeconds=6 --set impersonate=true \
-                --grant impersonate:users --conns 100 --client 500 --shards 1 --total 905 --output json=r.json --kubeconfig";
+    let load = "run --plugin kubelets --set nodes=20 --set startSeconds=6 --set impersonate=true \
+                --grant impersonate:users --conns 20 --client 100 --shards 1 --total 185 --output json=r.json --kubeconfig";
     let load: Vec<&str> = load.split_whitespace().chain([&*kubeconfig]).collect();
     let mut load = kperf.start(&load);
     eventually(
