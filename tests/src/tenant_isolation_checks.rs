@@ -173,8 +173,11 @@ pub fn assert_pods_cannot_access_nodes(kperf: &Kperf, kubeconfig: &str) {
     ];
     let output = run_scripted_benchmark(kperf, kubeconfig, &["--keep"], &grants, &steps);
     let count_in_stderr = |text: &str| output.stderr.matches(text).count();
-    let rejected = "violates PodSecurity \"baseline:latest\"";
-    assert_eq!(count_in_stderr(rejected), 3, "{}", output.stderr);
+    // Count the plugin's log lines only: the host also warns about a rejected pod if the run lasts long enough.
+    let rejections = output.stderr.lines().filter(|line| {
+        line.contains("[create] ERR") && line.contains("violates PodSecurity \"baseline:latest\"")
+    });
+    assert_eq!(rejections.count(), 3, "{}", output.stderr);
     assert_eq!(count_in_stderr("[create] OK"), 1, "{}", output.stderr);
     let level_denied = "to allow it, add --grant 'create:namespaces/privileged'";
     assert_eq!(count_in_stderr(level_denied), 5, "{}", output.stderr);
