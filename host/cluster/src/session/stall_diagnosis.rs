@@ -98,7 +98,11 @@ impl Session {
             }
             return;
         };
-        let object = format!("{}/{name}", resource.kind);
+        // An object with `generateName` has no name until it is admitted.
+        let object = match name {
+            "" => resource.kind.clone(),
+            name => format!("{}/{name}", resource.kind),
+        };
         if let Some(problem) = pod_problems::diagnose_rejection(&object, failure) {
             let manifest: Value = serde_json::from_slice(manifest).unwrap_or_default();
             let rejection = Rejection {

@@ -78,3 +78,20 @@ async fn starting_pod_is_found_in_any_namespace() {
         assert!(may_progress_with(&statuses).await, "{position}");
     }
 }
+
+#[tokio::test]
+async fn rejected_pod_is_named_only_if_it_has_a_name() {
+    for (key, expected) in [
+        ("name", "Pod/pod in namespace run"),
+        ("generateName", "Pod in namespace run"),
+    ] {
+        let test = TestCluster::start().await;
+        let session = test.session("r1", "");
+        session.create_namespace("run", &[]).await.unwrap();
+        let fault = "respond=422:create:pods".parse().unwrap();
+        test.sim.faults().set(fault);
+        let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"namespace": "run", key: "pod"}});
+        session.create(&pod.to_string()).await.unwrap_err();
+        assert_eq!(session.first_rejection().unwrap().object, expected);
+    }
+}
