@@ -339,6 +339,40 @@ async fn retries_task_after_killed_worker_reconnects() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn reconnect_timeout_restarts_after_each_postponed_task() {
+    const RECONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+    const DOWNTIME: Duration = Duration::from_millis(500);
+    let directory = tempfile::tempdir().unwrap();
+    let starts_file = directory.path().join("starts");
+    // The first two clients run until their worker is killed.
+    let scripts = Scripts::client(&format!(
+        "printf x >>{0}; if grep -q xxx {0}; then echo value=1; else exec sleep 1000; fi",
+        starts_file.display()
+    ));
+    let mut options = options(directory.path(), 2);
+    options.reconnect_timeout = RECONNECT_TIMEOUT;
+    let run_times = Mutex::new([Duration::ZERO, RECONNECT_TIMEOUT].into_iter().zip(1..));
+    let result =
+        run_with_worker_processes(options, scripts, move |_, processes, certificates, port| {
+            let Some((run_time, starts)) = run_times.lock().unwrap().next() else {
+                return;
+            };
+            tokio::task::block_in_place(|| {
+                while fs::read(&starts_file).unwrap_or_default().len() < starts {
+                    std::thread::sleep(Duration::from_millis(10));
+                }
+                std::thread::sleep(run_time);
+                processes[1].kill();
+                std::thread::sleep(DOWNTIME);
+                processes[1] = Process::worker(certificates, port, 2, "leave");
+            });
+        })
+        .await;
+    assert!(result.lost.is_empty());
+    assert_eq!(result.tasks.last().unwrap().state, TaskState::Done);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn frozen_worker_times_out_and_run_continues() {
     let directory = tempfile::tempdir().unwrap();
     let started_file = directory.path().join("began");
