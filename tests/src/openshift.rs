@@ -1,12 +1,29 @@
 //! Makes a server serve the API group by which kperf-host detects OpenShift. OpenShift's admission is not emulated.
 
 use kperf_control_plane::Client;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::eventually;
 
-const DEFINITIONS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+/// The path of the CustomResourceDefinitions.
+pub const DEFINITIONS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 const NAME: &str = "securitycontextconstraints.security.openshift.io";
+
+/// Returns a CustomResourceDefinition in the API group `security.openshift.io`.
+#[must_use]
+pub fn security_group_definition() -> Value {
+    json!({
+        "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
+        "metadata": {"name": NAME},
+        "spec": {
+            "group": "security.openshift.io", "scope": "Cluster",
+            "names": {"plural": "securitycontextconstraints", "kind": "SecurityContextConstraints"},
+            "versions": [{
+                "name": "v1", "served": true, "storage": true, "schema": {"openAPIV3Schema": {"type": "object"}},
+            }],
+        },
+    })
+}
 
 /// The API group `security.openshift.io`, which is served until this value is dropped.
 pub struct SecurityGroup<'a>(&'a Client);
@@ -14,18 +31,7 @@ pub struct SecurityGroup<'a>(&'a Client);
 impl<'a> SecurityGroup<'a> {
     #[must_use]
     pub fn install(client: &'a Client) -> Self {
-        let definition = json!({
-            "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
-            "metadata": {"name": NAME},
-            "spec": {
-                "group": "security.openshift.io", "scope": "Cluster",
-                "names": {"plural": "securitycontextconstraints", "kind": "SecurityContextConstraints"},
-                "versions": [{
-                    "name": "v1", "served": true, "storage": true, "schema": {"openAPIV3Schema": {"type": "object"}},
-                }],
-            },
-        });
-        let response = client.post(DEFINITIONS, &definition);
+        let response = client.post(DEFINITIONS, &security_group_definition());
         response
             .and_then(|response| response.error_for_status())
             .expect("the server should accept the definition");

@@ -4,13 +4,18 @@ use std::{
     io::{self, Write as _},
     net::TcpStream,
     sync::{
-        Arc,
+        Arc, Mutex,
         atomic::{AtomicU32, Ordering},
     },
 };
 
 use kperf_sim::{Sim, SimConfig};
-use kperf_tests::{Kperf, eventually, kperf, report_assertions::metric, send_signal};
+use kperf_tests::{
+    Kperf, eventually, kperf,
+    openshift::{DEFINITIONS, security_group_definition},
+    report_assertions::metric,
+    send_signal,
+};
 use serde_json::{Value, json};
 
 use super::http_mock::{Action, serve};
@@ -35,6 +40,7 @@ struct Case {
     kperf: Kperf,
     sim: Sim,
     matched: Arc<AtomicU32>,
+    request_bodies: Arc<Mutex<Vec<String>>>,
 }
 
 impl Case {
@@ -55,7 +61,10 @@ impl Case {
         let address = sim.address().to_string();
         let matched = Arc::new(AtomicU32::new(0));
         let counter = Arc::clone(&matched);
+        let request_bodies = Arc::new(Mutex::new(Vec::new()));
+        let recorded = Arc::clone(&request_bodies);
         let proxy = serve(move |request| {
+            recorded.lock().unwrap().push(request.body.clone());
             let matches = request.line.starts_with(method) && request.line.contains(part);
             if !matches || counter.fetch_add(1, Ordering::SeqCst) >= count {
                 Action::Forward(address.clone())
@@ -73,6 +82,7 @@ impl Case {
             kperf,
             sim,
             matched,
+            request_bodies,
         };
         case.write_pod("name: 'p-{{.Replica}}'");
         case.write_jobs(&[]);
@@ -93,6 +103,20 @@ impl Case {
         let jobs = [&[create], extra_jobs].concat();
         self.kperf
             .write("config.yml", &json!({"jobs": jobs}).to_string());
+    }
+
+    /// Creates an object without going through the proxy.
+    fn create(&self, path: &str, object: &Value) {
+        let body = object.to_string();
+        let mut stream = TcpStream::connect(self.sim.address()).unwrap();
+        write!(
+            stream,
+            "POST {path} HTTP/1.0\r\nContent-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
+            body.len()
+        )
+        .unwrap();
+        let response = io::read_to_string(stream).unwrap();
+        assert!(response.starts_with("HTTP/1.0 201"), "{response}");
     }
 
     /// Number of pods that the run has created and not deleted.
@@ -222,4 +246,30 @@ fn signal_interrupts_retries() {
     assert_eq!(case.kperf.json("r.json")["ended"], "interrupted");
     // All attempts of three pods would be 36 retries.
     assert!((1.0..36.0).contains(&case.retries("http/500").unwrap()));
+}
+
+/// OpenShift rejects a fixed user. Elsewhere, an image that would run as root needs one.
+#[test]
+fn retries_detection_of_openshift() {
+    for (is_openshift, expected_user) in [(true, Value::Null), (false, json!(65532))] {
+        let case = Case::new(("GET", "/apis/security.openshift.io"), 2, 503, "{}");
+        if is_openshift {
+            case.create(DEFINITIONS, &security_group_definition());
+        }
+        // Images are not pre-pulled on the simulator's own nodes.
+        case.create("/api/v1/nodes", &json!({"metadata": {"name": "real"}}));
+        let job = json!({"name": "pull", "namespace": "n", "qps": 50, "burst": 50, "preLoadImages": true,
+            "objects": [{"objectTemplate": "pod.yml"}]});
+        case.kperf
+            .write("config.yml", &json!({"jobs": [job]}).to_string());
+        case.kperf.run(&RUN).assert_exit_code(0);
+
+        assert!(case.matched.load(Ordering::SeqCst) > 2);
+        let bodies = case.request_bodies.lock().unwrap().clone();
+        let body = bodies.iter().find(|body| body.contains("\"DaemonSet\""));
+        let daemon_set: Value = serde_json::from_str(body.unwrap()).unwrap();
+        let context = &daemon_set["spec"]["template"]["spec"]["containers"][1]["securityContext"];
+        assert_eq!(context["runAsNonRoot"], true);
+        assert_eq!(context["runAsUser"], expected_user);
+    }
 }
