@@ -17,12 +17,13 @@ mod project_templates;
 use std::collections::BTreeMap;
 use std::error::Error;
 use std::fmt::Write as _;
-use std::io::Write as _;
+use std::io::{Read as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode, Output};
 use std::{env, fs};
 
 use flate2::Compression;
+use flate2::read::DeflateDecoder;
 use flate2::write::DeflateEncoder;
 use kperf_toolchain::TARGET;
 use serde_json::Value;
@@ -65,7 +66,7 @@ fn bundle() -> Result<()> {
     let root = manifest_dir.join("../..").canonicalize()?;
     watch_sources(&root)?;
     let target_dir = target_root(&out_dir).join("plugins");
-    let compiled = compile(&root, &target_dir)?;
+    let compiled = compile(&root, &target_dir, &out_dir)?;
     write_artifacts(&out_dir, &compiled)?;
     write_artifacts(&target_dir.join("compiled"), &compiled)
 }
@@ -90,7 +91,7 @@ fn watch_sources(root: &Path) -> Result<()> {
     Ok(())
 }
 
-fn compile(root: &Path, target_dir: &Path) -> Result<Artifacts> {
+fn compile(root: &Path, target_dir: &Path, out_dir: &Path) -> Result<Artifacts> {
     // Check again, as the target may have been removed since the last build.
     kperf_toolchain::ensure()?;
     let components = discover(root)?;
@@ -111,7 +112,8 @@ fn compile(root: &Path, target_dir: &Path) -> Result<Artifacts> {
             statics,
             "static {static_name}: &[u8] = include_bytes!({file_name:?});"
         )?;
-        compiled.insert(file_name, compress(&wasm)?);
+        let compressed = recompress(&wasm, &out_dir.join(&file_name))?;
+        compiled.insert(file_name, compressed);
         let module = manifests::CoreModule::from_component(&wasm)
             .map_err(|error| format!("{}: {error}", component.package))?;
         for name in &component.plugins {
@@ -256,6 +258,19 @@ fn compress(wasm: &[u8]) -> Result<Vec<u8>> {
     let mut encoder = DeflateEncoder::new(Vec::new(), Compression::best());
     encoder.write_all(wasm)?;
     Ok(encoder.finish()?)
+}
+
+/// Reuses the output of the previous build for an unchanged component, because decompressing is much faster.
+fn recompress(wasm: &[u8], previous: &Path) -> Result<Vec<u8>> {
+    let previous = fs::read(previous).unwrap_or_default();
+    let mut content = Vec::new();
+    let is_valid = DeflateDecoder::new(&previous[..])
+        .read_to_end(&mut content)
+        .is_ok();
+    if is_valid && content == wasm {
+        return Ok(previous);
+    }
+    compress(wasm)
 }
 
 fn read(path: &Path) -> Result<Vec<u8>> {
