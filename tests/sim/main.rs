@@ -100,4 +100,5 @@ mod workflow_diagnostics;
 mod workflow_outputs;
 mod workflows;
 mod workload_files;
+mod workspace_features;
 mod yaml_requests;
