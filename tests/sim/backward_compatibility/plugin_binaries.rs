@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use kperf_tests::kperf;
+use kperf_tests::{ChildProcess, kperf};
 use serde_json::Value;
 
-use super::release_files;
+use super::{release_files, release_paths};
 
 #[test]
 fn released_wasm_components_pass_plugin_test() {
@@ -56,5 +56,16 @@ fn released_wit_imports_still_link() {
         let has_trapped =
             matches!(&failed[..], [line] if line.contains("the plugin panicked or aborted"));
         assert!(has_trapped, "{component}: {stdout}");
+    }
+}
+
+#[test]
+fn plugins_installed_by_earlier_releases_still_run_their_files() {
+    for installed in release_paths("installed") {
+        let kperf = kperf!();
+        let mut command = kperf.command(&["run", "--sim", "--total", "5"]);
+        command.arg(installed.with_file_name("installed-file.yaml"));
+        command.env("KPERF_PLUGIN_DIR", installed);
+        ChildProcess::start(command).wait().assert_exit_code(0);
     }
 }
