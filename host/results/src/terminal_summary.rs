@@ -36,10 +36,17 @@ pub use self::{
 /// Describes the target of any measurements of a simulated server.
 pub const SIMULATOR_NOTICE: &str = "simulator (not representative of a real cluster)";
 
+/// The entry of a report's `environment` that marks a build without optimisation.
+pub const UNOPTIMISED_KEY: &str = "unoptimisedBuild";
+
 /// Renders the summary of a report, without the result line.
 pub fn render_report(report: &Report, style: Style) -> String {
     let mut out = Layout::new(style);
     let mut setup = Vec::from_iter(target_field(report, style.verbose));
+    if report.environment.contains_key(UNOPTIMISED_KEY) {
+        let notice = "unoptimised (build with --release for measurements)";
+        setup.push(Field::new("Build", notice));
+    }
     setup.extend(loads::setup_fields(report, style.verbose));
     out.fields(&setup);
     phase_tables::write_loads(report, &mut out);

@@ -3,7 +3,7 @@
 use std::{num::NonZero, time::SystemTime};
 
 use kperf_report as report;
-use kperf_results::report_builder::RunMetadata;
+use kperf_results::{report_builder::RunMetadata, terminal_summary::UNOPTIMISED_KEY};
 use kperf_runtime::Plugin;
 
 use crate::{
@@ -102,6 +102,9 @@ pub fn environment(target: &str) -> Vec<(String, String)> {
                 .to_string(),
         ),
     ];
+    if env!("OPT_LEVEL") == "0" {
+        facts.push((UNOPTIMISED_KEY.to_owned(), true.to_string()));
+    }
     if let Ok(system) = nix::sys::utsname::uname() {
         let release = system.release().to_string_lossy();
         facts.push(("kernel".to_owned(), release.into_owned()));
