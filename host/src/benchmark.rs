@@ -196,13 +196,11 @@ pub fn run(
     if cleanup_guard.is_some() && !benchmark.dry_run {
         run.checkpoint(&report, "the cleanup");
     }
-    let mut conclusion_inputs = ConclusionInputs {
-        has_leftovers: host.clean_up(&runtime, live) || has_leftover_groups,
+    let conclusion_inputs = ConclusionInputs {
+        has_leftovers: host.clean_up(&run, &mut report, &runtime, live) || has_leftover_groups,
         ..ConclusionInputs::default()
     };
     drop(cleanup_guard);
-    report.findings.splice(..0, host.recorder.take_findings());
-    conclusion_inputs.has_leftovers |= host.finish_load_objects(&run, &mut report, live);
 
     // A failed dry run prints only the reason for the failure.
     run.job.summary_on_stderr |= benchmark.dry_run && !outcome.is_pass();

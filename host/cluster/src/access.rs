@@ -8,3 +8,4 @@ pub(crate) mod protected_metadata;
 pub mod rbac_preflight;
 pub mod request_body;
 pub(crate) mod run_id;
+pub(crate) mod run_start;

@@ -1,6 +1,7 @@
 //! Deletes the objects and node pools that a benchmark created.
 
-use kperf_report::{Finding, Report, Severity};
+use kperf_cluster::access::load_objects::LoadObjects;
+use kperf_report::{Report, Severity};
 
 use super::host_state::Host;
 use crate::{
@@ -13,39 +14,55 @@ use crate::{
 };
 
 impl Host {
-    /// Returns whether there are unintended leftovers.
-    pub(super) fn clean_up(&self, runtime: &BlockingRuntime, live: &LiveView) -> bool {
-        let outcome = delete_objects(&self.session, self.cleanup_options(), runtime, live);
-        self.session.gate().load_objects().foreign_uids = outcome.foreign_uids;
-        for finding in outcome.findings {
+    /// Adds the findings of the plugin and of the cleanup to the report. Returns whether there are unintended leftovers.
+    pub(super) fn clean_up(
+        &self,
+        run: &Run,
+        report: &mut Report,
+        runtime: &BlockingRuntime,
+        live: &LiveView,
+    ) -> bool {
+        let loads = self.load_objects(run);
+        let mut outcome = delete_objects(
+            &self.session,
+            loads.clone(),
+            self.cleanup_options(),
+            runtime,
+            live,
+        );
+        for finding in outcome.findings.drain(..) {
             let severity = finding.severity().unwrap_or(Severity::Info);
             self.recorder
                 .add_final_finding(severity, &finding.code, finding.message);
         }
         // Delete the nodes last: a pod is only removed once the controller that simulates its node has confirmed the
         // deletion.
-        runtime.block_on(self.delete_pools(live)) || outcome.has_leftovers
+        let has_leftover_pools = runtime.block_on(self.delete_pools(live));
+        report.findings.splice(..0, self.recorder.take_findings());
+        if loads.is_deletion_requested {
+            report
+                .findings
+                .retain(|finding| finding.code != REMAINING_OBJECTS);
+        }
+        if !self.benchmark.dry_run {
+            run.report_load_objects(&loads, &outcome, report);
+        }
+        has_leftover_pools || outcome.has_leftovers
     }
 
-    /// Reports or deletes the objects that loads created outside the run's namespaces. Returns whether there are
-    /// unintended leftovers.
-    pub(super) fn finish_load_objects(
-        &self,
-        run: &Run,
-        report: &mut Report,
-        live: &LiveView,
-    ) -> bool {
-        let options = self.cleanup_options();
+    fn load_objects(&self, run: &Run) -> LoadObjects {
+        let benchmark = &self.benchmark;
         let mut objects = self.session.gate().load_objects().clone();
         objects.is_deletion_requested |= run.job.deletes_load_objects;
-        if objects.is_deletion_requested && !options.keep {
-            // Runners report their objects themselves, so the record lacks them. The loads of a third-party benchmark
-            // can create objects only in the run's namespaces.
-            objects.is_partial |= self.benchmark.runners.is_some() && self.benchmark.is_builtin;
-            let is_current = |finding: &Finding| finding.code != REMAINING_OBJECTS;
-            report.findings.retain(is_current);
+        objects.is_deletion_requested &=
+            !benchmark.keep && !benchmark.dry_run && !run.target.in_process_server();
+        // Runners report their objects themselves, so the record lacks them. The loads of a third-party benchmark can
+        // create objects only in the run's namespaces.
+        if benchmark.runners.is_some() {
+            objects.may_create = true;
+            objects.is_partial |= objects.is_deletion_requested && benchmark.is_builtin;
         }
-        !self.benchmark.dry_run && run.finish_load_objects(&objects, options, report, live)
+        objects
     }
 
     pub(super) fn cleanup_options(&self) -> CleanupOptions {

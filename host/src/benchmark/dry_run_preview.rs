@@ -115,6 +115,7 @@ pub(super) fn prepare(
         return Ok((target, (!benchmark.validate_only).then_some(dry_run)));
     }
     let target = target::resolve(&job.target)?;
+    job.assign_run_id(&target)?;
     if countdown::is_required(&job.target) {
         let declared = silent_dry_run(job, benchmark, &target, stop, live)?;
         let mut intents = declared.intents;

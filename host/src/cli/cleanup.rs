@@ -24,7 +24,7 @@ use crate::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _},
     },
-    run::cleanup::print_cleanup_report,
+    run::cleanup::{clean_up_with_progress, print_cleanup_report},
 };
 
 mod list;
@@ -48,7 +48,7 @@ pub fn run(args: &CleanupArgs, live: &LiveView) -> Result<Exit, ExitError> {
         Some(_) => DeletionOutcome::default(),
         None => runtime.block_on(delete_groups(cluster, &id, args.timeout, live)),
     };
-    let deletion = cleanup::clean_up(cluster, &id, scope.as_ref(), args.timeout, |_| {});
+    let deletion = clean_up_with_progress(cluster, &id, scope.as_ref(), args.timeout, live);
     let report = runtime.block_on(deletion);
     print_cleanup_report(&report, &id, live);
     let pools = match scope {
@@ -137,7 +137,7 @@ async fn delete_groups(
     let mut outcome = DeletionOutcome::default();
     for group in groups {
         outcome.found_any = true;
-        let report = cleanup::clean_up(cluster, &group.run, None, timeout, |_| {}).await;
+        let report = clean_up_with_progress(cluster, &group.run, None, timeout, live).await;
         print_cleanup_report(&report, &group.run, live);
         outcome.has_leftovers |= !report.is_complete();
         if let Err(error) = delete_namespace(cluster, &group.namespace, timeout).await {

@@ -22,18 +22,31 @@ use kperf_engine::request::{
 
 use crate::input::profile::RunScope;
 
+pub(super) fn may_create(template: &Template) -> bool {
+    matches!(template.method, Method::POST | Method::PUT | Method::PATCH)
+}
+
 /// Wraps `source` if it can create objects.
 pub(super) fn track(
     source: Box<dyn Source>,
     scope: &RunScope,
     gate: &Arc<Gate>,
 ) -> Box<dyn Source> {
-    let writes =
-        |template: &Template| matches!(template.method, Method::POST | Method::PUT | Method::PATCH);
-    let deletes = |template: &Template| template.method == Method::DELETE;
-    gate.load_objects().expects_deletions |= source.templates().iter().any(deletes);
+    let sends = |method: Method| {
+        source
+            .templates()
+            .iter()
+            .any(|template| template.method == method)
+    };
+    let creates = source.templates().iter().any(may_create);
+    {
+        let mut objects = gate.load_objects();
+        objects.expects_deletions |= sends(Method::DELETE);
+        objects.may_patch |= sends(Method::PATCH);
+        objects.may_create |= creates;
+    }
     match scope.run().parse::<RunId>() {
-        Ok(run) if source.templates().iter().any(writes) => {
+        Ok(run) if creates => {
             let tracker = Tracker {
                 labeller: Labeller::new(&run),
                 run_namespace: scope.default_namespace(),
@@ -170,12 +183,13 @@ impl TemplateState {
 }
 
 impl Tracker {
-    /// Ignores requests in the run's own namespaces, which are deleted with all their objects.
+    /// Ignores requests in the run's own namespaces and CRDs, which are deleted with all their objects.
     fn effect(&self, method: &Method, path: &str) -> Effect {
         match Effect::from_request(method.as_str(), path) {
-            Effect::Create(Collection { namespace, .. })
-            | Effect::Upsert(Collection { namespace, .. })
-                if namespace == self.run_namespace || self.gate.owns_namespace(&namespace) =>
+            Effect::Create(collection) | Effect::Upsert(collection)
+                if collection.namespace == self.run_namespace
+                    || self.gate.owns_namespace(&collection.namespace)
+                    || self.gate.load_objects().containers.contains(&collection) =>
             {
                 Effect::None
             }

@@ -57,6 +57,18 @@ pub struct WeightedGenerator {
 }
 
 impl WeightedGenerator {
+    /// Replaces the provisional run ID with which the generator was validated. The ID is random, so it occurs only where
+    /// a variable was substituted.
+    pub fn set_run_id(&mut self, id: &str) {
+        if let Some(provisional) = &self.scope.run
+            && let Ok(config) =
+                serde_json::from_str(&self.config.to_string().replace(provisional, id))
+        {
+            self.config = config;
+        }
+        self.scope.set_run(id);
+    }
+
     /// Opens a source. Only built-in plugins share an instance, because other plugins may keep state outside of their
     /// sources.
     pub(crate) fn open(

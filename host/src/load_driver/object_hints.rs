@@ -1,4 +1,5 @@
-//! Interprets the hints of templates about object names that conflict when a load is repeated.
+//! Derives from a generator's templates whether it creates objects, and whether their names conflict when the load is
+//! repeated.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,7 +7,7 @@ use http::Method;
 use kperf_runtime::Generator;
 use parking_lot::Mutex;
 
-use super::phases::PreparedPhase;
+use super::{created_objects::may_create, phases::PreparedPhase};
 use crate::terminal::warn;
 
 /// The value is a warning that applies if the requests are sent in more than one phase.
@@ -16,6 +17,7 @@ const MAX_WARNINGS: usize = 10;
 
 #[derive(Clone, Debug, Default)]
 pub struct ObjectHints {
+    pub may_create: bool,
     /// The path of a template, and its warning.
     repeat_warnings: BTreeSet<(String, String)>,
 }
@@ -37,6 +39,7 @@ impl ObjectHints {
                 (template.path.path().to_owned(), warning)
             });
         Self {
+            may_create: generator.templates().iter().any(may_create),
             repeat_warnings: repeat_warnings.collect(),
         }
     }

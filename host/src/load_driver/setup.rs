@@ -7,7 +7,7 @@
 mod apply;
 mod object_template;
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use kperf_cluster::{access::grant::Verb, api::Resource, run_preview::Intents};
 
@@ -31,6 +31,8 @@ pub struct Setup {
     namespace_exists: bool,
     steps: Vec<Step>,
     defined_kinds: Vec<Resource>,
+    /// The source of the steps.
+    profile: Option<Arc<Profile>>,
 }
 
 #[derive(Clone, Debug)]
@@ -45,6 +47,7 @@ impl Setup {
         let mut setup = Self {
             scope: profile.resolved_scope(),
             namespace_exists: profile.scope.namespace.is_some(),
+            profile: (!profile.setup.is_empty()).then(|| Arc::new(profile.clone())),
             ..Self::default()
         };
         let (mut names, mut total_bytes) = (BTreeMap::new(), 0_u64);
@@ -87,6 +90,16 @@ impl Setup {
             },
             ..Self::default()
         }
+    }
+
+    /// Replaces the provisional run ID with which the set-up was validated.
+    pub fn set_run_id(&mut self, id: &str) -> Result<(), ExitError> {
+        self.scope.set_run(id);
+        if let Some(mut profile) = self.profile.take().map(Arc::unwrap_or_clone) {
+            profile.scope.set_run(id);
+            *self = Self::from_profile(&profile)?;
+        }
+        Ok(())
     }
 
     /// The ID that the run must have, because manifests and configurations already contain it.

@@ -2,10 +2,13 @@
 
 use std::{sync::Arc, time::Instant};
 
-use kperf_cluster::{RunId, Session, access::authorization_gate::Gate, api::RetryPolicy};
+use kperf_cluster::{
+    RunId, Session,
+    access::{authorization_gate::Gate, load_objects::LoadObjects},
+    api::RetryPolicy,
+};
 use kperf_engine::StopSignal;
 use kperf_report::Report;
-use kperf_results::overall_result::ConclusionInputs;
 
 use super::{
     Run,
@@ -43,7 +46,7 @@ pub fn apply_setup(
     let applied = target.without_scripted_responses(|| runtime.block_on(apply));
     drop(progress);
     if applied.is_err() && session.objects().may_exist() {
-        delete_objects(&session, options, runtime, live).print(live);
+        delete_objects(&session, LoadObjects::default(), options, runtime, live).print(live);
     }
     applied
 }
@@ -54,6 +57,8 @@ pub struct AppliedSetup(Option<PendingCleanup>);
 
 struct PendingCleanup {
     session: Session,
+    /// Has the record of the load.
+    gate: Arc<Gate>,
     runtime: BlockingRuntime,
     options: CleanupOptions,
     /// An in-process simulator loses its objects when the process exits.
@@ -63,23 +68,30 @@ struct PendingCleanup {
 impl AppliedSetup {
     pub fn apply(
         setup: &Setup,
+        gate: &Arc<Gate>,
         target: &RunTarget,
         options: CleanupOptions,
         stop: &StopSignal,
         live: &LiveView,
     ) -> Result<Self, ExitError> {
-        let Some((run, namespace)) = setup.run_id().zip(setup.namespace()) else {
+        let needs_cleanup =
+            setup.namespace().is_some() || gate.load_objects().is_deletion_requested;
+        let Some(run) = setup.run_id().filter(|_| needs_cleanup) else {
             return Ok(Self::default());
         };
-        live.print_message(&format!("run {run}: using namespace {namespace}"));
+        if let Some(namespace) = setup.namespace() {
+            live.print_message(&format!("run {run}: using namespace {namespace}"));
+        }
         let id: RunId = run.parse().or_exit(Exit::Failure)?;
         let runtime = BlockingRuntime::with_threads(2).or_exit(Exit::Failure)?;
         let cluster = target.cluster(&runtime).or_exit(Exit::Target)?;
         let session = Session::new(cluster, id, Vec::new(), Instant::now(), stop.clone())
             .with_retry_policy(RetryPolicy::for_benchmarks());
         apply_setup(setup, &session, (target, &runtime), options, live)?;
+        gate.load_objects().containers = session.gate().load_objects().containers.clone();
         Ok(Self(Some(PendingCleanup {
             session,
+            gate: Arc::clone(gate),
             runtime,
             options,
             _guard: (!target.in_process_server()).then(|| CleanupGuard::for_run(run)),
@@ -88,28 +100,25 @@ impl AppliedSetup {
 
     pub fn clean_up(&mut self, live: &LiveView) -> CleanupOutcome {
         self.0.take().map_or_else(Default::default, |pending| {
-            delete_objects(&pending.session, pending.options, &pending.runtime, live)
+            let loads = pending.gate.load_objects().clone();
+            delete_objects(
+                &pending.session,
+                loads,
+                pending.options,
+                &pending.runtime,
+                live,
+            )
         })
     }
 
     /// Saves the report, because the cleanup may take minutes, then cleans up and adds the findings to the report.
-    pub fn finish(
-        mut self,
-        run: &Run,
-        gate: &Gate,
-        report: &mut Report,
-        live: &LiveView,
-    ) -> ConclusionInputs {
+    pub fn finish(mut self, run: &Run, report: &mut Report, live: &LiveView) -> CleanupOutcome {
         if self.0.is_some() && !run.target.in_process_server() {
             run.checkpoint(report, "the cleanup");
         }
-        let outcome = self.clean_up(live);
-        report.findings.extend(outcome.findings);
-        gate.load_objects().foreign_uids = outcome.foreign_uids;
-        ConclusionInputs {
-            has_leftovers: outcome.has_leftovers,
-            ..ConclusionInputs::default()
-        }
+        let mut outcome = self.clean_up(live);
+        report.findings.append(&mut outcome.findings);
+        outcome
     }
 }
 

@@ -1,14 +1,24 @@
 //! Deletes the objects that a load or a benchmark created, and reports leftovers.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::time::Duration;
 
 use kperf_cluster::{
     RunId, Session,
-    session::cleanup::{self, CleanupReport},
+    access::load_objects::LoadObjects,
+    api::Cluster,
+    session::cleanup::{self, CleanupProgress, CleanupReport, RunObjects},
 };
 use kperf_report::Finding;
+use parking_lot::Mutex;
+use tokio::time::Instant;
 
 use crate::{output::live_progress::LiveView, process::blocking_runtime::BlockingRuntime};
+
+/// Most cleanups end before their progress is first shown.
+const PROGRESS_DELAY: Duration = Duration::from_secs(2);
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(250);
+/// Without a terminal, each change of the remaining time prints a line.
+const COUNTDOWN_STEP_SECS: u64 = 5;
 
 #[derive(Clone, Copy, Debug)]
 pub struct CleanupOptions {
@@ -31,8 +41,8 @@ pub struct CleanupOutcome {
     pub findings: Vec<Finding>,
     /// Whether objects remain that the user did not choose to keep.
     pub has_leftovers: bool,
-    /// Objects with the run label that the run did not create.
-    pub foreign_uids: BTreeSet<String>,
+    /// Number of the loads' objects that the cleanup found, if it is known.
+    pub load_object_count: Option<u64>,
 }
 
 impl CleanupOutcome {
@@ -46,13 +56,15 @@ impl CleanupOutcome {
     }
 }
 
+/// Deletes the objects of the session and, if requested, those of the loads.
 pub fn delete_objects(
     session: &Session,
+    loads: LoadObjects,
     options: CleanupOptions,
     runtime: &BlockingRuntime,
     live: &LiveView,
 ) -> CleanupOutcome {
-    let objects = session.objects();
+    let objects = session.objects().with_loads(loads);
     if objects.is_empty() {
         return CleanupOutcome::default();
     }
@@ -65,15 +77,56 @@ pub fn delete_objects(
             ..CleanupOutcome::default()
         };
     }
-    let deletion = cleanup::clean_up(
+    let deletion = clean_up_with_progress(
         session.cluster(),
         run,
         Some(&objects),
         options.timeout,
-        |_| {},
+        live,
     );
     let report = runtime.block_on(deletion);
     conclude_cleanup(&report, run, &cleanup_command, options.timeout, live)
+}
+
+/// Shows the progress of [`cleanup::clean_up`], also while the server does not respond.
+pub async fn clean_up_with_progress(
+    cluster: &Cluster,
+    run: &RunId,
+    recorded: Option<&RunObjects>,
+    timeout: Duration,
+    live: &LiveView,
+) -> CleanupReport {
+    let started = Instant::now();
+    let status = Mutex::new("listing the run's objects".to_owned());
+    let on_progress = |progress: &CleanupProgress| *status.lock() = format_progress(progress);
+    let show_status = async {
+        tokio::time::sleep(PROGRESS_DELAY).await;
+        let view = live.step_progress();
+        loop {
+            let seconds_left = timeout.saturating_sub(started.elapsed()).as_secs();
+            view.set_status(format!(
+                "cleanup (up to {} s left): {}",
+                seconds_left.next_multiple_of(COUNTDOWN_STEP_SECS),
+                status.lock()
+            ));
+            tokio::time::sleep(PROGRESS_INTERVAL).await;
+        }
+    };
+    tokio::select! {
+        report = cleanup::clean_up(cluster, run, recorded, timeout, on_progress) => report,
+        never = show_status => never,
+    }
+}
+
+fn format_progress(progress: &CleanupProgress) -> String {
+    let counts = format!(
+        "{} deleted, {} remaining",
+        progress.deleted, progress.remaining
+    );
+    match &progress.blocker {
+        Some(blocker) => format!("{counts}; {}", kperf_text::one_line(blocker, 300)),
+        None => counts,
+    }
 }
 
 /// Formats the command that deletes the objects of a run, which are all in `namespace` if there is one.
@@ -84,7 +137,7 @@ pub(super) fn cleanup_command(run: &RunId, namespace: Option<&str>) -> String {
 }
 
 /// Prints the result of a cleanup, and converts it to findings.
-pub(super) fn conclude_cleanup(
+fn conclude_cleanup(
     report: &CleanupReport,
     run: &RunId,
     cleanup_command: &str,
@@ -110,7 +163,7 @@ pub(super) fn conclude_cleanup(
     CleanupOutcome {
         findings,
         has_leftovers: !report.is_complete(),
-        foreign_uids: report.foreign_uids.clone(),
+        load_object_count: report.errors.is_empty().then_some(report.load_object_count),
     }
 }
 

@@ -1,4 +1,4 @@
-//! Reports the objects that the loads of a run created outside its own namespaces, and deletes them on request.
+//! Reports the objects that the loads of a run created outside its own namespaces.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -6,16 +6,15 @@ use kperf_cluster::{
     RunId,
     access::load_objects::LoadObjects,
     api::{Cluster, count_objects},
-    session::cleanup::{self, RunObjects},
+    session::cleanup,
 };
 use kperf_report::{Finding, Metric, Report};
 
 use super::{
     Run,
-    cleanup::{CleanupOptions, cleanup_command, conclude_cleanup},
-    signals::CleanupGuard,
+    cleanup::{CleanupOutcome, cleanup_command},
 };
-use crate::{output::live_progress::LiveView, process::blocking_runtime::BlockingRuntime};
+use crate::process::blocking_runtime::BlockingRuntime;
 
 /// The code of the finding that names the remaining objects.
 pub const REMAINING_OBJECTS: &str = "cleanup/remaining";
@@ -25,63 +24,35 @@ const COUNT_TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_LISTED_RESOURCES: usize = 10;
 
 impl Run {
-    /// Adds the objects of the run's loads to the report, or deletes them. Call it after the rest of the cleanup. Returns
-    /// whether a requested deletion failed.
-    pub fn finish_load_objects(
+    /// Adds the objects of the run's loads that remain after the cleanup to the report.
+    pub fn report_load_objects(
         &self,
         objects: &LoadObjects,
-        options: CleanupOptions,
+        cleanup: &CleanupOutcome,
         report: &mut Report,
-        live: &LiveView,
-    ) -> bool {
+    ) {
         let Some(run) = self.label_value() else {
-            return false;
+            return;
         };
         add_untracked(objects, report);
-        let deletes = objects.is_deletion_requested && !options.keep;
-        if objects.labelled.is_empty() && !(deletes && objects.is_partial) {
-            return false;
+        if objects.labelled.is_empty() {
+            return;
+        }
+        if objects.is_deletion_requested {
+            return add_missing(objects, cleanup.load_object_count, report);
         }
         let connection = BlockingRuntime::with_threads(1)
             .and_then(|runtime| Ok((self.target.cluster(&runtime)?, runtime)));
         let Ok((cluster, runtime)) = connection else {
-            add_created(&run, objects, report);
-            return deletes;
+            return add_created(&run, objects, report);
         };
-        if !deletes {
-            let found = runtime.block_on(add_remaining(&cluster, &run, objects, report));
-            self.add_missing(objects, found, report);
-            return false;
-        }
-        let _guard = CleanupGuard::for_run(run.as_str());
-        self.checkpoint(report, "the cleanup");
-        let timeout = options.timeout;
-        let deleted = match RunObjects::from_loads(objects) {
-            Some(recorded) => runtime.block_on(cleanup::clean_up(
-                &cluster,
-                &run,
-                Some(&recorded),
-                timeout,
-                |_| {},
-            )),
-            None => runtime.block_on(cleanup::clean_up_except(
-                &cluster,
-                &run,
-                &objects.foreign_uids,
-                timeout,
-            )),
-        };
-        let found = deleted.deleted.values().sum::<u64>() + deleted.leftover_count;
-        self.add_missing(objects, deleted.errors.is_empty().then_some(found), report);
-        let command = cleanup_command(&run, objects.only_namespace());
-        let outcome = conclude_cleanup(&deleted, &run, &command, timeout, live);
-        report.findings.extend(outcome.findings);
-        outcome.has_leftovers
+        let found = runtime.block_on(add_remaining(&cluster, &run, objects, report));
+        add_missing(objects, found, report);
     }
 
-    /// Like [`Self::finish_load_objects`], for a runner. It sends no request, because all runners of a group share one
+    /// Like [`Self::report_load_objects`], for a runner. It sends no request, because all runners of a group share one
     /// label, and because the launcher deletes the objects.
-    pub(super) fn report_load_objects(
+    pub(super) fn report_runner_objects(
         &self,
         objects: &LoadObjects,
         run: &str,
@@ -95,29 +66,27 @@ impl Run {
         }
     }
 
-    /// Reports the created objects that were not found, because a patch may have removed their label.
-    fn add_missing(&self, objects: &LoadObjects, found: Option<u64>, report: &mut Report) {
-        // Custom resources are deleted with the definitions of the set-up.
-        let is_explained = objects.expects_deletions
-            || objects.is_partial
-            || !self.job.setup.defined_kinds().is_empty()
-            || replaced_resources(objects).next().is_some();
-        let missing = found.map_or(0, |found| objects.labelled_count.saturating_sub(found));
-        if missing > 0 && !is_explained {
-            let message = format!(
-                "cannot find {} that the load created; if a patch removed the run label, they remain, so delete them yourself",
-                describe(missing, &objects.labelled.keys().cloned().collect())
-            );
-            report
-                .findings
-                .push(Finding::info(UNTRACKED_OBJECTS, message));
-        }
-    }
-
     /// Returns `None` if the target is a simulator of the run, whose objects end with it.
     fn label_value(&self) -> Option<RunId> {
         let is_temporary = self.target.in_process_server() || self.job.access.targets_simulator;
         self.id.parse().ok().filter(|_| !is_temporary)
+    }
+}
+
+/// Reports the created objects that were not found, if a patch may have removed their label.
+fn add_missing(objects: &LoadObjects, found: Option<u64>, report: &mut Report) {
+    let is_explained = objects.expects_deletions
+        || objects.is_partial
+        || replaced_resources(objects).next().is_some();
+    let missing = found.map_or(0, |found| objects.labelled_count.saturating_sub(found));
+    if missing > 0 && objects.may_patch && !is_explained {
+        let message = format!(
+            "cannot find {} that the load created; if a patch removed the run label, they remain, so delete them yourself",
+            describe(missing, &objects.labelled.keys().cloned().collect())
+        );
+        report
+            .findings
+            .push(Finding::info(UNTRACKED_OBJECTS, message));
     }
 }
 

@@ -8,11 +8,11 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
-use kperf_cluster::access::authorization_gate::Gate;
+use kperf_cluster::access::{authorization_gate::Gate, load_objects::LoadObjects};
 use kperf_engine::{StopSignal, config::PhaseConfig, phase_result::Interval};
 use kperf_report as report;
 use kperf_results::{
-    overall_result::TIMED_OUT,
+    overall_result::{ConclusionInputs, TIMED_OUT},
     report_builder::{self, ExtraResults, MeasuredPhase, RunMetadata},
 };
 
@@ -57,7 +57,7 @@ pub struct GroupMember<'a> {
 
 /// Like [`run_load`], with a given `stop` and optional membership in a runner group.
 pub fn run_load_with(
-    job: Job,
+    mut job: Job,
     phases: &[PreparedPhase],
     mut live: LiveView,
     stop: &StopSignal,
@@ -68,10 +68,19 @@ pub fn run_load_with(
         None => (None, Vec::new(), None),
     };
     let setup = signals::SetupGuard::start();
-    let gate = build_gate(&job, phases, ready.is_some())?;
-    let target = resolve_target(&job, phases, ready.is_some(), stop)?;
+    let mut phases = phases.to_vec();
+    let target = resolve_target(&mut job, &mut phases, ready.is_some(), stop)?;
+    let phases = &phases[..];
+    let gate = build_gate(&job);
     let mut run = Run::start(job, target, run_id, &live)?;
-    let applied = AppliedSetup::apply(&run.job.setup, &run.target, run.job.cleanup, stop, &live)?;
+    let applied = AppliedSetup::apply(
+        &run.job.setup,
+        &gate,
+        &run.target,
+        run.job.cleanup,
+        stop,
+        &live,
+    )?;
     // Skip the preflight in runner groups: every runner would repeat the same requests.
     if ready.is_none() {
         let check = || preflight::check(phases, &run.target, stop, &live);
@@ -153,47 +162,53 @@ pub fn run_load_with(
     thresholds.add_to_report(&mut report);
     // A runner only measures for the thresholds of its group.
     run.job.thresholds.retain(|_| common_start.is_none());
-    let mut inputs = applied.finish(&run, &gate, &mut report, &live);
-    inputs.has_leftovers |=
-        finish_objects(&run, &gate, phases, ready.is_some(), &mut report, &live);
+    let cleanup = applied.finish(&run, &mut report, &live);
+    let objects = gate.load_objects().clone();
+    if ready.is_none() {
+        run.report_load_objects(&objects, &cleanup, &mut report);
+    } else if let Some(entry) = phases.iter().flat_map(|phase| &phase.generators).next() {
+        run.report_runner_objects(&objects, entry.scope.run(), &mut report);
+    }
+    let inputs = ConclusionInputs {
+        has_leftovers: cleanup.has_leftovers,
+        ..ConclusionInputs::default()
+    };
     Ok(FinishedRun {
         missing_grants: gate.missing_grants(),
         ..run.finish(report, (start, end), &inputs, stop, &live)
     })
 }
 
-/// Reports or deletes the objects that the load created. Returns whether a requested deletion failed.
-fn finish_objects(
-    run: &Run,
-    gate: &Gate,
-    phases: &[PreparedPhase],
-    is_member: bool,
-    report: &mut report::Report,
-    live: &LiveView,
-) -> bool {
-    let objects = gate.load_objects().clone();
-    if !is_member {
-        return run.finish_load_objects(&objects, run.job.cleanup, report, live);
-    }
-    if let Some(entry) = phases.iter().flat_map(|phase| &phase.generators).next() {
-        run.report_load_objects(&objects, entry.scope.run(), report);
-    }
-    false
-}
-
-/// Resolves the target, checks the load's kinds on it, and shows the countdown if it is required. Changes nothing.
+/// Resolves the target, checks the load's grants and kinds, and shows the countdown if it is required. Changes nothing in
+/// the cluster.
 fn resolve_target(
-    job: &Job,
-    phases: &[PreparedPhase],
+    job: &mut Job,
+    phases: &mut [PreparedPhase],
     is_member: bool,
     stop: &StopSignal,
 ) -> Result<RunTarget, ExitError> {
+    job.access.targets_simulator |= matches!(job.target, TargetChoice::Sim(_));
+    check_grants(job, phases, is_member)?;
     let target = target::resolve(&job.target)?;
     let defined = job.setup.defined_kinds();
     kind_discovery::connect(phases, &target.server, defined, UnknownKind::Reject)?;
     if kind_discovery::is_used(phases) {
         // The grants of these generators could not be checked while their paths were guesses.
-        build_gate(job, phases, is_member)?;
+        check_grants(job, phases, is_member)?;
+    }
+    let generators: Vec<_> = phases
+        .iter_mut()
+        .flat_map(|phase| &mut phase.generators)
+        .collect();
+    let may_create = job.setup.namespace().is_some()
+        || generators
+            .iter()
+            .any(|generator| generator.object_hints.may_create);
+    if may_create && !is_member && !target.in_process_server() {
+        let id = job.assign_run_id(&target)?;
+        for generator in generators {
+            generator.set_run_id(&id);
+        }
     }
     if !is_member && countdown::is_required(&job.target) {
         job.setup.print_plan();
@@ -202,20 +217,24 @@ fn resolve_target(
     Ok(target)
 }
 
-fn build_gate(
-    job: &Job,
-    phases: &[PreparedPhase],
-    is_member: bool,
-) -> Result<Arc<Gate>, ExitError> {
-    let mut access = job.access.clone();
-    access.targets_simulator |= matches!(job.target, TargetChoice::Sim(_));
+fn check_grants(job: &Job, phases: &[PreparedPhase], is_member: bool) -> Result<(), ExitError> {
     // The grants of a runner group are checked before its runners start.
-    if !is_member && !access.targets_simulator {
-        required_grants::check_grants(phases, &access)?;
+    if is_member || job.access.targets_simulator {
+        return Ok(());
     }
-    let gate = Gate::new(access);
-    gate.load_objects().is_deletion_requested = job.deletes_load_objects;
-    Ok(Arc::new(gate))
+    required_grants::check_grants(phases, &job.access)
+}
+
+fn build_gate(job: &Job) -> Arc<Gate> {
+    let gate = Gate::new(job.access.clone());
+    *gate.load_objects() = LoadObjects {
+        is_deletion_requested: job.deletes_load_objects
+            && !job.cleanup.keep
+            && !job.access.targets_simulator,
+        containers: job.containers.clone(),
+        ..LoadObjects::default()
+    };
+    Arc::new(gate)
 }
 
 fn connect(

@@ -3,7 +3,7 @@
 use std::{path::Path, time::Duration};
 
 use anyhow::Context as _;
-use kperf_cluster::access::authorization_gate::Access;
+use kperf_cluster::access::{authorization_gate::Access, load_objects::Containers};
 use kperf_engine::config::EngineConfig;
 use kperf_results::threshold::{ParseError, ThresholdSpec};
 
@@ -20,7 +20,7 @@ use crate::{
     run::cleanup::CleanupOptions,
     run_id,
     server_metrics::{ServerMetrics, prometheus::PrometheusSource},
-    target::TargetChoice,
+    target::{RunTarget, TargetChoice},
 };
 
 /// The settings that loads and benchmarks have in common.
@@ -35,6 +35,8 @@ pub struct Job {
     pub load: EngineConfig,
     /// The run's namespace, and the objects to create first.
     pub setup: Setup,
+    /// The namespaces and CRDs of a set-up that another process has applied.
+    pub containers: Containers,
     /// The cleanup of a load. A benchmark has its own settings.
     pub cleanup: CleanupOptions,
     /// Whether the objects that loads create outside the run's own namespaces are deleted too.
@@ -70,6 +72,7 @@ impl Job {
             seed,
             load,
             setup: Setup::default(),
+            containers: Containers::default(),
             cleanup: CleanupOptions::default(),
             deletes_load_objects: false,
             server: ServerMetrics::Off,
@@ -80,6 +83,16 @@ impl Job {
             summary_on_stderr: false,
             returns_report: false,
         }
+    }
+
+    /// Gives a run that may create objects its final ID, and returns the ID.
+    pub fn assign_run_id(&mut self, target: &RunTarget) -> Result<String, ExitError> {
+        let id = run_id::from_server_clock(target);
+        self.setup.set_run_id(&id)?;
+        if self.access.policy.run_namespace.is_some() {
+            self.access.policy.run_namespace = self.setup.namespace().map(str::to_owned);
+        }
+        Ok(id)
     }
 }
 

@@ -1,10 +1,7 @@
 //! Turns a spec file into a group that can be started: validates the profile and plugins, bundles the components, and
 //! derives the permissions. Contacts the cluster only if a generator uses discovery.
 
-use std::{
-    collections::BTreeMap,
-    time::{Duration, SystemTime},
-};
+use std::{collections::BTreeMap, time::Duration};
 
 use anyhow::{Context as _, anyhow};
 use kperf_cluster::{
@@ -66,6 +63,8 @@ pub struct GroupOptions {
     /// Whether the runners target a simulator that is started for them, where every request is allowed.
     pub is_simulator: bool,
     pub kinds: KindSource,
+    /// The ID from which the group's ID takes its time, unless a benchmark starts the group.
+    pub launch_id: Option<String>,
 }
 
 /// The server that resolves the kinds of a group's load, before the runners' permissions are derived from them.
@@ -129,7 +128,14 @@ pub fn prepare(
         .collect();
     let thresholds = prepared_run::parse_thresholds(&file.profile)?;
     let seed = options.seed.unwrap_or_else(run_id::random_seed);
-    let run: RunId = run_id::new(SystemTime::now(), seed)
+    let outer = file
+        .profile
+        .scope
+        .run
+        .as_deref()
+        .or(options.launch_id.as_deref());
+    let run: RunId = outer
+        .map_or_else(run_id::generate, run_id::within)
         .parse()
         .or_exit(Exit::Failure)?;
     // The objects of the load have the ID of the report: that of the benchmark, if any, or else that of the group.

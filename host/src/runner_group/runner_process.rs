@@ -258,6 +258,7 @@ fn build_job(
     job.access = plan.access.clone();
     // The launcher applies the set-up and cleans up.
     job.setup = Setup::default();
+    job.containers = plan.containers.clone();
     if let StoreLocation::Cluster { namespace, .. } = &runner.store {
         // The runners' service account can write every runner's report and the start signal. Plugins must not be able
         // to.

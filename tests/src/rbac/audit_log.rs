@@ -104,7 +104,9 @@ impl UserRequests {
             self.allowed.insert(request);
         } else if status == 403 {
             let uri = text(&event["requestURI"]).replace("%2F", "/");
-            if request.verb == "list" && uri.contains(RUN_LABEL) {
+            if request.verb == "list" && uri.contains("kperf-host.io/nobodys") {
+                // The cleanup's search for objects with finalizers is optional.
+            } else if request.verb == "list" && uri.contains(RUN_LABEL) {
                 self.denied_label_searches.insert(request);
             } else if !(request.resource == "pods" && uri.contains("dryRun=All")) {
                 // The dry run is optional: after a stall, it looks for the reason why pods are rejected.

@@ -10,6 +10,8 @@ use std::{
     sync::Arc,
 };
 
+use serde::{Deserialize, Serialize};
+
 use super::{
     authorization_gate::is_review,
     grant::{RequestClass, Verb},
@@ -92,6 +94,37 @@ impl Effect {
     }
 }
 
+/// The namespaces and CRDs that a run created. Deleting them deletes all of their objects.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Containers {
+    pub namespaces: BTreeSet<String>,
+    /// The name of a CRD is that of its resource: `widgets.example.com`.
+    pub definitions: BTreeSet<String>,
+}
+
+impl Containers {
+    /// Ignores objects of other kinds.
+    pub(crate) fn add(&mut self, resource: &Resource, name: &str) {
+        if resource.is("", "namespaces") {
+            self.namespaces.insert(name.to_owned());
+        } else if resource.is("apiextensions.k8s.io", "customresourcedefinitions") {
+            self.definitions.insert(name.to_owned());
+        }
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.namespaces.is_empty() && self.definitions.is_empty()
+    }
+
+    pub(crate) fn defines(&self, resource: &Resource) -> bool {
+        !self.definitions.is_empty() && self.definitions.contains(&resource.to_string())
+    }
+
+    pub fn contains(&self, collection: &Collection) -> bool {
+        self.namespaces.contains(&collection.namespace) || self.defines(&collection.resource)
+    }
+}
+
 /// What the loads of a run created outside the run's own namespaces.
 #[derive(Clone, Debug, Default)]
 pub struct LoadObjects {
@@ -108,8 +141,12 @@ pub struct LoadObjects {
     pub replaced: BTreeSet<String>,
     /// Whether the run itself may delete labelled objects, so that missing objects are no sign of a lost label.
     pub expects_deletions: bool,
-    /// Objects with the run label that the run's first cleanup found not to be the run's.
-    pub foreign_uids: BTreeSet<String>,
+    /// Whether a load can send a patch, which may remove the run label.
+    pub may_patch: bool,
+    /// Whether a load can create objects, including those in `containers`.
+    pub may_create: bool,
+    /// The objects in these are neither labelled nor recorded.
+    pub containers: Containers,
     /// Whether `labelled` may lack resources, because there are too many or because other processes sent the load.
     pub is_partial: bool,
     /// Whether the objects are deleted at the end of the run.
@@ -137,6 +174,15 @@ impl LoadObjects {
         if namespaces.len() > MAX_NAMESPACES || (namespaces.len() > 1 && namespaces.contains("")) {
             *namespaces = BTreeSet::from([String::new()]);
         }
+    }
+
+    /// Returns whether a load may have created a labelled object in this collection.
+    pub(crate) fn covers(&self, resource: &Resource, namespace: &str) -> bool {
+        let recorded = self.labelled.get(&resource.to_string());
+        self.is_partial
+            || recorded.is_some_and(|(_, namespaces)| {
+                namespaces.contains("") || namespaces.contains(namespace)
+            })
     }
 
     /// Returns the namespace if all labelled objects are in the same one.

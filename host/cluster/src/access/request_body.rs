@@ -122,7 +122,7 @@ pub fn with_own_uid(body: &[u8], is_own: impl Fn(&str) -> bool) -> Option<Vec<u8
 pub fn without_run_labels(body: &[u8], run: &RunId) -> Option<Vec<u8>> {
     let mut object: Value = serde_json::from_slice(body).ok()?;
     let metadata = object.get_mut("metadata")?;
-    if run.owns(metadata) {
+    if run.is_label_of(metadata) {
         remove_labels(metadata.get_mut("labels"), "");
         let managers = metadata.get_mut("managedFields");
         for manager in managers.and_then(Value::as_array_mut).into_iter().flatten() {

@@ -51,6 +51,19 @@ impl RunId {
         Self("none".to_owned())
     }
 
+    /// Formats an ID that sorts by time. The lowest 24 bits of `noise` make it unique.
+    pub fn new(start_second: i64, noise: u64) -> Self {
+        Self(format!("r{start_second:08x}-{:06x}", noise & 0xff_ffff))
+    }
+
+    /// Returns the start in Unix seconds, if the ID has the format of [`Self::new`].
+    pub fn start_second(&self) -> Option<i64> {
+        let (second, _) = self.0.strip_prefix('r')?.split_once('-')?;
+        i64::from_str_radix(second, 16)
+            .ok()
+            .filter(|_| second.len() == 8)
+    }
+
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -61,7 +74,7 @@ impl RunId {
     }
 
     /// Returns whether an object's `metadata` has this run's label.
-    pub(crate) fn owns(&self, metadata: &Value) -> bool {
+    pub(crate) fn is_label_of(&self, metadata: &Value) -> bool {
         metadata["labels"][RUN_LABEL] == self.0.as_str()
     }
 
@@ -99,6 +112,12 @@ pub fn check_not_owned_by_run(namespace: &Value) -> Result<(), ApiFailure> {
     let Some(run) = metadata["labels"][RUN_LABEL].as_str() else {
         return Ok(());
     };
+    if run
+        .parse()
+        .is_ok_and(|run: RunId| !run.may_have_created(metadata))
+    {
+        return Ok(());
+    }
     Err(ApiFailure::new(
         Code::Denied,
         format!(

@@ -1,4 +1,4 @@
-//! Measures the clock skew between this machine and the API server.
+//! Reads the API server's clock, and measures its skew from this machine's.
 
 use std::time::{Duration, SystemTime};
 
@@ -8,6 +8,20 @@ use jiff::{Timestamp, fmt::rfc2822::DateTimeParser};
 use super::{ApiFailure, Cluster, PreparedRequest, transport::MAX_BODY_BYTES};
 
 impl Cluster {
+    /// Returns the server's time in Unix seconds, or `None` if no response with a `Date` header arrives. A health check
+    /// needs no permission and is not throttled, and a rejection has the header too.
+    pub async fn current_second(&self) -> Option<i64> {
+        let request = PreparedRequest::for_path("/livez").to_http().ok()?;
+        let response = self.client().send(request).await.ok()?;
+        let date = response.headers().get(DATE)?.as_bytes();
+        Some(
+            DateTimeParser::new()
+                .parse_timestamp(date)
+                .ok()?
+                .as_second(),
+        )
+    }
+
     /// Returns how many milliseconds the local clock is ahead of the server's (negative if it is behind), or `None` if
     /// the server sends no `Date` header. The header has a resolution of one second, so the result is accurate to 500
     /// ms plus half the request duration. Behind a load balancer, the result applies to only one of the servers.

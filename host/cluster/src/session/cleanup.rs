@@ -1,31 +1,36 @@
-//! Deletes the objects that a run created, found by the run label: first ordinary objects, then CRDs, then namespaces.
+//! Deletes the objects that a run created. Every kind of run, and the `cleanup` command, uses [`clean_up`].
 //!
-//! Cleanup deletes only objects with the run label and the contents of namespaces that the run created. If the run's
-//! record is available, the label is not enough: outside the run's namespaces, an object is deleted only if its UID
-//! shows that the run created it.
+//! ```text
+//! list → objects with finalizers → other objects, in reverse order of creation → CRDs → namespaces → list again
+//! ```
 //!
-//! Loads bypass the record. If the run has a set-up or uses an existing namespace, an object with a recorded UID is
-//! therefore deleted even if an update has removed its label, and the label is enough in the existing namespace.
+//! The run label only finds the candidates. An object that is older than the run is never deleted. If the run's record
+//! is available, an object outside the run's namespaces must also have a recorded UID, or be in a collection of the
+//! run's loads or in the existing namespace that the run uses.
 //!
-//! Objects that the host labelled for a load are skipped, unless there is no record or the record includes them.
+//! An update by a load may remove the label. If the run has a set-up or uses an existing namespace, a recorded UID is
+//! therefore enough.
 //!
 //! Finalizers are respected, and reported if they block a deletion. An unreachable server is retried until the
-//! deadline. A final pass lists the run's kinds again, to catch objects that the server was still creating.
+//! deadline.
 
+mod container_contents;
 mod count_objects;
 mod delete_loop;
+mod deletion;
+mod deletion_order;
 mod existing_namespace;
 mod find_runner_groups;
 mod find_runs;
+mod inventory;
 mod label_search;
-mod list_and_delete;
 mod listed_object;
+mod listing;
+mod targets;
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fmt,
-    time::Duration,
-};
+use std::{collections::BTreeMap, fmt, time::Duration};
+
+use tokio::time::Instant;
 
 use crate::{
     access::run_id::RunId,
@@ -34,10 +39,14 @@ use crate::{
 
 pub use crate::session::created_objects::RunObjects;
 pub use count_objects::count_remaining;
+pub(super) use deletion::delete_each;
 pub(crate) use find_runner_groups::age;
 pub use find_runner_groups::{StartedGroup, started_groups};
 pub use find_runs::{FoundRun, FoundRuns, find_runs};
-pub(crate) use listed_object::namespace_deletion_status;
+pub(crate) use listed_object::{ListedObject, namespace_deletion_status};
+
+/// Time for the server to finish the creations for which no response arrived.
+const SETTLE_DELAY: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct LeftoverObject {
@@ -59,7 +68,7 @@ impl fmt::Display for LeftoverObject {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CleanupReport {
-    /// Number of deleted objects with the run label, by resource.
+    /// Number of deleted objects, by resource.
     pub deleted: BTreeMap<String, u64>,
     /// Objects that still exist, at most 100 per resource.
     pub leftovers: Vec<LeftoverObject>,
@@ -70,8 +79,8 @@ pub struct CleanupReport {
     /// Notes on kinds that could not be listed but probably need no cleanup, and on skipped objects that have the run
     /// label but were not created by the run.
     pub notes: Vec<String>,
-    /// The UIDs of the skipped objects, for [`clean_up_except`].
-    pub foreign_uids: BTreeSet<String>,
+    /// Number of objects that were found in the collections of the run's loads.
+    pub load_object_count: u64,
 }
 
 impl CleanupReport {
@@ -86,6 +95,8 @@ pub struct CleanupProgress {
     pub deleted: u64,
     /// Number of objects that are known to still exist.
     pub remaining: u64,
+    /// An object that is terminating, or an error that is being retried.
+    pub blocker: Option<String>,
 }
 
 /// Deletes all objects of a run. `recorded` lists the kinds that the run created; without it, every kind on the server
@@ -97,28 +108,10 @@ pub async fn clean_up(
     timeout: Duration,
     progress: impl FnMut(&CleanupProgress),
 ) -> CleanupReport {
-    sweep(cluster, run, recorded, BTreeSet::new(), timeout, progress).await
-}
-
-/// Searches every kind and deletes the objects with the run label, except for those that an earlier cleanup skipped.
-pub async fn clean_up_except(
-    cluster: &Cluster,
-    run: &RunId,
-    foreign_uids: &BTreeSet<String>,
-    timeout: Duration,
-) -> CleanupReport {
-    sweep(cluster, run, None, foreign_uids.clone(), timeout, |_| {}).await
-}
-
-async fn sweep(
-    cluster: &Cluster,
-    run: &RunId,
-    recorded: Option<&RunObjects>,
-    excluded_uids: BTreeSet<String>,
-    timeout: Duration,
-    mut progress: impl FnMut(&CleanupProgress),
-) -> CleanupReport {
-    let deadline = tokio::time::Instant::now() + timeout;
+    let deadline = Instant::now() + timeout;
+    if recorded.is_some_and(RunObjects::has_pending_creations) {
+        tokio::time::sleep(SETTLE_DELAY.min(timeout / 4)).await;
+    }
     let mut recorded = recorded.cloned();
     let search = match &mut recorded {
         Some(objects) => {
@@ -126,8 +119,7 @@ async fn sweep(
         }
         None => Ok(Vec::new()),
     };
-    let mut sweep = delete_loop::Sweep::new(cluster, run, recorded, excluded_uids, deadline);
-    let targets = match sweep.targets().await {
+    let targets = match targets::find(cluster, recorded.as_ref(), deadline).await {
         Ok(targets) => targets,
         Err(failure) => {
             return CleanupReport {
@@ -138,8 +130,8 @@ async fn sweep(
             };
         }
     };
-    sweep.run(targets, &mut progress).await;
-    let mut report = sweep.into_report();
+    let sweep = delete_loop::Sweep::new(cluster, run, recorded, deadline, progress);
+    let mut report = sweep.run(targets).await;
     match search {
         Ok(notes) => report.notes.extend(notes),
         Err(failure) => report.errors.push(format!(

@@ -21,14 +21,14 @@ pub struct RunObjects {
     namespaces: BTreeMap<String, Option<String>>,
     /// Number of create requests without a response, per object. The server may still be executing them.
     pending_creations: BTreeMap<CreationKey, u32>,
-    /// Objects that the server has created. If `None`, the run owns every object with its label.
+    /// Objects that the server has created. If `None`, the run owns every new object with its label.
     created: Option<Arc<RequestTimings>>,
     /// A namespace that the run uses but did not create. In it, the run also owns the labelled objects of its loads.
     existing_namespace: Option<String>,
     /// Whether an update by a load may have removed the run label from an object in `created`.
     may_lose_label: bool,
-    /// Whether the objects that the host labelled for a load are deleted too.
-    includes_load_objects: bool,
+    /// Loads bypass the session, and record only their collections.
+    loads: LoadObjects,
 }
 
 /// Resource, namespace and name of a requested object. The name is empty if the server generates it.
@@ -56,33 +56,40 @@ impl RunObjects {
         }
     }
 
-    /// The labelled objects of a run's loads. `None` if their record is partial, so that every kind must be searched.
-    pub fn from_loads(objects: &LoadObjects) -> Option<Self> {
-        (!objects.is_partial).then(|| Self {
-            includes_load_objects: true,
-            ..Self::from_kinds(objects.labelled.values().cloned())
-        })
-    }
-
-    /// Returns whether objects outside the recorded namespaces are out of scope. Loads record no UIDs, so the namespace
-    /// is their only protection besides the label.
-    pub(crate) fn is_limited_to_namespaces(&self) -> bool {
-        self.includes_load_objects
-    }
-
-    /// Returns whether an object with the run label is outside the scope of this record.
-    pub(crate) fn excludes(&self, metadata: &Value) -> bool {
-        !self.includes_load_objects && !metadata["labels"][CREATED_BY_LABEL].is_null()
-    }
-
     /// For a run without a record: the objects with the run label in one namespace.
     pub fn in_namespace(namespace: &str) -> Self {
         Self {
             existing_namespace: Some(namespace.to_owned()),
             may_lose_label: true,
-            includes_load_objects: true,
+            loads: LoadObjects {
+                is_deletion_requested: true,
+                ..LoadObjects::default()
+            },
             ..Self::with_timings(Arc::default())
         }
+    }
+
+    #[must_use]
+    pub fn with_loads(self, loads: LoadObjects) -> Self {
+        Self { loads, ..self }
+    }
+
+    pub(crate) fn loads(&self) -> &LoadObjects {
+        &self.loads
+    }
+
+    /// Returns whether an object with the run label belongs to a load whose objects remain after the run.
+    pub(crate) fn excludes(&self, resource: &Resource, metadata: &Value) -> bool {
+        let namespace = metadata["namespace"].as_str().unwrap_or_default();
+        !self.loads.is_deletion_requested
+            && (!metadata["labels"][CREATED_BY_LABEL].is_null()
+                || (self.loads.covers(resource, namespace) && !self.owns(resource, metadata)))
+    }
+
+    /// Returns whether the cleanup deletes the objects of the loads too.
+    fn includes_loads(&self) -> bool {
+        self.loads.is_deletion_requested
+            && (self.loads.is_partial || !self.loads.labelled.is_empty())
     }
 
     pub(crate) fn expect_unlabelled_updates(&mut self, existing_namespace: Option<&str>) {
@@ -94,18 +101,26 @@ impl RunObjects {
         self.existing_namespace.as_deref()
     }
 
-    /// Returns the existing namespace if every recorded object is in it.
+    /// Returns the namespace if the run did not create it, and every recorded object is in it.
     pub fn only_namespace(&self) -> Option<&str> {
-        let mut namespaces = self.kinds.iter().flat_map(|(_, namespaces)| namespaces);
-        self.existing_namespace()
-            .filter(|existing| namespaces.all(|namespace| namespace == existing))
+        let only = if self.includes_loads() {
+            self.loads.only_namespace()?
+        } else {
+            self.existing_namespace()?
+        };
+        self.kinds
+            .iter()
+            .flat_map(|(_, namespaces)| namespaces)
+            .chain(&self.existing_namespace)
+            .all(|namespace| namespace == only)
+            .then_some(only)
     }
 
     pub(crate) fn may_lose_label(&self) -> bool {
         self.may_lose_label
     }
 
-    /// Treats every object with the run label as owned, regardless of its UID; for runs without a plugin. The
+    /// Treats every new object with the run label as owned, regardless of its UID; for runs without a plugin. The
     /// `deletecollection` permission is then sufficient in every namespace.
     #[must_use]
     pub fn owned_by_label(mut self) -> Self {
@@ -165,7 +180,7 @@ impl RunObjects {
     }
 
     pub fn is_empty(&self) -> bool {
-        self.kinds.is_empty() && self.existing_namespace.is_none()
+        self.kinds.is_empty() && self.existing_namespace.is_none() && !self.includes_loads()
     }
 
     /// Returns false if the server rejected every object that the session requested.
@@ -205,21 +220,23 @@ impl RunObjects {
         !self.pending_creations.is_empty()
     }
 
-    /// Returns whether the run owns every object with its label in this namespace.
+    /// Returns whether the run owns every new object with its label in this namespace.
     pub(crate) fn owns_all_in(&self, namespace: &str) -> bool {
         self.created.is_none() || self.created_namespace(namespace)
     }
 
-    /// Returns whether the server created the object with this UID for the session.
-    pub(crate) fn has_created(&self, resource: &Resource, metadata: &Value) -> bool {
+    /// Returns when the session requested the object with this UID, or `None` if the session did not create it.
+    pub(crate) fn creation_ns(&self, resource: &Resource, metadata: &Value) -> Option<u64> {
         let text = |key: &str| metadata[key].as_str().unwrap_or_default();
-        self.created.as_ref().is_some_and(|created| {
-            let timing = created.get(resource, text("namespace"), text("name"), text("uid"));
-            timing.is_some()
-        })
+        let timing =
+            self.created
+                .as_ref()?
+                .get(resource, text("namespace"), text("name"), text("uid"));
+        timing.map(|timing| timing.sent_ns)
     }
 
-    /// Returns whether the run created an object that has the run label.
+    /// Returns whether the run created an object that has the run label, provided that the object is not older than
+    /// the run.
     pub(crate) fn owns(&self, resource: &Resource, metadata: &Value) -> bool {
         let text = |key: &str| metadata[key].as_str().unwrap_or_default();
         let (namespace, name) = (text("namespace"), text("name"));
@@ -231,7 +248,8 @@ impl RunObjects {
         };
         self.owns_all_in(namespace)
             || self.existing_namespace() == Some(namespace)
-            || self.has_created(resource, metadata)
+            || self.creation_ns(resource, metadata).is_some()
+            || (self.loads.is_deletion_requested && self.loads.covers(resource, namespace))
             || is_pending(name)
             || (!text("generateName").is_empty() && is_pending(""))
     }

@@ -315,7 +315,10 @@ impl Session {
                 let object =
                     self.get_stored(&prepared.resource, &prepared.namespace, &prepared.name);
                 match object.await {
-                    Ok(object) if self.is_unmanaged || self.run().owns(&object["metadata"]) => {
+                    Ok(object)
+                        if self.is_unmanaged
+                            || self.run().may_have_created(&object["metadata"]) =>
+                    {
                         Ok(object.to_string().into())
                     }
                     _ => Err(failure),
@@ -365,6 +368,10 @@ impl Session {
         if prepared.resource.is("", "namespaces") {
             self.add_owned_namespace(name, &metadata.uid);
         }
+        self.gate()
+            .load_objects()
+            .containers
+            .add(&prepared.resource, name);
         let (resource, namespace) = (&prepared.resource, &prepared.namespace);
         self.timings()
             .record(resource, namespace, name, &metadata.uid, timing);

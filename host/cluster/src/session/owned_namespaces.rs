@@ -33,6 +33,7 @@ impl Session {
 
     /// Records that the run has deleted a namespace. The next namespace with this name may belong to another user.
     pub(crate) fn mark_namespace_terminating(&self, name: &str) {
+        self.gate.load_objects().containers.namespaces.remove(name);
         if self.gate.remove_owned_namespace(name) {
             self.terminating.lock().insert(name.to_owned());
         }

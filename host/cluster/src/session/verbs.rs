@@ -1,9 +1,12 @@
 //! One method per API verb, with grant checks and retries.
 
+use std::sync::Arc;
+
 use serde_json::Value;
 
 use super::{
     Session,
+    cleanup::{ListedObject, delete_each},
     object_operation::{Operation, OperationOutcome, OperationType},
 };
 use crate::{
@@ -107,14 +110,49 @@ impl Session {
             let namespace_scope = Scope::namespace(namespace)
                 .labels(&label_selector)
                 .fields(&scope.field_selector);
-            let options = DeleteOptions::default();
-            self.retry(|| {
-                self.cluster
-                    .delete_collection(&resource, &namespace_scope, &options)
-            })
-            .await?;
+            if self.owns_namespace(&namespace_scope.namespace) {
+                let options = DeleteOptions::default();
+                self.retry(|| {
+                    self.cluster
+                        .delete_collection(&resource, &namespace_scope, &options)
+                })
+                .await?;
+            } else {
+                self.delete_created(&resource, &namespace_scope).await?;
+            }
         }
         Ok(())
+    }
+
+    /// Deletes by name, because a selector would also match the objects to which a controller has copied the run label.
+    async fn delete_created(
+        &self,
+        resource: &Arc<Resource>,
+        scope: &Scope,
+    ) -> Result<(), ApiFailure> {
+        let mut objects = Vec::new();
+        self.for_each_metadata(resource, scope, |metadata| {
+            let is_recorded = self
+                .objects
+                .lock()
+                .creation_ns(resource, metadata)
+                .is_some();
+            if is_recorded || self.run.may_have_created(metadata) {
+                objects.push(ListedObject::new(&self.run, metadata));
+            }
+        })
+        .await?;
+        let options = DeleteOptions::default();
+        self.retry(|| {
+            delete_each(
+                &self.cluster,
+                &self.run,
+                resource,
+                objects.clone(),
+                &options,
+            )
+        })
+        .await
     }
 
     /// `namespace` is empty for cluster-scoped kinds.

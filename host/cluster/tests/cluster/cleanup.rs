@@ -4,9 +4,7 @@ use kperf_cluster::{
     OUTER_RUN_LABEL, RUN_LABEL, RunId,
     access::load_objects::{Effect, LoadObjects},
     api::{Cluster, Code},
-    session::cleanup::{
-        CleanupReport, RunObjects, clean_up, clean_up_except, find_runs, started_groups,
-    },
+    session::cleanup::{CleanupReport, RunObjects, clean_up, find_runs, started_groups},
 };
 use kperf_engine::StopSignal;
 use serde_json::{Value, json};
@@ -118,7 +116,7 @@ async fn cleanup_deletes_same_objects_with_or_without_list_of_created_objects() 
 }
 
 #[tokio::test]
-async fn cleanup_of_loads_keeps_other_namespaces_and_foreign_objects() {
+async fn cleanup_of_loads_is_limited_to_their_collections() {
     let test = TestCluster::start().await;
     // Each session records only its own objects, but both use the same label.
     let (session, other) = (test.session("r1", GRANTS), test.session("r1", GRANTS));
@@ -127,18 +125,6 @@ async fn cleanup_of_loads_keeps_other_namespaces_and_foreign_objects() {
         session.create(&manifest).await.unwrap();
     };
     create(&session, "ns-0", "own").await;
-    create(&other, "ns-0", "foreign").await;
-    let (cluster, run) = (&test.cluster, run_id());
-    let first = clean_up(
-        cluster,
-        &run,
-        Some(&session.objects()),
-        LONG_TIMEOUT,
-        |_| {},
-    )
-    .await;
-    assert_eq!(first.foreign_uids.len(), 1, "{first:?}");
-
     create(&other, "default", "recorded").await;
     create(&other, "ns-0", "unrecorded").await;
     let path = "/api/v1/namespaces/default/configmaps";
@@ -147,17 +133,21 @@ async fn cleanup_of_loads_keeps_other_namespaces_and_foreign_objects() {
     };
     let mut objects = LoadObjects::default();
     objects.add_labelled(&collection, true);
-    let recorded = RunObjects::from_loads(&objects);
-    let report = clean_up(cluster, &run, recorded.as_ref(), LONG_TIMEOUT, |_| {}).await;
-    assert_eq!(json!(report.deleted), json!({"configmaps": 1}));
-
-    let report = clean_up_except(cluster, &run, &first.foreign_uids, LONG_TIMEOUT).await;
-    assert_eq!(json!(report.deleted), json!({"configmaps": 1}));
-    let names = test.names("v1", "ConfigMap").await;
-    assert!(
-        names.iter().any(|name| name.ends_with("foreign")),
-        "{names:?}"
-    );
+    objects.is_deletion_requested = true;
+    for (is_partial, remaining) in [(false, &["cm-0", "unrecorded"][..]), (true, &["cm-0"])] {
+        objects.is_partial = is_partial;
+        let recorded = session.objects().with_loads(objects.clone());
+        let report = clean_up(
+            &test.cluster,
+            &run_id(),
+            Some(&recorded),
+            LONG_TIMEOUT,
+            |_| {},
+        )
+        .await;
+        assert_eq!(report.load_object_count, 1, "{report:?}");
+        assert_eq!(test.names("v1", "ConfigMap").await, remaining);
+    }
 }
 
 #[tokio::test]

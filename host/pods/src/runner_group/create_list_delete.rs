@@ -354,7 +354,7 @@ async fn delete_config_maps(
     let config_maps =
         retry_idempotent(&never_stop, || cluster.resolve_kind("v1", "ConfigMap")).await?;
     let others = Scope::namespace(&group.namespace).labels(format!(
-        "{},{PART_LABEL}!={PLAN_PART}",
+        "{},{PART_LABEL},{PART_LABEL}!={PLAN_PART}",
         group.run.selector()
     ));
     let existing =

@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use kperf_cluster::access::{authorization_gate::Access, grant::Grant};
+use kperf_cluster::access::{authorization_gate::Access, grant::Grant, load_objects::Containers};
 use kperf_splitmix::{GOLDEN_GAMMA, mix64};
 use serde::{Deserialize, Serialize};
 
@@ -38,6 +38,9 @@ pub struct Plan {
     /// The value of `$namespace`. The launcher has created the namespace.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub namespace: Option<String>,
+    /// The namespaces and CRDs that the launcher has created, and deletes with their objects.
+    #[serde(default, skip_serializing_if = "Containers::is_empty")]
+    pub containers: Containers,
     pub(crate) profile_sha256: String,
     /// Plugin components that are not built in, and data files.
     pub components: Vec<PackedComponent>,
@@ -95,6 +98,7 @@ impl Plan {
             ready_timeout_ms: 60_000,
             owner_run: None,
             namespace: None,
+            containers: Containers::default(),
             profile_sha256: String::new(),
             components: Vec::new(),
             data_files: BTreeMap::new(),

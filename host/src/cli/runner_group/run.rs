@@ -1,6 +1,6 @@
 //! `rg run`: validates and creates runner groups, and optionally waits for them.
 
-use std::time::Duration;
+use std::{cell::LazyCell, time::Duration};
 
 use anyhow::{Context as _, anyhow, bail};
 use kperf_cluster::access::grant::Grant;
@@ -25,6 +25,7 @@ use crate::{
         exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     },
     run::{PlannedLoad, prepared_run, signals},
+    run_id,
     runner_group::{
         Group, GroupOptions, KindSource, LocalTarget, RunningGroup, SpecUri, prepare,
         start_in_cluster, start_locally,
@@ -60,8 +61,8 @@ pub(super) fn run(args: &RunArgs, live: &LiveView) -> Result<Exit, ExitError> {
         let has_namespace = connection
             .runtime
             .block_on(namespace_exists(cluster, namespace))?;
-        let result = with_setup(&groups, target, &stop, live, || {
-            run_in_cluster(args, &groups, &connection, plugins, &stop, live)
+        let result = with_setup(&groups, target, &stop, live, |groups| {
+            run_in_cluster(args, groups, &connection, plugins, &stop, live)
         });
         // `cleanup: true` deletes a group together with the objects of its load.
         let may_be_empty = result.is_err() || groups.iter().any(|group| group.cleanup);
@@ -80,7 +81,7 @@ pub(super) fn run(args: &RunArgs, live: &LiveView) -> Result<Exit, ExitError> {
         || target::resolve(local.choice()),
         &stop,
         live,
-        || run_locally(args, &groups, &local, plugins, &stop, live),
+        |groups| run_locally(args, groups, &local, plugins, &stop, live),
     )
 }
 
@@ -119,6 +120,7 @@ fn prepare_groups(
     let affinity: Vec<_> = node_affinity_flags::to_map(&args.affinity)
         .into_iter()
         .collect();
+    let launch_id = LazyCell::new(|| launch_id(args, connection));
     let mut groups: Vec<Group> = Vec::with_capacity(uris.len());
     for (uri, text) in uris.iter().zip(&args.groups) {
         let file = runtime.block_on(uri.read(cluster, args.lenient));
@@ -154,6 +156,7 @@ fn prepare_groups(
             seed: args.seed,
             count: Some(runner_count(args, &file)?),
             access: None,
+            launch_id: Some(launch_id.clone()),
             is_simulator: args.place.target.sim.is_some(),
             kinds: KindSource::Flags(args.place.target.choice().or_exit(Exit::Usage)?),
         };
@@ -177,6 +180,23 @@ fn prepare_groups(
         groups.push(group);
     }
     Ok(groups)
+}
+
+/// Returns an ID with the server's time. An invalid target is reported later, after the errors in the files.
+fn launch_id(args: &RunArgs, connection: Option<&ClusterConnection>) -> String {
+    let target = match connection {
+        Some(connection) => Some(connection.resolved.clone()),
+        None if args.place.target.sim.is_some() => None,
+        None => args
+            .place
+            .target
+            .choice()
+            .ok()
+            .and_then(|choice| target::resolve(&choice).ok()),
+    };
+    target
+        .as_ref()
+        .map_or_else(run_id::generate, run_id::from_server_clock)
 }
 
 /// The number of runners of a group: from `--local N`, `--runners` or the file.

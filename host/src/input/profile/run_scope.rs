@@ -27,6 +27,15 @@ impl RunScope {
         self.run.as_deref().unwrap_or("preview")
     }
 
+    /// Replaces a provisional run ID, also in the name of the run's namespace.
+    pub fn set_run(&mut self, id: &str) {
+        let is_default = self.run.is_some() && self.namespace == Some(self.default_namespace());
+        self.run = Some(id.to_owned());
+        if is_default {
+            self.namespace = Some(self.default_namespace());
+        }
+    }
+
     /// The name of the namespace that is created if the load needs one and was not given one.
     pub fn default_namespace(&self) -> String {
         format!("kperf-{}", self.run())

@@ -46,7 +46,7 @@ fn adds_run_label_and_preserves_other_labels() {
     ] {
         id.add_label(&mut object);
         assert_eq!(object["metadata"]["labels"], labels);
-        assert!(id.owns(&object["metadata"]));
+        assert!(id.is_label_of(&object["metadata"]));
     }
 }
 

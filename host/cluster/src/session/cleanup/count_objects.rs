@@ -39,7 +39,8 @@ async fn count_resource(
     deadline: Instant,
 ) -> Result<u64, ApiFailure> {
     let add = |count: &mut u64, metadata: &Value| {
-        *count += u64::from(run.owns(metadata) && metadata["deletionTimestamp"].is_null());
+        *count +=
+            u64::from(run.may_have_created(metadata) && metadata["deletionTimestamp"].is_null());
     };
     let mut total = 0;
     for namespace in namespaces {

@@ -1,382 +1,314 @@
 //! The cleanup loop: deletes and lists objects repeatedly, until none are left or the deadline passes.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-    time::Duration,
-};
+use std::sync::Arc;
 
-use tokio::{task::JoinSet, time::Instant};
+use tokio::time::Instant;
 
 use super::{
-    CleanupProgress, CleanupReport, LeftoverObject, RunObjects,
-    label_search::{CONCURRENCY, deletable_resources},
-    list_and_delete::{Cleaner, CleanupTarget, PassResult, is_transient},
-    listed_object::ListedObject,
+    CleanupProgress, CleanupReport, RunObjects,
+    deletion_order::{Batch, DeletionOrder, Stage, Step},
+    inventory::{Inventory, KindState},
+    label_search::{BACKOFF, is_transient, map_concurrently},
+    listing::Cleaner,
+    targets::CleanupTarget,
 };
 use crate::{
-    access::run_id::{RUN_LABEL, RunId},
-    api::{ApiFailure, Cluster, Code, Resource},
+    access::{
+        load_objects::Containers,
+        run_id::RunId,
+        run_start::{RunStart, StartEvidence},
+    },
+    api::Cluster,
 };
 
-/// Delay before the final pass, so that the server can finish creations for which no response arrived.
-const SETTLE_DELAY: Duration = Duration::from_secs(2);
-/// Initial and maximum delay between two passes over the same kinds.
-const BACKOFF: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(1));
-/// Maximum number of objects per resource that are reported by name.
-const MAX_NAMED: usize = 100;
-const MAX_ERRORS: usize = 20;
-const MAX_NAMES_IN_NOTE: usize = 5;
+const FINALIZERS_PENDING: &str = "kept the remaining objects, because pending finalizers may need them; wait for the \
+                                  finalizers or remove them, then repeat the cleanup";
 
-#[derive(Debug, Default)]
-struct ResourceState {
-    /// Namespace and name of every owned object that was listed.
-    seen: BTreeSet<(String, String)>,
-    remaining: Vec<ListedObject>,
-    /// Objects with the run label that the run did not create.
-    foreign: BTreeSet<String>,
-    error: Option<ApiFailure>,
-    /// `None` for a cluster-scoped kind.
-    location: Option<Location>,
+/// What a pass does after it has listed a kind.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Pass {
+    ListOnly,
+    DeleteAll,
 }
 
-/// The namespaces in which the run may have objects of a namespaced kind.
-#[derive(Debug, PartialEq, Eq)]
-enum Location {
-    /// Only in namespaces that the run created.
-    RunNamespaces,
-    /// In other namespaces as well.
-    Anywhere,
-    /// There is no record of the run.
-    Unknown,
+pub(super) struct Sweep<P> {
+    cleaner: Cleaner,
+    inventory: Inventory,
+    on_progress: P,
 }
 
-pub(super) struct Sweep<'a> {
-    cluster: &'a Cluster,
-    run: &'a RunId,
-    recorded: Option<Arc<RunObjects>>,
-    excluded_uids: Arc<BTreeSet<String>>,
-    deadline: Instant,
-    states: BTreeMap<String, ResourceState>,
-    foreign_uids: BTreeSet<String>,
-}
-
-/// Returns the deletion order: CRDs after their objects, and namespaces last.
-fn stage_index(resource: &Resource) -> usize {
-    if resource.is("", "namespaces") {
-        2
-    } else if resource.is("apiextensions.k8s.io", "customresourcedefinitions") {
-        1
-    } else {
-        0
-    }
-}
-
-impl<'a> Sweep<'a> {
+impl<P: FnMut(&CleanupProgress)> Sweep<P> {
     pub(super) fn new(
-        cluster: &'a Cluster,
-        run: &'a RunId,
+        cluster: &Cluster,
+        run: &RunId,
         recorded: Option<RunObjects>,
-        excluded_uids: BTreeSet<String>,
         deadline: Instant,
+        on_progress: P,
     ) -> Self {
-        Self {
-            cluster,
-            run,
+        let cleaner = Cleaner {
+            cluster: cluster.clone(),
+            run: run.clone(),
             recorded: recorded.map(Arc::new),
-            excluded_uids: Arc::new(excluded_uids),
+            start: RunStart::default(),
+            containers: Arc::default(),
             deadline,
-            states: BTreeMap::new(),
-            foreign_uids: BTreeSet::new(),
+        };
+        Self {
+            cleaner,
+            inventory: Inventory::default(),
+            on_progress,
         }
     }
 
-    /// Returns the kinds to clean up. Retries discovery while the server is unreachable.
-    pub(super) async fn targets(&self) -> Result<Vec<CleanupTarget>, ApiFailure> {
-        if let Some(recorded) = &self.recorded {
-            return Ok(recorded
-                .kinds()
-                .map(|(resource, namespaces)| CleanupTarget {
-                    resource: Arc::clone(resource),
-                    namespaces: namespaces.clone(),
-                    names: if resource.is("", "namespaces") {
-                        recorded.namespaces().cloned().collect()
-                    } else {
-                        BTreeSet::new()
-                    },
-                })
-                .collect());
+    pub(super) async fn run(mut self, targets: Vec<CleanupTarget>) -> CleanupReport {
+        self.repeat(Pass::ListOnly, targets, self.share_of_time(0.5))
+            .await;
+        self.establish_ownership();
+        let load_object_count = self.count_load_objects();
+        self.add_container_contents().await;
+        let is_blocked = !self.delete_in_order().await;
+        if !is_blocked {
+            self.delete_remaining().await;
+            self.final_pass().await;
         }
+        let mut report = self.inventory.into_report(self.cleaner.recorded.as_deref());
+        report.load_object_count = load_object_count;
+        report
+            .notes
+            .extend(is_blocked.then(|| FINALIZERS_PENDING.to_owned()));
+        report
+    }
+
+    /// Returns the deadline of a step that must leave time for the later steps.
+    fn share_of_time(&self, share: f64) -> Instant {
+        let now = Instant::now();
+        now + self
+            .cleaner
+            .deadline
+            .saturating_duration_since(now)
+            .mul_f64(share)
+    }
+
+    fn cleaner_until(&self, deadline: Instant) -> Cleaner {
+        Cleaner {
+            deadline,
+            ..self.cleaner.clone()
+        }
+    }
+
+    /// Excludes the objects that existed before the run. This must precede every deletion.
+    fn establish_ownership(&mut self) {
+        let mut evidence = StartEvidence::default();
+        for state in self.inventory.kinds.values() {
+            evidence.merge(state.listing.evidence);
+        }
+        self.cleaner.start = evidence.run_start(&self.cleaner.run);
+        for state in self.inventory.kinds.values_mut() {
+            state.listing.disown_older_than(self.cleaner.start);
+        }
+        let mut containers = Containers::default();
+        for (resource, object) in self.inventory.objects() {
+            containers.add(resource, &object.name);
+        }
+        self.cleaner.containers = Arc::new(containers);
+    }
+
+    fn count_load_objects(&self) -> u64 {
+        let Some(recorded) = &self.cleaner.recorded else {
+            return 0;
+        };
+        self.inventory
+            .objects()
+            .filter(|(_, object)| object.creation_ns.is_none())
+            .filter(|(resource, object)| recorded.loads().covers(resource, &object.namespace))
+            .count() as u64
+    }
+
+    /// The search lists every kind, so it is skipped if the order of deletion cannot matter, or if neither a load nor an
+    /// operator can have created an object.
+    async fn add_container_contents(&mut self) {
+        let Cleaner {
+            recorded,
+            containers,
+            ..
+        } = &self.cleaner;
+        let may_have_contents = recorded
+            .as_ref()
+            .is_none_or(|recorded| recorded.loads().may_create)
+            || !containers.definitions.is_empty()
+            || self
+                .inventory
+                .objects()
+                .any(|(_, object)| object.has_finalizer);
+        let has_objects = self
+            .inventory
+            .objects()
+            .any(|(resource, _)| Stage::of(resource) == Stage::Objects);
+        if containers.is_empty() || !may_have_contents || !has_objects {
+            return;
+        }
+        let cleaner = self.cleaner_until(self.share_of_time(0.25));
+        for (resource, namespaces) in cleaner.search_contents().await {
+            let state = self.inventory.add(CleanupTarget::new(Arc::new(resource)));
+            state.target.contained_in = namespaces;
+        }
+        let targets = self
+            .inventory
+            .targets(|state| !state.target.contained_in.is_empty());
+        self.repeat(Pass::ListOnly, targets, self.share_of_time(0.25))
+            .await;
+    }
+
+    /// Returns false if the deadline passed while objects had to be kept for finalizers.
+    async fn delete_in_order(&mut self) -> bool {
+        let mut order = DeletionOrder::new(&self.inventory, self.share_of_time(0.5));
         let mut delay = BACKOFF.0;
-        let resources = loop {
-            match deletable_resources(self.cluster, self.deadline).await {
-                Ok(resources) => break resources,
-                Err(failure) if !is_transient(&failure) => return Err(failure),
-                Err(failure) => {
-                    if Instant::now() + delay >= self.deadline {
-                        return Err(failure);
-                    }
+        loop {
+            match order.next_step(&self.inventory) {
+                Step::Done => return true,
+                Step::Delete(batch) => {
+                    self.delete_batch(&batch).await;
+                    delay = BACKOFF.0;
                 }
+                Step::Wait if Instant::now() + 2 * delay >= self.cleaner.deadline => return false,
+                Step::Wait => {
+                    tokio::time::sleep(delay).await;
+                    delay = (delay * 2).min(BACKOFF.1);
+                    let targets = self.inventory.targets(|state| {
+                        state
+                            .listing
+                            .owned
+                            .values()
+                            .any(|object| object.has_finalizer)
+                    });
+                    self.pass(Pass::ListOnly, targets, self.cleaner.deadline)
+                        .await;
+                }
+            }
+        }
+    }
+
+    /// A later step retries a deletion that fails here, and reports its error.
+    async fn delete_batch(&mut self, batch: &Batch) {
+        let cleaner = self.cleaner_until(self.share_of_time(0.5));
+        let mut delay = BACKOFF.0;
+        let mut retry_deadline = None;
+        while let Some(state) = self.inventory.kinds.get(&batch.resource.to_string()) {
+            let target = state.target.clone();
+            let result = cleaner
+                .delete(&target.resource, &state.listing, |object| {
+                    batch.names.contains(&object.full_name())
+                })
+                .await;
+            self.repeat(Pass::ListOnly, vec![target], self.share_of_time(0.5))
+                .await;
+            // The cause of the error may be an object that is deleted later, such as a webhook configuration.
+            let retry_deadline = *retry_deadline.get_or_insert(self.share_of_time(0.1));
+            if !result.as_ref().is_err_and(is_transient) || Instant::now() >= retry_deadline {
+                return;
             }
             tokio::time::sleep(delay).await;
             delay = (delay * 2).min(BACKOFF.1);
-        };
-        Ok(resources
-            .into_iter()
-            .map(|resource| CleanupTarget {
-                resource: Arc::new(resource),
-                namespaces: BTreeSet::new(),
-                names: BTreeSet::new(),
-            })
-            .collect())
+        }
     }
 
-    pub(super) async fn run(
-        &mut self,
-        targets: Vec<CleanupTarget>,
-        progress: &mut impl FnMut(&CleanupProgress),
-    ) {
-        let mut stages: [Vec<CleanupTarget>; 3] = Default::default();
-        let all_targets = targets.clone();
-        for target in targets {
-            stages[stage_index(&target.resource)].push(target);
+    /// Waits until the objects are gone, and deletes dependent objects, CRDs and namespaces.
+    async fn delete_remaining(&mut self) {
+        for stage in [Stage::Objects, Stage::Definitions] {
+            let is_due =
+                |state: &KindState| !state.is_clean() && Stage::of(&state.target.resource) == stage;
+            self.repeat(
+                Pass::DeleteAll,
+                self.inventory.targets(is_due),
+                self.share_of_time(0.5),
+            )
+            .await;
         }
-        let mut unfinished = Vec::new();
-        for (index, mut targets) in stages.into_iter().enumerate() {
-            let time_left = self.deadline.saturating_duration_since(Instant::now());
-            let stage_deadline = if index == 2 {
-                // Deleting a namespace also deletes the objects that earlier stages could not. The remaining time is
-                // reserved for the final pass.
-                targets.append(&mut unfinished);
-                Instant::now() + time_left * 9 / 10
-            } else {
-                // Objects that are stuck must not use up the time of the next stage.
-                Instant::now() + time_left / 2
-            };
-            unfinished.append(&mut self.run_stage(targets, stage_deadline, progress).await);
-        }
-        self.final_pass(all_targets, unfinished, progress).await;
+        // Deleting a namespace also deletes the objects that the earlier stages could not.
+        let targets = self
+            .inventory
+            .targets(|state| !state.listing.owned.is_empty() || state.has_transient_error());
+        self.repeat(Pass::DeleteAll, targets, self.share_of_time(0.9))
+            .await;
     }
 
     /// Rechecks the kinds that are unfinished or could not be listed, because their objects may have been deleted with
-    /// their namespace. Also rechecks the kinds that the run recorded.
-    async fn final_pass(
-        &mut self,
-        all_targets: Vec<CleanupTarget>,
-        unfinished: Vec<CleanupTarget>,
-        progress: &mut impl FnMut(&CleanupProgress),
-    ) {
-        let are_namespaces_gone = self.are_namespaces_gone();
-        let needs_recheck = |target: &CleanupTarget| {
-            let state = self.states.get(&target.resource.to_string());
-            let is_clean =
-                state.is_some_and(|state| state.error.is_none() && state.remaining.is_empty());
-            match &self.recorded {
-                // Nothing can be created in a deleted namespace.
-                Some(recorded) => {
-                    !(is_clean
-                        && are_namespaces_gone
-                        && target.resource.namespaced
-                        && target.is_only_in_run_namespaces(recorded))
-                }
-                None => {
-                    let is_same = |other: &CleanupTarget| other.resource == target.resource;
-                    !is_clean || unfinished.iter().any(is_same)
-                }
-            }
-        };
-        let mut targets: Vec<CleanupTarget> =
-            all_targets.into_iter().filter(needs_recheck).collect();
-        if targets.is_empty() {
-            return;
-        }
-        if let Some(recorded) = &self.recorded
-            && are_namespaces_gone
-        {
+    /// their namespace. Also rechecks the recorded kinds, for objects that the server was still creating.
+    async fn final_pass(&mut self) {
+        let recorded = self.cleaner.recorded.clone();
+        let without_namespaces = recorded.filter(|_| self.inventory.are_namespaces_gone());
+        let mut targets = self.inventory.targets(|state| {
+            // Nothing can be created in a deleted namespace.
+            let is_final = state.target.is_speculative
+                || without_namespaces
+                    .as_ref()
+                    .is_some_and(|recorded| state.target.is_only_in_run_namespaces(recorded));
+            !(state.is_clean() && is_final)
+        });
+        if let Some(recorded) = without_namespaces {
             // The permissions in a namespace are deleted with it.
-            for target in &mut targets {
-                let is_foreign = |namespace: &String| !recorded.created_namespace(namespace);
-                target.namespaces.retain(is_foreign);
+            for namespaces in targets
+                .iter_mut()
+                .flat_map(|target| &mut target.recorded_in)
+            {
+                namespaces.retain(|namespace| !recorded.created_namespace(namespace));
             }
         }
-        if self
-            .recorded
-            .as_ref()
-            .is_some_and(|recorded| recorded.has_pending_creations())
-        {
-            let time_left = self.deadline.saturating_duration_since(Instant::now());
-            tokio::time::sleep(SETTLE_DELAY.min(time_left / 2)).await;
-        }
-        if Instant::now() < self.deadline {
-            self.run_stage(targets, self.deadline, progress).await;
+        if Instant::now() < self.cleaner.deadline {
+            self.repeat(Pass::DeleteAll, targets, self.cleaner.deadline)
+                .await;
         }
     }
 
-    /// Repeats passes over the targets until they are clean or the deadline is near. Returns the unfinished targets.
-    async fn run_stage(
-        &mut self,
-        mut targets: Vec<CleanupTarget>,
-        deadline: Instant,
-        progress: &mut impl FnMut(&CleanupProgress),
-    ) -> Vec<CleanupTarget> {
-        let cleaner = Arc::new(Cleaner {
-            cluster: self.cluster.clone(),
-            run: self.run.clone(),
-            recorded: self.recorded.clone(),
-            excluded_uids: Arc::clone(&self.excluded_uids),
-            deadline,
-        });
+    /// Repeats a pass until no target needs another, or the deadline is near.
+    async fn repeat(&mut self, pass: Pass, mut targets: Vec<CleanupTarget>, deadline: Instant) {
         let mut delay = BACKOFF.0;
         loop {
-            let mut tasks: JoinSet<(CleanupTarget, PassResult)> = JoinSet::new();
-            let mut pending = targets.into_iter();
-            let mut unfinished = Vec::new();
-            loop {
-                while tasks.len() < CONCURRENCY
-                    && let Some(target) = pending.next()
-                {
-                    let cleaner = Arc::clone(&cleaner);
-                    tasks.spawn(async move {
-                        let result = cleaner.run_pass(&target).await;
-                        (target, result)
-                    });
-                }
-                match tasks.join_next().await {
-                    None => break,
-                    Some(Ok((target, result))) => {
-                        if self.record_pass(&target, result) {
-                            unfinished.push(target);
-                        }
-                    }
-                    // The task panicked. Continue with the other kinds.
-                    Some(Err(error)) => tracing::error!(%error, "cleanup task failed"),
-                }
+            targets = self.pass(pass, targets, deadline).await;
+            if targets.is_empty() || Instant::now() + delay >= deadline {
+                return;
             }
-            progress(&self.progress());
-            if unfinished.is_empty() || Instant::now() + delay >= deadline {
-                return unfinished;
-            }
-            targets = unfinished;
             tokio::time::sleep(delay).await;
             delay = (delay * 2).min(BACKOFF.1);
         }
     }
 
-    /// Records the result of a pass. Returns whether the target needs another pass.
-    fn record_pass(&mut self, target: &CleanupTarget, result: PassResult) -> bool {
-        let state = self.states.entry(target.resource.to_string()).or_default();
-        state.location = target.resource.namespaced.then(|| match &self.recorded {
-            None => Location::Unknown,
-            Some(recorded) if target.is_only_in_run_namespaces(recorded) => Location::RunNamespaces,
-            Some(_) => Location::Anywhere,
+    /// Returns the targets that need another pass.
+    async fn pass(
+        &mut self,
+        pass: Pass,
+        targets: Vec<CleanupTarget>,
+        deadline: Instant,
+    ) -> Vec<CleanupTarget> {
+        let cleaner = self.cleaner_until(deadline);
+        let results = map_concurrently(targets, |target| {
+            let cleaner = cleaner.clone();
+            async move {
+                let listed = cleaner.list(&target).await;
+                let error = match &listed {
+                    Ok(_) if pass == Pass::ListOnly => None,
+                    Ok(listing) => cleaner
+                        .delete(&target.resource, listing, |_| true)
+                        .await
+                        .err(),
+                    Err(failure) => Some(failure.clone()),
+                };
+                (target, listed, error)
+            }
         });
-        state.error = result.error;
-        if let Some(listed) = result.listed {
-            for object in &listed.owned {
-                let key = (object.namespace.clone(), object.name.clone());
-                state.seen.insert(key);
+        let mut unfinished = Vec::new();
+        for (target, listed, error) in results.await {
+            let state = self.inventory.add(target.clone());
+            state.error = error;
+            if let Ok(listing) = listed {
+                state.update(listing);
             }
-            state.remaining = listed.owned;
-            state.foreign = listed.foreign;
-            self.foreign_uids.extend(listed.foreign_uids);
-        }
-        let is_transient_error = state.error.is_some() && !result.is_permanent;
-        !state.remaining.is_empty() && !result.is_permanent || is_transient_error
-    }
-
-    fn progress(&self) -> CleanupProgress {
-        let seen: usize = self.states.values().map(|state| state.seen.len()).sum();
-        let remaining: usize = self
-            .states
-            .values()
-            .map(|state| state.remaining.len())
-            .sum();
-        CleanupProgress {
-            deleted: seen.saturating_sub(remaining) as u64,
-            remaining: remaining as u64,
-        }
-    }
-
-    /// Returns whether the run's namespaces were listed and none remains.
-    fn are_namespaces_gone(&self) -> bool {
-        self.states
-            .get("namespaces")
-            .is_some_and(|state| state.error.is_none() && state.remaining.is_empty())
-    }
-
-    pub(super) fn into_report(self) -> CleanupReport {
-        let are_namespaces_gone = self.are_namespaces_gone();
-        let mut report = CleanupReport {
-            foreign_uids: self.foreign_uids,
-            ..CleanupReport::default()
-        };
-        for (resource, mut state) in self.states {
-            if are_namespaces_gone && let Some(note) = state.deleted_with_namespaces_note() {
-                report.notes.push(format!("{resource}: {note}"));
-                // These come from a pass before the namespaces were deleted.
-                state.remaining.clear();
-                state.error = None;
-            }
-            if let Some(note) = state.foreign_objects_note() {
-                report.notes.push(format!("{resource}: {note}"));
-            }
-            let deleted = state.seen.len().saturating_sub(state.remaining.len()) as u64;
-            if deleted > 0 {
-                report.deleted.insert(resource.clone(), deleted);
-            }
-            report.leftover_count += state.remaining.len() as u64;
-            for object in state.remaining.into_iter().take(MAX_NAMED) {
-                report.leftovers.push(LeftoverObject {
-                    resource: resource.clone(),
-                    namespace: object.namespace,
-                    name: object.name,
-                    reason: object.reason,
-                });
-            }
-            if let Some(error) = state.error {
-                let error = format!("{resource}: {error}");
-                if report.errors.len() < MAX_ERRORS && !report.errors.contains(&error) {
-                    report.errors.push(error);
-                }
+            let is_deleting = pass == Pass::DeleteAll && state.error.is_none() && !state.is_clean();
+            if is_deleting || state.has_transient_error() {
+                unfinished.push(target);
             }
         }
-        report
-    }
-}
-
-impl ResourceState {
-    /// Returns a note about objects that have the run label but were not created by the run.
-    fn foreign_objects_note(&self) -> Option<String> {
-        let named: Vec<&str> = self.foreign.iter().map(String::as_str).collect();
-        let (named, more) = named.split_at(named.len().min(MAX_NAMES_IN_NOTE));
-        if named.is_empty() {
-            return None;
-        }
-        let more = match more.len() {
-            0 => String::new(),
-            count => format!(" and {count} more"),
-        };
-        Some(format!(
-            "skipped objects that have the run label but were not created by the run: {}{more}; to keep them, remove the label \
-             {RUN_LABEL}; otherwise a later `kperf-host cleanup --run ID` deletes them",
-            named.join(", ")
-        ))
-    }
-
-    /// Returns a note that replaces the error once the run's namespaces are gone, or `None` if it remains an error.
-    fn deleted_with_namespaces_note(&self) -> Option<String> {
-        let error = self.error.as_ref()?;
-        match self.location.as_ref()? {
-            Location::RunNamespaces => Some(format!(
-                "deleted with the run's namespaces, but the deletion could not be verified: {error}"
-            )),
-            Location::Unknown if error.code == Code::Forbidden && self.remaining.is_empty() => {
-                Some(format!(
-                    "objects in the run's namespaces were deleted with the namespaces; cannot check for objects in other \
-                     namespaces: {error}"
-                ))
-            }
-            _ => None,
-        }
+        (self.on_progress)(&self.inventory.progress());
+        unfinished
     }
 }

@@ -5,12 +5,13 @@ use std::sync::Arc;
 
 use k8s_openapi::api::authorization::v1::ResourceAttributes;
 use serde_json::Value;
-use tokio::{task::JoinSet, time::Instant};
+use tokio::time::Instant;
 
 use super::{
     RunObjects,
-    label_search::{CONCURRENCY, deletable_resources, fold_metadata, with_deadline},
-    list_and_delete::is_transient,
+    label_search::{
+        deletable_resources, fold_metadata, is_transient, map_concurrently, with_deadline,
+    },
 };
 use crate::{
     access::{rbac_preflight::review_access, run_id::RunId},
@@ -39,22 +40,16 @@ pub(super) async fn add_labelled_kinds(
     let mut resources = with_deadline(deadline, discovery).await?;
     resources.retain(|resource| resource.namespaced);
     let scope = Scope::namespace(&namespace).labels(run.selector());
-    let (mut tasks, mut notes) = (JoinSet::new(), Vec::new());
-    loop {
-        while tasks.len() < CONCURRENCY
-            && let Some(resource) = resources.pop()
-        {
-            let (cluster, scope) = (cluster.clone(), scope.clone());
-            tasks.spawn(async move {
-                let result = search(&cluster, &resource, &scope, deadline).await;
-                (resource, result)
-            });
+    let searches = map_concurrently(resources, |resource| {
+        let (cluster, scope) = (cluster.clone(), scope.clone());
+        async move {
+            let result = search(&cluster, &resource, &scope, deadline).await;
+            (resource, result)
         }
-        let Some(joined) = tasks.join_next().await else {
-            notes.sort();
-            return Ok(notes);
-        };
-        match joined.map_err(|error| ApiFailure::new(Code::Failed, error.to_string()))? {
+    });
+    let mut notes = Vec::new();
+    for result in searches.await {
+        match result {
             (_, SearchResult::Clean) => {}
             (resource, SearchResult::NeedsCleanup) => objects.add(&Arc::new(resource), &namespace),
             (resource, SearchResult::Unlistable) => notes.push(format!(
@@ -62,6 +57,8 @@ pub(super) async fn add_labelled_kinds(
             )),
         }
     }
+    notes.sort();
+    Ok(notes)
 }
 
 async fn search(

@@ -4,14 +4,17 @@ use std::{collections::BTreeMap, time::Duration};
 
 use kperf_engine::StopSignal;
 use serde_json::Value;
-use tokio::{task::JoinSet, time::Instant};
+use tokio::time::Instant;
 
 use super::{
     age,
-    label_search::{CONCURRENCY, deletable_resources, fold_metadata, with_deadline},
+    label_search::{deletable_resources, fold_metadata, map_concurrently, with_deadline},
 };
 use crate::{
-    access::run_id::{RUN_LABEL, RunId},
+    access::{
+        run_id::{RUN_LABEL, RunId},
+        run_start::{StartEvidence, creation_second},
+    },
     api::{
         ApiFailure, Cluster, Code, Resource, Scope, json_accessors::string_or_empty,
         retry_idempotent,
@@ -39,38 +42,43 @@ pub struct FoundRuns {
 struct Tally {
     count: u64,
     age: Option<Duration>,
+    evidence: StartEvidence,
 }
 
-/// The objects of one resource, by run and namespace. A Namespace counts as being in itself.
-type Tallies = BTreeMap<(RunId, String), Tally>;
+/// The objects of one resource, by run, namespace and second of creation. A Namespace counts as being in itself.
+type Tallies = BTreeMap<(RunId, String, Option<i64>), Tally>;
 
 /// Searches the same resources as [`super::clean_up`] does without a record. Fails only if discovery fails.
 pub async fn find_runs(cluster: &Cluster, timeout: Duration) -> Result<FoundRuns, ApiFailure> {
     let deadline = Instant::now() + timeout;
-    let mut pending = deletable_resources(cluster, deadline).await?.into_iter();
-    let mut tasks = JoinSet::new();
-    let mut results = Vec::new();
-    loop {
-        while tasks.len() < CONCURRENCY
-            && let Some(resource) = pending.next()
-        {
-            let cluster = cluster.clone();
-            tasks.spawn(async move {
-                let tallies = count_objects(&cluster, &resource, deadline).await;
-                (resource, tallies)
-            });
+    let resources = deletable_resources(cluster, deadline).await?;
+    let mut results = map_concurrently(resources, |resource| {
+        let cluster = cluster.clone();
+        async move {
+            let tallies = count_objects(&cluster, &resource, deadline).await;
+            (resource, tallies)
         }
-        let Some(result) = tasks.join_next().await else {
-            break;
-        };
-        results.push(result.map_err(|error| ApiFailure::new(Code::Failed, error.to_string()))?);
+    })
+    .await;
+    let mut evidence: BTreeMap<RunId, StartEvidence> = BTreeMap::new();
+    for ((run, ..), tally) in results.iter().flat_map(|(_, tallies)| tallies).flatten() {
+        evidence
+            .entry(run.clone())
+            .or_default()
+            .merge(tally.evidence);
     }
     // Namespaces come first, because they decide which of the other objects are counted.
     results.sort_by_key(|(resource, _)| !is_namespaces(resource));
     let mut found = FoundRuns::default();
     for (resource, tallies) in results {
         match tallies {
-            Ok(tallies) => found.add(&resource, tallies),
+            Ok(mut tallies) => {
+                tallies.retain(|(run, _, second), _| {
+                    let evidence = evidence.get(run).copied().unwrap_or_default();
+                    !evidence.run_start(run).is_after(*second)
+                });
+                found.add(&resource, tallies);
+            }
             // The resource was removed after discovery, and its objects with it.
             Err(failure) if failure.code == Code::NotFound => {}
             Err(failure) => {
@@ -83,7 +91,7 @@ pub async fn find_runs(cluster: &Cluster, timeout: Duration) -> Result<FoundRuns
 
 impl FoundRuns {
     fn add(&mut self, resource: &Resource, tallies: Tallies) {
-        for ((id, namespace), tally) in tallies {
+        for ((id, namespace, _), tally) in tallies {
             let run = self.runs.entry(id).or_default();
             run.age = run.age.max(tally.age);
             if is_namespaces(resource) {
@@ -106,9 +114,12 @@ async fn count_objects(
         "namespace"
     };
     let add = |tallies: &mut Tallies, metadata: &Value| {
-        if let Ok(run) = string_or_empty(&metadata["labels"][RUN_LABEL]).parse() {
+        if let Ok(run) = string_or_empty(&metadata["labels"][RUN_LABEL]).parse::<RunId>() {
             let namespace = string_or_empty(&metadata[namespace_key]);
-            let tally = tallies.entry((run, namespace)).or_default();
+            let tally = tallies
+                .entry((run.clone(), namespace, creation_second(metadata)))
+                .or_default();
+            tally.evidence.add(&run, resource, metadata, false);
             tally.count += 1;
             tally.age = tally.age.max(age(&metadata["creationTimestamp"]));
         }

@@ -1,13 +1,69 @@
 //! Searches for labelled objects. Both cleanup and the listing of runs use this module, so that they find the same
 //! objects.
 
+use std::time::Duration;
+
 use serde_json::Value;
-use tokio::time::Instant;
+use tokio::{task::JoinSet, time::Instant};
 
 use crate::api::{ApiFailure, Cluster, Code, Pager, Resource, Scope};
 
-/// Number of resources that are searched concurrently.
-pub(super) const CONCURRENCY: usize = 16;
+const CONCURRENCY: usize = 16;
+/// Initial and maximum delay between two passes over the same kinds.
+pub(super) const BACKOFF: (Duration, Duration) =
+    (Duration::from_millis(200), Duration::from_secs(1));
+/// Matches all objects, because no object has this label.
+pub(super) const MATCH_ALL: &str = "!kperf-host.io/nobodys";
+
+/// Runs a task for each item, up to [`CONCURRENCY`] at a time. Returns the results in the order of completion.
+pub(super) async fn map_concurrently<T, F>(items: Vec<T>, task: impl Fn(T) -> F) -> Vec<F::Output>
+where
+    F: Future<Output: Send> + Send + 'static,
+{
+    let mut pending = items.into_iter();
+    let (mut tasks, mut results) = (JoinSet::new(), Vec::new());
+    loop {
+        while tasks.len() < CONCURRENCY
+            && let Some(item) = pending.next()
+        {
+            tasks.spawn(task(item));
+        }
+        match tasks.join_next().await {
+            None => return results,
+            Some(Ok(result)) => results.push(result),
+            // The task panicked. Continue with the other items.
+            Some(Err(error)) => tracing::error!(%error, "cleanup task failed"),
+        }
+    }
+}
+
+/// Returns whether a retry may succeed.
+pub(super) fn is_transient(failure: &ApiFailure) -> bool {
+    matches!(
+        failure.code,
+        Code::Throttled | Code::Timeout | Code::Unreachable | Code::Conflict
+    ) || failure.status >= 500
+        || failure.status == 410
+}
+
+/// Repeats a call after transient errors, until the deadline is near.
+pub(super) async fn retry_until<T, F>(
+    deadline: Instant,
+    call: impl Fn() -> F,
+) -> Result<T, ApiFailure>
+where
+    F: Future<Output = Result<T, ApiFailure>>,
+{
+    let mut delay = BACKOFF.0;
+    loop {
+        match call().await {
+            Err(failure) if is_transient(&failure) && Instant::now() + delay < deadline => {}
+            result => return result,
+        }
+        tokio::time::sleep(delay).await;
+        delay = (delay * 2).min(BACKOFF.1);
+    }
+}
 
 pub(super) async fn with_deadline<T>(
     deadline: Instant,

@@ -2,29 +2,82 @@
 
 use serde_json::Value;
 
-use crate::api::json_accessors::{array_items, string_or_empty};
+use crate::{
+    access::{run_id::RunId, run_start::creation_second},
+    api::json_accessors::{array_items, full_name, string_or_empty},
+};
 
 #[derive(Clone, Debug)]
-pub(super) struct ListedObject {
+pub(crate) struct ListedObject {
     pub(super) namespace: String,
     pub(super) name: String,
     pub(super) uid: String,
+    pub(super) owner_uids: Vec<String>,
+    pub(super) creation_second: Option<i64>,
+    /// When the session requested the object; `None` if the session did not create it.
+    pub(super) creation_ns: Option<u64>,
+    resource_version: u64,
+    /// Whether the object has the run label, so that a deletion by selector includes it.
+    pub(super) is_selectable: bool,
+    /// Whether a controller that is not part of Kubernetes must finalize the object.
+    pub(super) has_finalizer: bool,
     /// Whether the object has a deletion timestamp.
     pub(super) terminating: bool,
     pub(super) reason: String,
 }
 
+/// Sorts objects by their creation. Within a second, the session's objects precede those of loads, and the resource
+/// version approximates the remaining order.
+pub(super) type CreationOrder = (Option<i64>, u64, u64);
+
 impl ListedObject {
-    pub(super) fn new(metadata: &Value) -> Self {
+    pub(crate) fn new(run: &RunId, metadata: &Value) -> Self {
         let text = |key: &str| string_or_empty(&metadata[key]);
         Self {
             namespace: text("namespace"),
             name: text("name"),
             uid: text("uid"),
+            owner_uids: array_items(&metadata["ownerReferences"])
+                .map(|owner| string_or_empty(&owner["uid"]))
+                .collect(),
+            creation_second: creation_second(metadata),
+            creation_ns: None,
+            resource_version: text("resourceVersion").parse().unwrap_or_default(),
+            is_selectable: run.is_label_of(metadata),
+            has_finalizer: has_custom_finalizer(metadata),
             terminating: !metadata["deletionTimestamp"].is_null(),
             reason: deletion_status(metadata),
         }
     }
+
+    pub(super) fn full_name(&self) -> String {
+        full_name(&self.namespace, &self.name)
+    }
+
+    pub(super) fn creation_order(&self) -> CreationOrder {
+        (
+            self.creation_second,
+            self.creation_ns.unwrap_or(u64::MAX),
+            self.resource_version,
+        )
+    }
+}
+
+/// Kubernetes' own finalizers need no object of the run. Some, such as that of a PersistentVolumeClaim, even wait for
+/// the deletion of older objects.
+pub(super) fn has_custom_finalizer(metadata: &Value) -> bool {
+    let is_builtin = |finalizer: &str| {
+        let domain = finalizer.split('/').next().unwrap_or_default();
+        let mut parts = domain.rsplit('.');
+        matches!(
+            (parts.next(), parts.next()),
+            (Some("io"), Some("k8s" | "kubernetes"))
+                | (Some("orphan" | "foregroundDeletion"), None)
+        )
+    };
+    !array_items(&metadata["finalizers"])
+        .filter_map(Value::as_str)
+        .all(is_builtin)
 }
 
 fn deletion_status(metadata: &Value) -> String {

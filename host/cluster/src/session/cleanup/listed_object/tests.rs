@@ -18,7 +18,7 @@ fn describes_why_deletion_is_pending() {
             "waiting for finalizers a, b",
         ),
     ] {
-        assert_eq!(ListedObject::new(&metadata).reason, expected);
+        assert_eq!(deletion_status(&metadata), expected);
     }
     let namespace = json!({
         "metadata": {"deletionTimestamp": timestamp},
@@ -31,4 +31,18 @@ fn describes_why_deletion_is_pending() {
         namespace_deletion_status(&namespace),
         "x.io/a in 1 instances"
     );
+}
+
+#[test]
+fn distinguishes_custom_from_builtin_finalizers() {
+    for (finalizer, is_custom) in [
+        ("kubernetes.io/pvc-protection", false),
+        ("customresourcecleanup.apiextensions.k8s.io", false),
+        ("foregroundDeletion", false),
+        ("kueue.x-k8s.io/managed", true),
+        ("example.com/k8s.io", true),
+    ] {
+        let metadata = json!({"finalizers": [finalizer]});
+        assert_eq!(has_custom_finalizer(&metadata), is_custom, "{finalizer}");
+    }
 }

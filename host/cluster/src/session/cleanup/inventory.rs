@@ -1,0 +1,183 @@
+//! The state of each kind during a cleanup, from which its progress and its report are derived.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{
+    CleanupProgress, CleanupReport, LeftoverObject, RunObjects, label_search::is_transient,
+    listed_object::ListedObject, listing::Listing, targets::CleanupTarget,
+};
+use crate::{
+    access::run_id::RUN_LABEL,
+    api::{ApiFailure, Code, Resource},
+};
+
+/// Maximum number of objects per resource that are reported by name.
+const MAX_NAMED: usize = 100;
+const MAX_ERRORS: usize = 20;
+const MAX_NAMES_IN_NOTE: usize = 5;
+
+#[derive(Debug, Default)]
+pub(super) struct KindState {
+    pub(super) target: CleanupTarget,
+    /// The latest successful listing.
+    pub(super) listing: Listing,
+    pub(super) error: Option<ApiFailure>,
+    /// The objects of the run that an earlier listing had.
+    deleted: BTreeSet<String>,
+}
+
+impl KindState {
+    pub(super) fn update(&mut self, listing: Listing) {
+        let previous = std::mem::replace(&mut self.listing, listing);
+        self.deleted.extend(previous.owned.into_keys());
+        self.deleted
+            .retain(|name| !self.listing.owned.contains_key(name));
+    }
+
+    pub(super) fn is_clean(&self) -> bool {
+        self.error.is_none() && self.listing.owned.is_empty()
+    }
+
+    pub(super) fn has_transient_error(&self) -> bool {
+        self.error.as_ref().is_some_and(is_transient)
+    }
+
+    fn foreign_objects_note(&self) -> Option<String> {
+        let named: Vec<&str> = self.listing.foreign.iter().map(String::as_str).collect();
+        let (named, more) = named.split_at(named.len().min(MAX_NAMES_IN_NOTE));
+        if named.is_empty() {
+            return None;
+        }
+        let more = match more.len() {
+            0 => String::new(),
+            count => format!(" and {count} more"),
+        };
+        Some(format!(
+            "skipped objects that the run did not create: {}{more}; a controller may have copied the label {RUN_LABEL} to them",
+            named.join(", ")
+        ))
+    }
+
+    /// Returns a note that replaces the error once the run's namespaces are gone, or `None` if it remains an error.
+    fn deleted_with_namespaces_note(&self, recorded: Option<&RunObjects>) -> Option<String> {
+        let error = self
+            .error
+            .as_ref()
+            .filter(|_| self.target.resource.namespaced)?;
+        if recorded.is_some_and(|recorded| self.target.is_only_in_run_namespaces(recorded)) {
+            return Some(format!(
+                "deleted with the run's namespaces, but the deletion could not be verified: {error}"
+            ));
+        }
+        let is_unlistable = error.code == Code::Forbidden && self.listing.owned.is_empty();
+        (self.target.is_speculative && is_unlistable).then(|| {
+            format!(
+                "objects in the run's namespaces were deleted with the namespaces; cannot check for objects in other \
+                 namespaces: {error}"
+            )
+        })
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Inventory {
+    /// By the name of the resource, such as `deployments.apps`.
+    pub(super) kinds: BTreeMap<String, KindState>,
+}
+
+impl Inventory {
+    /// Keeps the existing target if the kind is already known.
+    pub(super) fn add(&mut self, target: CleanupTarget) -> &mut KindState {
+        self.kinds
+            .entry(target.resource.to_string())
+            .or_insert_with(|| KindState {
+                target,
+                ..KindState::default()
+            })
+    }
+
+    pub(super) fn targets(&self, is_selected: impl Fn(&KindState) -> bool) -> Vec<CleanupTarget> {
+        self.kinds
+            .values()
+            .filter(|state| is_selected(state))
+            .map(|state| state.target.clone())
+            .collect()
+    }
+
+    /// Returns the objects of the run that still exist.
+    pub(super) fn objects(&self) -> impl Iterator<Item = (&Resource, &ListedObject)> {
+        self.kinds.values().flat_map(|state| {
+            let objects = state.listing.owned.values();
+            objects.map(|object| (&*state.target.resource, object))
+        })
+    }
+
+    /// Returns whether the run's namespaces were listed and none remains.
+    pub(super) fn are_namespaces_gone(&self) -> bool {
+        self.kinds
+            .get("namespaces")
+            .is_some_and(KindState::is_clean)
+    }
+
+    pub(super) fn progress(&self) -> CleanupProgress {
+        let error = self.kinds.iter().find_map(|(resource, state)| {
+            let error = state.error.as_ref().filter(|error| is_transient(error))?;
+            Some(format!("{resource}: {error}"))
+        });
+        let terminating = self
+            .objects()
+            .filter(|(_, object)| object.terminating)
+            .min_by_key(|(_, object)| !object.has_finalizer)
+            .map(|(resource, object)| to_leftover(resource, object).to_string());
+        CleanupProgress {
+            deleted: self
+                .kinds
+                .values()
+                .map(|state| state.deleted.len() as u64)
+                .sum(),
+            remaining: self.objects().count() as u64,
+            blocker: error.or(terminating),
+        }
+    }
+
+    pub(super) fn into_report(self, recorded: Option<&RunObjects>) -> CleanupReport {
+        let are_namespaces_gone = self.are_namespaces_gone();
+        let mut report = CleanupReport::default();
+        for (resource, mut state) in self.kinds {
+            if let Some(note) = state.foreign_objects_note() {
+                report.notes.push(format!("{resource}: {note}"));
+            }
+            if are_namespaces_gone && let Some(note) = state.deleted_with_namespaces_note(recorded)
+            {
+                report.notes.push(format!("{resource}: {note}"));
+                // These come from a pass before the namespaces were deleted.
+                state.update(Listing::default());
+                state.error = None;
+            }
+            if !state.deleted.is_empty() {
+                report
+                    .deleted
+                    .insert(resource.clone(), state.deleted.len() as u64);
+            }
+            report.leftover_count += state.listing.owned.len() as u64;
+            for object in state.listing.owned.values().take(MAX_NAMED) {
+                report
+                    .leftovers
+                    .push(to_leftover(&state.target.resource, object));
+            }
+            if let Some(error) = state.error.filter(|_| report.errors.len() < MAX_ERRORS) {
+                report.errors.push(format!("{resource}: {error}"));
+            }
+        }
+        report
+    }
+}
+
+fn to_leftover(resource: &Resource, object: &ListedObject) -> LeftoverObject {
+    LeftoverObject {
+        resource: resource.to_string(),
+        namespace: object.namespace.clone(),
+        name: object.name.clone(),
+        reason: object.reason.clone(),
+    }
+}

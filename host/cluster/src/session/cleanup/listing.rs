@@ -1,0 +1,199 @@
+//! Lists the objects of one kind, and decides which of them belong to the run.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use serde_json::Value;
+use tokio::time::Instant;
+
+use super::{
+    RunObjects,
+    label_search::{fold_metadata, with_deadline},
+    listed_object::ListedObject,
+    targets::CleanupTarget,
+};
+use crate::{
+    access::{
+        load_objects::Containers,
+        run_id::RunId,
+        run_start::{RunStart, StartEvidence},
+    },
+    api::{ApiFailure, Cluster, Code, Resource, Scope},
+};
+
+/// Objects are named `NAMESPACE/NAME` or `NAME`.
+#[derive(Debug, Default)]
+pub(super) struct Listing {
+    pub(super) owned: BTreeMap<String, ListedObject>,
+    /// Objects with the run label that the run did not create.
+    pub(super) foreign: BTreeSet<String>,
+    pub(super) evidence: StartEvidence,
+}
+
+impl Listing {
+    fn extend(&mut self, other: Self) {
+        self.owned.extend(other.owned);
+        self.foreign.extend(other.foreign);
+        self.evidence.merge(other.evidence);
+    }
+
+    pub(super) fn disown_older_than(&mut self, start: RunStart) {
+        let older = self.owned.extract_if(.., |_, object| {
+            object.creation_ns.is_none() && start.is_after(object.creation_second)
+        });
+        self.foreign.extend(older.map(|(name, _)| name));
+    }
+}
+
+/// Sends the requests of a cleanup.
+#[derive(Clone, Debug)]
+pub(super) struct Cleaner {
+    pub(super) cluster: Cluster,
+    pub(super) run: RunId,
+    pub(super) recorded: Option<Arc<RunObjects>>,
+    /// `start` and `containers` are derived from the first listing of all kinds.
+    pub(super) start: RunStart,
+    pub(super) containers: Arc<Containers>,
+    pub(super) deadline: Instant,
+}
+
+impl Cleaner {
+    pub(super) async fn list(&self, target: &CleanupTarget) -> Result<Listing, ApiFailure> {
+        match self.list_all_scopes(target).await {
+            // The kind no longer exists, and neither do its objects.
+            Err(failure) if failure.code == Code::NotFound => Ok(Listing::default()),
+            result => result,
+        }
+    }
+
+    async fn list_all_scopes(&self, target: &CleanupTarget) -> Result<Listing, ApiFailure> {
+        let resource = &target.resource;
+        let mut listing = Listing::default();
+        for namespace in &target.contained_in {
+            listing
+                .owned
+                .extend(self.list_contents(resource, namespace).await?);
+        }
+        if let Some((recorded, namespaces)) =
+            self.recorded.as_ref().zip(target.recorded_in.as_ref())
+        {
+            listing.extend(self.list_recorded(resource, namespaces, recorded).await?);
+        }
+        let is_partial = self
+            .recorded
+            .as_ref()
+            .is_some_and(|recorded| recorded.loads().is_partial);
+        for namespace in &target.labelled_in {
+            match self.list_labelled(resource, namespace).await {
+                // A denied search of the whole cluster must not prevent the deletion of the recorded objects.
+                Err(failure)
+                    if failure.code == Code::Forbidden && is_partial && !target.is_speculative => {}
+                listed => listing.extend(listed?),
+            }
+        }
+        listing.disown_older_than(self.start);
+        Ok(listing)
+    }
+
+    /// Lists the objects with the run label cluster-wide. If that is forbidden, lists them in the recorded namespaces
+    /// or, for the kind Namespace, fetches them by their recorded names.
+    async fn list_recorded(
+        &self,
+        resource: &Resource,
+        namespaces: &BTreeSet<String>,
+        recorded: &RunObjects,
+    ) -> Result<Listing, ApiFailure> {
+        let is_namespaces = resource.is("", "namespaces");
+        let is_outside = namespaces
+            .iter()
+            .any(|namespace| !recorded.created_namespace(namespace));
+        if recorded.may_lose_label() && !is_namespaces && is_outside {
+            return self
+                .list_with_unlabelled(resource, namespaces, recorded)
+                .await;
+        }
+        let forbidden = match self.list_labelled(resource, "").await {
+            Err(failure) if failure.code == Code::Forbidden => failure,
+            result => return result,
+        };
+        let mut listing = Listing::default();
+        if resource.namespaced && !namespaces.is_empty() {
+            for namespace in namespaces {
+                match self.list_labelled(resource, namespace).await {
+                    // The permissions in a namespace may have been deleted with it.
+                    Err(failure) if failure.code == Code::NotFound => {}
+                    listed => listing.extend(listed?),
+                }
+            }
+        } else if is_namespaces && recorded.namespaces().next().is_some() {
+            for name in recorded.namespaces() {
+                match with_deadline(self.deadline, self.cluster.get(resource, "", name)).await {
+                    Ok(object) => self.classify(resource, &object["metadata"], &mut listing),
+                    Err(failure) if failure.code == Code::NotFound => {}
+                    Err(failure) => return Err(failure),
+                }
+            }
+        } else {
+            return Err(forbidden);
+        }
+        Ok(listing)
+    }
+
+    /// Outside the run's own namespaces, also finds the objects that the run created and that have lost the run label.
+    async fn list_with_unlabelled(
+        &self,
+        resource: &Resource,
+        namespaces: &BTreeSet<String>,
+        recorded: &RunObjects,
+    ) -> Result<Listing, ApiFailure> {
+        let mut listing = Listing::default();
+        for namespace in namespaces {
+            listing.extend(if recorded.created_namespace(namespace) {
+                self.list_labelled(resource, namespace).await?
+            } else {
+                self.list_in(resource, &Scope::namespace(namespace)).await?
+            });
+        }
+        Ok(listing)
+    }
+
+    async fn list_labelled(
+        &self,
+        resource: &Resource,
+        namespace: &str,
+    ) -> Result<Listing, ApiFailure> {
+        let scope = Scope::namespace(namespace).labels(self.run.selector());
+        self.list_in(resource, &scope).await
+    }
+
+    async fn list_in(&self, resource: &Resource, scope: &Scope) -> Result<Listing, ApiFailure> {
+        let add =
+            |listing: &mut Listing, metadata: &Value| self.classify(resource, metadata, listing);
+        fold_metadata(&self.cluster, resource, scope, self.deadline, add).await
+    }
+
+    /// Checks the label even if the server selected by it, because a server that ignores the selector must not cause a
+    /// deletion.
+    fn classify(&self, resource: &Resource, metadata: &Value, listing: &mut Listing) {
+        let recorded = self.recorded.as_deref();
+        let creation_ns = recorded.and_then(|recorded| recorded.creation_ns(resource, metadata));
+        let has_label = self.run.is_label_of(metadata);
+        let is_excluded = || recorded.is_some_and(|recorded| recorded.excludes(resource, metadata));
+        if creation_ns.is_none() && (!has_label || is_excluded()) {
+            return;
+        }
+        listing
+            .evidence
+            .add(&self.run, resource, metadata, creation_ns.is_some());
+        let mut object = ListedObject::new(&self.run, metadata);
+        object.creation_ns = creation_ns;
+        if recorded.is_none_or(|recorded| recorded.owns(resource, metadata)) {
+            listing.owned.insert(object.full_name(), object);
+        } else if object.owner_uids.is_empty() {
+            // A dependent object may inherit its owner's labels, and is deleted with its owner.
+            listing.foreign.insert(object.full_name());
+        }
+    }
+}
