@@ -25,6 +25,7 @@ mod retry_report;
 mod run_context;
 mod run_namespace;
 mod server_version;
+mod settings;
 mod stalled_waits;
 mod threshold_validation;
 mod virtual_nodes;
@@ -248,7 +249,12 @@ fn start_observer(run: &Run, benchmark: &Benchmark) -> Option<Observer> {
         return None;
     }
     let is_simulator = is_own_simulator(run, benchmark);
-    let mut observer = Observer::start(&run.target.server, is_simulator, run.job.server)?;
+    let mut observer = Observer::start(
+        &run.target.server,
+        is_simulator,
+        run.job.server,
+        &run.job.thresholds,
+    )?;
     observer.wait_until_ready();
     Some(observer)
 }
@@ -275,6 +281,8 @@ impl CoreCountScraper {
 fn run_facts(run: &Run, host: &Host, run_info: &RunInfo) -> RunMetadata {
     let plugins = [&*host.benchmark.plugin].into_iter();
     let mut facts = run.facts(plugins, host.server_version.clone());
+    let settings = host.settings.to_facts(&host.benchmark.config, &run.id);
+    facts.environment.extend(settings);
     run_info.add_to(&mut facts.environment);
     if !run_info.description.is_empty() {
         facts.description.clone_from(&run_info.description);

@@ -10,8 +10,8 @@
 //! ```
 //!
 //! A scrape is one GET of `/metrics` from every instance. There is one scrape before the first phase and one after the
-//! last, and periodic scrapes in between if the user requests them. Neither a scrape nor its failure changes the result
-//! of a run.
+//! last, and periodic scrapes in between if the user requests them or a threshold needs them. A failed scrape affects only
+//! the thresholds on server metrics.
 
 mod client_request_stats;
 pub mod prometheus;
@@ -22,14 +22,18 @@ mod scraper;
 
 use std::time::Duration;
 
-use kperf_cluster::server_metrics::ScrapeDelta;
 use kperf_report::{self as report, Severity};
+use kperf_results::threshold::ThresholdSpec;
 
 use self::request_labels::SeriesClasses;
 use crate::diagnosis::{Breakdown, Diagnosis, Load, Window};
 
 pub use client_request_stats::ClientRequests;
+pub(crate) use report_metrics::build as to_report_metrics;
 pub use scraper::{Observations, Observer, Point};
+
+const MIN_INTERVAL: Duration = Duration::from_millis(100);
+const THRESHOLD_INTERVAL: Duration = Duration::from_secs(1);
 
 /// When to scrape the metrics of the API servers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -43,9 +47,35 @@ pub enum ServerMetrics {
     },
     /// Before, after, and at intervals in between.
     Periodic(Duration),
+    /// Every second, and more often at first so that a short run has samples too. The scrapes print no progress lines.
+    ForThresholds,
 }
 
 impl ServerMetrics {
+    /// Adds scrapes during the run if a threshold needs them.
+    fn for_thresholds(self, thresholds: &[ThresholdSpec]) -> Self {
+        let needs_samples = thresholds.iter().any(ThresholdSpec::needs_server_samples);
+        match self {
+            // Rates over shorter intervals would be noisy.
+            Self::BeforeAndAfter { .. }
+                if thresholds.iter().any(ThresholdSpec::is_on_server_intervals) =>
+            {
+                Self::Periodic(THRESHOLD_INTERVAL)
+            }
+            Self::BeforeAndAfter { .. } if needs_samples => Self::ForThresholds,
+            _ => self,
+        }
+    }
+
+    /// Returns the interval between scrapes at `elapsed` after the first scrape.
+    pub(crate) fn interval(self, elapsed: Duration) -> Option<Duration> {
+        match self {
+            Self::Off | Self::BeforeAndAfter { .. } => None,
+            Self::Periodic(interval) => Some(interval.max(MIN_INTERVAL)),
+            Self::ForThresholds => Some(elapsed.clamp(MIN_INTERVAL, THRESHOLD_INTERVAL)),
+        }
+    }
+
     pub(crate) fn is_explicit(self) -> bool {
         !matches!(self, Self::Off | Self::BeforeAndAfter { explicit: false })
     }
@@ -95,16 +125,6 @@ pub fn results(observations: &Observations, client_requests: &ClientRequests) ->
         metrics: report_metrics::build(observations),
         findings,
     }
-}
-
-/// Converts the changes between two scrapes to report metrics.
-pub(crate) fn metrics_from_changes(changes: ScrapeDelta) -> Vec<report::Metric> {
-    report_metrics::build(&Observations {
-        changes,
-        // Omits memory metrics, which may describe this process.
-        in_process: true,
-        ..Observations::default()
-    })
 }
 
 fn finding(severity: Severity, code: &str, message: String) -> report::Finding {

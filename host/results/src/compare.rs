@@ -23,6 +23,7 @@ mod significance;
 use kperf_report::{Finding, Metric, Outcome, Report};
 
 pub use self::{
+    comparability::SETTING_PREFIX,
     formatting::percent,
     history::{Change, History, Run, Trend, history},
     metric_extraction::Measure,
@@ -63,6 +64,8 @@ pub enum Verdict {
     Inconclusive(Option<usize>),
     /// Inconclusive: the metric shows no regression, but too few runs are valid to rely on that.
     TooFewRuns,
+    /// Inconclusive: some runs sampled the peak, and the others have only a lower bound.
+    MixedSampling,
     /// Significantly better.
     Improvement,
     /// The confidence interval lies within the tolerance, or within 5 % if there is no tolerance.
@@ -91,6 +94,8 @@ pub struct Row {
     /// True for an inconclusive primary metric whose 95 % interval extends beyond the tolerance, on the worse side.
     /// An error ratio must also have risen materially.
     pub may_hide_regression: bool,
+    /// True for a peak that some runs did not sample throughout.
+    pub is_lower_bound: bool,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -258,6 +263,9 @@ struct MetricSamples {
     name: String,
     measure: Measure,
     is_primary: bool,
+    has_lower_bound: bool,
+    /// Whether only some of the values are lower bounds.
+    is_mixed: bool,
     before: Samples,
     after: Samples,
 }
@@ -268,12 +276,16 @@ impl MetricSamples {
             name: observation.name.clone(),
             measure: observation.measure,
             is_primary: observation.is_primary,
+            has_lower_bound: observation.is_lower_bound,
+            is_mixed: false,
             before: Samples::default(),
             after: Samples::default(),
         }
     }
 
     fn add(&mut self, side: usize, observation: &Observation) {
+        self.is_mixed |= self.has_lower_bound != observation.is_lower_bound;
+        self.has_lower_bound |= observation.is_lower_bound;
         let samples = if side == 0 {
             &mut self.before
         } else {
@@ -302,8 +314,13 @@ impl MetricSamples {
             change: measure.relative_change(self.after.mean() - before),
             interval: result.interval,
             critical_value: measure.unscaled(result.critical_value),
-            verdict: result.verdict,
+            verdict: if self.is_mixed {
+                Verdict::MixedSampling
+            } else {
+                result.verdict
+            },
             may_hide_regression: self.is_primary && result.may_hide_regression,
+            is_lower_bound: self.has_lower_bound,
         }
     }
 }
@@ -323,6 +340,8 @@ fn overall_latency(metrics: &[MetricSamples], runs: (usize, usize)) -> Option<Me
         name: OVERALL_LATENCY_NAME.to_owned(),
         measure: Measure::OverallLatency,
         is_primary: true,
+        has_lower_bound: false,
+        is_mixed: false,
         before: mean_per_run(|metric| &metric.before),
         after: mean_per_run(|metric| &metric.after),
     })

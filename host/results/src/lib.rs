@@ -10,6 +10,7 @@
 //! | [`workflow_results`] | reports the results of workflows and the counters of generators |
 //! | [`response_counts`] | counts the responses whose duration the client and the server measure |
 //! | [`traffic_summary`] | ranks the users, user agents and request types of recorded traffic |
+//! | [`lower_bound`] | identifies peaks with too few samples |
 //! | [`merge`] | merges the reports of many runners |
 //! | [`threshold`] | parses thresholds and evaluates them on a report |
 //! | [`overall_result`] | determines the overall result of a run, for the exit code and all outputs |
@@ -22,6 +23,7 @@
 pub mod compare;
 pub mod histogram;
 pub mod interval_buffer;
+pub mod lower_bound;
 pub mod merge;
 mod ordered_map;
 pub mod overall_result;

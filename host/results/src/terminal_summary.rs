@@ -29,7 +29,6 @@ pub use self::{
     number_format::value as format_value,
     result_line::ResultLine,
     sanitise_and_wrap::quote_keywords,
-    server_metrics::BOUND_LABEL,
     traffic::render_traffic,
 };
 

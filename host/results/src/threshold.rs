@@ -43,6 +43,7 @@ mod missing_samples;
 mod monitor;
 mod options;
 mod parse;
+mod peaks;
 mod selector;
 mod selector_inspection;
 mod server_metric_names;
@@ -352,7 +353,9 @@ impl ThresholdSpec {
 /// Evaluates the thresholds on the whole run, in order. A preset yields one result for each of its thresholds.
 pub fn evaluate(report: &Report, specs: &[ThresholdSpec]) -> Vec<Threshold> {
     let specs = specs.iter().flat_map(|spec| spec.expand(report));
-    specs.map(|spec| spec.evaluate(report)).collect()
+    specs
+        .map(|spec| spec.check_lower_bound(spec.evaluate(report), report))
+        .collect()
 }
 
 impl LatencyKind {

@@ -1,11 +1,12 @@
 //! `kperf:benchmark/servers`: the metrics and the readiness of the API servers.
 
 pub(super) mod readiness_polling;
+mod sampler;
 
 use std::{
     sync::{
         Arc,
-        atomic::{AtomicUsize, Ordering},
+        atomic::{AtomicBool, AtomicUsize, Ordering},
     },
     time::Duration,
 };
@@ -13,6 +14,7 @@ use std::{
 use kperf_cluster::server_metrics::{Scrape, ScrapeDelta, ScrapeError, Scraper};
 use kperf_engine::{StopSignal, config::Target};
 use kperf_report::Severity;
+use kperf_results::threshold::ThresholdSpec;
 use kperf_runtime::{
     Failure, async_trait,
     benchmark::{Answered, Bucket, Judged, Measure, ProbeHandle, ReadingHandle, ServersHost},
@@ -20,12 +22,16 @@ use kperf_runtime::{
 };
 use tokio::sync::{Mutex, OnceCell, OwnedSemaphorePermit, Semaphore};
 
+use self::sampler::Sampler;
 use super::{
     checkpoints::{Checkpoints, Span},
     host_state::{Host, unless_stopped},
     result_recorder::Recorder,
 };
-use crate::{diagnosis::Window, server_metrics};
+use crate::{
+    diagnosis::Window,
+    server_metrics::{Observations, ServerMetrics, to_report_metrics},
+};
 
 /// Each open reading holds a copy of all server counters.
 const MAX_READINGS: usize = 16;
@@ -38,9 +44,19 @@ const SETTLE_DELAY: Duration = Duration::from_millis(20);
 impl ServersHost for Host {
     async fn read_servers(&self) -> Result<Box<dyn ReadingHandle>, Failure> {
         let permit = acquire_handle_permit(&self.servers.readings, MAX_READINGS, "readings")?;
+        let mode = match self.servers.needs_samples.load(Ordering::Relaxed) {
+            true => ServerMetrics::ForThresholds,
+            false => ServerMetrics::BeforeAndAfter { explicit: true },
+        };
+        let observations = Observations {
+            before: self.servers.scrape().await?,
+            in_process: self.targets_simulator,
+            mode,
+            ..Observations::default()
+        };
         Ok(Box::new(Reading {
             servers: Arc::clone(&self.servers),
-            before: self.servers.scrape().await?,
+            sampler: Sampler::start(self.servers.scraper().await.clone(), observations),
             _permit: permit,
         }))
     }
@@ -96,6 +112,8 @@ pub(super) struct Servers {
     /// Empty until the first scrape.
     scraper: OnceCell<Scraper>,
     readings: Arc<Semaphore>,
+    /// Whether new readings scrape in the background.
+    needs_samples: AtomicBool,
     checkpoints: Mutex<Checkpoints>,
     /// Includes the checkpoints whose scrape is still running.
     checkpoint_count: AtomicUsize,
@@ -109,9 +127,21 @@ impl Servers {
             recorder,
             scraper: OnceCell::new(),
             readings: Arc::new(Semaphore::new(MAX_READINGS)),
+            needs_samples: AtomicBool::new(false),
             checkpoints: Mutex::default(),
             checkpoint_count: AtomicUsize::new(0),
         }
+    }
+
+    /// Makes later readings take the samples that these thresholds need. A reading does not know its thresholds when it
+    /// starts, so a benchmark announces them by evaluating them once.
+    pub(super) fn prepare_for(&self, thresholds: &[String]) {
+        let needs_samples = thresholds
+            .iter()
+            .filter_map(|expression| ThresholdSpec::parse_with_optional_limit(expression).ok())
+            .any(|spec| spec.needs_server_samples());
+        self.needs_samples
+            .fetch_or(needs_samples, Ordering::Relaxed);
     }
 
     /// Returns the servers' metrics between the checkpoints around a part, and the times of those checkpoints.
@@ -145,37 +175,38 @@ impl Servers {
     }
 }
 
-/// Measures the servers' activity since the `before` scrape.
+/// Measures the servers' activity since the first scrape.
 struct Reading {
     servers: Arc<Servers>,
-    before: Scrape,
+    sampler: Sampler,
     _permit: OwnedSemaphorePermit,
 }
 
 impl Reading {
-    async fn changes(&self) -> Result<ScrapeDelta, Failure> {
-        let after = self.servers.scrape().await?;
-        let changes = ScrapeDelta::between(&self.before, &after);
-        if changes.instances.is_empty() {
+    async fn observations(&self) -> Result<Observations, Failure> {
+        let observations = self.sampler.until(self.servers.scrape());
+        let observations = unless_stopped(&self.servers.stop, observations).await?;
+        if observations.changes.instances.is_empty() {
             let message = "no API server instance was scraped at both the start and the end of the measurement; behind a load balancer, each scrape may \
                            have reached a different instance";
             return Err(failure("unreachable", message));
         }
-        Ok(changes)
+        Ok(observations)
     }
 }
 
 #[async_trait]
 impl ReadingHandle for Reading {
     async fn judge(&self, part: String, thresholds: Vec<String>) -> Result<Vec<Judged>, Failure> {
-        let metrics = server_metrics::metrics_from_changes(self.changes().await?);
+        self.servers.prepare_for(&thresholds);
+        let metrics = to_report_metrics(&self.observations().await?);
         self.servers
             .recorder
             .evaluate_thresholds(&part, &thresholds, metrics)
     }
 
     async fn measures(&self) -> Result<Vec<Measure>, Failure> {
-        let metrics = server_metrics::metrics_from_changes(self.changes().await?);
+        let metrics = to_report_metrics(&self.observations().await?);
         let measures = metrics.into_iter().map(|metric| Measure {
             name: metric.name,
             labels: metric.labels.into_iter().map(Into::into).collect(),
@@ -186,7 +217,7 @@ impl ReadingHandle for Reading {
     }
 
     async fn answered(&self) -> Result<Vec<Answered>, Failure> {
-        let changes = self.changes().await?;
+        let changes = self.observations().await?.changes;
         if !changes.is_complete() {
             let message = "server-side request counts are incomplete: API server instances were added, removed, restarted or \
                            unreachable during the measurement";

@@ -30,6 +30,7 @@ use super::{
     result_recorder::Recorder,
     run_context::local_programs::Programs,
     server_version,
+    settings::Settings,
     stalled_waits::StalledWaits,
     virtual_nodes::AddedPools,
 };
@@ -49,6 +50,7 @@ pub(super) struct Host {
     pub(super) benchmark: Benchmark,
     pub(super) session: Arc<Session>,
     pub(super) setup: Setup,
+    pub(super) settings: Settings,
     pub(super) recorder: Arc<Recorder>,
     pub(super) progress: Arc<ProgressDisplay>,
     pub(super) stalls: Arc<StalledWaits>,
@@ -115,6 +117,7 @@ impl Host {
             benchmark,
             session: Arc::new(session.with_access(access)),
             setup: run.job.setup.clone(),
+            settings: Settings::default(),
             recorder,
             progress: Arc::new(ProgressDisplay::new(live.is_plain())),
             stalls: Arc::default(),

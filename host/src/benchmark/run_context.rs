@@ -15,7 +15,9 @@ use super::{dry_run_preview, host_state::Host};
 #[async_trait]
 impl RunHost for Host {
     async fn read_file(&self, path: String) -> Result<String, Failure> {
-        self.benchmark.files.read(&path)
+        let text = self.benchmark.files.read(&path)?;
+        self.settings.add_file(&text);
+        Ok(text)
     }
 
     async fn start_program(
@@ -72,6 +74,7 @@ impl RunHost for Host {
     }
 
     async fn judge(&self, part: String, thresholds: Vec<String>) -> Result<Vec<Judged>, Failure> {
+        self.servers.prepare_for(&thresholds);
         self.recorder
             .evaluate_thresholds(&part, &thresholds, Vec::new())
     }

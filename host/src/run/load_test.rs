@@ -91,7 +91,12 @@ pub fn run_load_with(
     }
     let target = &run.target;
     // The first scrape runs concurrently with connecting, and completes before the first phase.
-    let mut observer = Observer::start(&target.server, target.in_process_server(), run.job.server);
+    let mut observer = Observer::start(
+        &target.server,
+        target.in_process_server(),
+        run.job.server,
+        &run.job.thresholds,
+    );
     let mut runner = connect(&run, phases, &gate, stop)?;
     if let Some(observer) = &mut observer {
         observer.wait_until_ready();

@@ -15,6 +15,7 @@ use anyhow::{Context as _, anyhow};
 use kperf_cluster::TargetSource;
 use kperf_engine::StopSignal;
 use kperf_pods::{DirectoryStore, PodState, Store, runner_group::Plan};
+use kperf_results::threshold::ThresholdSpec;
 use kperf_sim::Sim;
 use nix::{
     sys::signal::{Signal, kill},
@@ -99,13 +100,22 @@ impl LocalTarget {
     }
 
     /// Starts scraping the metrics of the runners' target.
-    pub fn observe(&self, mode: ServerMetrics) -> Result<Option<Observer>, ExitError> {
+    pub fn observe(
+        &self,
+        mode: ServerMetrics,
+        thresholds: &[ThresholdSpec],
+    ) -> Result<Option<Observer>, ExitError> {
         if mode == ServerMetrics::Off {
             return Ok(None);
         }
         let resolved = target::resolve(&self.choice)?;
         let in_process = self.sim.is_some();
-        Ok(Observer::start(&resolved.server, in_process, mode))
+        Ok(Observer::start(
+            &resolved.server,
+            in_process,
+            mode,
+            thresholds,
+        ))
     }
 
     pub fn is_simulator(&self) -> bool {

@@ -5,7 +5,7 @@ use kperf_cluster::server_metrics::{
     BoundSide, Buckets, Counters, InstanceDelta, RequestKey, RequestStats,
 };
 use kperf_report as report;
-use kperf_results::terminal_summary::BOUND_LABEL;
+use kperf_results::lower_bound::{AT_LEAST, BOUND_LABEL};
 
 use super::Observations;
 
@@ -76,7 +76,7 @@ impl MetricsBuilder {
 }
 
 /// Returns no metrics if no scrape succeeded.
-pub(super) fn build(observations: &Observations) -> Vec<report::Metric> {
+pub(crate) fn build(observations: &Observations) -> Vec<report::Metric> {
     let mut metrics = MetricsBuilder::default();
     add_instances(observations, &mut metrics);
     let counters = observations.changes.counters();
@@ -137,11 +137,16 @@ fn add_instances(observations: &Observations, metrics: &mut MetricsBuilder) {
                 ("after", change.resident_after),
                 ("max", change.resident_max),
             ] {
-                let labels = [instance[0], ("when", when)];
+                let mut labels = vec![instance[0], ("when", when)];
+                labels.extend(peak_bound(observations).filter(|_| when == "max"));
                 metrics.add_optional("server_memory", bytes, "bytes", &labels);
             }
         }
     }
+}
+
+fn peak_bound(observations: &Observations) -> Option<(&'static str, &'static str)> {
+    (!observations.is_sampled_throughout()).then_some((BOUND_LABEL, AT_LEAST))
 }
 
 /// Adds the time that a server waited for CPU cores that it shares with other processes. Such a server never uses all
@@ -406,7 +411,7 @@ fn add_intervals(observations: &Observations, metrics: &mut MetricsBuilder) {
                 "server_interval_memory",
                 point.resident_bytes,
                 "bytes",
-                &labels,
+                &[&labels[..], peak_bound(observations).as_slice()].concat(),
             );
         }
         metrics.add(

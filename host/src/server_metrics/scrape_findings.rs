@@ -64,7 +64,7 @@ pub(super) fn scrape_findings(observations: &Observations) -> Vec<report::Findin
 
 fn failure_findings(observations: &Observations) -> Vec<report::Finding> {
     let mut findings = Vec::new();
-    let severity_if_missing = if observations.explicit {
+    let severity_if_missing = if observations.mode.is_explicit() {
         Severity::Warning
     } else {
         Severity::Info

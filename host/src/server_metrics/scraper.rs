@@ -8,6 +8,7 @@ use std::{
 
 use kperf_cluster::server_metrics::{Buckets, InstanceDelta, Scrape, ScrapeDelta, Scraper};
 use kperf_engine::{StopSignal, config::Target};
+use kperf_results::threshold::ThresholdSpec;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 use super::ServerMetrics;
@@ -22,6 +23,8 @@ const SHUTDOWN_SCRAPE_TIMEOUT: Duration = Duration::from_secs(3);
 const MAX_RESET_WAIT: Duration = Duration::from_secs(3);
 /// Beyond this number, adjacent intervals are merged in pairs.
 const MAX_POINTS: usize = 240;
+/// A sample that is later than this leaves a gap that may hide a peak.
+const MAX_SAMPLE_DELAY: Duration = Duration::from_secs(2);
 
 /// The metrics of one instance in one interval.
 #[derive(Clone, Debug)]
@@ -68,7 +71,7 @@ impl Point {
     }
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Observations {
     pub before: Scrape,
     pub after: Scrape,
@@ -78,13 +81,58 @@ pub struct Observations {
     pub points: Vec<Vec<Point>>,
     /// Whether the server is an in-process simulator, which shares the memory of this process.
     pub in_process: bool,
-    /// Whether the user requested server metrics.
-    pub explicit: bool,
+    pub mode: ServerMetrics,
     /// Whether [`Observer::reset_baseline`] failed, so that the metrics include the setup of the runners.
     pub includes_setup: bool,
 }
 
 impl Observations {
+    /// Adds the interval that ends at `offset`, and returns its points. If no instance responded, the next interval is
+    /// extended instead.
+    pub(crate) fn add_interval(&mut self, changes: &ScrapeDelta, offset: Duration) -> Vec<Point> {
+        self.changes.add(changes);
+        let instances = changes.instances.iter();
+        let points: Vec<Point> = instances
+            .map(|change| Point::from_change(change, offset))
+            .collect();
+        if !points.is_empty() {
+            push_interval(&mut self.points, points.clone());
+        }
+        points
+    }
+
+    /// Adds the last scrape, which follows `previous`.
+    pub(crate) fn finish(&mut self, previous: &Scrape, after: Scrape, offset: Duration) {
+        let changes = ScrapeDelta::between(previous, &after);
+        self.after = after;
+        if self.points.is_empty() && self.mode != ServerMetrics::ForThresholds {
+            self.changes.add(&changes);
+        } else {
+            self.add_interval(&changes, offset);
+        }
+    }
+
+    /// Returns whether every instance was scraped on schedule from the start to the end. Otherwise the peak of a gauge is
+    /// only a lower bound.
+    pub(super) fn is_sampled_throughout(&self) -> bool {
+        // The scrapes of a large cluster are slow even without load.
+        let scrape_durations = self
+            .before
+            .samples
+            .iter()
+            .map(|sample| sample.scrape_duration);
+        let max_delay = MAX_SAMPLE_DELAY + 2 * scrape_durations.max().unwrap_or_default();
+        let is_on_schedule = |change: &InstanceDelta| {
+            let interval = self.mode.interval(change.elapsed);
+            interval
+                .is_some_and(|interval| change.longest_gap.saturating_sub(interval) <= max_delay)
+        };
+        !self.points.is_empty()
+            && !self.after.samples.is_empty()
+            && self.changes.is_complete()
+            && self.changes.instances.iter().all(is_on_schedule)
+    }
+
     /// Replaces the first scrape. Returns `false`, and keeps the first scrape, if the new one is late or covers fewer
     /// instances.
     fn replace_baseline(&mut self, scrape: &Scrape, deadline: Instant) -> bool {
@@ -128,28 +176,30 @@ enum ObserverCommand {
 
 impl Observer {
     /// Starts the first scrape in the background and returns immediately. Returns `None` for [`ServerMetrics::Off`].
-    pub fn start(target: &Target, in_process: bool, mode: ServerMetrics) -> Option<Self> {
-        let interval = match mode {
-            ServerMetrics::Off => return None,
-            ServerMetrics::BeforeAndAfter { .. } => None,
-            ServerMetrics::Periodic(interval) => Some(interval.max(Duration::from_millis(100))),
-        };
+    pub fn start(
+        target: &Target,
+        in_process: bool,
+        mode: ServerMetrics,
+        thresholds: &[ThresholdSpec],
+    ) -> Option<Self> {
+        if mode == ServerMetrics::Off {
+            return None;
+        }
         let (ready_tx, ready) = channel();
         let (points_tx, points) = channel();
         let (commands, commands_rx) = unbounded_channel();
         let target = target.clone();
-        let explicit = mode.is_explicit();
+        let mode = mode.for_thresholds(thresholds);
         let run = move || {
             let mut observations = Observations {
                 in_process,
-                explicit,
+                mode,
                 ..Observations::default()
             };
             match BlockingRuntime::new() {
                 Ok(runtime) => {
                     runtime.block_on(scrape_loop(
                         &target,
-                        interval,
                         &ready_tx,
                         &points_tx,
                         commands_rx,
@@ -223,15 +273,15 @@ impl Observer {
 
 async fn scrape_loop(
     target: &Target,
-    interval: Option<Duration>,
     ready_tx: &Sender<()>,
     points_tx: &Sender<Vec<Point>>,
     mut commands: UnboundedReceiver<ObserverCommand>,
     observations: &mut Observations,
 ) {
+    let mode = observations.mode;
     let scraper = Scraper::discover(target).await;
     // Looking for more instances behind a load balancer delays the start by several round trips.
-    observations.before = match observations.explicit && !observations.in_process {
+    observations.before = match mode.is_explicit() && !observations.in_process {
         true => scraper.scrape_all_instances().await,
         false => scraper.scrape().await,
     };
@@ -241,7 +291,8 @@ async fn scrape_loop(
     let mut scheduled = tokio::time::Instant::now();
     let timeout = loop {
         // `None` if adding the interval overflows.
-        let next = interval
+        let next = mode
+            .interval(started.elapsed())
             .and_then(|interval| scheduled.checked_add(interval))
             // If a scrape took longer than the interval, skip the missed scrapes.
             .map(|next| next.max(tokio::time::Instant::now()));
@@ -272,24 +323,14 @@ async fn scrape_loop(
                     continue;
                 };
                 let changes = ScrapeDelta::advance(&mut last, scrape);
-                if changes.instances.is_empty() {
-                    // No instance responded, so the interval is extended.
-                    observations.changes.add(&changes);
-                    continue;
+                let points = observations.add_interval(&changes, started.elapsed());
+                if !points.is_empty() && mode != ServerMetrics::ForThresholds {
+                    points_tx.send(points).ok();
                 }
-                let offset = started.elapsed();
-                let points: Vec<Point> = changes
-                    .instances
-                    .iter()
-                    .map(|change| Point::from_change(change, offset))
-                    .collect();
-                points_tx.send(points.clone()).ok();
-                observations.changes.add(&changes);
-                push_interval(&mut observations.points, points);
             }
         }
     };
-    if interval.is_none() && observations.before.samples.is_empty() {
+    if last.samples.is_empty() && observations.before.samples.is_empty() {
         // Without a first scrape, there is no baseline for the last scrape.
         return;
     }
@@ -306,17 +347,7 @@ async fn scrape_loop(
     let Some(after) = scrape.await else {
         return;
     };
-    observations.after = after;
-    let final_changes = ScrapeDelta::between(&last, &observations.after);
-    if interval.is_some() && !observations.points.is_empty() {
-        let offset = started.elapsed();
-        let points = final_changes
-            .instances
-            .iter()
-            .map(|change| Point::from_change(change, offset));
-        push_interval(&mut observations.points, points.collect());
-    }
-    observations.changes.add(&final_changes);
+    observations.finish(&last, after, started.elapsed());
 }
 
 /// Appends an interval. If there are too many, adjacent intervals are merged, so that the whole run stays covered.

@@ -14,6 +14,8 @@ pub struct InstanceDelta {
     /// Address and port, followed by the process start time if the address has several instances.
     pub instance: String,
     pub elapsed: Duration,
+    /// The longest time between two successful scrapes.
+    pub longest_gap: Duration,
     /// Number of cores that the instance can use.
     pub cores: Option<u32>,
     /// Resident memory at the first scrape.
@@ -39,11 +41,13 @@ impl InstanceDelta {
         } else {
             (after.counters.clone(), true)
         };
+        let elapsed = after
+            .scraped_at
+            .saturating_duration_since(before.scraped_at);
         Self {
             instance: after.instance.clone(),
-            elapsed: after
-                .scraped_at
-                .saturating_duration_since(before.scraped_at),
+            elapsed,
+            longest_gap: elapsed,
             cores: after.cores(),
             resident_before: before.resident_bytes,
             resident_after: after.resident_bytes,
@@ -67,6 +71,7 @@ impl InstanceDelta {
     pub fn add(&mut self, next: &Self) {
         self.instance.clone_from(&next.instance);
         self.elapsed += next.elapsed;
+        self.longest_gap = self.longest_gap.max(next.longest_gap);
         self.cores = next.cores.or(self.cores);
         self.resident_after = next.resident_after.or(self.resident_after);
         self.resident_max = max_option(self.resident_max, next.resident_max);

@@ -4,7 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kperf_report::{Finding, Phase, Report, Severity};
 
-use super::metric_extraction::loads;
+use super::metric_extraction::{Measure, loads, observations};
+
+/// The prefix of the entries in a report's `environment` that describe the configuration of a benchmark.
+pub const SETTING_PREFIX: &str = "setting/";
 
 /// Settings of a phase that the user chooses. All other settings are derived from these.
 const SETTINGS: [&str; 13] = [
@@ -35,6 +38,11 @@ type Conditions = BTreeMap<String, [BTreeSet<String>; 2]>;
 /// Returns findings about conditions that differ between runs.
 pub(super) fn differences(before: &[&Report], after: &[&Report]) -> Vec<Finding> {
     let (mut settings, mut environment) = (Conditions::new(), Conditions::new());
+    let benchmark_keys: BTreeSet<&str> = before
+        .iter()
+        .chain(after)
+        .flat_map(|report| benchmark_settings(report).into_keys())
+        .collect();
     for (side, reports) in [before, after].into_iter().enumerate() {
         for report in reports {
             for (phase, load) in loads(report) {
@@ -44,6 +52,23 @@ pub(super) fn differences(before: &[&Report], after: &[&Report]) -> Vec<Finding>
                 }
                 let key = format!("requests of {phase}");
                 record(&mut settings, key, side, &request_types(load));
+            }
+            let values = benchmark_settings(report);
+            // Reports of earlier releases have no benchmark settings.
+            for key in benchmark_keys.iter().filter(|_| !values.is_empty()) {
+                let value = values.get(key).unwrap_or(&"none");
+                record(&mut settings, (*key).to_owned(), side, value);
+            }
+            for peak in observations(report)
+                .iter()
+                .filter(|observation| observation.measure == Measure::Memory)
+            {
+                let value = if peak.is_lower_bound {
+                    "a lower bound"
+                } else {
+                    "a sampled peak"
+                };
+                record(&mut settings, format!("{} memory", peak.name), side, value);
             }
             for name in ENVIRONMENT_KEYS {
                 let value = report.environment.get(name);
@@ -85,6 +110,14 @@ pub(super) fn differences(before: &[&Report], after: &[&Report]) -> Vec<Finding>
         }
     }
     findings
+}
+
+fn benchmark_settings(report: &Report) -> BTreeMap<&str, &str> {
+    report
+        .environment
+        .iter()
+        .filter_map(|(key, value)| Some((key.strip_prefix(SETTING_PREFIX)?, value.as_str())))
+        .collect()
 }
 
 /// Names of the frequent request types in a phase.

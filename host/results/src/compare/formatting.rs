@@ -11,7 +11,10 @@ use super::{
     inconclusive::{UNRESOLVED_SUMMARY, has_unresolved_metrics},
     run_selection::EXCLUDED_RUNS,
 };
-use crate::report_builder::{self, ExtraResults, RunMetadata};
+use crate::{
+    lower_bound::{AT_LEAST, BOUND_LABEL},
+    report_builder::{self, ExtraResults, RunMetadata},
+};
 
 /// Finding code that test result exporters report as a skipped test.
 const NOT_MEASURED: &str = "not-measured";
@@ -167,6 +170,16 @@ pub(super) fn report_from_rows(
 }
 
 impl Row {
+    /// The name and the measure, for display.
+    pub fn title(&self) -> String {
+        let suffix = if self.is_lower_bound {
+            " (lower bound)"
+        } else {
+            ""
+        };
+        format!("{} {}{suffix}", self.name, self.measure)
+    }
+
     pub fn is_regression(&self) -> bool {
         matches!(self.verdict, Verdict::Regression | Verdict::Missing)
     }
@@ -177,13 +190,16 @@ impl Row {
             Verdict::Missing => "is missing".to_owned(),
             _ => percent(self.change),
         };
-        format!("{} {} {change}", self.name, self.measure)
+        format!("{} {change}", self.title())
     }
 
     pub fn is_inconclusive(&self) -> bool {
         matches!(
             self.verdict,
-            Verdict::Inconclusive(_) | Verdict::MaskedBySendLag | Verdict::TooFewRuns
+            Verdict::Inconclusive(_)
+                | Verdict::MaskedBySendLag
+                | Verdict::TooFewRuns
+                | Verdict::MixedSampling
         )
     }
 
@@ -216,13 +232,18 @@ impl Row {
         let (low, high) = self.interval.unwrap_or((f64::NAN, f64::NAN));
         // JSON cannot represent infinity.
         let high = high.clamp(f64::MIN, f64::MAX);
-        let metrics = [
+        let mut metrics = [
             metric("change", self.change, "ratio"),
             metric("change_low", low, "ratio"),
             metric("change_high", high, "ratio"),
             metric("before", self.before, unit),
             metric("after", self.after, unit),
         ];
+        if self.is_lower_bound {
+            for metric in &mut metrics {
+                metric.labels.extend(labels([(BOUND_LABEL, AT_LEAST)]));
+            }
+        }
         // If the metric is missing after the change, omit the values that depend on it.
         metrics
             .into_iter()
@@ -263,7 +284,10 @@ impl Verdict {
         match self {
             Self::Missing => "gone",
             Self::Regression => "worse",
-            Self::MaskedBySendLag | Self::Inconclusive(_) | Self::TooFewRuns => "cannot tell",
+            Self::MaskedBySendLag
+            | Self::Inconclusive(_)
+            | Self::TooFewRuns
+            | Self::MixedSampling => "cannot tell",
             Self::Improvement => "better",
             Self::Equivalent => "same",
         }
@@ -277,6 +301,7 @@ impl fmt::Display for Verdict {
             Self::Regression => f.write_str("regression"),
             Self::MaskedBySendLag => f.write_str("inconclusive: send lag too high"),
             Self::TooFewRuns => f.write_str("inconclusive: too few valid runs"),
+            Self::MixedSampling => f.write_str("inconclusive: only some runs sampled the peak"),
             Self::Improvement => f.write_str("improvement"),
             Self::Equivalent => f.write_str("equivalent"),
             Self::Inconclusive(None) => f.write_str("inconclusive: variance too high"),

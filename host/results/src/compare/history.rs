@@ -180,6 +180,7 @@ fn collect_series(runs: &[&Report]) -> Vec<MetricSeries> {
                 scaled: observation.measure.scaled(observation.value),
                 min_std_dev: observation.min_std_dev,
                 lag_bias: observation.lag_bias,
+                is_lower_bound: observation.is_lower_bound,
             };
             let is_same_metric = |metric: &&mut MetricSeries| {
                 metric.measure == observation.measure && metric.name == observation.name
@@ -239,6 +240,7 @@ struct DataPoint {
     scaled: f64,
     min_std_dev: f64,
     lag_bias: f64,
+    is_lower_bound: bool,
 }
 
 /// The overall latency: the mean of the primary latency metrics of each run. Includes only metrics that occur in the
@@ -271,6 +273,7 @@ fn overall_latency(series: &[&MetricSeries]) -> Option<MetricSeries> {
         scaled: mean(index, |value| value.scaled),
         min_std_dev: 0.0,
         lag_bias: mean(index, |value| value.lag_bias),
+        is_lower_bound: false,
     });
     Some(MetricSeries {
         name: OVERALL_LATENCY_NAME.to_owned(),
@@ -311,6 +314,9 @@ impl MetricSeries {
                 name: self.name.clone(),
                 measure: self.measure,
                 is_primary: self.is_primary,
+                has_lower_bound: self.values.iter().any(|value| value.is_lower_bound),
+                // One such run must not disable a long history. A finding reports a change of the sampling.
+                is_mixed: false,
                 before,
                 after,
             };

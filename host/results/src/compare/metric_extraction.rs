@@ -10,7 +10,8 @@ use run_result::{
 
 use super::own_traffic::OwnTraffic;
 use crate::{
-    terminal_summary::number_format::labels as format_labels, user_results::is_user_result,
+    lower_bound::is_lower_bound, terminal_summary::number_format::labels as format_labels,
+    user_results::is_user_result,
 };
 
 /// The value of one metric in one run.
@@ -25,6 +26,8 @@ pub(super) struct Observation {
     pub(super) lag_bias: f64,
     /// True for the primary metrics of a run, false for breakdowns and other secondary metrics.
     pub(super) is_primary: bool,
+    /// True for a peak with too few samples.
+    pub(super) is_lower_bound: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -286,6 +289,7 @@ impl Collector {
             min_std_dev: 0.0,
             lag_bias: 0.0,
             is_primary,
+            is_lower_bound: false,
         });
         self.0.last_mut()
     }
@@ -385,7 +389,10 @@ impl Collector {
                 "controller_queue_wait" => ("queue wait", Measure::Mean),
                 _ => continue,
             };
-            self.add(&format!("controller: {name}"), measure, metric.value, false);
+            let name = format!("controller: {name}");
+            if let Some(observation) = self.add(&name, measure, metric.value, false) {
+                observation.is_lower_bound = is_lower_bound(metric, report);
+            }
         }
         let count = |name| {
             let mut metrics = report.metrics.iter();
@@ -402,14 +409,15 @@ impl Collector {
     fn add_server_metrics(&mut self, report: &Report) {
         let (metrics, own_traffic) = (&report.metrics, OwnTraffic::from_report(report));
         let named = |name: &'static str| metrics.iter().filter(move |metric| metric.name == name);
-        let sum = |name| named(name).map(|metric| metric.value).sum::<f64>();
-        let cpu = sum("server_cpu") / sum("server_answered");
-        self.add("server: a request", Measure::Cpu, cpu, false);
-        let memory = named("server_memory")
-            .filter(|metric| metric.label("when") == Some("max"))
-            .map(|metric| metric.value)
-            .sum();
-        self.add("server: all instances", Measure::Memory, memory, false);
+        if let Some(cpu) = own_traffic.server_cpu_per_request() {
+            self.add("server: a request", Measure::Cpu, cpu, false);
+        }
+        let mut peaks = named("server_memory").filter(|metric| metric.label("when") == Some("max"));
+        let memory = peaks.clone().map(|metric| metric.value).sum();
+        if let Some(observation) = self.add("server: all instances", Measure::Memory, memory, false)
+        {
+            observation.is_lower_bound = peaks.any(|peak| is_lower_bound(peak, report));
+        }
         for (prefix, name) in [
             ("", "server_latency"),
             ("etcd ", "server_etcd_latency"),

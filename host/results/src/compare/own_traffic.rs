@@ -12,6 +12,12 @@ use kperf_report::{Metric, Report};
 const MIN_COUNT_RATIO: f64 = 0.05;
 /// A priority level belongs to a load if it served at least this fraction of the load's request count.
 const MIN_PRIORITY_LEVEL_RATIO: f64 = 0.5;
+/// Findings which show that the server's CPU time covers other requests than the report.
+const OTHER_REQUESTS: [&str; 3] = [
+    "server/of-all-groups",
+    "server/window-begins-early",
+    "server/instance-restarted",
+];
 
 /// The requests that a run sent.
 pub(super) struct OwnTraffic<'a> {
@@ -43,6 +49,21 @@ impl<'a> OwnTraffic<'a> {
             by_type,
             unclassified,
         }
+    }
+
+    /// Divides the server's CPU time by the run's requests. The server's own count is unsuitable: it includes cheap
+    /// background requests, and cannot tell streaming lists from watches.
+    pub(super) fn server_cpu_per_request(&self) -> Option<f64> {
+        let mut findings = self.report.findings.iter();
+        let covers_other_requests =
+            findings.any(|finding| OTHER_REQUESTS.contains(&finding.code.as_str()));
+        // Merged runs have each scraped the same server, possibly at the same time.
+        let may_overlap = self
+            .metrics("server_cpu")
+            .any(|cpu| cpu.label("runner").is_some());
+        let seconds: f64 = self.metrics("server_cpu").map(|cpu| cpu.value).sum();
+        let sent = self.by_type.values().sum::<f64>() + self.unclassified;
+        (sent > 0.0 && !covers_other_requests && !may_overlap).then(|| seconds / sent)
     }
 
     /// Returns true if the run's requests contribute to this server-side latency.

@@ -9,9 +9,7 @@ use super::{
     layout::{Field, Layout, Row, Table, Tone},
     number_format::{self, NO_VALUE},
 };
-
-/// Label of a quantile for which only a bound is known. Its value, `at-most` or `above`, qualifies the metric's value.
-pub const BOUND_LABEL: &str = "bound";
+use crate::lower_bound::BOUND_LABEL;
 
 const MAX_REQUESTS: usize = 5;
 /// Maximum number of lines about instances, priority levels, webhooks or watches.
@@ -239,6 +237,15 @@ fn instances(metrics: &Metrics<'_>, verbose: bool) -> Vec<String> {
             (before, after) => before.or(after).map(|bytes| format!("memory {bytes}")),
         };
         let mut parts: Vec<String> = cpu.into_iter().chain(memory).collect();
+        let peak = metrics.find("server_memory", &[("instance", instance), ("when", "max")]);
+        // Without scrapes during the run, the peak only repeats one of the two values.
+        if let Some(peak) = peak.filter(|_| value("server_interval_memory").is_some()) {
+            let sign = peak.label(BOUND_LABEL).map_or("", |_| "≥ ");
+            parts.push(format!(
+                "peak {sign}{}",
+                number_format::value(peak.value, "bytes")
+            ));
+        }
         if verbose || parts.is_empty() {
             parts.extend(
                 value("server_cpu").map(|cpu| format!("CPU time {}", number_format::seconds(cpu))),

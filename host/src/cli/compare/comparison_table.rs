@@ -54,7 +54,10 @@ pub(super) fn write(comparison: &Comparison, out: &mut Layout) {
 pub(super) fn summary_row(row: &Row) -> terminal_summary::Row {
     let tone = match row.verdict {
         Verdict::Missing | Verdict::Regression => Tone::Bad,
-        Verdict::MaskedBySendLag | Verdict::Inconclusive(_) | Verdict::TooFewRuns => Tone::Caution,
+        Verdict::MaskedBySendLag
+        | Verdict::Inconclusive(_)
+        | Verdict::TooFewRuns
+        | Verdict::MixedSampling => Tone::Caution,
         Verdict::Improvement | Verdict::Equivalent => Tone::Good,
     };
     let cells = [
@@ -64,7 +67,7 @@ pub(super) fn summary_row(row: &Row) -> terminal_summary::Row {
     ];
     terminal_summary::Row {
         group: Some((row.verdict.to_string(), tone)),
-        ..terminal_summary::Row::new(format!("{} {}", row.name, row.measure), cells)
+        ..terminal_summary::Row::new(row.title(), cells)
     }
 }
 
@@ -149,7 +152,7 @@ fn cells(row: &Row) -> [String; 6] {
         |(low, high)| format!("{} … {}", percent(low), percent(high)),
     );
     [
-        format!("{} {}", row.name, row.measure),
+        row.title(),
         format_cell(row.before, row.measure),
         format_cell(row.after, row.measure),
         percent(row.change),

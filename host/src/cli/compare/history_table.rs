@@ -117,7 +117,7 @@ fn omitted_summary(history: &History) -> Vec<String> {
 fn cells(history: &History, trend: &Trend) -> [String; 7] {
     let row = &trend.last;
     [
-        format!("{} {}", row.name, row.measure),
+        row.title(),
         sparkline(trend),
         last_change(history, trend).unwrap_or_else(|| "-".to_owned()),
         format_cell(row.before, row.measure),

@@ -6,6 +6,7 @@ use anyhow::{Context as _, anyhow, bail};
 use kperf_cluster::access::grant::Grant;
 use kperf_engine::StopSignal;
 use kperf_pods::runner_group::{check_permissions, namespace_exists};
+use kperf_results::threshold::ThresholdSpec;
 
 use super::{
     MAX_LOCAL_RUNNERS, RunArgs,
@@ -225,7 +226,7 @@ fn run_locally(
     stop: &StopSignal,
     live: &LiveView,
 ) -> Result<Exit, ExitError> {
-    let mut observer = target.observe(args.server.scrape_schedule()?)?;
+    let mut observer = target.observe(args.server.scrape_schedule()?, &thresholds(groups))?;
     if let Some(observer) = &mut observer {
         observer.wait_until_ready();
     }
@@ -275,7 +276,12 @@ fn run_in_cluster(
         resolved,
     } = connection;
     let mut observer = if args.wait {
-        Observer::start(&resolved.server, false, args.server.scrape_schedule()?)
+        Observer::start(
+            &resolved.server,
+            false,
+            args.server.scrape_schedule()?,
+            &thresholds(groups),
+        )
     } else {
         None
     };
@@ -402,6 +408,15 @@ fn check_untrusted_load(group: &Group) -> anyhow::Result<()> {
             entry.location
         ),
     }
+}
+
+/// Returns the thresholds of all groups, which have already been validated.
+fn thresholds(groups: &[Group]) -> Vec<ThresholdSpec> {
+    groups
+        .iter()
+        .flat_map(|group| &group.bundle.plan.thresholds)
+        .filter_map(|expression| ThresholdSpec::parse_for_load(expression).ok())
+        .collect()
 }
 
 fn wait_timeout(args: &RunArgs) -> Option<Duration> {

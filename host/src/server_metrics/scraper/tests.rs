@@ -43,7 +43,7 @@ fn fake_instance(start: u32, failing: u64) -> (SocketAddr, Arc<AtomicU64>) {
                 u64::MAX
             };
             let status = if number == failing {
-                "500 Internal Server Error"
+                "404 Not Found"
             } else {
                 "200 OK"
             };
@@ -65,7 +65,7 @@ fn failed_scrape_keeps_apiserver_instance_counters() {
     let (failing, scrapes) = fake_instance(20, 3);
     let target = target(vec![steady, failing]);
     let mode = ServerMetrics::Periodic(Duration::from_millis(100));
-    let observer = Observer::start(&target, false, mode).unwrap();
+    let observer = Observer::start(&target, false, mode, &[]).unwrap();
     let deadline = Instant::now() + Duration::from_secs(30);
     while scrapes.load(Ordering::SeqCst) < 6 {
         assert!(Instant::now() < deadline, "{scrapes:?}");
@@ -102,7 +102,7 @@ fn huge_scrape_interval_scrapes_only_at_start_and_end() {
     let (address, scrapes) = fake_instance(10, 0);
     let target = target(vec![address]);
     let mode = ServerMetrics::Periodic(Duration::MAX);
-    let mut observer = Observer::start(&target, false, mode).unwrap();
+    let mut observer = Observer::start(&target, false, mode, &[]).unwrap();
     observer.wait_until_ready();
     let observations = observer.finish(&StopSignal::new());
     assert!(
@@ -119,7 +119,7 @@ fn baseline_reset_discards_earlier_requests_only_if_before_deadline() {
         let (address, scrapes) = fake_instance(10, 0);
         let target = target(vec![address]);
         let mode = ServerMetrics::BeforeAndAfter { explicit: true };
-        let mut observer = Observer::start(&target, false, mode).unwrap();
+        let mut observer = Observer::start(&target, false, mode, &[]).unwrap();
         observer.wait_until_ready();
         let now = Instant::now();
         observer.reset_baseline(if in_time {
@@ -144,7 +144,7 @@ fn baseline_reset_discards_earlier_requests_only_if_before_deadline() {
 fn skips_last_scrape_if_first_scrape_failed() {
     let (address, scrapes) = fake_instance(10, 1);
     let mode = ServerMetrics::BeforeAndAfter { explicit: false };
-    let mut observer = Observer::start(&target(vec![address]), false, mode).unwrap();
+    let mut observer = Observer::start(&target(vec![address]), false, mode, &[]).unwrap();
     observer.wait_until_ready();
     let observations = observer.finish(&StopSignal::new());
     assert_eq!(scrapes.load(Ordering::SeqCst), 1);

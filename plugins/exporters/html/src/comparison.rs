@@ -139,8 +139,9 @@ impl<'a> Change<'a> {
             found.map(|metric| metric.value)
         };
         let label = |name| before.label(name).unwrap_or_default();
+        let suffix = before.label("bound").map_or("", |_| " (lower bound)");
         Self {
-            name: format!("{} {}", label("number"), label("measure")),
+            name: format!("{} {}{suffix}", label("number"), label("measure")),
             verdict: match label("verdict") {
                 "worse" => REGRESSION,
                 "gone" => MISSING_AFTER,

@@ -124,7 +124,8 @@ pub(crate) fn write_comparison(report: &Report, document: &mut Document) {
                 _ => Some("∞".to_owned()),
             };
             let first = find("before").or(find("after"))?;
-            let name = [first.label(COMPARED_METRIC)?, first.label("measure")?].join(" ");
+            let name = [first.label(COMPARED_METRIC)?, first.label("measure")?].join(" ")
+                + first.label("bound").map_or("", |_| " (lower bound)");
             let interval = percent("change_low").zip(percent("change_high"));
             Some(vec![
                 inline::code(&name),

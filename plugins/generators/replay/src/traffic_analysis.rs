@@ -115,7 +115,8 @@ impl Analysis {
             let path = record.uri.split('?').next().unwrap_or_default();
             let info = PathInfo::parse(path);
             let is_long_running = is_long_running(&record.verb, path, &info);
-            let is_counted = if is_long_running {
+            // A request that fails authentication has only the stage `ResponseStarted`.
+            let is_counted = if is_long_running || record.status_code() == 401 {
                 stages.is_first_event(&record)
             } else {
                 !record.is_open

@@ -1,0 +1,46 @@
+//! Thresholds on the peaks of gauges, which need samples from during the run.
+
+use kperf_report::{Report, Threshold};
+
+use super::{Statistic, ThresholdSpec};
+use crate::{lower_bound::is_lower_bound, terminal_summary::format_value};
+
+impl ThresholdSpec {
+    /// True if the threshold needs scrapes of the API servers during the run.
+    pub fn needs_server_samples(&self) -> bool {
+        let mut labels = self.selector().labels.iter();
+        let includes_peak = labels.all(|(key, value)| key != "when" || value == "max");
+        self.is_on("server_memory") && includes_peak || self.is_on_server_intervals()
+    }
+
+    /// True if the threshold applies to each interval between two scrapes.
+    pub fn is_on_server_intervals(&self) -> bool {
+        let name = self.metric_name().unwrap_or_default();
+        name.replace('-', "_").starts_with("server_interval_")
+    }
+
+    /// Marks a result as not evaluated if it is based on a lower bound, and a higher value would change it.
+    pub(super) fn check_lower_bound(&self, result: Threshold, report: &Report) -> Threshold {
+        let may_change = self.statistic == Statistic::Value
+            && self.operator.holds(f64::MAX, self.limit) != result.passed;
+        let Some(value) = result.measured.filter(|_| may_change) else {
+            return result;
+        };
+        let mut metrics = report.metrics.iter();
+        if !metrics
+            .any(|metric| self.selector().matches_metric(metric) && is_lower_bound(metric, report))
+        {
+            return result;
+        }
+        let reason = format!(
+            "{} is only a lower bound: the peak was not sampled throughout the run",
+            format_value(value, &result.unit)
+        );
+        Threshold {
+            measured: None,
+            passed: false,
+            reason,
+            ..result
+        }
+    }
+}
