@@ -467,3 +467,63 @@ setup: [{wait: 1s}]
         "{log}"
     );
 }
+
+#[test]
+fn update_that_leaves_objects_not_ready_fails() {
+    let testbed = Testbed::new();
+    let _controller = testbed.start_controller(Behaviour::FailsUpdates);
+    let (_, report) = testbed.run("run", &["--set", "timeout=4s"], 3);
+    assert_all_missing(&report, "update_to_reconciled", &["UpgradeFailed"]);
+}
+
+#[test]
+fn string_generations_and_children_do_not_affect_the_measurement() {
+    for behaviour in [Behaviour::GenerationAsString, Behaviour::CreatesChildren] {
+        let testbed = Testbed::new();
+        let _controller = testbed.start_controller(behaviour);
+        assert_all_delayed(&testbed.run("run", &[], 0).1, COUNT);
+    }
+}
+
+#[test]
+fn metrics_of_a_standby_replica_are_omitted() {
+    let mut testbed = Testbed::new();
+    let controller = testbed.start_controller(Behaviour::Standby);
+    testbed.file["metrics"] = json!({"url": controller.metrics_url()});
+    let (_, report) = testbed.run("run", &["--threshold=controller_peak_memory < 1GiB"], 3);
+    assert_eq!(metric(&report, "controller_peak_memory", &[]), None);
+    assert!(
+        finding(&report, "controller-metrics")
+            .unwrap()
+            .contains("standby")
+    );
+}
+
+#[test]
+fn interrupted_run_keeps_its_samples_requests_and_metrics() {
+    let mut testbed = Testbed::new();
+    let controller = testbed.start_controller(Behaviour::GenerationInStatus);
+    (testbed.file["count"], testbed.file["rate"]) = (json!(100_000), json!(10));
+    testbed.file["metrics"] = json!({"url": controller.metrics_url()});
+    let kperf = &testbed.kperf;
+    kperf.write("operator.yaml", &testbed.file.to_string());
+    let mut run = kperf.start(&[
+        "run",
+        "operator.yaml",
+        "--output=json=r.json",
+        "--kubeconfig",
+        testbed.sim.kubeconfig(),
+    ]);
+    run.wait_until("twenty ready objects", || {
+        let log = fs::read_to_string(kperf.path("audit.log")).unwrap();
+        log.contains("widget-20/status")
+            .then_some(())
+            .ok_or("fewer are ready".to_owned())
+    });
+    run.interrupt();
+    let _ = run.wait().assert_exit_code(130);
+    let report = kperf.json("r.json");
+    assert!(distribution(&report, "create_to_ready")["times"]["count"].as_u64() > Some(0));
+    assert!(report["overall"]["succeeded"].as_u64() >= Some(20));
+    assert!(metric(&report, "controller_peak_memory", &[]).is_some());
+}

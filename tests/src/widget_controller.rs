@@ -44,6 +44,14 @@ pub enum Behaviour {
     OnlyCreates,
     /// Like `GenerationInStatus`, but a slightly younger replica serves all scrapes after the first.
     TwoReplicas,
+    /// Like `GenerationInStatus`, but a replica that is not the leader serves the scrapes.
+    Standby,
+    /// Writes `observedGeneration` as a string.
+    GenerationAsString,
+    /// Observes an update, but sets `Ready` to `False`.
+    FailsUpdates,
+    /// First creates a Widget with the same labels, which becomes ready before its parent.
+    CreatesChildren,
 }
 
 /// Reconciles all Widgets until it is dropped. The CRD may be created later.
@@ -142,6 +150,20 @@ impl State {
         if self.behaviour == Behaviour::OnlyCreates && !is_new {
             return Ok(());
         }
+        if self.behaviour == Behaviour::CreatesChildren
+            && is_new
+            && !text("name").ends_with("-child")
+        {
+            let child = json!({"apiVersion": "example.com/v1", "kind": "Widget", "spec": {"size": 1},
+                "metadata": {"name": format!("{}-child", text("name")), "labels": metadata["labels"]}});
+            self.client
+                .post(
+                    &format!("{API}/namespaces/{}/widgets", text("namespace")),
+                    &child,
+                )?
+                .error_for_status()?;
+            thread::sleep(DELAY * 20);
+        }
         thread::sleep(DELAY);
         self.reconciles.fetch_add(1, SeqCst);
         self.creates.fetch_add(u64::from(is_new), SeqCst);
@@ -162,7 +184,13 @@ impl State {
             Behaviour::GenerationInCondition => {
                 json!({"conditions": [{"type": "Ready", "status": "True", "observedGeneration": generation}]})
             }
-            Behaviour::GenerationInStatus | Behaviour::OnlyCreates | Behaviour::TwoReplicas => {
+            Behaviour::GenerationAsString => {
+                json!({"observedGeneration": generation.to_string(), "conditions": [{"type": "Ready", "status": "True"}]})
+            }
+            Behaviour::FailsUpdates if !is_new => {
+                json!({"observedGeneration": generation, "conditions": [{"type": "Ready", "status": "False", "reason": "UpgradeFailed"}]})
+            }
+            _ => {
                 json!({
                     "phase": "Running",
                     "observedGeneration": generation,
@@ -199,11 +227,13 @@ impl State {
             reconciles - errors,
             reconciles * (REQUESTS_PER_RECONCILE - 1),
         );
+        let is_leader = u8::from(self.behaviour != Behaviour::Standby);
         let body = format!(
             r#"# TYPE process_cpu_seconds_total counter
 process_cpu_seconds_total {cpu}
 process_resident_memory_bytes {memory}
 process_start_time_seconds {start_time}
+leader_election_master_status{{name="widget"}} {is_leader}
 workqueue_depth{{controller="widget",name="widget"}} {depth}
 workqueue_depth{{controller="other",name="other"}} 500
 workqueue_queue_duration_seconds_sum{{controller="widget",name="widget"}} {wait}

@@ -67,7 +67,7 @@ impl CompiledCheck {
                 .is_some_and(|right| json_texts_equal(left.unwrap_or("0"), right)),
             Predicate::AtLeastField(right) => slot_value(slots, *right)
                 .and_then(parse_number)
-                .zip(parse_number(left.unwrap_or("0")))
+                .zip(parse_counter(left.unwrap_or("0")))
                 .is_some_and(|(right, left)| left >= right),
         }
     }
@@ -93,6 +93,14 @@ fn parse_number(text: &str) -> Option<f64> {
     // Rust's parser also accepts `inf`, which is not valid JSON.
     text.starts_with(|c: char| c == '-' || c.is_ascii_digit())
         .then(|| text.parse().ok())?
+}
+
+/// Also accepts a decimal string, which is how some controllers write `observedGeneration`.
+fn parse_counter(text: &str) -> Option<f64> {
+    match as_plain_str(text) {
+        Some(digits) => digits.parse::<u64>().ok().map(|count| count as f64),
+        None => parse_number(text),
+    }
 }
 
 fn json_texts_equal(left: &str, right: &str) -> bool {

@@ -39,6 +39,8 @@ pub use run_to_completion::perform_all;
 
 /// Maximum number of actions that wait to be started.
 const QUEUE_CAPACITY: usize = 1000;
+/// How long in-flight requests may take after an interruption. A benchmark has 5 s, in which it must also report its samples.
+const INTERRUPT_GRACE_PERIOD: Duration = Duration::from_secs(4);
 /// An action counts as late if it is delayed by more than this, as in the load engine.
 const LATE_AFTER: Duration = Duration::from_millis(1);
 /// Maximum number of concurrent actions. Each uses its own connection.
@@ -302,7 +304,15 @@ impl Bulk {
             ..
         } = self;
         drop(queue);
-        if let Err(error) = (&mut dispatcher.0).await {
+        let grace_period = async {
+            shared.session.stop().stopped().await;
+            tokio::time::sleep(INTERRUPT_GRACE_PERIOD).await;
+        };
+        let dispatched = tokio::select! {
+            result = &mut dispatcher.0 => result,
+            () = grace_period => Ok(()),
+        };
+        if let Err(error) = dispatched {
             shared.stop_with(&ApiFailure::new(
                 Code::Failed,
                 format!("the dispatcher task of a bulk operation failed: {error}"),
@@ -314,6 +324,10 @@ impl Bulk {
             recorder.error = Some(ApiFailure::interrupted());
         }
         recorder.into_outcome(&name)
+    }
+
+    pub fn is_interrupted(&self) -> bool {
+        self.shared.session.stop().is_stopped()
     }
 }
 

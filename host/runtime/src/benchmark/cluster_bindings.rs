@@ -45,6 +45,8 @@ pub trait BulkHandle: Send {
     /// Queues actions; waits while the queue is full.
     async fn push(&mut self, actions: Vec<Action>) -> Result<(), Failure>;
     async fn finish(self: Box<Self>) -> Result<BulkOutcome, Failure>;
+    /// Called if the plugin drops the bulk operation without finishing it.
+    async fn cancel(self: Box<Self>) {}
 }
 
 /// A plugin's bulk operation, or the reason why the host could not start it. The WIT constructor cannot fail, so the
@@ -82,7 +84,9 @@ impl cluster::HostBulk for Guest {
     }
 
     async fn drop(&mut self, bulk: Resource<OpenBulk>) -> wasmtime::Result<()> {
-        drop(self.table.delete(bulk)?);
+        if let Ok(bulk) = self.table.delete(bulk)? {
+            bulk.cancel().await;
+        }
         Ok(())
     }
 }

@@ -96,6 +96,13 @@ impl BulkHandle for RunningBulk {
         self.bulk.push(actions).await.map_err(to_plugin_failure)
     }
 
+    async fn cancel(self: Box<Self>) {
+        // The report of an interrupted run keeps the requests so far.
+        if self.bulk.is_interrupted() {
+            self.finish().await.ok();
+        }
+    }
+
     async fn finish(self: Box<Self>) -> Result<BulkOutcome, Failure> {
         let outcome = self.bulk.finish().await;
         let settings = phase_settings(&self.options, &outcome);

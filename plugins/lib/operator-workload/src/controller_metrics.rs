@@ -72,11 +72,18 @@ impl<'a> Scraper<'a> {
         }
     }
 
-    /// Scrapes once more, and reports the metrics of a measurement with this many objects.
-    pub(crate) fn finish(mut self, objects: u64, labels: &[Label]) -> Result<(), Failure> {
+    /// Returns whether the scrape succeeded.
+    fn scrape_last(&mut self) -> Result<bool, Failure> {
         run::sleep(SETTLE_MS)?;
         self.process_replies()?;
-        let is_complete = self.add_reply(wait_for_reply(&self.endpoint.call(IMMEDIATELY)?))?;
+        self.add_reply(wait_for_reply(&self.endpoint.call(IMMEDIATELY)?))
+    }
+
+    /// Scrapes once more, and reports the metrics of a measurement with this many objects. `None` stands for a measurement
+    /// that ended early, which has the totals so far and no values per object.
+    pub(crate) fn finish(mut self, objects: Option<u64>, labels: &[Label]) -> Result<(), Failure> {
+        let last_scrape = objects.map_or(Ok(true), |_| self.scrape_last());
+        let is_complete = !matches!(last_scrape, Ok(false));
         let warn = |message: &str| findings::warning("controller-metrics", message);
         if let Some(reason) = self.failures.last() {
             let failed = kperf_text::count(self.failures.len(), "scrape");
@@ -93,23 +100,27 @@ impl<'a> Scraper<'a> {
             warn(
                 "the scrapes reached several processes, so the controller's metrics are omitted; scrape the leader with `metrics.pod`",
             );
+        } else if self.totals.has_standby() {
+            warn(
+                "the scrapes reached a standby replica (leader_election_master_status is 0), so the controller's metrics are omitted; scrape the leader with `metrics.pod`",
+            );
         } else if is_complete {
             if self.totals.has_reset {
                 warn(
                     "the controller restarted during the measurement; its counters lack the time between the last scrape and the restart",
                 );
             }
-            self.report(objects as f64, labels);
+            self.report(objects.filter(|_| last_scrape.is_ok()), labels);
             self.describe_missing()
                 .iter()
                 .for_each(|message| warn(message));
         }
-        Ok(())
+        last_scrape.map(drop)
     }
 
-    fn report(&self, objects: f64, labels: &[Label]) {
+    fn report(&self, objects: Option<u64>, labels: &[Label]) {
         let increase = |name| self.totals.increase(name);
-        let per_object = |name| increase(name).map(|total| total / objects);
+        let per_object = |name| Some(increase(name)? / objects? as f64);
         let queue_wait = increase(source::QUEUE_WAIT_SUM).zip(increase(source::QUEUE_WAIT_COUNT));
         for (name, value, unit) in [
             ("controller_cpu", increase(source::CPU), "seconds"),

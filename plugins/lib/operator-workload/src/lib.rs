@@ -98,7 +98,7 @@ impl OperatorWorkload {
         ));
         if self.update.is_some() {
             lines.push(format!(
-                "{}: updates each object, and waits for its observedGeneration",
+                "{}: updates each object, and waits for its observedGeneration and until it is ready",
                 kind.kind
             ));
         }

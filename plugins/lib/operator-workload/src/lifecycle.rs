@@ -56,18 +56,36 @@ pub(crate) fn run(
             .transpose()?,
         problems: Vec::new(),
     };
+    let create = run_stages(workload, &mut stages, indices, &batch);
+    let labels = stages.labels();
+    if let Some(scraper) = stages.scraper {
+        let objects = create.as_ref().ok().map(|create| create.requests.succeeded);
+        scraper.finish(objects, &labels)?;
+    }
+    Ok(Measurement {
+        create: create?,
+        problems: stages.problems,
+    })
+}
 
+/// Returns the result of the creates.
+fn run_stages(
+    workload: &OperatorWorkload,
+    stages: &mut Stages<'_>,
+    indices: Range<u64>,
+    batch: &str,
+) -> Result<StageResult, Failure> {
     let generation_paths = observed_generation_paths(workload);
     let stage = create_stage(&workload.readiness, &generation_paths);
     let mut index_by_name = Indices::new();
     let creates = indices.map(|index| {
         let mut object = workload.objects.render(index)?;
-        manifest::add_labels(&mut object, [(BATCH_LABEL, batch.as_str())]);
+        manifest::add_labels(&mut object, [(BATCH_LABEL, batch)]);
         index_by_name.insert(identity(&object), index);
         Ok(Operation::create(&object))
     });
     let created = stages.observe(&stage, creates)?;
-    let create = stages.report(&stage, &created);
+    let create = stages.report(&stage, &created)?;
 
     if let Some(patch) = &workload.update {
         let ready = created
@@ -75,26 +93,19 @@ pub(crate) fn run(
             .iter()
             .filter(|object| object.stamp().is_some());
         update(
-            &mut stages,
+            stages,
             patch,
+            &workload.readiness,
             &ready.collect::<Vec<_>>(),
             &index_by_name,
             &generation_paths,
         )?;
     }
-    delete(&mut stages, &created.objects)?;
-
-    let labels = stages.labels();
-    if let Some(scraper) = stages.scraper {
-        scraper.finish(create.requests.succeeded, &labels)?;
-    }
-    Ok(Measurement {
-        create,
-        problems: stages.problems,
-    })
+    delete(stages, &created.objects)?;
+    Ok(create)
 }
 
-/// Returns the fields in which the controller may record the generation, in order of preference.
+/// Returns the fields in which the controller may record the generation.
 fn observed_generation_paths(workload: &OperatorWorkload) -> Vec<String> {
     if let Some(path) = &workload.observed_generation_path {
         return vec![path.clone()];
@@ -104,9 +115,8 @@ fn observed_generation_paths(workload: &OperatorWorkload) -> Vec<String> {
     paths.chain(in_condition).collect()
 }
 
-/// The captures are the generation, followed by `generation_paths`.
-fn create_stage(readiness: &Readiness, generation_paths: &[String]) -> Stage {
-    let check = readiness.check();
+/// Returns the fields that explain why an object is not ready.
+fn readiness_fields(readiness: &Readiness) -> Vec<(String, String)> {
     let name = match readiness {
         Readiness::Condition(condition) => format!("condition {condition}"),
         Readiness::Field { path, .. } => path.clone(),
@@ -114,13 +124,26 @@ fn create_stage(readiness: &Readiness, generation_paths: &[String]) -> Stage {
     let details = ["reason", "message"].into_iter();
     let details =
         details.filter_map(|field| Some((field.to_owned(), readiness.condition_field(field)?)));
+    [(name, readiness.check().path)]
+        .into_iter()
+        .chain(details)
+        .collect()
+}
+
+/// Some controllers, such as Argo Rollouts, write the generation as a decimal string.
+fn is_generation(value: &Value) -> bool {
+    value.is_number()
+        || value
+            .as_str()
+            .is_some_and(|text| text.parse::<u64>().is_ok())
+}
+
+/// The captures are the generation, followed by `generation_paths`.
+fn create_stage(readiness: &Readiness, generation_paths: &[String]) -> Stage {
     Stage {
         write: Write::Create,
-        state_fields: [(name, check.path.clone())]
-            .into_iter()
-            .chain(details)
-            .collect(),
-        milestone: Write::Create.milestone().when(check),
+        state_fields: readiness_fields(readiness),
+        milestone: Write::Create.milestone().when(readiness.check()),
         captures: [&[GENERATION.to_owned()], generation_paths].concat(),
         condition_types: match readiness {
             Readiness::Condition(_) => (0..MAX_LISTED_CONDITIONS)
@@ -134,20 +157,22 @@ fn create_stage(readiness: &Readiness, generation_paths: &[String]) -> Stage {
 fn update(
     stages: &mut Stages<'_>,
     patch: &Template,
+    readiness: &Readiness,
     ready: &[&WrittenObject],
     indices: &Indices,
     generation_paths: &[String],
 ) -> Result<(), Failure> {
-    let is_set = |index: usize| {
-        ready
-            .iter()
-            .any(|object| capture(&object.tracked, index + 1).is_number())
-    };
-    let Some((_, path)) = generation_paths
-        .iter()
-        .enumerate()
-        .find(|(index, _)| is_set(*index))
-    else {
+    // All fields that the controller writes must catch up: a condition with an old generation describes the old spec.
+    let paths: Vec<&String> = (1..)
+        .zip(generation_paths)
+        .filter(|(index, _)| {
+            ready
+                .iter()
+                .any(|object| is_generation(&capture(&object.tracked, *index)))
+        })
+        .map(|(_, path)| path)
+        .collect();
+    if paths.is_empty() {
         if !ready.is_empty() {
             stages.problems.push(format!(
                 "updates were not measured, because the ready objects have no number at {}; set `observedGeneration` to the field that the controller writes, or remove `update`",
@@ -156,17 +181,25 @@ fn update(
         }
         stages.report_latencies(Write::Update, &[]);
         return Ok(());
-    };
+    }
+    let mut milestone = Write::Update
+        .milestone()
+        .when(Check::exists(format!("/metadata/labels/{UPDATED_LABEL}")))
+        .when(readiness.check());
+    let mut state_fields = Vec::new();
+    for (path, name) in paths
+        .into_iter()
+        .zip(["observedGeneration", "the condition's observedGeneration"])
+    {
+        milestone = milestone.when(Check::at_least_field(path, GENERATION));
+        state_fields.push((name.to_owned(), path.clone()));
+    }
+    state_fields.push(("generation".to_owned(), GENERATION.to_owned()));
+    state_fields.extend(readiness_fields(readiness));
     let stage = Stage {
         write: Write::Update,
-        milestone: Write::Update
-            .milestone()
-            .when(Check::exists(format!("/metadata/labels/{UPDATED_LABEL}")))
-            .when(Check::at_least_field(path, GENERATION)),
-        state_fields: vec![
-            ("observedGeneration".to_owned(), path.clone()),
-            ("generation".to_owned(), GENERATION.to_owned()),
-        ],
+        milestone,
+        state_fields,
         captures: Vec::new(),
         condition_types: Vec::new(),
     };
@@ -206,7 +239,7 @@ fn update(
             stages.count
         ));
     }
-    stages.report(&stage, &updated);
+    stages.report(&stage, &updated)?;
     Ok(())
 }
 
@@ -233,6 +266,6 @@ fn delete(stages: &mut Stages<'_>, objects: &[WrittenObject]) -> Result<(), Fail
         Ok(Operation::delete(kind.clone(), namespace, name))
     });
     let deleted = stages.observe(&stage, deletes)?;
-    stages.report(&stage, &deleted);
+    stages.report(&stage, &deleted)?;
     Ok(())
 }

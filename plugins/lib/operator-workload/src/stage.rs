@@ -109,7 +109,8 @@ impl WrittenObject {
 
 /// The writes of a stage, and what the watch observed.
 pub(crate) struct Observed {
-    requests: BulkOutcome,
+    /// An error if the stage ended early, for example after a signal.
+    requests: Result<BulkOutcome, Failure>,
     pending: u64,
     pub(crate) objects: Vec<WrittenObject>,
 }
@@ -146,38 +147,30 @@ impl Stages<'_> {
             .cloned()
             .collect();
         let tracker = Tracker::start(&options)?;
-        let requests = self.send(stage.write, operations)?;
-        let reached = tracker
-            .counts()
-            .milestones
-            .first()
-            .map_or(0, |count| count.reached);
-        self.wait(&tracker, &stage.milestone.name, requests.succeeded)?;
-        tracker.stop();
-        let objects = tracked_objects::objects(&tracker).zip(tracked_objects::writes(&tracker));
-        let objects = objects.filter_map(|(tracked, writes)| {
-            let sent_ns = stage.write.sent_ns(&tracked, &writes)?;
-            Some(WrittenObject {
-                tracked,
-                writes,
-                sent_ns,
-            })
+        let mut pending = 0;
+        let requests = self.send(stage.write, operations).and_then(|requests| {
+            pending = count_pending(&tracker, stage.write, requests.succeeded);
+            self.wait(&tracker, stage, requests.succeeded)?;
+            Ok(requests)
         });
-        let objects: Vec<_> = objects.collect();
+        tracker.stop();
+        let objects: Vec<_> = written_objects(&tracker, stage.write).collect();
 
-        let verb = stage.write.verb();
-        self.problems
-            .extend(bulk_operations::failure_message(verb, &requests));
-        let unseen = requests.succeeded.saturating_sub(objects.len() as u64);
-        if unseen > 0 {
-            self.problems.push(format!(
-                "{verb}: the watch did not observe the write to {unseen} of {} objects; check whether something else deletes them or removes their labels",
-                self.count
-            ));
+        if let Ok(requests) = &requests {
+            let verb = stage.write.verb();
+            self.problems
+                .extend(bulk_operations::failure_message(verb, requests));
+            let unseen = requests.succeeded.saturating_sub(objects.len() as u64);
+            if unseen > 0 {
+                self.problems.push(format!(
+                    "{verb}: the watch did not observe the write to {unseen} of {} objects; check whether something else deletes them or removes their labels",
+                    self.count
+                ));
+            }
         }
         Ok(Observed {
-            pending: requests.succeeded.saturating_sub(reached),
             requests,
+            pending,
             objects,
         })
     }
@@ -220,15 +213,33 @@ impl Stages<'_> {
         bulk.finish()
     }
 
-    fn wait(&mut self, tracker: &Tracker, milestone: &str, count: u64) -> Result<(), Failure> {
+    fn wait(&mut self, tracker: &Tracker, stage: &Stage, written: u64) -> Result<(), Failure> {
         let deadline_ns = run::now_ns().saturating_add(self.timeout_ns);
+        let mut target = written;
         loop {
             self.process_scrapes()?;
             let remaining_ms = ms(deadline_ns.saturating_sub(run::now_ns()));
-            match tracker.wait(milestone, count, remaining_ms.min(WAIT_SLICE_MS)) {
+            match tracker.wait(
+                &stage.milestone.name,
+                target,
+                remaining_ms.min(WAIT_SLICE_MS),
+            ) {
                 Err(failure) if failure.code == "timeout" && remaining_ms > WAIT_SLICE_MS => {}
                 Err(failure) if failure.code == "timeout" => return Ok(()),
-                result => return result,
+                Err(failure) => return Err(failure),
+                Ok(()) => {
+                    // The tracker's count includes other objects. It is read first, so that the target is never too high.
+                    let reached = tracker
+                        .counts()
+                        .milestones
+                        .first()
+                        .map_or(0, |count| count.reached);
+                    let pending = count_pending(tracker, stage.write, written);
+                    if pending == 0 || remaining_ms == 0 {
+                        return Ok(());
+                    }
+                    target = reached + pending;
+                }
             }
         }
     }
@@ -239,8 +250,13 @@ impl Stages<'_> {
             .map_or(Ok(()), Scraper::process_replies)
     }
 
-    /// Reports the latencies and the throughput of a stage, and adds a problem for the objects that timed out.
-    pub(crate) fn report(&mut self, stage: &Stage, observed: &Observed) -> StageResult {
+    /// Reports the latencies and the throughput of a stage, and adds a problem for the objects that timed out. If the
+    /// stage ended early, reports the latencies so far and returns the failure.
+    pub(crate) fn report(
+        &mut self,
+        stage: &Stage,
+        observed: &Observed,
+    ) -> Result<StageResult, Failure> {
         let (verb, goal) = (stage.write.verb(), stage.write.goal());
         let (reached, late): (Vec<_>, Vec<_>) = observed
             .objects
@@ -278,6 +294,7 @@ impl Stages<'_> {
             }
         }
         self.report_latencies(stage.write, &latencies_ns);
+        let requests = observed.requests.clone()?;
 
         let first_ns = observed.objects.iter().map(|object| object.sent_ns).min();
         let last_ns = reached
@@ -303,12 +320,12 @@ impl Stages<'_> {
             );
         }
         let total_seconds: f64 = latencies_ns.iter().map(|ns| *ns as f64 / 1e9).sum();
-        StageResult {
-            requests: observed.requests.clone(),
+        Ok(StageResult {
+            requests,
             pending: observed.pending,
             mean_seconds: (!latencies_ns.is_empty())
                 .then(|| total_seconds / latencies_ns.len() as f64),
-        }
+        })
     }
 
     pub(crate) fn report_latencies(&self, write: Write, latencies_ns: &[u64]) {
@@ -326,6 +343,26 @@ impl Stages<'_> {
             }
         }
     }
+}
+
+/// Returns the objects that the stage wrote. The tracker also has the objects to which the controller copied their labels.
+fn written_objects(tracker: &Tracker, write: Write) -> impl Iterator<Item = WrittenObject> {
+    tracked_objects::objects(tracker)
+        .zip(tracked_objects::writes(tracker))
+        .filter_map(move |(tracked, writes)| {
+            let sent_ns = write.sent_ns(&tracked, &writes)?;
+            Some(WrittenObject {
+                tracked,
+                writes,
+                sent_ns,
+            })
+        })
+}
+
+/// Returns how many of the `written` objects have not reached the milestone.
+fn count_pending(tracker: &Tracker, write: Write, written: u64) -> u64 {
+    let reached = written_objects(tracker, write).filter(|object| object.stamp().is_some());
+    written.saturating_sub(reached.count() as u64)
 }
 
 /// Describes the state in which most of the objects are, with the name of one of them.

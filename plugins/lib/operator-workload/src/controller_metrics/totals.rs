@@ -9,6 +9,7 @@ pub(super) mod source {
     pub(crate) const CPU: &str = "process_cpu_seconds_total";
     pub(crate) const MEMORY: &str = "process_resident_memory_bytes";
     pub(crate) const START_TIME: &str = "process_start_time_seconds";
+    pub(crate) const IS_LEADER: &str = "leader_election_master_status";
     pub(crate) const QUEUE_DEPTH: &str = "workqueue_depth";
     pub(crate) const QUEUE_WAIT_SUM: &str = "workqueue_queue_duration_seconds_sum";
     pub(crate) const QUEUE_WAIT_COUNT: &str = "workqueue_queue_duration_seconds_count";
@@ -33,6 +34,8 @@ const GAUGES: [(&str, Option<&str>); 2] =
 
 /// How far the controller's clock may be behind the local clock.
 const MAX_CLOCK_SKEW_SECONDS: f64 = 5.0;
+/// How long a new process may wait for the lease of its predecessor.
+const MAX_ELECTION_SECONDS: f64 = 60.0;
 
 #[derive(Debug, Default)]
 pub(super) struct Totals {
@@ -51,6 +54,10 @@ pub(super) struct Totals {
     pub(super) has_reset: bool,
     /// True if a scrape came from another process that cannot be a restart, as behind a Service with several pods.
     pub(super) has_several_processes: bool,
+    /// True if the process held no lease in the latest scrape.
+    is_standby: bool,
+    /// True if the process held no lease in some scrape, although it was not new.
+    was_standby: bool,
 }
 
 impl Totals {
@@ -78,6 +85,10 @@ impl Totals {
         if let Some(start_time) = samples(source::START_TIME).first() {
             self.set_start_time(start_time.value);
         }
+        let leases = samples(source::IS_LEADER);
+        self.is_standby = !leases.is_empty() && leases.iter().all(|lease| lease.value == 0.0);
+        let is_new = self.start_time > Some(self.measurement_start - MAX_ELECTION_SECONDS);
+        self.was_standby |= self.is_standby && !is_new;
         for (name, label) in COUNTERS {
             for sample in self.select(samples(name), label) {
                 // A new series has counted from 0, and so has a series that was reset.
@@ -128,6 +139,11 @@ impl Totals {
             samples.retain(|sample| sample.metric.get(label) == Some(controller));
         }
         samples
+    }
+
+    /// True if another replica did some or all of the work.
+    pub(super) fn has_standby(&self) -> bool {
+        self.is_standby || self.was_standby
     }
 
     pub(super) fn increase(&self, name: &str) -> Option<f64> {
@@ -199,6 +215,25 @@ mod tests {
                 totals.has_several_processes, is_replica,
                 "{first}, {second}"
             );
+        }
+    }
+
+    #[test]
+    fn only_a_new_process_may_become_the_leader_during_the_measurement() {
+        for (start_time, statuses, has_standby) in [
+            (10.0, [1, 1], false),
+            (10.0, [0, 1], true),
+            (149.0, [0, 1], false),
+            (149.0, [0, 0], true),
+        ] {
+            let [first, last] = statuses.map(|status| {
+                format!(
+                    "{}{} {status}\n",
+                    process(start_time, 1.0),
+                    source::IS_LEADER
+                )
+            });
+            assert_eq!(totals(None, &[&first, &last]).has_standby(), has_standby);
         }
     }
 
