@@ -165,6 +165,7 @@ impl Host {
             load: self.load_of(phases),
             medians,
             p99s,
+            workflows: phases.iter().flat_map(|phase| &phase.workflows).collect(),
             is_generator_saturated: phases.iter().any(MeasuredPhase::is_generator_bottleneck),
         }
     }

@@ -116,11 +116,11 @@ impl<'a> Load<'a> {
         requests.sum()
     }
 
-    pub(super) fn failed_workflows(&self) -> u64 {
+    pub(super) fn unsuccessful_iterations(&self) -> u64 {
         let metrics = self.phases.iter().flat_map(|phase| &phase.metrics);
         Workflow::from_metrics(metrics)
             .iter()
-            .map(Workflow::failed)
+            .map(|workflow| workflow.failed() + workflow.unfinished())
             .sum()
     }
 

@@ -1,7 +1,9 @@
-//! Decides whether a load was degraded, from all requests of a period and of its baseline.
+//! Decides whether a load was degraded, from all requests and workflow iterations of a period and of its baseline.
 
 use kperf_engine::histogram::TimeHistogram;
+use kperf_report::Distribution;
 use kperf_results::histogram::decode;
+use run_result::workflow::NAME_LABEL;
 
 use super::{cause::MIN_GENERATOR_SHARE, client_totals::Load};
 
@@ -27,6 +29,11 @@ const MIN_ERROR_RATIO: f64 = 0.001;
 /// The end of a period may overtake this fraction of its requests, or `MIN_NEVER_SENT` requests, on a busy machine.
 const MIN_NEVER_SENT_RATIO: f64 = 0.02;
 const MIN_NEVER_SENT: f64 = 2.0;
+/// Think times make the baseline of a workflow long, so its tail starts at the latest at this multiple of the baseline's p99,
+/// plus `MIN_PAUSE`.
+const WORKFLOW_TAIL_FACTOR: f64 = 1.2;
+/// Slower requests explain a slower workflow if they account for this fraction of its added time.
+const MIN_REQUEST_SHARE: f64 = 0.5;
 
 #[derive(Debug)]
 pub(crate) struct Period<'a> {
@@ -37,6 +44,73 @@ pub(crate) struct Period<'a> {
     pub(crate) p99s: Vec<f64>,
     /// The result of the load generator's self-check, apart from the effects of a slow server.
     pub(crate) is_generator_saturated: bool,
+    /// The latencies of the load's workflows.
+    pub(crate) workflows: Vec<&'a Distribution>,
+}
+
+impl Period<'_> {
+    fn workflow_times(&self, name: &str) -> TimeHistogram {
+        let mut times = TimeHistogram::default();
+        for workflow in &self.workflows {
+            if workflow.label(NAME_LABEL) == Some(name) {
+                times.add(&decode(&workflow.times).unwrap_or_default());
+            }
+        }
+        times
+    }
+}
+
+/// A workflow whose iterations became slower.
+struct SlowWorkflow {
+    baseline: TimeHistogram,
+    measured: TimeHistogram,
+    statistic: &'static str,
+}
+
+impl SlowWorkflow {
+    /// Returns the workflow that slowed down by the largest factor.
+    fn find(period: &Period<'_>, baseline: &Period<'_>) -> Option<Self> {
+        let factor = |workflow: &Self| workflow.measured.mean() / workflow.baseline.mean();
+        period
+            .workflows
+            .iter()
+            .filter_map(|workflow| workflow.label(NAME_LABEL))
+            .filter_map(|name| {
+                Self::compare(baseline.workflow_times(name), period.workflow_times(name))
+            })
+            .max_by(|a, b| factor(a).total_cmp(&factor(b)))
+    }
+
+    fn compare(baseline: TimeHistogram, measured: TimeHistogram) -> Option<Self> {
+        let now = |q| Some(measured.quantile(q)? as f64 / 1e9);
+        let p99 = baseline.quantile(0.99)? as f64 / 1e9;
+        let tail = tail_start(p99).min(p99 * WORKFLOW_TAIL_FACTOR + MIN_PAUSE);
+        let statistic = if now(0.5)? >= tail {
+            "p50"
+        } else if now(1.0 - MIN_TAIL_RATIO)? >= tail || is_pause(now(0.99)?, p99) {
+            "p99"
+        } else {
+            return None;
+        };
+        Some(Self {
+            baseline,
+            measured,
+            statistic,
+        })
+    }
+}
+
+fn tail_start(baseline_p99: f64) -> f64 {
+    (baseline_p99 * MIN_TAIL_FACTOR).max(baseline_p99 + MIN_TAIL_RISE)
+}
+
+fn is_pause(now: f64, before: f64) -> bool {
+    now >= (before * 2.0).max(before + MIN_PAUSE)
+}
+
+/// Returns how much longer the work of the baseline would have taken at the measured mean latency.
+fn added_ns(baseline: &TimeHistogram, measured: &TimeHistogram) -> f64 {
+    (measured.mean() - baseline.mean()) * baseline.len() as f64
 }
 
 #[derive(Clone, Debug, Default)]
@@ -64,8 +138,8 @@ impl RequestStats {
                 .response_times
                 .add(&decode(&series.response_time).unwrap_or_default());
         }
-        // A workflow can fail although all its requests have an expected status.
-        stats.failed = stats.failed.max(load.failed_workflows());
+        // A workflow can fail or remain unfinished although all its requests have an expected status.
+        stats.failed = stats.failed.max(load.unsuccessful_iterations());
         // A request that was never sent would have waited behind all others.
         let slowest = stats.response_times.counts().last();
         let never_sent = slowest.map(|(bucket, _)| (bucket, never_sent));
@@ -92,19 +166,20 @@ impl RequestStats {
 pub(crate) struct Impact {
     pub(crate) baseline: RequestStats,
     pub(crate) measured: RequestStats,
-    /// The statistics that worsened, as the plugin interface names them.
+    /// The statistics that worsened, as the plugin interface names them. With `workflow`, the latencies of both periods are
+    /// those of a workflow's iterations.
     pub(crate) worsened: Vec<&'static str>,
     pub(crate) is_valid: bool,
 }
 
 impl Impact {
     pub(crate) fn new(period: &Period<'_>, baseline_period: &Period<'_>) -> Self {
-        let measured = RequestStats::from_load(&period.load);
-        let baseline = RequestStats::from_load(&baseline_period.load);
+        let mut measured = RequestStats::from_load(&period.load);
+        let mut baseline = RequestStats::from_load(&baseline_period.load);
         // A comparison with a missing value is false.
         let now = |q| measured.quantile(q).unwrap_or(f64::NAN);
         let before = |q| baseline.quantile(q).unwrap_or(f64::NAN);
-        let tail = (before(0.99) * MIN_TAIL_FACTOR).max(before(0.99) + MIN_TAIL_RISE);
+        let tail = tail_start(before(0.99));
         let is_in_tail = |q| now(q) >= tail;
         let tail_seconds = period.p99s.iter().filter(|p99| **p99 >= tail).count() as f64;
         let is_tail_recurring = is_in_tail(0.99)
@@ -115,7 +190,6 @@ impl Impact {
             .any(|(factor, rise)| now(0.5) > (before(0.5) * factor).max(before(0.5) + rise));
         let is_significant =
             mann_whitney_z(&baseline_period.medians, &period.medians) > MIN_Z_SCORE;
-        let is_pause = |now: f64, before: f64| now >= (before * 2.0).max(before + MIN_PAUSE);
         let gaps = measured.longest_gap.zip(baseline.longest_gap);
         let checks = [
             ("p50", is_p50_higher && (is_significant || is_in_tail(0.5))),
@@ -135,7 +209,21 @@ impl Impact {
             ),
         ];
         let worsened = checks.into_iter().filter(|(_, has_worsened)| *has_worsened);
-        let worsened: Vec<_> = worsened.map(|(name, _)| name).collect();
+        let mut worsened: Vec<_> = worsened.map(|(name, _)| name).collect();
+
+        // A workflow that polls or retries can be slow although each of its requests is fast.
+        let in_requests_ns = added_ns(&baseline.response_times, &measured.response_times);
+        let workflow = SlowWorkflow::find(period, baseline_period).filter(|workflow| {
+            worsened.is_empty()
+                || in_requests_ns
+                    < added_ns(&workflow.baseline, &workflow.measured) * MIN_REQUEST_SHARE
+        });
+        if let Some(workflow) = workflow {
+            worsened.retain(|name| !["p50", "p99"].contains(name));
+            worsened.extend([workflow.statistic, "workflow"]);
+            baseline.response_times = workflow.baseline;
+            measured.response_times = workflow.measured;
+        }
 
         let lag = |period: &Period<'_>| period.load.max_metric("send_lag_mean").unwrap_or(0.0);
         let added = (measured.response_times.mean() - baseline.response_times.mean()) / 1e9;

@@ -531,6 +531,7 @@ fn impact(
             })
             .collect(),
         is_generator_saturated,
+        workflows: Vec::new(),
     };
     Impact::new(&period(during, median_ms), &period(&before, 5.0))
 }
@@ -615,4 +616,32 @@ fn impact_counts_failed_workflows_and_all_steps_of_dropped_iterations() {
         (20, 2)
     );
     assert_eq!(impact.worsened, ["errors"]);
+}
+
+#[test]
+fn slow_workflow_degrades_a_load_whose_requests_are_fast() {
+    let requests = phase("GET", |_| 5.0, 0.0);
+    for (before_ms, during_ms, is_degraded) in
+        [(300, 4000, true), (300, 400, false), (10_000, 15_000, true)]
+    {
+        let [before, during] = [before_ms, during_ms].map(|ms| {
+            let labels = kperf_report::labels([("name", "provision")]);
+            kperf_results::report_builder::distribution(
+                "workflow".to_owned(),
+                labels,
+                vec![ms * 1_000_000; 16],
+                0,
+            )
+        });
+        let period = |workflow| Period {
+            load: load(&requests),
+            medians: Vec::new(),
+            p99s: Vec::new(),
+            is_generator_saturated: false,
+            workflows: vec![workflow],
+        };
+        let impact = Impact::new(&period(&during), &period(&before));
+        assert_eq!(impact.worsened == ["p50", "workflow"], is_degraded);
+        assert_eq!(impact.measured.quantile(0.5) > Some(1.0), is_degraded);
+    }
 }

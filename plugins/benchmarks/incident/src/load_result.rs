@@ -15,6 +15,7 @@ const MAX_RECOVERY_SECONDS: f64 = 3.0;
 const MIN_STALL_SECONDS: f64 = 2.0;
 /// Shorter recovery times are within the resolution of the measurement.
 const IMMEDIATE_RECOVERY_SECONDS: f64 = 1.5;
+const WORKFLOW_EXPLANATION: &str = "the latency of the requests does not explain the slower iterations; check what the workflow polls for or retries";
 
 pub(crate) struct LoadResult {
     pub(crate) name: String,
@@ -51,8 +52,10 @@ impl LoadResult {
             "times",
             &labels,
         );
+        // The seconds describe only requests, so they do not show when a slow workflow recovered.
         let recovery_seconds =
-            recovery_seconds(&run::seconds(&before), &run::seconds(&after), end_ns);
+            recovery_seconds(&run::seconds(&before), &run::seconds(&after), end_ns)
+                .filter(|_| !has_worsened(&impact_after, "workflow"));
         if let Some(seconds) = recovery_seconds {
             run::report_metric("incident_recovery", seconds, "seconds", &labels);
         }
@@ -79,7 +82,12 @@ impl LoadResult {
             &labels,
         );
         let mut diagnosis = run::diagnose(&phase, Some(&before))?;
-        if !is_degraded || !impact.is_valid {
+        let waits_between_requests =
+            has_worsened(&impact, "workflow") && !has_worsened(&impact, "errors");
+        if waits_between_requests {
+            WORKFLOW_EXPLANATION.clone_into(&mut diagnosis.explanation);
+        }
+        if !is_degraded || !impact.is_valid || waits_between_requests {
             diagnosis.cause = None;
         }
         Ok(Self {
@@ -108,8 +116,7 @@ impl LoadResult {
         let LoadImpact {
             baseline, measured, ..
         } = &self.impact;
-        let has_worsened =
-            |name: &str| self.impact.worsened.iter().any(|worsened| worsened == name);
+        let has_worsened = |name: &str| has_worsened(&self.impact, name);
         let mut figures = Vec::new();
         match (
             baseline.p50_seconds.zip(measured.p50_seconds),
@@ -119,7 +126,16 @@ impl LoadResult {
                 let change = |(before, now)| format!("{} → {}", seconds(before), seconds(now));
                 let factor =
                     has_worsened("p50").then(|| format!(" (× {:.1})", slowdown(&self.impact)));
-                figures.push(format!("p50 {}{}", change(p50), factor.unwrap_or_default()));
+                let subject = if has_worsened("workflow") {
+                    "workflow "
+                } else {
+                    ""
+                };
+                figures.push(format!(
+                    "{subject}p50 {}{}",
+                    change(p50),
+                    factor.unwrap_or_default()
+                ));
                 figures.push(format!("p99 {}", change(p99)));
             }
             _ => figures.push("no successful response".to_owned()),
@@ -148,11 +164,16 @@ impl LoadResult {
                 "recovered immediately".to_owned()
             }
             Some(seconds) => format!("recovery time {seconds:.0} s"),
+            None if has_worsened("workflow") => "still degraded after the incident".to_owned(),
             None => "not recovered by the end of the run".to_owned(),
         };
         let period = if self.is_delayed { "after" } else { "during" };
         format!("{name}: degraded {period} the incident: {figures}; {recovery}")
     }
+}
+
+fn has_worsened(impact: &LoadImpact, statistic: &str) -> bool {
+    impact.worsened.iter().any(|name| name == statistic)
 }
 
 /// Returns the p50 as a multiple of the baseline's; infinite if no request has a latency.
