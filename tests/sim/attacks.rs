@@ -161,7 +161,7 @@ const ATTACKS: &[Attack] = &[
                 directory.unwrap_or_default(),
             ])
         },
-        code: 0,
+        code: 5,
         message: "add --grant 'delete:namespaces@ns-1'",
     },
     Attack {

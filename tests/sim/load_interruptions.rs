@@ -118,7 +118,7 @@ fn drain_timeout_or_signal_abandons_in_flight_requests() {
         line.contains(" 3s ")
     });
     send_signal(waiting.id(), "TERM");
-    let _ = waiting.wait().assert_exit_code(3);
+    let _ = waiting.wait().assert_exit_code(130);
     assert!(finding(&kperf.json("r.json"), "self-check/given-up").is_some());
 }
 

@@ -45,7 +45,7 @@ fn sigterm_aborts_draining_of_in_flight_requests() {
         line.contains(" 3s ")
     });
     send_signal(load.id(), "TERM");
-    let _ = load.wait().assert_exit_code(3);
+    let _ = load.wait().assert_exit_code(130);
     assert_eq!(kperf.json("r.json")["phases"][0]["counters"]["given_up"], 2);
 }
 

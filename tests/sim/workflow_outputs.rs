@@ -182,7 +182,7 @@ fn merge_recomputes_ratios_and_latency_threshold_fails_when_most_iterations_fail
 }
 
 #[test]
-fn unfinished_iterations_are_no_failures_and_generator_counters_add_up() {
+fn unfinished_iterations_count_against_thresholds_and_generator_counters_add_up() {
     let kperf = kperf!();
     let mut report = run(&kperf, "a", 10, true);
     let metrics = report["phases"][0]["metrics"].as_array_mut().unwrap();
@@ -200,7 +200,7 @@ fn unfinished_iterations_are_no_failures_and_generator_counters_add_up() {
             "merge",
             "a.json",
             "b.json",
-            "--threshold=workflow_error_ratio == 0",
+            "--threshold=workflow_error_ratio < 25%",
         ])
         .assert_exit_code(0);
     assert_contains(
@@ -208,6 +208,18 @@ fn unfinished_iterations_are_no_failures_and_generator_counters_add_up() {
         &["<b>|lookup 26 0", "6 unfinished", "Counters 1,200 x hits"],
     );
     assert_contains(&output.stdout, &["did not finish 6 of 26 iterations"]);
+    for (threshold, exit_code) in [
+        ("workflow p75 < 1h", 0),
+        ("workflow p80 < 1h", 3),
+        ("workflow max < 1h", 3),
+        ("workflow_error_ratio < 20%", 3),
+        ("workflow_failed == 0", 3),
+        ("errors count == 0", 3),
+    ] {
+        let _ = kperf
+            .run(&["merge", "a.json", "b.json", "--threshold", threshold])
+            .assert_exit_code(exit_code);
+    }
 }
 
 #[test]

@@ -131,11 +131,7 @@ fn determine_outcome(report: &Report, inputs: &ConclusionInputs) -> (Outcome, St
         return (Outcome::Unreachable, server_lost);
     }
     if report.end_state() == Some(EndState::Failed) {
-        let cause = report
-            .findings
-            .iter()
-            .find(|finding| finding.is_error() && finding.code.starts_with(PLUGIN_FAILURE_PREFIX));
-        let cause = cause.map_or_else(String::new, |cause| format!(": {}", cause.message));
+        let cause = plugin_failure_suffix(report);
         return (
             Outcome::Error,
             format!("the run ended early with an error{cause}"),
@@ -181,13 +177,82 @@ fn determine_outcome(report: &Report, inputs: &ConclusionInputs) -> (Outcome, St
         return (Outcome::Failed, message);
     }
     abort
+        .or_else(|| load_failure(report))
         .or(no_success)
         .or_else(|| threshold_failure(report))
+        .or_else(|| unfinished_workflow(report))
         .or_else(|| Some((Outcome::Passed, finding_message(report, BENCHMARK_PASSED)?)))
         .or_else(|| threshold_success(&report.thresholds))
         .unwrap_or_else(|| (Outcome::Completed, caveat(report)))
 }
 
+fn plugin_failure_suffix(report: &Report) -> String {
+    report
+        .findings
+        .iter()
+        .find(|finding| finding.is_error() && finding.code.starts_with(PLUGIN_FAILURE_PREFIX))
+        .map_or_else(String::new, |cause| format!(": {}", cause.message))
+}
+
+/// The result if a load of a benchmark did not run as planned, whether or not the benchmark noticed.
+fn load_failure(report: &Report) -> Option<(Outcome, String)> {
+    report
+        .phases
+        .iter()
+        .find(|phase| !phase.is_bulk() && phase.end_state() == Some(EndState::Failed))
+        .map(|phase| {
+            let cause = plugin_failure_suffix(report);
+            (
+                Outcome::Error,
+                format!("load `{}` failed{cause}", phase.name),
+            )
+        })
+        .or_else(|| {
+            Some((
+                Outcome::Unreachable,
+                finding_message(report, TARGET_UNREACHABLE)?,
+            ))
+        })
+        .or_else(|| {
+            Some((
+                Outcome::Incomplete,
+                finding_message(report, RUNNERS_FAILED)?,
+            ))
+        })
+}
+
+/// The result if a workflow has unfinished iterations that count against no threshold.
+pub(crate) fn unfinished_workflow(report: &Report) -> Option<(Outcome, String)> {
+    let specs: Vec<ThresholdSpec> = report
+        .thresholds
+        .iter()
+        .filter_map(|threshold| ThresholdSpec::parse_for_load(&threshold.expression).ok())
+        .collect();
+    // A benchmark may overload the server on purpose, and `--drain` requests that iterations are cut short.
+    let is_intended = finding_message(report, BENCHMARK_PASSED).is_some()
+        || report.thresholds.is_empty()
+            && report
+                .phases
+                .iter()
+                .all(|phase| phase.settings.contains_key("drain"));
+    let workflow = workflow_results::in_completed_phases(&report.phases)
+        .into_iter()
+        .find(|workflow| {
+            let is_accepted =
+                is_intended || specs.iter().any(|spec| spec.counts_unfinished(workflow));
+            workflow.unfinished() > 0 && (workflow.succeeded == 0 || !is_accepted)
+        })?;
+    let message = format!(
+        "workflow `{}` did not finish {} of {} iterations",
+        workflow.name,
+        workflow.unfinished(),
+        workflow.started
+    );
+    Some((Outcome::Inconclusive, message))
+}
+
+/// Finding code for a benchmark's load that lacks the reports of runners.
+pub const RUNNERS_FAILED: &str = "load/runners";
 /// Finding code for a load that exceeded `--timeout`.
 pub const TIMED_OUT: &str = "run/timeout";
 /// Finding code for a load without a successful request.

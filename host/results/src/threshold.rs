@@ -2,9 +2,8 @@
 //!
 //! - A threshold on a metric with no samples does not pass, so a run without measurements passes no threshold.
 //! - NaN, as from 0/0, counts as no sample. Infinity counts as a sample, and exceeds any limit.
-//! - A latency threshold does not pass if most requests failed, because failed requests have no latency.
-//! - Scheduled requests that were never sent count as errors, and as slower than any percentile.
-//! - A threshold on object latencies does not pass if most objects have no measured latency.
+//! - Requests, iterations and objects without a latency count as slower than the limit (`missing_samples`).
+//! - Scheduled requests that were never sent count as errors, and unfinished iterations as failed.
 //!
 //! ```text
 //! THRESHOLD = SUBJECT [STATISTIC] OPERATOR NUMBER[UNIT] OPTIONS | kubernetes-api-slos OPTIONS
@@ -28,7 +27,7 @@ use run_result::workflow;
 
 use self::{
     load_metric_names::status_of,
-    missing_samples::never_sent_ratio,
+    missing_samples::{Failures, never_sent_ratio},
     parse::Grammar,
     selector::{Selector, names_match},
     unit::Unit,
@@ -223,7 +222,12 @@ impl ThresholdSpec {
         self.operator.is_worse(value, other, self.limit)
     }
 
+    /// Evaluates a part of a run, such as a window. Failures count against the result for the whole run.
     fn evaluate(&self, report: &Report) -> Threshold {
+        self.evaluate_with(report, Failures::EvaluatedElsewhere)
+    }
+
+    fn evaluate_with(&self, report: &Report, failures: Failures) -> Threshold {
         let mut other_unit = None;
         let measured = self
             .measurements(report)
@@ -254,10 +258,12 @@ impl ThresholdSpec {
                 )
             }
             (None, None) if self.is_preset => api_slos::NO_CALLS.to_owned(),
-            (None, None) if self.needs_api_calls() => {
-                self.missing_samples_reason(report).unwrap_or_default()
-            }
-            (Some(_), _) if passed => self.missing_samples_reason(report).unwrap_or_default(),
+            (None, None) if self.needs_api_calls() => self
+                .missing_samples_reason(report, failures)
+                .unwrap_or_default(),
+            (Some(_), _) if passed => self
+                .missing_samples_reason(report, failures)
+                .unwrap_or_default(),
             _ => String::new(),
         };
         let (value, unit) = match measured {
@@ -352,9 +358,20 @@ impl ThresholdSpec {
 
 /// Evaluates the thresholds on the whole run, in order. A preset yields one result for each of its thresholds.
 pub fn evaluate(report: &Report, specs: &[ThresholdSpec]) -> Vec<Threshold> {
-    let specs = specs.iter().flat_map(|spec| spec.expand(report));
+    // The report already has the thresholds that were evaluated during the load.
+    let all: Vec<ThresholdSpec> = report
+        .thresholds
+        .iter()
+        .filter_map(|threshold| ThresholdSpec::parse_for_load(&threshold.expression).ok())
+        .chain(specs.iter().cloned())
+        .collect();
     specs
-        .map(|spec| spec.check_lower_bound(spec.evaluate(report), report))
+        .iter()
+        .flat_map(|spec| spec.expand(report))
+        .map(|spec| {
+            let threshold = spec.evaluate_with(report, spec.failures_among(&all));
+            spec.check_lower_bound(threshold, report)
+        })
         .collect()
 }
 

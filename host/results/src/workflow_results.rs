@@ -167,7 +167,7 @@ pub(crate) fn findings(phases: &[&Phase]) -> Vec<Finding> {
     findings.extend(unfinished.take(MAX_FINDINGS).map(|workflow| {
         let message = format!(
             "workflow `{}` did not finish {} of {} iterations before the end of the load, so its latency and its error ratio \
-             exclude the slowest iterations; lower the rate, or lengthen the load",
+             exclude the slowest iterations; raise --drain to wait for them",
             workflow.name,
             number_format::count(workflow.unfinished()),
             number_format::count(workflow.started),

@@ -385,8 +385,23 @@ impl TrackerHandle for PluginTracker {
         to: &str,
         clock: &str,
     ) -> Result<Latency, Failure> {
-        let (values_ns, missing) = self.latencies(from, to, clock)?;
+        let latency::Latencies {
+            values_ns,
+            missing,
+            has_unfinished,
+        } = self.latencies(from, to, clock)?;
         let labels = labels.into_iter().map(Into::into);
+        if has_unfinished {
+            let labels = labels
+                .clone()
+                .chain([("transition".to_owned(), name.clone())]);
+            self.recorder.add_metric(
+                "objects_without_times".to_owned(),
+                missing as f64,
+                "objects".to_owned(),
+                labels,
+            );
+        }
         let distribution = self
             .recorder
             .add_distribution(name, labels, values_ns, missing);

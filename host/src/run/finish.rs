@@ -4,13 +4,13 @@ use std::time::SystemTime;
 
 use kperf_cluster::access::authorization_gate::MissingGrants;
 use kperf_engine::StopSignal;
-use kperf_report::{Metric, Report};
+use kperf_report::{EndState, Metric, Report};
 use kperf_results::overall_result::{self, ConclusionInputs};
 
 use super::{Run, evaluate_thresholds};
 use crate::{
     output::{live_progress::LiveView, run_exporters::Exporters},
-    process::exit_code::Exit,
+    process::{exit_code::Exit, shutdown},
     server_metrics::prometheus::QueryThresholds,
     terminal::summary::Summary,
 };
@@ -71,8 +71,7 @@ impl Run {
         let (requests, metrics) = (report.overall.sent, report.metrics.clone());
         let on_stderr = self.job.summary_on_stderr;
         let (exit, report) = if self.job.returns_report {
-            let outcome = overall_result::conclude(&mut report, inputs);
-            (Exit::from(outcome), Some(report))
+            (conclude(&mut report, inputs), Some(report))
         } else {
             let exit = conclude_and_export(report, inputs, self.exporters, on_stderr);
             (exit, None)
@@ -87,6 +86,14 @@ impl Run {
     }
 }
 
+/// A signal interrupts the run even if it arrives after the measurement, for example during the cleanup.
+fn conclude(report: &mut Report, inputs: &ConclusionInputs) -> Exit {
+    if shutdown::is_requested() && report.is_completed() {
+        report.ended = EndState::Interrupted.to_string();
+    }
+    overall_result::conclude(report, inputs).into()
+}
+
 /// Determines the result of a report whose thresholds have been evaluated, prints the summary, and passes the report to
 /// the exporters.
 #[must_use]
@@ -96,7 +103,7 @@ pub fn conclude_and_export(
     exporters: Exporters,
     on_stderr: bool,
 ) -> Exit {
-    let exit = Exit::from(overall_result::conclude(&mut report, inputs));
+    let exit = conclude(&mut report, inputs);
     print_and_export(report, exit, exporters, on_stderr)
 }
 

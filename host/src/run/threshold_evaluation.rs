@@ -21,7 +21,10 @@ pub fn evaluate_thresholds(
         if !results.iter().any(is_same) {
             results.push(live.clone());
         }
-        let same = results.iter_mut().filter(|result| is_same(result));
+        // Passing windows do not outweigh the work that the whole run left without a latency.
+        let same = results
+            .iter_mut()
+            .filter(|result| is_same(result) && (!live.passed || result.reason.is_empty()));
         same.for_each(|result| result.clone_from(&live));
     }
     report.thresholds = results;

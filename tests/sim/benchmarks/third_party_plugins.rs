@@ -125,11 +125,7 @@ fn stops_hostile_benchmark_and_cleans_up() {
         ("bad-path", 5, "no/slash"),
         ("no-kind", 5, "Nothing"),
         ("bad-profile", 5, "requests"),
-        (
-            "load-abroad",
-            5,
-            "0 sent: load request denied: GET /api/v1/secrets",
-        ),
+        ("load-abroad", 5, "--grant 'list:secrets'"),
         ("fail", 5, "the moon is not full [moon]"),
         ("verdict", 3, "the moon is not full"),
         ("no", 0, "behaved"),

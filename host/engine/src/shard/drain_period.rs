@@ -50,6 +50,10 @@ impl DrainPeriod {
         self.end = self.end.into_iter().chain(end).min();
     }
 
+    pub(super) fn timeout(&self) -> Option<Duration> {
+        self.timeout
+    }
+
     pub(super) fn end(&self) -> Option<Instant> {
         self.end
     }

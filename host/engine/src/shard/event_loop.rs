@@ -316,10 +316,11 @@ async fn drive(
                     stop = None;
                 }
                 Some(state) => {
-                    if !is_closed {
+                    let is_interrupt = state == StopState::Stopped;
+                    // After the last arrival, an interruption still cuts requests and iterations short.
+                    if !is_closed || is_interrupt && end_reason == EndReason::Completed {
                         end_reason = EndReason::Interrupted;
                     }
-                    let is_interrupt = state == StopState::Stopped;
                     with_phase(phase, if is_interrupt { Phase::interrupt } else { Phase::stop });
                 }
                 None => stop = None,

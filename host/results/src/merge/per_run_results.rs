@@ -3,7 +3,7 @@
 use kperf_report::{Outcome, Report};
 
 use super::metadata::RunnerNames;
-use crate::overall_result::{ConclusionInputs, no_success_outcome};
+use crate::overall_result::{ConclusionInputs, no_success_outcome, unfinished_workflow};
 
 #[derive(Debug, Default)]
 pub(super) struct Outcomes {
@@ -27,10 +27,11 @@ impl Outcomes {
     pub(super) fn add(&mut self, runner: &str, report: &Report) {
         let has_outcome = |outcome: Outcome| report.answer.outcome() == Some(outcome);
         self.has_leftovers |= has_outcome(Outcome::Leftovers);
-        // If a run is inconclusive only because of a threshold, the threshold is evaluated again on the merged metrics.
+        // If a run is inconclusive only because of a threshold or unfinished iterations, the merged metrics decide.
         let is_unsuccessful = || {
             no_success_outcome(report).is_some()
                 || report.thresholds.iter().all(|threshold| threshold.passed)
+                    && unfinished_workflow(report).is_none()
         };
         let runs = if has_outcome(Outcome::Unreachable) {
             &mut self.unreachable

@@ -73,6 +73,8 @@ impl Merged {
 
 impl EvaluatedReport {
     fn evaluate(&mut self) {
+        // A stored error threshold decides whether failures count against latency thresholds.
+        self.report.thresholds.clone_from(&self.stored);
         self.report.thresholds = threshold::evaluate(&self.report, &self.specs);
         self.report.thresholds.extend_from_slice(&self.stored);
     }

@@ -1,92 +1,241 @@
-//! Accounts for requests and objects without a latency sample, so that missing data cannot make a threshold pass.
+//! Accounts for requests, iterations and objects whose latency is unknown, so that they cannot make a threshold pass.
+//!
+//! All three follow one rule: work without a latency counts as slower than the threshold's limit.
 
 use kperf_engine::phase_result::counter;
-use kperf_report::{Distribution, Phase, Report, Series};
+use kperf_report::{Distribution, Histogram, Phase, Report, Series};
+use run_result::workflow::{self, NAME_LABEL, Workflow};
 
 use super::{Statistic, Subject, ThresholdSpec, workflows};
-use crate::workflow_results;
+use crate::{histogram, workflow_results};
 
-impl ThresholdSpec {
-    /// Returns the reason why the threshold cannot pass, if it needs the outcomes of iterations that did not finish.
-    pub(super) fn unfinished_iterations_reason(&self, report: &Report) -> Option<String> {
-        match (&self.subject, self.statistic) {
-            (_, Statistic::Count | Statistic::Missing) => None,
-            (Subject::Named(selector), _) => {
-                workflows::unfinished_iterations_reason(selector, report)
-            }
-            (Subject::Latency(..) | Subject::Errors(_), _) => None,
+/// The metric by which a benchmark declares that the missing objects of a distribution may have been slow. Otherwise, a few
+/// missing samples are normal: the start and end of a very fast object are reported together.
+const OBJECTS_WITHOUT_TIMES: &str = "objects_without_times";
+/// Up to this ratio of failures does not affect latency thresholds.
+const NEGLIGIBLE_FAILURES: f64 = 0.01;
+
+/// Which threshold a failed request or iteration counts against.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Failures {
+    CountAsSlow,
+    /// Another evaluation limits the failures, so they affect a latency threshold only if they are the majority.
+    EvaluatedElsewhere,
+}
+
+/// The work that one histogram should describe.
+struct Population<'a> {
+    noun: &'static str,
+    times: &'a Histogram,
+    /// Samples that are only a lower bound of the latency.
+    timed_out: u64,
+    /// Failures without a sample.
+    failed: u64,
+    unfinished: u64,
+    /// Work that finished without a sample.
+    untimed: u64,
+    never_sent_ratio: f64,
+}
+
+impl<'a> Population<'a> {
+    fn new(noun: &'static str, times: &'a Histogram) -> Self {
+        Self {
+            noun,
+            times,
+            timed_out: 0,
+            failed: 0,
+            unfinished: 0,
+            untimed: 0,
+            never_sent_ratio: 0.0,
         }
     }
 
-    /// Returns the reason why the threshold cannot pass, if too many requests or objects have no latency sample.
-    pub(super) fn missing_samples_reason(&self, report: &Report) -> Option<String> {
-        if let Some(reason) = self.unfinished_iterations_reason(report) {
-            return Some(reason);
+    fn from_series(series: &Series, times: &'a Histogram, report: &Report) -> Self {
+        let timed_out = times
+            .count
+            .saturating_sub(series.succeeded)
+            .min(series.failed);
+        Self {
+            timed_out,
+            failed: series.failed - timed_out,
+            never_sent_ratio: never_sent_ratio(report, &[series]),
+            ..Self::new("requests", times)
         }
-        // A threshold on p99 ignores the slowest 1 %, so up to 1 % of the samples may be missing.
-        let allowed_missing = match self.statistic {
+    }
+
+    fn from_api_calls(calls: &'a Distribution, report: &Report) -> Self {
+        Self {
+            failed: calls.missing,
+            never_sent_ratio: never_sent_ratio(report, &[&report.overall]),
+            ..Self::new("requests", &calls.times)
+        }
+    }
+
+    fn from_workflow(latency: &'a Distribution, report: &Report) -> Self {
+        let find = |workflows: Vec<Workflow>| {
+            workflows
+                .into_iter()
+                .find(|workflow| latency.label(NAME_LABEL) == Some(&workflow.name))
+                .unwrap_or_default()
+        };
+        Self {
+            timed_out: find(Workflow::from_metrics(&report.metrics))
+                .failed()
+                .saturating_sub(latency.missing),
+            failed: latency.missing,
+            unfinished: find(workflows::uninterrupted(report)).unfinished(),
+            never_sent_ratio: never_sent_ratio(report, &[&report.overall]),
+            ..Self::new("iterations", &latency.times)
+        }
+    }
+
+    fn from_objects(latency: &'a Distribution, report: &Report) -> Self {
+        let may_be_slow = report.metrics.iter().any(|metric| {
+            metric.name == OBJECTS_WITHOUT_TIMES
+                && metric.label("transition") == Some(&latency.name)
+                && latency
+                    .labels
+                    .iter()
+                    .all(|(key, value)| metric.label(key) == Some(value))
+        });
+        let unfinished = if may_be_slow { latency.missing } else { 0 };
+        Self {
+            unfinished,
+            untimed: latency.missing - unfinished,
+            ..Self::new("objects", &latency.times)
+        }
+    }
+
+    /// Returns `count` as a fraction of the planned work.
+    fn ratio(&self, count: u64) -> f64 {
+        let started = [self.times.count, self.failed, self.unfinished, self.untimed]
+            .into_iter()
+            .fold(0, u64::saturating_add);
+        count as f64 / started.max(1) as f64 * (1.0 - self.never_sent_ratio)
+    }
+
+    /// Returns the fraction of the planned work whose sample exceeds `seconds`.
+    fn ratio_above(&self, seconds: f64) -> f64 {
+        let buckets = histogram::decode(self.times).unwrap_or_default();
+        let slow = buckets
+            .counts()
+            .filter(|(bucket, _)| bucket.highest().min(self.times.max_ns) as f64 / 1e9 > seconds);
+        self.ratio(slow.map(|(_, count)| count).sum())
+    }
+}
+
+impl ThresholdSpec {
+    /// Decides whether one of the run's thresholds limits the failures of this threshold's requests or iterations.
+    pub(super) fn failures_among(&self, specs: &[Self]) -> Failures {
+        let is_limited = specs.iter().any(|other| {
+            let names = self.selected_name().zip(other.selected_name());
+            other.limit.is_finite()
+                && (other.is_on_workflow_failures()
+                    || other.is_on_errors() && !self.is_on_workflows())
+                && names.is_none_or(|(name, other)| {
+                    name == other || name.starts_with(&format!("{other}/"))
+                })
+        });
+        if is_limited {
+            Failures::EvaluatedElsewhere
+        } else {
+            Failures::CountAsSlow
+        }
+    }
+
+    /// Returns the reason why the threshold cannot pass, although its measured value is within the limit.
+    pub(super) fn missing_samples_reason(
+        &self,
+        report: &Report,
+        failures: Failures,
+    ) -> Option<String> {
+        if !self.is_latency() {
+            return self.unfinished_iterations_reason(report);
+        }
+        self.populations(report)
+            .iter()
+            .find_map(|population| self.check_population(population, failures))
+    }
+
+    fn populations<'a>(&self, report: &'a Report) -> Vec<Population<'a>> {
+        if let Subject::Latency(selector, kind) = &self.subject {
+            return selector
+                .series(report)
+                .into_iter()
+                .map(|series| Population::from_series(series, kind.histogram(series), report))
+                .collect();
+        }
+        self.selector()
+            .distributions(report)
+            .map(|distribution| match distribution.name.as_str() {
+                workflow::LATENCY => Population::from_workflow(distribution, report),
+                super::API_CALL_LATENCY => Population::from_api_calls(distribution, report),
+                _ => Population::from_objects(distribution, report),
+            })
+            .collect()
+    }
+
+    /// The fraction of the work that may be arbitrarily slow without failing the threshold.
+    fn allowed_slow_ratio(&self) -> f64 {
+        match self.statistic {
+            _ if !self.is_upper_bound() || self.limit.is_infinite() => 1.0,
             // Floating-point numbers are not exact: 1 - 0.9 is a little less than 0.1.
             Statistic::Quantile(q) => 1.0 - q + 1e-9,
-            Statistic::Max => 0.0,
-            Statistic::Min | Statistic::Mean => 0.5,
-            Statistic::Count | Statistic::Missing | Statistic::Ratio | Statistic::Value => {
+            Statistic::Max | Statistic::Mean => 0.0,
+            _ => 1.0,
+        }
+    }
+
+    fn check_population(&self, population: &Population<'_>, failures: Failures) -> Option<String> {
+        let [mut timed_out, mut failed, unfinished, mut untimed] = [
+            population.timed_out,
+            population.failed,
+            population.unfinished,
+            population.untimed,
+        ]
+        .map(|count| population.ratio(count));
+        let never_sent = population.never_sent_ratio;
+        let without_latency = timed_out + failed + unfinished + untimed + never_sent;
+        if without_latency == 0.0 {
+            return None;
+        }
+        // No statistic is representative without most of the work.
+        if without_latency <= 0.5 {
+            let slow = population.ratio_above(self.limit);
+            // Timeouts are usually the slowest samples. Those above the limit are already in the measured value.
+            timed_out = (timed_out - slow).max(0.0);
+            untimed = 0.0;
+            if failures == Failures::EvaluatedElsewhere || failed <= NEGLIGIBLE_FAILURES {
+                failed = 0.0;
+            }
+            let unknown = timed_out + failed + unfinished + never_sent;
+            if unknown == 0.0 || slow + unknown <= self.allowed_slow_ratio() {
                 return None;
             }
-        };
-        let (series, failed, succeeded): (Vec<&Series>, u64, u64) = match &self.subject {
-            Subject::Latency(selector, _) => {
-                let series = selector.series(report);
-                let failed = series.iter().map(|series| series.failed).sum();
-                let succeeded = series.iter().map(|series| series.succeeded).sum();
-                (series, failed, succeeded)
-            }
-            Subject::Named(selector) if self.needs_api_calls() => {
-                let mut calls = selector.distributions(report);
-                let failing = calls.find(|calls| calls.missing > calls.times.count);
-                let (failed, timed) =
-                    failing.map_or((0, 0), |calls| (calls.missing, calls.times.count));
-                (vec![&report.overall], failed, timed)
-            }
-            Subject::Named(selector) => {
-                return workflows::missing_iterations_reason(selector, report, allowed_missing)
-                    .or_else(|| missing_objects_reason(selector.distributions(report)));
-            }
-            Subject::Errors(_) => return None,
-        };
-        let (ratio, cause) = if failed > succeeded {
-            let cause = if self.needs_api_calls() {
-                "requests failed or were rejected"
-            } else {
-                "requests failed"
-            };
-            (
-                failed as f64 / failed.saturating_add(succeeded) as f64,
-                cause,
-            )
-        } else {
-            let ratio = never_sent_ratio(report, &series);
-            (ratio > allowed_missing).then_some((ratio, "scheduled requests were never sent"))?
-        };
+        }
+        let noun = population.noun;
+        let (ratio, cause) = [
+            (timed_out, format!("{noun} timed out")),
+            (failed, format!("{noun} failed or were rejected")),
+            (unfinished, format!("{noun} did not finish")),
+            (untimed, format!("{noun} were not timed")),
+            (never_sent, format!("scheduled {noun} were never sent")),
+        ]
+        .into_iter()
+        .max_by(|a, b| a.0.total_cmp(&b.0))?;
         Some(format!(
-            "{:.0} % of the {cause} and are not included in the measured value",
-            ratio * 100.0
+            "{} of the {cause}, so their latency is unknown",
+            percent(ratio)
         ))
     }
 }
 
-/// Returns a reason if most objects of a distribution have no measured latency. A few missing samples are normal: the
-/// start and end of a very fast object are reported together.
-fn missing_objects_reason<'a>(
-    mut distributions: impl Iterator<Item = &'a Distribution>,
-) -> Option<String> {
-    let count = |distribution: &Distribution| distribution.times.count + distribution.missing;
-    let incomplete =
-        distributions.find(|distribution| distribution.missing > distribution.times.count)?;
-    Some(format!(
-        "the latency is missing for {} of {} objects",
-        incomplete.missing,
-        count(incomplete)
-    ))
+pub(super) fn percent(ratio: f64) -> String {
+    if ratio < 0.01 {
+        "less than 1 %".to_owned()
+    } else {
+        format!("{:.0} %", ratio * 100.0)
+    }
 }
 
 /// Fraction of the scheduled iterations that were never started because the server was too slow or unreachable, in the

@@ -17,7 +17,7 @@ use self::{
     timeline::Timeline,
     tracker::{Evaluation, Tracker},
 };
-use super::{SeriesKind, ThresholdSpec};
+use super::{Failures, SeriesKind, ThresholdSpec};
 
 mod in_flight;
 mod stored_intervals;
@@ -146,7 +146,9 @@ impl Monitor {
             for (mut result, note) in worst.into_values().map(Evaluation::into_result) {
                 // An iteration that never finished is in no window.
                 if result.passed
-                    && let Some(reason) = spec.unfinished_iterations_reason(report)
+                    && spec.is_on_workflows()
+                    && let Some(reason) =
+                        spec.missing_samples_reason(report, Failures::EvaluatedElsewhere)
                 {
                     (result.passed, result.reason) = (false, reason);
                 }

@@ -143,7 +143,7 @@ fn evaluates_latency_error_metric_and_counter_thresholds() {
         ("response count >= 999", 999.0, "count", true),
         ("service p99.9 <= 0.4995s", 0.4995, "seconds", true),
         ("service p99 <= 1h", 0.495, "seconds", true),
-        ("\"GET /x\" response p99 <= 20ms", 0.02, "seconds", true),
+        ("\"GET /x\" response p50 <= 20ms", 0.02, "seconds", true),
         (
             "\"LIST /pods \\\"a\\\"\" service max > 0ns",
             0.05,
@@ -370,15 +370,14 @@ fn threshold_fails_if_most_objects_lack_a_latency() {
     }
     assert_eq!(
         evaluate_expression("d p99 <= 5s", 1, 99).reason,
-        "the latency is missing for 99 of 100 objects"
+        "99 % of the objects were not timed, so their latency is unknown"
     );
 }
 
 #[test]
 fn latency_threshold_fails_if_most_requests_failed() {
     let mut report = sample_report();
-    report.overall.succeeded = 100;
-    report.overall.failed = 101;
+    report.overall.failed = 1000;
     for (expression, passed) in [
         ("response p99 < 10s", false),
         ("response count >= 1", true),
@@ -553,4 +552,68 @@ fn preset_has_no_samples_of_expected_rejections() {
         !diluted.passed && diluted.measured > Some(1.9),
         "{diluted:?}"
     );
+}
+
+fn first_passes(report: &Report, expressions: &[&str]) -> bool {
+    let specs: Vec<_> = expressions
+        .iter()
+        .map(|expression| ThresholdSpec::parse(expression).unwrap())
+        .collect();
+    evaluate(report, &specs)[0].passed
+}
+
+#[test]
+fn failures_count_as_slow_without_an_error_threshold() {
+    let report = Report {
+        overall: series("overall", &[MS; 80], 20),
+        ..Report::default()
+    };
+    assert!(first_passes(&report, &["response p80 < 1s"]));
+    assert!(!first_passes(&report, &["response p81 < 1s"]));
+    assert!(first_passes(
+        &report,
+        &["response max < 1s", "errors ratio < 30%"]
+    ));
+}
+
+#[test]
+fn timeouts_below_the_limit_count_as_slow() {
+    let mut overall = series("overall", &[[MS; 9].as_slice(), &[100 * MS]].concat(), 1);
+    overall.succeeded = 9;
+    let report = Report {
+        overall,
+        ..Report::default()
+    };
+    assert!(!first_passes(
+        &report,
+        &["response max < 1s", "errors ratio < 30%"]
+    ));
+    assert!(first_passes(&report, &["response p90 < 1s"]));
+    // A timeout above the limit counts only once.
+    assert!(first_passes(&report, &["response p90 < 50ms"]));
+}
+
+#[test]
+fn unfinished_objects_add_to_the_slow_samples() {
+    let times = [[MS; 8].as_slice(), &[2000 * MS]].concat();
+    let report = Report {
+        distributions: vec![distribution("d", &[], &times, 1)],
+        metrics: vec![metric(
+            "objects_without_times",
+            1.0,
+            "objects",
+            &[("transition", "d")],
+        )],
+        ..Report::default()
+    };
+    for (expression, passed) in [
+        ("d p80 < 1s", true),
+        ("d p85 < 1s", false),
+        ("d p90 < 5s", true),
+        ("d max < 5s", false),
+        ("d mean < 5s", false),
+        ("d p99 > 1ms", true),
+    ] {
+        assert_eq!(first_passes(&report, &[expression]), passed, "{expression}");
+    }
 }

@@ -1,58 +1,73 @@
-//! The rules for thresholds on workflows that follow from their failed and dropped iterations.
+//! The rules for thresholds on workflows that follow from their failed, unfinished and dropped iterations.
 
 use kperf_report::{Report, labels};
 use run_result::workflow::{self, NAME_LABEL, REASON_LABEL, Workflow};
 
-use super::{Measurement, never_sent_ratio, selector::Selector};
+use super::{
+    Measurement, ThresholdSpec, missing_samples::percent, never_sent_ratio, selector::Selector,
+};
 use crate::workflow_results;
 
-/// Returns a reason if the selector matches the latency of a workflow, and too many iterations failed or never started.
-/// `allowed_missing` is the fraction of the slowest samples that the threshold ignores.
-pub(super) fn missing_iterations_reason(
-    selector: &Selector,
-    report: &Report,
-    allowed_missing: f64,
-) -> Option<String> {
-    let names: Vec<&str> = selector
-        .distributions(report)
-        .filter(|distribution| distribution.name == workflow::LATENCY)
-        .filter_map(|distribution| distribution.label(NAME_LABEL))
-        .collect();
-    if names.is_empty() {
-        return None;
+/// Returns the iterations of the phases that no interruption of the run cut short, including loads that a benchmark stopped.
+pub(super) fn uninterrupted(report: &Report) -> Vec<Workflow> {
+    if report.is_completed() {
+        Workflow::from_metrics(report.phases.iter().flat_map(|phase| &phase.metrics))
+    } else {
+        workflow_results::in_completed_phases(&report.phases)
     }
-    let workflows = Workflow::from_metrics(&report.metrics);
-    let failing = workflows.iter().find(|workflow| {
-        names.contains(&workflow.name.as_str()) && workflow.failed() > workflow.succeeded
-    });
-    let (ratio, cause) = match failing.and_then(Workflow::error_ratio) {
-        Some(ratio) => (ratio, "iterations failed"),
-        None => {
-            let ratio = never_sent_ratio(report, &[&report.overall]);
-            (ratio > allowed_missing).then_some((ratio, "scheduled iterations never started"))?
-        }
-    };
-    Some(format!(
-        "{:.0} % of the {cause} and are not included in the measured value",
-        ratio * 100.0
-    ))
 }
 
-/// Returns a reason if the selector matches the latency or the failures of a workflow, and most of its iterations were
-/// still running when a load completed.
-pub(super) fn unfinished_iterations_reason(selector: &Selector, report: &Report) -> Option<String> {
-    let subjects = [workflow::LATENCY, workflow::ERROR_RATIO, workflow::FAILED];
-    if !subjects.iter().any(|name| selector.matches_name(name)) {
-        return None;
+impl ThresholdSpec {
+    pub(super) fn is_on_workflow_failures(&self) -> bool {
+        self.is_on(workflow::ERROR_RATIO) || self.is_on(workflow::FAILED)
     }
-    let workflows = workflow_results::in_completed_phases(&report.phases);
-    let unfinished = workflows.iter().find(|workflow| {
-        selects(selector, workflow) && workflow.unfinished() > workflow.finished()
-    })?;
-    Some(format!(
-        "{:.0} % of the iterations did not finish and are not included in the measured value",
-        unfinished.unfinished() as f64 / unfinished.started as f64 * 100.0
-    ))
+
+    /// True if the unfinished iterations of the workflow count against this threshold.
+    pub(crate) fn counts_unfinished(&self, workflow: &Workflow) -> bool {
+        let is_on_latency = self.is_on(workflow::LATENCY) && self.is_latency();
+        (is_on_latency || self.is_on_workflow_failures())
+            && self.is_upper_bound()
+            && selects(self.selector(), workflow)
+    }
+
+    /// Returns a reason if a threshold on the failures of a workflow would fail, had its unfinished iterations failed.
+    pub(super) fn unfinished_iterations_reason(&self, report: &Report) -> Option<String> {
+        if !self.is_on_workflow_failures() {
+            return None;
+        }
+        uninterrupted(report)
+            .iter()
+            .filter(|workflow| workflow.unfinished() > 0 && self.counts_unfinished(workflow))
+            .find_map(|workflow| {
+                let (unfinished, started) = (workflow.unfinished() as f64, workflow.started as f64);
+                let failed = unfinished + selected_failures(self.selector(), workflow) as f64;
+                let value = if self.is_error_ratio() {
+                    failed / started
+                } else {
+                    failed
+                };
+                (!self.operator.holds(value, self.limit)).then(|| {
+                    format!(
+                        "{} of the iterations did not finish, and count as failed",
+                        percent(unfinished / started)
+                    )
+                })
+            })
+    }
+}
+
+fn selected_failures(selector: &Selector, workflow: &Workflow) -> u64 {
+    workflow
+        .failures
+        .iter()
+        .filter(|(reason, _)| {
+            selector.has_labels(&labels([
+                (NAME_LABEL, &workflow.name),
+                (REASON_LABEL, *reason),
+            ]))
+        })
+        .map(|(_, count)| *count)
+        .fold(0, u64::saturating_add)
 }
 
 /// The number of failed iterations of each matching workflow. The report has one metric per reason that occurred.
@@ -60,19 +75,7 @@ pub(super) fn failures(selector: &Selector, report: &Report) -> Vec<Measurement>
     let workflows = Workflow::from_metrics(&report.metrics).into_iter();
     workflows
         .filter(|workflow| selects(selector, workflow))
-        .map(|workflow| {
-            let failures = workflow.failures.iter().filter(|(reason, _)| {
-                selector.has_labels(&labels([
-                    (NAME_LABEL, &workflow.name),
-                    (REASON_LABEL, *reason),
-                ]))
-            });
-            Measurement::count(
-                failures
-                    .map(|(_, count)| *count)
-                    .fold(0, u64::saturating_add),
-            )
-        })
+        .map(|workflow| Measurement::count(selected_failures(selector, &workflow)))
         .collect()
 }
 

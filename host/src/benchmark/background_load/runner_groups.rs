@@ -14,6 +14,7 @@ use kperf_engine::{StopSignal, histogram::TimeHistogram};
 use kperf_pods::runner_group::delete_namespace;
 use kperf_report::{self as report, EndState, LoadGeneratorStatus, Severity};
 use kperf_results::{
+    overall_result::RUNNERS_FAILED,
     report_builder::{MeasuredPhase, PLUGIN_FAILURE_PREFIX},
     workflow_results,
 };
@@ -305,7 +306,7 @@ impl GroupLoad {
         if let Err(failed) = &result {
             let message = format!("{}: {failed}", self.name);
             self.recorder
-                .add_finding(Severity::Error, "load/runners", message);
+                .add_finding(Severity::Error, RUNNERS_FAILED, message);
         }
         if result.is_ok() {
             // All runners have exited, so the plugin may start as many new runners as soon as it has the outcome. After
@@ -354,6 +355,9 @@ impl GroupLoad {
                 missing.len(),
                 missing.join("; ")
             );
+            let message = format!("{}: {}", self.name, outcome.reason);
+            self.recorder
+                .add_final_finding(Severity::Error, RUNNERS_FAILED, message);
         }
         self.recorder.add_runner_group(RunnerGroupInfo {
             load: self.name.clone(),

@@ -19,14 +19,21 @@ enum Clock {
     Api,
 }
 
+#[derive(Default)]
+pub(super) struct Latencies {
+    pub(super) values_ns: Vec<u64>,
+    pub(super) missing: u64,
+    /// True if an object is missing because its end was not observed, so that it may have been arbitrarily slow.
+    pub(super) has_unfinished: bool,
+}
+
 impl PluginTracker {
-    /// Returns the latency of each object in nanoseconds, and the number of objects without a latency.
     pub(super) fn latencies(
         &self,
         from: &str,
         to: &str,
         clock: &str,
-    ) -> Result<(Vec<u64>, u64), Failure> {
+    ) -> Result<Latencies, Failure> {
         let to = self.named.milestone_index(to)?;
         let from = match from {
             "sent" => StartPoint::RequestSent,
@@ -47,13 +54,28 @@ impl PluginTracker {
                 ));
             }
         };
-        let (mut values_ns, mut missing) = (Vec::new(), 0);
+        let mut latencies = Latencies::default();
         self.named
             .for_each(|object| match self.latency_ns(object, &from, to, clock) {
-                Some(latency_ns) => values_ns.push(latency_ns),
-                None => missing += 1,
+                Some(latency_ns) => latencies.values_ns.push(latency_ns),
+                None => {
+                    latencies.missing += 1;
+                    latencies.has_unfinished |= self.is_unfinished(object, &from, to);
+                }
             });
-        Ok((values_ns, missing))
+        Ok(latencies)
+    }
+
+    fn is_unfinished(&self, object: &ObjectRecord, from: &StartPoint, to: usize) -> bool {
+        let is_measured = match from {
+            StartPoint::Milestone(_) => !object
+                .timestamps
+                .iter()
+                .flatten()
+                .any(|stamp| stamp.initial),
+            _ => self.creation_timestamps(object).is_some(),
+        };
+        is_measured && object.timestamps.get(to).is_none_or(Option::is_none)
     }
 
     fn latency_ns(

@@ -31,9 +31,10 @@ pub(super) fn run(runs: Vec<(String, RunArgs)>, live: &LiveView) -> Result<Exit,
         live.print_message(&format!("{name}:"));
         let exit = super::run(args, LiveView::new(live.is_plain()))?;
         worst = worst.max(exit);
-        if shutdown::is_requested()
-            || !matches!(exit, Exit::Success | Exit::NotPassed | Exit::Output)
-        {
+        if shutdown::is_requested() && has_siblings {
+            return Ok(worst.max(Exit::Interrupted));
+        }
+        if !matches!(exit, Exit::Success | Exit::NotPassed | Exit::Output) {
             break;
         }
     }

@@ -74,7 +74,9 @@ pub fn evaluate(
     let mut unmeasured = failures
         .clone()
         .filter(|(_, result)| result.measured.is_none());
-    let is_on_latency = |(_, result): (_, &run::Judged)| result.unit == "seconds";
+    let is_on_latency = |(threshold, result): (&String, &run::Judged)| {
+        result.unit == "seconds" && !is_within_limit(threshold, result)
+    };
     let has_latency_failure =
         error_ratio <= MAX_ERROR_RATIO_FOR_LATENCY && failures.clone().any(is_on_latency);
     Ok(Evaluation {
@@ -99,6 +101,14 @@ const MAX_ERROR_RATIO_FOR_LATENCY: f64 = 0.5;
 /// The expression for the ratio of failed requests.
 const ERROR_RATIO_EXPRESSION: &str = "errors ratio";
 
+/// True if the measured value alone would have passed an upper bound.
+fn is_within_limit(threshold: &str, result: &run::Judged) -> bool {
+    threshold.contains('<')
+        && result
+            .measured
+            .is_some_and(|value| value < parse_bound(threshold))
+}
+
 /// Describes a failed threshold, for example: threshold `response p99 < 1s` failed (measured 1.27s).
 fn describe_failure(threshold: &str, result: &run::Judged, error_ratio: f64) -> String {
     match (result.measured, &*result.unit) {
@@ -107,6 +117,11 @@ fn describe_failure(threshold: &str, result: &run::Judged, error_ratio: f64) -> 
             "threshold `{threshold}` failed ({:.0}% of requests returned errors)",
             error_ratio * 100.0
         ),
+        _ if is_within_limit(threshold, result) => {
+            format!(
+                "threshold `{threshold}` failed (too much of the work failed or did not finish)"
+            )
+        }
         (None, _) => format!("threshold `{threshold}` failed (no samples)"),
         (Some(value), unit) => format!(
             "threshold `{threshold}` failed (measured {})",

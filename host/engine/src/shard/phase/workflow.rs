@@ -16,7 +16,8 @@ use crate::{
 /// Maximum number of steps of an iteration. Without a limit, a source could keep a phase from ending.
 const MAX_STEPS: u32 = 100_000;
 
-/// How long workflows may continue after the duration of a phase, like `gracefulStop` in k6.
+/// How long workflows may continue after the duration of a phase, like `gracefulStop` in k6. A longer drain timeout
+/// extends this time.
 const GRACE_NS: u64 = 30_000_000_000;
 
 /// One run through the steps of a workflow.
@@ -142,7 +143,8 @@ impl Phase {
     }
 
     fn is_after_grace(&self, at_ns: u64) -> bool {
-        at_ns.saturating_sub(self.settings.duration_ns) > GRACE_NS
+        let drain_ns = self.lifecycle.drain.timeout().map_or(0, as_ns);
+        at_ns.saturating_sub(self.settings.duration_ns) > GRACE_NS.max(drain_ns)
     }
 
     /// Cuts an iteration short during a think time. The iteration has neither succeeded nor failed.
