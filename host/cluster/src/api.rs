@@ -1,10 +1,12 @@
 //! A JSON client for the API server, with discovery and one method per verb.
 //!
-//! This layer does not check grants or retry requests; [`crate::session`] does. [`Code`] lists the possible errors.
+//! This layer retries transient errors briefly. [`crate::session`] checks grants, and retries for longer. [`Code`] lists the
+//! possible errors.
 
 pub mod chunked_payload;
 pub(crate) mod client;
 mod clock_skew;
+pub(crate) mod default_retry;
 mod delete_options;
 mod discovery;
 mod error;
@@ -27,6 +29,7 @@ use bytes::Bytes;
 use kperf_engine::{StopSignal, config::Target};
 use serde_json::Value;
 
+pub use default_retry::{retry_transient, transient_status};
 pub use delete_options::{DeleteOptions, Propagation};
 pub use discovery::Resource;
 pub(crate) use discovery::root;
@@ -39,10 +42,9 @@ pub(crate) use pagination::Pager;
 pub use request::{FIELD_MANAGER, PatchType, PreparedRequest, Scope};
 pub use resource_path::is_namespace_name;
 pub(crate) use resource_path::{is_label_value, is_resource_name};
-pub use retry::{RetryPolicy, is_retryable};
+pub use retry::{Idempotent, RetryPolicy, is_retryable};
 
 use discovery::Discovery;
-use retry::Idempotent;
 use transport::{MAX_BODY_BYTES, Transport};
 
 /// A client for one API server. Clones share the connections and the discovery cache.
@@ -96,13 +98,18 @@ impl Cluster {
         discovery::discover_all(&self.transport).await
     }
 
-    /// Sends a GET request for a raw path and accepts any content type.
+    /// Sends a GET request for a raw path, without retries, and accepts any content type.
     pub(crate) async fn get_path(&self, path: &str, max_bytes: usize) -> Result<Bytes, ApiFailure> {
         let request = PreparedRequest::for_path(path).with_accept("application/json, */*");
-        Ok(self.transport.send(&request, max_bytes).await?.1)
+        Ok(self.transport.send_once(&request, max_bytes).await?.1)
     }
 
-    /// Sends the request once, without retries, and returns the response body.
+    /// Gets a non-resource path, such as `/version`.
+    pub async fn get_json(&self, path: &str) -> Result<Value, ApiFailure> {
+        self.transport.json(&PreparedRequest::for_path(path)).await
+    }
+
+    /// Sends the request and returns the response body.
     pub async fn send(&self, prepared: &PreparedRequest) -> Result<Bytes, ApiFailure> {
         let (_, body) = self.transport.send(prepared, MAX_BODY_BYTES).await?;
         Ok(body)
@@ -199,10 +206,7 @@ impl Cluster {
     }
     /// Returns the major and minor Kubernetes version, such as `(1, 29)`, or `None` if the server does not report them.
     pub async fn version(&self) -> Result<Option<(u32, u32)>, ApiFailure> {
-        let version = self
-            .transport
-            .json(&PreparedRequest::for_path("/version"))
-            .await?;
+        let version = self.get_json("/version").await?;
         // Some cloud providers report `29+`.
         let number = |key: &str| version[key].as_str()?.trim_end_matches('+').parse().ok();
         Ok(number("major").zip(number("minor")))
@@ -234,7 +238,7 @@ pub async fn try_once<T>(
     timeout: Duration,
     call: impl Future<Output = Result<T, ApiFailure>>,
 ) -> Result<Option<T>, ApiFailure> {
-    match tokio::time::timeout(timeout, call).await {
+    match tokio::time::timeout(timeout, default_retry::disabled(call)).await {
         Ok(Ok(value)) => Ok(Some(value)),
         Ok(Err(failure)) if retry::is_retryable(&failure) => Ok(None),
         Ok(Err(failure)) => Err(failure),

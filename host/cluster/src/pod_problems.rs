@@ -41,12 +41,31 @@ const TRANSIENT_DENIAL_PHRASES: [&str; 4] = [
     // OpenShift annotates a new namespace asynchronously.
     "unable to find annotation openshift.io/sa.scc",
 ];
+/// Errors of a registry or a kubelet that is throttling or overloaded, in lower case. The kubelet reports every failed
+/// pull as `ErrImagePull`, so only the message distinguishes these errors from a missing image.
+const TRANSIENT_PULL_PHRASES: [&str; 14] = [
+    "too many requests",
+    "toomanyrequests",
+    "rate limit",
+    "rate exceeded",
+    "quota exceeded",
+    "qps exceeded",
+    "internal server error",
+    "bad gateway",
+    "service unavailable",
+    "gateway time",
+    " timeout",
+    "deadline exceeded",
+    "connection reset",
+    " eof",
+];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Persistence {
-    /// The problem may resolve itself: an unschedulable pod, a missing service account, an exhausted quota.
+    /// The problem may resolve itself: an unschedulable pod, a missing service account, an exhausted quota, a
+    /// throttled image pull.
     Transient,
-    /// A failed image pull, which is permanent after [`IMAGE_PULL_GRACE_PERIOD`].
+    /// Any other failed image pull, which is permanent after [`IMAGE_PULL_GRACE_PERIOD`].
     ImagePull,
     /// The problem remains until the manifest or the cluster's policy is changed.
     Permanent,
@@ -61,6 +80,18 @@ pub struct PodProblem {
     /// The message reported by Kubernetes, and how the container terminated.
     pub message: String,
     pub persistence: Persistence,
+}
+
+impl PodProblem {
+    /// The kubelet alternates between the two reasons.
+    fn is_failed_pull(&self) -> bool {
+        matches!(self.reason.as_str(), "ErrImagePull" | "ImagePullBackOff")
+    }
+
+    /// Older kubelets omit the error of the last pull while they back off.
+    fn lacks_pull_error(&self) -> bool {
+        self.reason == "ImagePullBackOff" && !self.message.contains("ErrImagePull")
+    }
 }
 
 /// Formats the problem as one sanitised line.
@@ -212,6 +243,13 @@ fn is_quota_in_use(message: &str) -> bool {
     usage().is_some_and(|usage| usage.split(',').any(|amount| !amount.ends_with("=0")))
 }
 
+fn is_transient_pull_error(message: &str) -> bool {
+    let message = message.to_lowercase();
+    TRANSIENT_PULL_PHRASES
+        .iter()
+        .any(|phrase| message.contains(phrase))
+}
+
 fn container_statuses(pod: &Value) -> impl Iterator<Item = &Value> {
     let status = &pod["status"];
     array_items(&status["initContainerStatuses"]).chain(array_items(&status["containerStatuses"]))
@@ -249,7 +287,11 @@ fn diagnose_status(pod: &Value, pulled_images: &BTreeSet<&str>) -> Option<PodPro
                 {
                     Persistence::Permanent
                 }
-                "ErrImagePull" | "ImagePullBackOff" if !is_pulled => Persistence::ImagePull,
+                "ErrImagePull" | "ImagePullBackOff"
+                    if !is_pulled && !is_transient_pull_error(&message) =>
+                {
+                    Persistence::ImagePull
+                }
                 _ => Persistence::Transient,
             };
             let last_termination = &container["lastState"]["terminated"];
@@ -313,12 +355,17 @@ impl ProblemHistory {
     pub fn update(&mut self, current: Vec<PodProblem>, now: Instant) -> Vec<PodProblem> {
         let previous = std::mem::take(&mut self.0);
         let mut new_problems: Vec<PodProblem> = Vec::new();
-        for problem in current {
-            // The kubelet alternates between `ErrImagePull` and `ImagePullBackOff`.
+        let had_transient_pull = previous.values().any(|(problem, _)| {
+            problem.is_failed_pull() && problem.persistence == Persistence::Transient
+        });
+        for mut problem in current {
+            if had_transient_pull && problem.lacks_pull_error() {
+                problem.persistence = Persistence::Transient;
+            }
             let has_same_cause = |other: &PodProblem| {
                 other.persistence == problem.persistence
                     && (other.reason == problem.reason
-                        || problem.persistence == Persistence::ImagePull)
+                        || other.is_failed_pull() && problem.is_failed_pull())
             };
             let is_known = previous.values().any(|(other, _)| has_same_cause(other))
                 || new_problems.iter().any(has_same_cause);

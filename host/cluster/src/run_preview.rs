@@ -7,6 +7,7 @@
 mod affected_objects;
 mod missing_permissions;
 mod planned_requests;
+mod request_options;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 

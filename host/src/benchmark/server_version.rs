@@ -9,10 +9,13 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Returns the version, such as `v1.34.1`, as a fact for the report. `None` if the server does not report it.
 pub(super) async fn fetch_fact(cluster: &Cluster) -> Option<(String, String)> {
-    let request = cluster.client().apiserver_version();
+    let request = cluster.get_json("/version");
     let version = tokio::time::timeout(REQUEST_TIMEOUT, request)
         .await
         .ok()?
         .ok()?;
-    Some(("k8sVersion".to_owned(), version.git_version))
+    Some((
+        "k8sVersion".to_owned(),
+        version["gitVersion"].as_str()?.to_owned(),
+    ))
 }

@@ -9,7 +9,10 @@ use std::{collections::BTreeSet, time::Duration};
 use anyhow::anyhow;
 use kperf_cluster::{
     access::grant::{RequestClass, Verb},
-    api::{Cluster, Code, Resource, Scope},
+    api::{
+        Cluster, Code, Resource, Scope,
+        json_accessors::{array_items, string_or_empty},
+    },
 };
 use kperf_engine::StopSignal;
 use kperf_runtime::{OpenContext, SharedInstances};
@@ -269,18 +272,12 @@ async fn describe_missing_resource(cluster: &Cluster, version: &str, name: &str)
 /// Lists the resources of an API version, preferred or not. Empty if the server does not serve the version; `None` if
 /// discovery fails.
 async fn list_resource_names(cluster: &Cluster, version: &str) -> Option<Vec<String>> {
-    let client = cluster.client();
-    let list = if version.contains('/') {
-        client.list_api_group_resources(version).await
-    } else {
-        client.list_core_api_resources(version).await
+    let root = if version.contains('/') { "apis" } else { "api" };
+    let list = match cluster.get_json(&format!("/{root}/{version}")).await {
+        Ok(list) => list,
+        Err(failure) => return (failure.code == Code::NotFound).then(Vec::new),
     };
-    let resources = match list {
-        Ok(list) => list.resources,
-        Err(kube::Error::Api(status)) if status.code == 404 => Vec::new(),
-        Err(_) => return None,
-    };
-    let names = resources.into_iter().map(|resource| resource.name);
+    let names = array_items(&list["resources"]).map(|resource| string_or_empty(&resource["name"]));
     // Names with a slash are subresources.
     Some(names.filter(|name| !name.contains('/')).collect())
 }

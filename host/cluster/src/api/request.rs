@@ -13,6 +13,7 @@ use super::{
     discovery::Resource,
     error::ApiFailure,
     resource_path::{ResourcePath, missing_namespace_error},
+    retry::Idempotent,
     transport::JSON,
 };
 
@@ -161,6 +162,12 @@ impl PreparedRequest {
 
     pub(super) fn method_and_path(&self) -> String {
         format!("{} {}", self.method, self.path)
+    }
+
+    pub(super) fn idempotent(&self) -> Idempotent {
+        let may_apply_twice =
+            self.method == Method::POST || self.content_type == PatchType::Json.media_type();
+        Idempotent::from_bool(!may_apply_twice || self.query.contains("dryRun=All"))
     }
 
     pub(super) fn expected_content(&self) -> ExpectedContent {

@@ -4,10 +4,13 @@ use std::time::Duration;
 
 use kperf_engine::StopSignal;
 
-use super::error::{ApiFailure, Code};
+use super::{
+    default_retry,
+    error::{ApiFailure, Code},
+};
 
 /// Takes 1.5 to 3 s with the default backoff.
-const BRIEF_RETRIES: u32 = 6;
+pub(super) const BRIEF_RETRIES: u32 = 6;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RetryPolicy {
@@ -37,7 +40,7 @@ impl Default for RetryPolicy {
             initial_backoff: Duration::from_millis(50),
             max_backoff: Duration::from_secs(5),
             max_retry_after: Duration::from_secs(60),
-            transient_retries: 0,
+            transient_retries: BRIEF_RETRIES,
             transient_window: Duration::MAX,
             unauthorized_retries: 0,
             forbidden_retries: 0,
@@ -47,14 +50,14 @@ impl Default for RetryPolicy {
 
 /// Whether executing a request twice has the same effect as executing it once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Idempotent {
+pub enum Idempotent {
     Yes,
     /// Retried only if the server cannot have acted on the request.
     No,
 }
 
 impl Idempotent {
-    pub(crate) fn from_bool(condition: bool) -> Self {
+    pub fn from_bool(condition: bool) -> Self {
         if condition { Self::Yes } else { Self::No }
     }
 }
@@ -197,7 +200,7 @@ where
     F: Future<Output = Result<T, ApiFailure>>,
 {
     let mut outcome = RetryOutcome {
-        result: call().await,
+        result: default_retry::disabled(call()).await,
         retries: 0,
         may_have_executed: false,
     };
@@ -221,7 +224,7 @@ where
         on_retry(failure);
         outcome.may_have_executed |= failure.may_have_executed;
         outcome.retries += 1;
-        outcome.result = call().await;
+        outcome.result = default_retry::disabled(call()).await;
     }
     outcome
 }

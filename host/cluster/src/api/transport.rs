@@ -1,4 +1,4 @@
-//! Sends a single request, with a timeout and a limit on the response size. Does not retry.
+//! Sends a single request, with a timeout and a limit on the response size.
 
 use std::time::Duration;
 
@@ -13,6 +13,7 @@ use serde_json::Value;
 
 use super::{
     client::{ConnectionMode, connect},
+    default_retry::retry_transient,
     error::{ApiFailure, Code},
     request::PreparedRequest,
 };
@@ -43,9 +44,22 @@ impl Transport {
         })
     }
 
+    /// Like [`Self::send_once`], with the default retries.
+    pub(crate) async fn send(
+        &self,
+        prepared: &PreparedRequest,
+        max_body_bytes: usize,
+    ) -> Result<(HeaderMap, Bytes), ApiFailure> {
+        let attempt = || self.send_once(prepared, max_body_bytes);
+        retry_transient(prepared.idempotent(), attempt, |result| {
+            result.as_ref().err().cloned()
+        })
+        .await
+    }
+
     /// Sends the request and reads the whole response. A non-2xx status is an error, as is a web page instead of an API
     /// object.
-    pub(crate) async fn send(
+    pub(super) async fn send_once(
         &self,
         prepared: &PreparedRequest,
         max_body_bytes: usize,

@@ -203,3 +203,29 @@ fn deployment_has_the_latest_event_of_its_replica_sets_since_its_condition() {
     let problem = diagnose_workload_events(&deployment, &events).unwrap();
     assert_eq!(problem.to_string(), "Deployment/web: FailedCreate (latest)");
 }
+
+#[test]
+fn throttled_pulls_stay_transient_during_the_back_off() {
+    for (error, is_permanent) in [
+        ("unexpected status code: 429 Too Many Requests", false),
+        ("pull QPS exceeded", false),
+        ("503 Service Unavailable", false),
+        ("net/http: TLS handshake timeout", false),
+        ("registry.example/timeout:429: not found", true),
+        ("connect: connection refused", true),
+    ] {
+        for suffix in [String::new(), format!(": ErrImagePull: {error}")] {
+            let start = Instant::now();
+            let mut history = ProblemHistory::default();
+            history.update(
+                diagnose_pods(&[waiting_pod("p", "ErrImagePull", error)]),
+                start,
+            );
+            let message = format!("Back-off pulling image{suffix}");
+            let problems = diagnose_pods(&[waiting_pod("p", "ImagePullBackOff", &message)]);
+            assert!(history.update(problems, start).is_empty(), "{error}");
+            let permanent = history.permanent(start + IMAGE_PULL_GRACE_PERIOD);
+            assert_eq!(permanent.is_some(), is_permanent, "{error}");
+        }
+    }
+}

@@ -3,12 +3,13 @@
 
 use std::{sync::Arc, time::Duration};
 
-use tokio::task::JoinSet;
+use tokio::{task::JoinSet, time::Instant};
 
 use super::{
     error::ScrapeError, instance_discovery::Endpoint, instance_registry::Instance,
     metrics_request::MetricsClient, snapshot::InstanceSample,
 };
+use crate::api::default_retry;
 
 /// Random balancing over three instances misses a given instance in fewer than 1 of 10,000 scrapes.
 const MAX_ATTEMPTS: usize = 24;
@@ -55,14 +56,16 @@ impl AddressScrape {
 
     /// Makes attempts until the timeout. The samples that have arrived by then are kept.
     pub(super) async fn run(mut self, client: Arc<MetricsClient>, timeout: Duration) -> Self {
-        let attempts = tokio::time::timeout(timeout, self.make_attempts(&client));
+        // Leave time for a slow response to the last retry.
+        let retry_deadline = Instant::now() + timeout / 3;
+        let attempts = tokio::time::timeout(timeout, self.make_attempts(&client, retry_deadline));
         if attempts.await.is_err() {
             self.error = Some(ScrapeError::Timeout(timeout));
         }
         self
     }
 
-    async fn make_attempts(&mut self, client: &Arc<MetricsClient>) {
+    async fn make_attempts(&mut self, client: &Arc<MetricsClient>, retry_deadline: Instant) {
         let find_unknown = self.is_searching;
         let mut pending = JoinSet::new();
         let mut concurrency = self.expected.len().max(1);
@@ -72,7 +75,8 @@ impl AddressScrape {
                 let (client, endpoint) = (Arc::clone(client), self.endpoint.clone());
                 let start_times = self.samples.iter().filter_map(|sample| sample.start_time);
                 let skip: Vec<f64> = start_times.collect();
-                pending.spawn(async move { client.scrape(&endpoint, &skip).await });
+                let attempt = async move { client.scrape(&endpoint, &skip).await };
+                pending.spawn(default_retry::until(retry_deadline, attempt));
             }
             let sample_count = self.samples.len();
             match tokio::time::timeout(HEDGE_DELAY, pending.join_next()).await {

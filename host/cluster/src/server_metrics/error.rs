@@ -25,6 +25,8 @@ pub enum ScrapeError {
     Text(#[from] MetricsParseError),
     #[error("{0}")]
     Connection(String),
+    #[error("{0}")]
+    ConnectionLost(String),
     #[error("timed out after {} s", .0.as_secs_f64())]
     Timeout(Duration),
     #[error(

@@ -120,7 +120,7 @@ fn stage_error(stage: &str, error: &dyn fmt::Display) -> ScrapeError {
 }
 
 pub(super) fn connection_error(error: &hyper::Error) -> ScrapeError {
-    ScrapeError::Connection(with_causes(error))
+    ScrapeError::ConnectionLost(with_causes(error))
 }
 
 async fn handshake<S>(stream: S) -> Result<http1::SendRequest<Empty<Bytes>>, ScrapeError>

@@ -2,10 +2,10 @@
 
 use std::{
     sync::atomic::{AtomicBool, Ordering},
-    time::{Duration, Instant},
+    time::Instant,
 };
 
-use http::{StatusCode, header};
+use http::{HeaderMap, StatusCode, header};
 use http_body_util::BodyExt as _;
 use kperf_engine::config::Target;
 
@@ -17,14 +17,8 @@ use super::{
     prometheus_parser::Parser,
     snapshot::{InstanceSample, is_collected},
 };
+use crate::api::{ApiFailure, Code, Idempotent, retry_transient, transient_status};
 
-/// Delays before the retries after a 429 or 503.
-const RETRY_DELAYS: [Duration; 4] = [
-    Duration::from_millis(50),
-    Duration::from_millis(100),
-    Duration::from_millis(200),
-    Duration::from_millis(400),
-];
 /// Larger than the `/metrics` response of any API server.
 const MAX_TEXT_BYTES: usize = 512 << 20;
 const TEXT_FORMAT: &str = "text/plain;version=0.0.4";
@@ -50,22 +44,24 @@ impl MetricsClient {
         self.can_probe.load(Ordering::Relaxed)
     }
 
-    /// Scrapes an instance, and retries if it responds with 429 or 503. Returns `None` if a probe shows that the
+    /// Scrapes an instance, and retries after transient errors. Returns `None` if a probe shows that the
     /// connection leads to a process with one of the start times in `skip`.
     pub(super) async fn scrape(
         &self,
         endpoint: &Endpoint,
         skip: &[f64],
     ) -> Result<Option<InstanceSample>, ScrapeError> {
-        for delay in RETRY_DELAYS {
-            match self.scrape_once(endpoint, skip).await {
-                Err(ScrapeError::Status(
-                    StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE,
-                )) => tokio::time::sleep(delay).await,
-                result => return result,
-            }
-        }
-        self.scrape_once(endpoint, skip).await
+        let attempt = || self.scrape_once(endpoint, skip);
+        retry_transient(Idempotent::Yes, attempt, |result| match result {
+            // `Retry-After` is ignored, because a late scrape would extend the measured period.
+            Err(ScrapeError::Status(status)) => transient_status(*status, &HeaderMap::new()),
+            Err(ScrapeError::ConnectionLost(reason)) => Some(ApiFailure {
+                may_have_executed: true,
+                ..ApiFailure::new(Code::Unreachable, reason)
+            }),
+            _ => None,
+        })
+        .await
     }
 
     async fn scrape_once(

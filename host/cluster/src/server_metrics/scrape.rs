@@ -15,7 +15,10 @@ use super::{
     metrics_request::MetricsClient,
     snapshot::InstanceSample,
 };
-use crate::target::proxy::authority;
+use crate::{
+    api::{Idempotent, retry_transient, transient_status},
+    target::proxy::authority,
+};
 
 /// Timeout for scraping one address, from the first dial to the end of the last response.
 const SCRAPE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -196,14 +199,19 @@ impl Scraper {
     /// Returns the addresses in the EndpointSlice; empty if it cannot be read.
     async fn endpoint_slice_addresses(&self) -> Vec<SocketAddr> {
         for endpoint in &self.endpoints {
-            match get(
-                &self.client.target,
-                endpoint,
-                instance_discovery::ENDPOINT_SLICE_PATH,
-                "application/json",
-            )
-            .await
-            {
+            let attempt = || {
+                get(
+                    &self.client.target,
+                    endpoint,
+                    instance_discovery::ENDPOINT_SLICE_PATH,
+                    "application/json",
+                )
+            };
+            let response = retry_transient(Idempotent::Yes, attempt, |result| {
+                let response = result.as_ref().ok()?;
+                transient_status(response.status(), response.headers())
+            });
+            match response.await {
                 Ok(response) if response.status().is_success() => {
                     let slice = read_json(response).await;
                     return slice.map_or_else(Vec::new, |slice| {

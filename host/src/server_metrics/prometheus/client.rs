@@ -9,7 +9,10 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bytes::Bytes;
 use http::{HeaderValue, Method, Request, StatusCode, Uri, header};
 use http_body_util::{BodyExt as _, Full, LengthLimitError, Limited};
-use kperf_cluster::target::known_credentials;
+use kperf_cluster::{
+    api::{Idempotent, retry_transient, transient_status},
+    target::known_credentials,
+};
 use kperf_text::{
     file::{self, Kind},
     with_causes,
@@ -230,7 +233,13 @@ impl Client {
             reason,
         };
         let send = async |method| {
-            let sent = self.http.request(self.build_request(&method, path, form)?);
+            let request = self.build_request(&method, path, form)?;
+            let attempt = || self.http.request(request.clone());
+            // Retry only a 429 here: a query that ended with a 5xx may have been expensive.
+            let sent = retry_transient(Idempotent::No, attempt, |result| {
+                let response = result.as_ref().ok()?;
+                transient_status(response.status(), response.headers())
+            });
             sent.await.map_err(|error| unreachable(with_causes(&error)))
         };
         let exchange = async {

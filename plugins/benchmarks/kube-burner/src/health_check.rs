@@ -5,13 +5,12 @@ use workload::Problems;
 
 /// Adds a problem if the API server or a node is not healthy.
 pub(crate) fn check(problems: &mut Problems) -> Result<(), Failure> {
-    let reason =
-        match workload::wait_for_reply(&cluster::Call::fetch("/healthz", workload::IMMEDIATELY)?) {
-            Ok(response) if response.body == b"ok" => return check_nodes(problems),
-            Ok(response) => String::from_utf8_lossy(&response.body).into_owned(),
-            Err(failure) if failure.code == "interrupted" => return Err(failure),
-            Err(failure) => failure.message,
-        };
+    let reason = match workload::fetch("/healthz") {
+        Ok(response) if response.body == b"ok" => return check_nodes(problems),
+        Ok(response) => String::from_utf8_lossy(&response.body).into_owned(),
+        Err(failure) if failure.code == "interrupted" => return Err(failure),
+        Err(failure) => failure.message,
+    };
     problems.add(
         "unhealthy",
         format!("the API server is not healthy: {reason}"),

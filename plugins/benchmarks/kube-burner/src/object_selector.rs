@@ -35,12 +35,8 @@ pub(crate) fn discover_resource(kind: &manifest::Kind) -> Option<ApiResource> {
     } else {
         "apis"
     };
-    let call = cluster::Call::fetch(
-        &format!("/{root}/{}", kind.api_version),
-        workload::IMMEDIATELY,
-    );
-    let mut list: Value =
-        serde_json::from_slice(&workload::wait_for_reply(&call.ok()?).ok()?.body).ok()?;
+    let reply = workload::fetch(&format!("/{root}/{}", kind.api_version)).ok()?;
+    let mut list: Value = serde_json::from_slice(&reply.body).ok()?;
     let resources: Vec<ApiResource> =
         serde_json::from_value(list.get_mut("resources")?.take()).ok()?;
     let matches_kind = |resource: &ApiResource| resource.kind.eq_ignore_ascii_case(&kind.kind);

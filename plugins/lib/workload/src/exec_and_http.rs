@@ -17,6 +17,10 @@ pub const IMMEDIATELY: cluster::CallTimes = cluster::CallTimes {
 };
 
 const POLL_INTERVAL_MS: u64 = 200;
+const RETRY_DELAYS_MS: [u64; 4] = [100, 400, 1000, 2000];
+const TRANSIENT_CODES: [&str; 4] = ["throttled", "timeout", "unreachable", "failed"];
+/// No retry starts later than this after the first attempt, because each attempt may take a minute.
+const RETRY_WINDOW_NS: u64 = 30_000_000_000;
 /// The host does not store larger documents.
 pub(crate) const MAX_DOCUMENT_BYTES: usize = 4 << 20;
 
@@ -33,6 +37,31 @@ pub fn wait_for_reply(call: &cluster::Call) -> Result<cluster::Reply, Failure> {
             return Ok(reply);
         }
     }
+}
+
+/// Makes an idempotent call, and repeats it after transient errors. The host does not retry calls.
+pub fn retry_call(
+    start: impl Fn(cluster::CallTimes) -> Result<cluster::Call, Failure>,
+) -> Result<cluster::Reply, Failure> {
+    let deadline_ns = run::now_ns() + RETRY_WINDOW_NS;
+    let mut reply = wait_for_reply(&start(IMMEDIATELY)?);
+    for after_ms in RETRY_DELAYS_MS {
+        let is_transient =
+            matches!(&reply, Err(failure) if TRANSIENT_CODES.contains(&failure.code.as_str()));
+        if !is_transient || run::now_ns() >= deadline_ns {
+            break;
+        }
+        reply = wait_for_reply(&start(cluster::CallTimes {
+            after_ms,
+            every_ms: 0,
+        })?);
+    }
+    reply
+}
+
+/// Gets a path of the API server, with retries.
+pub fn fetch(path: &str) -> Result<cluster::Reply, Failure> {
+    retry_call(|times| cluster::Call::fetch(path, times))
 }
 
 /// Waits until at least `count` pods are running in a namespace, and returns them.

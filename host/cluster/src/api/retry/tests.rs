@@ -21,7 +21,7 @@ fn retry_depends_on_failure_and_idempotency() {
     };
     for (name, failure, if_idempotent, if_not_idempotent) in [
         ("429", failure(Code::Throttled, 429), true, true),
-        ("500", failure(Code::Failed, 500), false, false),
+        ("500", failure(Code::Failed, 500), true, false),
         (
             "500 + Retry-After",
             with_retry_after(failure(Code::Failed, 500), 1),

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::Value;
 use tokio::{task::JoinSet, time::Instant};
 
-use crate::api::{ApiFailure, Cluster, Code, Pager, Resource, Scope};
+use crate::api::{ApiFailure, Cluster, Code, Pager, Resource, Scope, default_retry};
 
 const CONCURRENCY: usize = 16;
 /// Initial and maximum delay between two passes over the same kinds.
@@ -69,7 +69,7 @@ pub(super) async fn with_deadline<T>(
     deadline: Instant,
     call: impl Future<Output = Result<T, ApiFailure>>,
 ) -> Result<T, ApiFailure> {
-    match tokio::time::timeout_at(deadline, call).await {
+    match tokio::time::timeout_at(deadline, default_retry::until(deadline, call)).await {
         Ok(result) => result,
         Err(_) => Err(ApiFailure::new(
             Code::Timeout,

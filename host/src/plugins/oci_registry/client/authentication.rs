@@ -87,7 +87,7 @@ impl Client {
             }
         };
         let response = self
-            .send_once(&method, &url, headers, body.into(), MAX_MANIFEST_BYTES)
+            .send_with_retries(&method, &url, headers, body.into(), MAX_MANIFEST_BYTES)
             .await?;
         let token: Value = serde_json::from_slice(&response.body).unwrap_or_default();
         let token = token["token"].as_str().or(token["access_token"].as_str());

@@ -5,6 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, Method, Request, StatusCode, header};
 use http_body_util::{BodyExt as _, Full, LengthLimitError, Limited};
+use kperf_cluster::api::{Idempotent, retry_transient, transient_status};
 use kperf_text::with_causes;
 
 use super::{Client, RegistryError};
@@ -94,7 +95,7 @@ impl Client {
                 headers.insert(header::AUTHORIZATION, authorization.clone());
             }
             let response = self
-                .send_once(
+                .send_with_retries(
                     &request.method,
                     &url,
                     headers,
@@ -114,7 +115,23 @@ impl Client {
         Err(RegistryError::Other(message))
     }
 
-    pub(super) async fn send_once(
+    pub(super) async fn send_with_retries(
+        &self,
+        method: &Method,
+        url: &str,
+        headers: HeaderMap,
+        body: Bytes,
+        max_bytes: u64,
+    ) -> Result<RegistryResponse, RegistryError> {
+        let attempt = || self.send_once(method, url, headers.clone(), body.clone(), max_bytes);
+        retry_transient(Idempotent::from_bool(method.is_safe()), attempt, |result| {
+            let response = result.as_ref().ok()?;
+            transient_status(response.status, &response.headers)
+        })
+        .await
+    }
+
+    async fn send_once(
         &self,
         method: &Method,
         url: &str,

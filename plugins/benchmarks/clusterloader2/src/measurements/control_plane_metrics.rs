@@ -89,7 +89,7 @@ pub(super) fn warn_not_measured(subject: &str, failure: Failure) -> Result<(), F
 }
 
 fn fetch(path: &str) -> Result<String, Failure> {
-    let body = workload::wait_for_reply(&cluster::Call::fetch(path, workload::IMMEDIATELY)?)?.body;
+    let body = workload::fetch(path)?.body;
     Ok(String::from_utf8_lossy(&body).into_owned())
 }
 
