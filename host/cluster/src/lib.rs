@@ -6,6 +6,7 @@
 //! | [`run_preview`] | existing objects that a run would modify, and missing RBAC permissions |
 //! | [`session`] | the writes of one run: single operations, rate-limited bulk operations, cleanup by run label |
 //! | [`object_tracking`] | watches that track objects through milestones |
+//! | [`pod_admission`] | whether a namespace would admit the pods of a workload |
 //! | [`pod_problems`] | why a pod does not start, and whether that can resolve itself |
 //! | [`server_metrics`] | scraping of the API server's `/metrics` |
 //! | [`access`] | grants, the gate, and ownership of objects by a run |
@@ -19,6 +20,7 @@
 pub mod access;
 pub mod api;
 pub mod object_tracking;
+pub mod pod_admission;
 pub mod pod_problems;
 pub mod provisioning;
 pub mod run_preview;

@@ -11,6 +11,7 @@
 mod collect_results;
 mod create_list_delete;
 mod diagnosis;
+mod job_creation;
 mod manifests;
 mod permissions;
 mod plan_file;

@@ -60,6 +60,15 @@ impl ResourceOverrides {
     /// Returns the `resources` of the runners' container, or null if it has none. `from_file` is the mapping in the
     /// group's file, or null.
     pub fn resolve(&self, from_file: &Value) -> anyhow::Result<Value> {
+        self.merge(from_file, &DEFAULT_REQUESTS)
+    }
+
+    /// Like [`Self::resolve`], without the default requests.
+    pub fn resolve_explicit(&self, from_file: &Value) -> anyhow::Result<Value> {
+        self.merge(from_file, &[])
+    }
+
+    fn merge(&self, from_file: &Value, default_requests: &[(&str, &str)]) -> anyhow::Result<Value> {
         let mut resources = Value::Object(from_file.as_object().cloned().unwrap_or_default());
         let mut overridden = Vec::new();
         for (section, list) in [(REQUESTS, &self.requests), (LIMITS, &self.limits)] {
@@ -78,7 +87,7 @@ impl ResourceOverrides {
             check_request_within_limit(&resources, name)?;
         }
         if self.requests != Some(ResourceList::Empty) {
-            for (name, quantity) in DEFAULT_REQUESTS {
+            for &(name, quantity) in default_requests {
                 // Kubernetes uses the limit as the request if there is only a limit. A default could exceed it.
                 if resources[REQUESTS][name].is_null() && resources[LIMITS][name].is_null() {
                     set_quantity(&mut resources, REQUESTS, name, quantity)?;

@@ -16,6 +16,7 @@ use kperf_cluster::{
 use kperf_engine::StopSignal;
 
 use super::{
+    job_creation::create_job,
     manifests::{self, GROUP_LABEL, NAMESPACE_LABEL, PART_LABEL, PLAN_PART},
     permissions::check_load_namespaces,
     plan_file::{PermissionScope, Plan},
@@ -225,7 +226,14 @@ async fn create_group(session: &Arc<Session>, spec: &GroupSpec) -> Result<(), La
         }
         result => result?,
     }
-    create_all(session, objects).await
+    let (jobs, others): (Vec<_>, Vec<_>) = objects
+        .into_iter()
+        .partition(|object| object["kind"] == "Job");
+    create_all(session, others).await?;
+    for job in &jobs {
+        create_job(session, spec, job).await?;
+    }
+    Ok(())
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

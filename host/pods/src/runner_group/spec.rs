@@ -38,6 +38,8 @@ pub struct GroupSpec {
     pub tolerations: Vec<Value>,
     /// Resource requests and limits as in a container's manifest; null sets none.
     pub resources: Value,
+    /// `resources` without the default requests, for a namespace that rejects the defaults.
+    pub explicit_resources: Value,
     /// Additional labels for the Job and its pods.
     pub labels: BTreeMap<String, String>,
     pub flow: FlowControl,

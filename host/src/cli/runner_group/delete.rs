@@ -23,8 +23,17 @@ pub(super) const DELETE_TIMEOUT: Duration = Duration::from_secs(60);
 pub(super) fn run(args: &DeleteArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let connection = connect(&args.place.target)?;
     let namespace = &args.place.namespace;
-    let groups = find_groups(&connection, namespace, &args.groups)?;
-    if groups.is_empty() {
+    let mut groups = find_groups(&connection, namespace, &[])?;
+    groups.retain(|group| args.groups.is_empty() || args.groups.contains(&group.name));
+    // A missing group is not an error, because `rg run --wait` deletes a group that fails.
+    for name in &args.groups {
+        if groups.iter().all(|group| group.name != *name) {
+            live.warn(format_args!(
+                "runner group {name} not found in namespace {namespace}"
+            ));
+        }
+    }
+    if groups.is_empty() && args.groups.is_empty() {
         live.print_message(&format!("no runner groups found in namespace {namespace}"));
     }
     let ClusterConnection {

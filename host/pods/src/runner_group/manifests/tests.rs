@@ -25,6 +25,7 @@ fn spec() -> GroupSpec {
         affinity: vec![("pool".to_owned(), vec!["x".to_owned(), "y".to_owned()])],
         tolerations: vec![json!({"operator": "Exists"})],
         resources: json!({"requests": {"cpu": 1}}),
+        explicit_resources: json!(null),
         labels: BTreeMap::from([(GROUP_LABEL.to_owned(), "another".to_owned())]),
         flow: FlowControl::default(),
         verbosity: 2,

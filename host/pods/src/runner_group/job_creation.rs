@@ -1,0 +1,85 @@
+//! Creates the Job of a group, without the default resource requests if its namespace rejects them.
+
+use std::time::{Duration, Instant};
+
+use kperf_cluster::{
+    Session,
+    api::{DeleteOptions, Scope},
+    pod_admission,
+};
+use serde_json::Value;
+
+use super::{manifests::GROUP_LABEL, spec::GroupSpec};
+use crate::{
+    create_and_list::{create_one, list},
+    error::LaunchError,
+};
+
+/// If a Job has no pod after this time, its pods count as rejected.
+const FIRST_POD_TIMEOUT: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Requires the group's service account. If the pods are rejected for another reason, the Job keeps the default
+/// requests, and its events show the reason.
+pub(super) async fn create_job(
+    session: &Session,
+    spec: &GroupSpec,
+    job: &Value,
+) -> Result<(), LaunchError> {
+    if spec.resources == spec.explicit_resources {
+        return create_one(session, job).await;
+    }
+    let mut fallback = job.clone();
+    fallback["spec"]["template"]["spec"]["containers"][0]["resources"] =
+        spec.explicit_resources.clone();
+    match is_admitted(session, spec, job).await {
+        Some(false) if is_admitted(session, spec, &fallback).await == Some(true) => {
+            create_one(session, &fallback).await?
+        }
+        // Without a dry run, only the Job controller can show whether the pods are admitted.
+        None if try_job(session, spec, job).await? => return Ok(()),
+        None if try_job(session, spec, &fallback).await? => {}
+        _ => return create_one(session, job).await,
+    }
+    tracing::warn!(
+        "runner group {}: namespace {} rejects the default resource requests, so the runners omit them; set other values with --runner-requests",
+        spec.name,
+        spec.namespace
+    );
+    Ok(())
+}
+
+/// Returns `None` if a dry run is not permitted or fails.
+async fn is_admitted(session: &Session, spec: &GroupSpec, job: &Value) -> Option<bool> {
+    let (template, count) = (&job["spec"]["template"], spec.bundle.plan.count);
+    pod_admission::admits(session.cluster(), &spec.namespace, template, count)
+        .await
+        .ok()?
+}
+
+/// Creates the Job, and returns whether it gets a pod. A Job without pods is deleted again.
+async fn try_job(session: &Session, spec: &GroupSpec, job: &Value) -> Result<bool, LaunchError> {
+    create_one(session, job).await?;
+    let cluster = session.cluster();
+    let selector = format!("{},{GROUP_LABEL}={}", spec.run.selector(), spec.name);
+    let scope = Scope::namespace(&spec.namespace).labels(selector);
+    let deadline = Instant::now() + FIRST_POD_TIMEOUT;
+    while Instant::now() < deadline {
+        tokio::select! {
+            () = session.stop().stopped() => return Err(LaunchError::Stopped),
+            () = tokio::time::sleep(POLL_INTERVAL) => {}
+        }
+        let pods = list(cluster, ("v1", "Pod"), &scope, "cannot list runner pods").await?;
+        if !pods.is_empty() {
+            return Ok(true);
+        }
+    }
+    let deletion = async {
+        let jobs = cluster.resolve_kind("batch/v1", "Job").await?;
+        cluster
+            .delete_collection(&jobs, &scope, &DeleteOptions::default())
+            .await
+    };
+    let api_error = LaunchError::api(format!("cannot replace Job {}", spec.name));
+    deletion.await.map(|()| false).map_err(api_error)
+}
