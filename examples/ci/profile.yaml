@@ -4,7 +4,7 @@ description: regression gate
 specs:
   - rate: 100
     total: 50
-    client: 20
+    client: auto
     requests:
       - shares: 1
         quorumGet: {version: v1, resource: namespaces, name: default}

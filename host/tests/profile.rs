@@ -17,7 +17,8 @@ use std::{
 use jiff::SignedDuration;
 use kperf_engine::config::Pacing;
 use kperf_host::input::profile::{
-    self, ContentType, KeyError, LoadSpec, PluginRef, Profile, ProfileError, ResolvedProfile,
+    self, ClientCount, ContentType, KeyError, LoadSpec, PluginRef, Profile, ProfileError,
+    ResolvedProfile,
 };
 use serde_json::json;
 
@@ -128,7 +129,7 @@ fn flags_override_profile_with_single_spec() {
         rate: Some(7.5),
         duration: Some(SignedDuration::from_millis(1500)),
         conns: Some(4),
-        client: Some(8),
+        client: Some(ClientCount::Fixed(8)),
         content_type: Some(ContentType::Json),
         disable_http2: Some(true),
         max_retries: Some(9),
@@ -213,7 +214,7 @@ fn rejects_too_many_connections_and_clients() {
 fn rejects_zero_counts_and_invalid_rates_in_flags() {
     let zeros = LoadSpec {
         conns: Some(0),
-        client: Some(0),
+        client: Some(ClientCount::Fixed(0)),
         total: Some(0),
         ..LoadSpec::default()
     };
@@ -252,7 +253,7 @@ fn rejects_flag_overrides_with_multiple_specs() {
     let path = directory().join("later-spec-total-and-duration.yaml");
     let profile = profile::read(&path, false).unwrap().profile;
     let flags = LoadSpec {
-        client: Some(1),
+        client: Some(ClientCount::Fixed(1)),
         ..LoadSpec::default()
     };
     let message = with_flags(profile, flags).unwrap_err().to_string();

@@ -4,7 +4,7 @@ specs:
   - rate: 50
     duration: 60
     conns: 4
-    client: 16
+    client: auto
     requests:
       - {shares: 80, staleList: {version: v1, resource: pods}}
       - {shares: 10, quorumList: {version: v1, resource: pods, limit: 500}}

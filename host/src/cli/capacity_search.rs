@@ -30,7 +30,7 @@ use crate::{
         server_metrics_flags::ServerArgs,
     },
     input::{
-        profile::{self, Profile},
+        profile::{self, ClientCount, Profile},
         units::{parse_percent, parse_rate},
     },
     load_driver::{kind_discovery, object_hints, phases::PreparedPhase, setup::Setup},
@@ -106,7 +106,7 @@ The rate (with --grow, the number of objects, nodes or watchers) doubles while a
 then narrows the range. A step lasts 5 s, or up to 60 s if the thresholds require it: long enough to collect ten \
 samples above the highest percentile in a threshold, and at least twice the latency that a threshold allows. A step \
 also fails if a backlog builds up, even if all thresholds still pass. A failed rate is retried before it becomes the \
-upper bound. The number of clients scales with the rate unless --client is set.
+upper bound. Clients scale with the rate unless --client is a number.
 
 The exit code is 3 if the result is inconclusive: the thresholds pass at every rate or at none, the load generator \
 was saturated, or the search timed out before finding the highest rate to within 10 %.
@@ -339,7 +339,8 @@ impl SearchArgs {
         expressions.extend(self.thresholds.iter().cloned());
         let mut config = json!({
             "limits": expressions, "from": self.from, "to": self.to, "precision": self.precision / 100.0,
-            "stepSeconds": self.step.as_secs().max(1), "runners": self.runners, "clients": self.load.client,
+            "stepSeconds": self.step.as_secs().max(1), "runners": self.runners,
+            "clients": self.load.client.and_then(ClientCount::fixed),
             "connections": self.load.conns, "timeoutSeconds": self.timeout.map(|timeout| timeout.as_secs()),
         });
         let mut setup = Setup::in_namespace(self.scope.namespace.clone());
@@ -451,6 +452,10 @@ impl SearchArgs {
             bail_usage!(
                 "{location}: a search sets the rate and the duration of each step itself; remove `stages`, or run the ramp with `kperf-host run`"
             );
+        }
+        // The search scales the clients itself, so `client: auto` needs no rate here.
+        for spec in &mut profile.specs {
+            spec.client.take_if(|count| *count == ClientCount::Auto);
         }
         profile.scope.run = Some(run_id::generate());
         profile.scope.namespace.clone_from(&self.scope.namespace);

@@ -220,9 +220,9 @@ Examples:
   mkdir -p before after
   for i in 1 2 3 4 5; do
     kperf-host run --plugin stale_get --sim --sim-faults latency=30ms \\
-      --rate 40 --duration 2s --client 10 --output json=before/$i.json
+      --rate 40 --duration 2s --client auto --output json=before/$i.json
     kperf-host run --plugin stale_get --sim --sim-faults latency=20ms \\
-      --rate 40 --duration 2s --client 10 --output json=after/$i.json
+      --rate 40 --duration 2s --client auto --output json=after/$i.json
   done
   kperf-host compare before/ -- after/
   # Tolerate a small regression, and write the results for a pull request

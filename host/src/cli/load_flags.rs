@@ -14,7 +14,7 @@ use kperf_engine::{
 use crate::{
     input::{
         duration::{parse_duration, parse_seconds_or_duration},
-        profile::{ContentType, LoadSpec},
+        profile::{ClientCount, ContentType, LoadSpec},
         units::parse_rate,
     },
     output::live_progress::LiveView,
@@ -46,12 +46,12 @@ pub struct LoadArgs {
     /// All connections are opened before the first request. Defaults to the value in the profile, or 1.
     #[arg(long, alias = "connections", value_name = "N")]
     pub conns: Option<u32>,
-    /// Concurrent clients.
+    /// Concurrent clients, or `auto` to add them on demand.
     ///
     /// Client i uses connection i mod conns. Defaults to the value in the profile, or 1. An open loop with stages, arrivals,
-    /// request or steps adds clients on demand by default.
+    /// request or steps defaults to `auto`. A closed loop needs a number.
     #[arg(long, aliases = ["clients", "concurrency", "vus"], value_name = "N")]
-    pub client: Option<u32>,
+    pub client: Option<ClientCount>,
     /// Response content type to request in the Accept header.
     #[arg(long, value_name = "TYPE", hide_short_help = true)]
     pub content_type: Option<ContentType>,
@@ -89,7 +89,7 @@ impl LoadArgs {
                 .map(|total| i64::try_from(total).unwrap_or(i64::MAX)),
             duration: self.duration.map(duration),
             conns: self.conns.map(i64::from),
-            client: self.client.map(i64::from),
+            client: self.client,
             content_type: self.content_type,
             disable_http2: self.disable_http2,
             max_retries: self.max_retries.map(i64::from),

@@ -85,7 +85,7 @@ pub fn run(mut args: RunArgs, live: LiveView) -> Result<Exit, ExitError> {
   kperf-host run examples/profiles/quick-start.yaml --sim
   # Send 200 requests per second from a built-in generator, and check an SLO
   kperf-host run --plugin stale_get --set name=node-1 --sim --rate 200 \\
-    --duration 10s --client 10 --threshold 'response p99 < 1s'
+    --duration 10s --client auto --threshold 'response p99 < 1s'
   # Load the current kubectl context, and write reports
   kperf-host run examples/profiles/quick-start.yaml --output json=report.json \\
     --output html=report.html

@@ -147,7 +147,7 @@ impl Diagnosis<'_> {
             ClientWait::Failures => "requests waited for a retry or for a new connection",
             ClientWait::Streams => "requests waited for an HTTP/2 stream: raise --conns",
             ClientWait::Clients => {
-                "the number of clients (all were waiting for responses): raise --client"
+                "the number of clients (all were waiting for responses): raise --client, or use --client auto"
             }
         }
     }

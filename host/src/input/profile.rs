@@ -7,6 +7,7 @@
 //! This module validates the structure of the file and the rules for whole specs. Each plugin validates the fields of
 //! its requests; [`Profile::key_errors`] maps the plugin's errors to lines.
 
+mod client_count;
 mod diagnostic;
 mod flags_and_defaults;
 mod parse;
@@ -28,6 +29,7 @@ use std::{
     time::Duration,
 };
 
+pub use client_count::ClientCount;
 pub use diagnostic::{KeyError, Problem, ProfileError};
 pub use flags_and_defaults::{MAX_AUTO_CLIENTS, MAX_CLIENTS, MAX_CONNS, ResolvedProfile};
 use http::HeaderValue;
@@ -147,7 +149,7 @@ pub struct LoadSpec {
     /// How long to send requests. Files give it in whole seconds.
     pub duration: Option<SignedDuration>,
     pub conns: Option<i64>,
-    pub client: Option<i64>,
+    pub client: Option<ClientCount>,
     pub content_type: Option<ContentType>,
     pub disable_http2: Option<bool>,
     /// Maximum number of retries after a 429 or 5xx response with Retry-After.
@@ -166,7 +168,9 @@ impl LoadSpec {
 
     /// Returns whether the spec has keys that exempt it from kperf's defaults for clients, connections and later specs.
     fn extends_kperf(&self) -> bool {
-        self.shapes_arrivals() || self.uses_iteration_keys()
+        self.shapes_arrivals()
+            || self.uses_iteration_keys()
+            || self.client == Some(ClientCount::Auto)
     }
 
     /// Returns whether an entry has `request` or `steps`. kperf cannot read such a spec.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, anyhow};
 use http::HeaderValue;
-use kperf_engine::request::ExpectedStatuses;
+use kperf_engine::{config::Growth, request::ExpectedStatuses};
 use kperf_runtime::{DataFiles, Generator, OpenContext, SharedInstances, World};
 use tracing::subscriber::NoSubscriber;
 
@@ -84,6 +84,18 @@ pub fn prepare_phases(
                 "{location}: plugin `{name}` schedules its own requests; remove `stages` and `arrivals` from this spec"
             ))
             .or_exit(Exit::Usage);
+        }
+        if config.growth != Growth::Fixed
+            && !config.pacing.is_open_loop()
+            && self_scheduled.is_none()
+        {
+            let location = match profile.flags.client {
+                Some(_) => "--client".to_owned(),
+                None => profile.location(&format!("{}.client", spec.path)),
+            };
+            return Err(Exit::Usage.with_error(anyhow!(
+                "{location}: `auto` requires an open loop; set a rate, or a number of clients"
+            )));
         }
         // A warm-up sends the beginning of the stages, and cannot outlast them.
         let max_warm_up = config.duration.filter(|_| !spec.stages.is_empty());

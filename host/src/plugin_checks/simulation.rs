@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use crate::{
     benchmark::{self, Benchmark},
-    input::profile::{self, Profile, SetupEntry},
+    input::profile::{self, ClientCount, Profile, SetupEntry},
     load_driver::{phases::PreparedPhase, setup::Setup},
     output::live_progress::LiveView,
     plugins::{Plugins, file_access::FileAccess},
@@ -93,7 +93,7 @@ impl Simulation {
         plugins: &mut Plugins,
     ) -> Result<PreparedLoad, ExitError> {
         profile.flags.total = Some(ITERATIONS);
-        profile.flags.client = Some(ITERATIONS);
+        profile.flags.client = Some(ClientCount::Fixed(ITERATIONS));
         profile.flags.rate = (!plugin.inspection().arrivals).then_some(RATE);
         self.prepare(&profile, plugins)
     }

@@ -185,8 +185,8 @@ pub(super) fn spec() -> Value {
             "description": "Number of connections. 0 selects the default. If clients are added on demand, so are connections by default.",
         },
         "client": {
-            "type": "integer", "minimum": 0, "maximum": MAX_CLIENTS, "default": 1,
-            "description": format!("Number of concurrent clients, each with one request in flight. 0 selects the default. An open loop with `stages`, `arrivals`, `request` or `steps` adds up to {MAX_AUTO_CLIENTS} clients on demand by default."),
+            "anyOf": [{"type": "integer", "minimum": 0, "maximum": MAX_CLIENTS}, {"const": "auto"}], "default": 1,
+            "description": format!("Number of concurrent clients, each with one request in flight. 0 selects the default. `auto` adds up to {MAX_AUTO_CLIENTS} clients on demand in an open loop, and is the default of an open loop with `stages`, `arrivals`, `request` or `steps`."),
         },
         "contentType": {
             "enum": ContentType::ALL.map(ContentType::as_str), "default": "json",

@@ -8,7 +8,7 @@ use crate::{
         output_flags,
         plugin_config::{parse_labels, parse_load_thresholds},
     },
-    input::profile::Profile,
+    input::profile::{ClientCount, Profile},
     load_driver::{phases::PreparedPhase, required_grants},
     output::live_progress::LiveView,
     plugins::Plugins,
@@ -48,8 +48,9 @@ pub(super) fn run(
             return Err(rate_not_supported_error(&args, &mut plugins)).or_exit(Exit::Usage);
         }
         // A watch occupies its client for minutes, and servers allow about 100 concurrent streams per connection.
-        profile.flags.client.get_or_insert(1000);
-        profile.flags.conns.get_or_insert(10);
+        if *profile.flags.client.get_or_insert(ClientCount::Fixed(1000)) != ClientCount::Auto {
+            profile.flags.conns.get_or_insert(10);
+        }
     }
     let outputs = output_flags::prepare(&args.output, &mut plugins)?;
     let (mut job, mut specs) = prepared_run::from_profile(

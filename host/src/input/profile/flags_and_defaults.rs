@@ -2,14 +2,15 @@
 //!
 //! The rules are those of kperf's runner. Defaults apply only to the first spec, so later specs must be complete.
 //! Connections, content type and HTTP version come from the first spec. Flags are only allowed if there is a single
-//! spec. A spec with `stages`, `arrivals`, `request` or `steps` always gets defaults, and adds clients on demand.
+//! spec. A spec with `client: auto`, `stages`, `arrivals`, `request` or `steps` always gets defaults, and adds clients
+//! on demand.
 
 use std::{ops::RangeInclusive, time::Duration};
 
 use kperf_engine::config::{ArrivalProcess, EngineConfig, Growth, Pacing, PhaseConfig, Protocol};
 
 use super::{
-    ContentType, LoadSpec, Profile,
+    ClientCount, ContentType, LoadSpec, Profile,
     diagnostic::{Problem, ProfileError},
     source_map,
 };
@@ -160,7 +161,10 @@ impl Resolver<'_> {
         }
         let growth = self.growth(spec, &pacing);
         let clients = match growth {
-            Growth::Fixed => self.count(spec, "client", (flags.client, spec.client), MAX_CLIENTS),
+            Growth::Fixed => {
+                let counts = [flags.client, spec.client].map(|count| count?.fixed());
+                self.count(spec, "client", counts.into(), MAX_CLIENTS)
+            }
             Growth::Clients | Growth::ClientsAndConnections => MAX_AUTO_CLIENTS,
         };
         if !self.has_defaults(spec) && spec.content_type.is_none() {
@@ -191,12 +195,17 @@ impl Resolver<'_> {
     /// Determines what is added on demand. The connections are those of the first spec.
     fn growth(&self, spec: &LoadSpec, pacing: &Pacing) -> Growth {
         let Profile { flags, specs, .. } = self.profile;
-        let is_set = |flag: Option<i64>, key: Option<i64>| {
-            flag.is_some() || key.is_some_and(|count| count != 0)
+        let is_on_demand = match (flags.client, spec.client) {
+            (Some(count), _) => count == ClientCount::Auto,
+            (None, None | Some(ClientCount::Fixed(0))) => {
+                spec.extends_kperf() && pacing.is_open_loop()
+            }
+            (None, Some(count)) => count == ClientCount::Auto,
         };
-        if !spec.extends_kperf() || !pacing.is_open_loop() || is_set(flags.client, spec.client) {
+        let conns = specs.first().and_then(|first| first.conns);
+        if !is_on_demand {
             Growth::Fixed
-        } else if is_set(flags.conns, specs.first().and_then(|first| first.conns)) {
+        } else if flags.conns.is_some() || conns.is_some_and(|count| count != 0) {
             Growth::Clients
         } else {
             Growth::ClientsAndConnections

@@ -7,7 +7,7 @@ use jiff::SignedDuration;
 use serde_yaml::{Mapping, Value as Yaml};
 
 use super::{
-    ContentType, LoadSpec, ParsedProfile, Profile, RunScope,
+    ClientCount, ContentType, LoadSpec, ParsedProfile, Profile, RunScope,
     diagnostic::ProfileError,
     source_map,
     yaml_document::Document,
@@ -168,7 +168,7 @@ impl FieldReader<'_> {
             total: self.integer(path, map, "total"),
             duration: self.spec_duration(path, map),
             conns: self.integer(path, map, "conns"),
-            client: self.integer(path, map, "client"),
+            client: self.client_count(path, map),
             content_type: self.content_type(path, map),
             disable_http2: self.boolean(path, map, "disableHTTP2"),
             max_retries: self.integer(path, map, "maxRetries"),
@@ -176,6 +176,18 @@ impl FieldReader<'_> {
             path: path.to_owned(),
         };
         Some(spec)
+    }
+
+    fn client_count(&mut self, path: &str, map: &Mapping) -> Option<ClientCount> {
+        match get_non_null(map, "client")?.as_str() {
+            Some(ClientCount::AUTO) => Some(ClientCount::Auto),
+            Some(text) => {
+                let message = format!("must be an integer or `auto`, not the string {text:?}");
+                self.add_problem(&source_map::key_path(path, "client"), message);
+                None
+            }
+            None => self.integer(path, map, "client").map(ClientCount::Fixed),
+        }
     }
 
     fn user(&mut self, path: &str, map: &Mapping) -> Option<String> {

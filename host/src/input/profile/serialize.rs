@@ -7,7 +7,8 @@ use kperf_formats::status_pattern::StatusPattern;
 use serde_yaml::{Mapping, Value as Yaml};
 
 use super::{
-    EntryForm, LoadSpec, Profile, RequestSpec, ResolvedProfile, SetupEntry, arrivals_name,
+    ClientCount, EntryForm, LoadSpec, Profile, RequestSpec, ResolvedProfile, SetupEntry,
+    arrivals_name,
 };
 
 impl Profile {
@@ -62,13 +63,15 @@ fn write_spec(
         }
     }
     write_schedule(&mut map, spec, phase);
-    // Clients and connections are added on demand only if their keys are missing.
+    // Connections are added on demand only if `conns` is missing.
     let adds_connections = |phase: &PhaseConfig| phase.growth == Growth::ClientsAndConnections;
     if !(adds_connections(phase) || is_first && resolved.phases.iter().any(adds_connections)) {
         map.insert("conns".into(), resolved.conns.into());
     }
     if phase.growth == Growth::Fixed {
         map.insert("client".into(), phase.clients.into());
+    } else if spec.client.is_some() || !spec.extends_kperf() || !phase.pacing.is_open_loop() {
+        map.insert("client".into(), ClientCount::AUTO.into());
     }
     map.insert("contentType".into(), resolved.content_type.as_str().into());
     map.insert("disableHTTP2".into(), resolved.disable_http2.into());

@@ -262,13 +262,14 @@ pub(crate) fn incident_profile(spec: &Map<String, Value>, periods: Periods) -> V
     json!({"version": 1, "specs": [phase_spec(spec, None, periods.during)]})
 }
 
-/// Only the first spec of a profile has defaults, unless the spec has `arrivals`, `request` or `steps`. Such a spec adds clients
-/// on demand, which an explicit `client` would prevent.
+/// Only the first spec of a profile has defaults, unless the spec has `client: auto`, `arrivals`, `request` or `steps`. Such a spec
+/// adds clients and connections on demand, which explicit numbers would prevent.
 fn has_defaults_in_every_phase(spec: &Map<String, Value>) -> bool {
     let entries = spec.get("requests").and_then(Value::as_array);
     let is_iteration = |entry: &Value| !entry["request"].is_null() || !entry["steps"].is_null();
     spec.get("arrivals")
         .is_some_and(|arrivals| !arrivals.is_null())
+        || spec.get("client").is_some_and(|count| count == "auto")
         || entries.into_iter().flatten().any(is_iteration)
 }
 

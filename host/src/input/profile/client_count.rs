@@ -1,0 +1,35 @@
+//! The value of `client` and `--client`.
+
+use std::str::FromStr;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ClientCount {
+    /// Clients are added on demand.
+    Auto,
+    /// The number as written, which may be out of range.
+    Fixed(i64),
+}
+
+impl ClientCount {
+    pub const AUTO: &str = "auto";
+
+    #[must_use]
+    pub fn fixed(self) -> Option<i64> {
+        match self {
+            Self::Auto => None,
+            Self::Fixed(count) => Some(count),
+        }
+    }
+}
+
+impl FromStr for ClientCount {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        match text.parse::<u32>() {
+            Ok(count) => Ok(Self::Fixed(count.into())),
+            Err(_) if text == Self::AUTO => Ok(Self::Auto),
+            Err(_) => Err("expected a number of clients, or `auto`"),
+        }
+    }
+}
