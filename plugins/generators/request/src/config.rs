@@ -121,7 +121,7 @@ pub(crate) struct RetryConfig {
     #[serde(default = "default_max_retries")]
     #[schemars(range(min = 1))]
     pub(crate) max: u32,
-    /// Pause before each retry, such as `100ms`. By default there is none.
+    /// Pause before each retry, such as `100ms`. By default there is none. A longer `Retry-After` takes precedence.
     #[schemars(title = "a duration", extend("examples" = ["50ms"]))]
     pub(crate) delay: Option<String>,
 }

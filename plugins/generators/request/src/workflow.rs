@@ -197,7 +197,9 @@ impl Workflow {
             }
         }
         count("step_retries", 1);
-        Ok(self.steps.get(retry.from).map(|from| (from, retry.delay)))
+        let retry_after = step.retry_after(outcome.captured).unwrap_or_default();
+        let delay = retry.delay.max(retry_after);
+        Ok(self.steps.get(retry.from).map(|from| (from, delay)))
     }
 
     fn variable_name(&self, slot: usize) -> &str {

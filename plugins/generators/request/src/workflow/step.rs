@@ -10,6 +10,7 @@ use crate::{
     config::{RetryConfig, StepConfig, invalid, nest},
     field_edits::parse_pointer,
     headers::is_header_name,
+    json_slices::children,
     pattern::Pattern,
     request::Request,
     run_label::CreatedObject,
@@ -29,6 +30,8 @@ pub(super) struct Step {
     pub(super) slots: Vec<usize>,
     pub(super) checks: Vec<Check>,
     pub(super) retry: Option<Retry>,
+    /// The index of `Retry-After` among the captured values.
+    retry_after: Option<usize>,
     /// The pause before the following step.
     pub(super) think: Duration,
 }
@@ -51,7 +54,8 @@ impl Step {
         scope: &mut Scope,
         templates: &mut Templates,
     ) -> Result<Self, Failure> {
-        let selectors = parse_selectors(config)?;
+        let mut selectors = parse_selectors(config)?;
+        let retry_after = capture_retry_after(config, &mut selectors);
         let mut name = String::new();
         let request =
             Request::compile(&config.request, Some(&config.set), scope, |mut template| {
@@ -102,6 +106,7 @@ impl Step {
         });
         Ok(Self {
             retry: retry.transpose()?,
+            retry_after,
             name,
             request,
             slots,
@@ -109,6 +114,29 @@ impl Step {
             think: Duration::ZERO,
         })
     }
+
+    /// Returns the response's `Retry-After` delay, up to the longest pause. As in client-go, a date is ignored.
+    pub(super) fn retry_after(&self, captured: &[u8]) -> Option<Duration> {
+        let value = str::from_utf8(children(captured).nth(self.retry_after?)?).ok()?;
+        let seconds = value.trim_matches(['"', ' ']).parse().ok()?;
+        Some(Duration::from_secs(seconds).min(MAX_PAUSE))
+    }
+}
+
+/// Captures `Retry-After` if the step retries a 429 or 5xx. Returns the index of the selector.
+fn capture_retry_after(config: &StepConfig, selectors: &mut Vec<String>) -> Option<usize> {
+    const SELECTOR: &str = "header:retry-after";
+    let is_needed = statuses::items("on", &config.retry.as_ref()?.on)
+        .ok()?
+        .into_iter()
+        .filter_map(|(_, item)| statuses::parse(item))
+        .any(|range| range.contains(&429) || *range.end() >= 500);
+    let existing = selectors.iter().position(|selector| selector == SELECTOR);
+    if existing.is_some() || !is_needed || selectors.len() >= MAX_CAPTURES {
+        return existing;
+    }
+    selectors.push(SELECTOR.to_owned());
+    Some(selectors.len() - 1)
 }
 
 fn parse_selectors(config: &StepConfig) -> Result<Vec<String>, Failure> {

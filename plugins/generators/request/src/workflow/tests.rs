@@ -317,3 +317,22 @@ fn invalid_steps_are_rejected_with_their_key() {
         assert_eq!(error(config).find_hint("key"), Some("steps"));
     }
 }
+
+#[test]
+fn retry_waits_for_the_longer_of_delay_and_retry_after() {
+    for (status, retry_after, seconds) in [
+        (429, "5", 5),
+        (503, "5", 5),
+        (429, "1", 2),
+        (429, "Friday", 2),
+        (429, "99999", 3600),
+    ] {
+        let opened = workflow(json!([
+            {"path": "/a", "capture": {"tag": "header:etag"}, "retry": {"on": [429, "5xx"], "delay": "2s"}},
+        ]));
+        let request = first(&opened);
+        let response = request.answered(status).header("retry-after", retry_after);
+        let (action, _) = opened.advance(&response).unwrap();
+        assert_eq!(action, Action::SendAfter(Duration::from_secs(seconds)));
+    }
+}
