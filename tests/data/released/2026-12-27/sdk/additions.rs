@@ -17,7 +17,7 @@ fn diagnosis() -> Result<(), Failure> {
     Ok(())
 }
 
-fn operators(tracker: &tracking::Tracker) -> Result<cluster::Call, Failure> {
+fn operators(tracker: &Tracker) -> Result<cluster::Call, Failure> {
     let _: Vec<u64> = tracker.writes(0).iter().filter_map(|writes| Some(writes.deleted?.sent_ns)).collect();
     cluster::Call::fetch_url("http://127.0.0.1:8080/metrics", cluster::CallTimes { after_ms: 0, every_ms: 1000 })
 }
