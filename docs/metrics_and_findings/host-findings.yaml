@@ -19,11 +19,11 @@
     - code: self-check/clients-busy
       severity: [info]
       meaning: "A request waited 100 ms or more for an idle client."
-      fix: "Raise `--client`. If clients are added on demand, set it above their limit."
+      fix: "Use `--client auto`. If clients are already added on demand, set a number above their limit."
     - code: self-check/dropped
       severity: [warning, error]
       meaning: "0.1% of the scheduled requests were never sent (error: 10%)."
-      fix: "Raise `--client`, or lower the rate to the server's capacity."
+      fix: "Use `--client auto`, or lower the rate to the server's capacity."
     - code: self-check/feed-starved
       severity: [warning, error]
       meaning: "The generator plugin had no request ready for 1% of the sends (error: 25%)."
@@ -70,6 +70,14 @@
     - code: target/server-message
       severity: [info]
       meaning: "Quotes the server's message for the first failure of a request type with a 4xx or 5xx status other than 401 and 429. A phase has at most 10 messages, and 3 per status. Third-party exporters do not receive this finding."
+    - code: target/server-warning
+      severity: [warning]
+      meaning: "Quotes a `Warning` header, such as that for an unknown field, a deprecated API or an admission policy. A run reports its first 20 distinct warnings, once each. Third-party exporters do not receive this finding."
+      fix: "Correct the request. The server drops an unknown field, so the write may change nothing."
+    - code: target/backlog
+      severity: [warning]
+      meaning: "In the second half of an open loop, requests were scheduled faster than they completed."
+      fix: "Lower the rate to the measured throughput."
     - code: workflow/failures
       severity: [warning]
       meaning: "Iterations of a workflow failed. The message has the most frequent reason."

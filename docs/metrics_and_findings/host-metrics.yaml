@@ -51,9 +51,12 @@
   example: achieved_rate >= 950
   by: [host]
   in: [phase]
-  notes: "`merge` adds up `cpu`, recomputes the rates and `cpu_per_request`, and keeps the worst runner's value of the others."
+  notes: "`merge` adds up `cpu`, recomputes the rates, the periods and `cpu_per_request`, and keeps the worst runner's value of the others."
   metrics:
     - {name: achieved_rate, in: [run, phase], unit: requests-per-second, meaning: "Requests sent per second, including those that failed and every step of a workflow."}
+    - {name: request_throughput, in: [run, phase], unit: requests-per-second, meaning: "Successful requests divided by `completion_period`."}
+    - {name: arrival_period, unit: seconds, meaning: "How long iterations were started. Later workflow steps can make the phase longer."}
+    - {name: completion_period, unit: seconds, meaning: "The length of the phase, extended to its last successful response."}
     - {name: received_rate, in: [run], unit: bytes-per-second, meaning: "Response bodies, as received on the wire."}
     - {name: cpu, unit: seconds, meaning: "CPU time of the load generator's threads."}
     - {name: cpu_per_request, unit: seconds, meaning: "`cpu` divided by the requests sent."}
@@ -99,7 +102,7 @@
     - {name: stream_waits, in: [phase-counters, series-counters], meaning: "Requests that waited for an HTTP/2 stream."}
     - {name: feed_starved, meaning: "Sends for which the generator plugin had no request ready."}
     - {name: unanswered, meaning: "Requests in flight at the last send; with `stages` or Poisson arrivals, at the end of the duration."}
-    - {name: unanswered_halfway, meaning: "Requests in flight after half of the duration."}
+    - {name: unanswered_halfway, meaning: "Requests in flight after half of the planned duration."}
     - {name: given_up, meaning: "Requests abandoned at the end of the drain period."}
     - {name: goaways, meaning: "Connections that received a GOAWAY."}
     - {name: redials, meaning: "Connections that were reopened."}

@@ -6,6 +6,7 @@ use kperf_host::{
     cli::{dispatch, usage_errors},
     plugins,
     process::open_file_limit,
+    run::server_warnings,
     terminal,
 };
 
@@ -19,7 +20,9 @@ fn main() -> ExitCode {
     }
     open_file_limit::raise_limit();
     plugins::installed::enable();
-    let exit = match usage_errors::parse(std::env::args_os()).map_or_else(Ok, dispatch) {
+    let result = usage_errors::parse(std::env::args_os()).map_or_else(Ok, dispatch);
+    server_warnings::print_unreported();
+    let exit = match result {
         Ok(exit) => exit,
         Err(error) => {
             terminal::print_message(format_args!("error: {error}"));

@@ -14,6 +14,7 @@ mod live_thresholds;
 mod load_objects;
 mod load_test;
 pub mod prepared_run;
+pub mod server_warnings;
 pub mod signals;
 mod start;
 mod threshold_evaluation;

@@ -17,6 +17,7 @@
 )]
 
 use std::{
+    collections::BTreeSet,
     fmt,
     fs::{File, Metadata},
     io::{self, IsTerminal as _, Write as _},
@@ -24,6 +25,7 @@ use std::{
         fd::{AsFd as _, BorrowedFd},
         unix::fs::{FileTypeExt as _, MetadataExt as _},
     },
+    sync::{Mutex, PoisonError},
 };
 
 use anyhow::Context as _;
@@ -60,14 +62,29 @@ pub fn print_message(text: impl fmt::Display) {
     write(text.as_bytes()).ok();
 }
 
-/// Prints a warning on standard error.
+/// Prints a warning on standard error, unless it was printed before.
 pub fn warn(text: impl fmt::Display) {
-    print_message(format_warning(text));
+    warn_with(text, |line| print_message(line));
 }
 
-/// Adds the prefix that all warnings share.
-pub(crate) fn format_warning(text: impl fmt::Display) -> String {
-    format!("{}: {text}", Severity::Warning)
+/// Like [`warn`], with another way to print the line.
+pub(crate) fn warn_with(text: impl fmt::Display, print: impl FnOnce(&str)) {
+    let text = text.to_string();
+    if register_warning(&text) {
+        print(&format!("{}: {text}", Severity::Warning));
+    }
+}
+
+/// Returns false if the warning was registered before.
+pub(crate) fn register_warning(text: &str) -> bool {
+    const MAX_REGISTERED: usize = 1000;
+    static REGISTERED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+    let mut registered = REGISTERED.lock().unwrap_or_else(PoisonError::into_inner);
+    if registered.len() < MAX_REGISTERED {
+        registered.insert(text.to_owned())
+    } else {
+        !registered.contains(text)
+    }
 }
 
 /// Writes to standard error. In full-screen mode, the text is buffered until that mode ends.

@@ -19,6 +19,7 @@ pub mod phase_result;
 mod rate_limiter;
 mod shard;
 mod stop_signal;
+pub mod warning_header;
 pub mod weighted_mix;
 
 pub use engine::{ConnectReport, Engine};

@@ -3,6 +3,7 @@
 //! Recording never fails and takes constant time. It allocates only when a series has more responses than in any
 //! earlier interval.
 
+pub mod busy_clients;
 mod failure_classification;
 pub mod generator_self_check;
 pub(crate) mod recorder;

@@ -6,7 +6,7 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use crate::{histogram::TimeHistogram, request::SourceError};
+use crate::{histogram::TimeHistogram, request::SourceError, warning_header::Warnings};
 
 /// Maximum number of distinct error keys per series; further errors are counted under [`OTHER_ERRORS`].
 pub(crate) const MAX_ERROR_KEYS: usize = 64;
@@ -154,7 +154,7 @@ pub mod counter {
     /// Requests that were in flight when the last request was sent. Together with the dropped arrivals, they show how
     /// far the server had fallen behind.
     pub const IN_FLIGHT_AT_END: &str = "unanswered";
-    /// Requests that were in flight after half of the phase's duration; 0 for phases without a duration. If
+    /// Requests that were in flight after half of the phase's planned duration; 0 for a closed loop without one. If
     /// [`IN_FLIGHT_AT_END`] is much higher at a constant rate, the server could not keep up.
     pub const IN_FLIGHT_HALFWAY: &str = "unanswered_halfway";
     /// Requests that were still in flight at the end of the drain period.
@@ -212,6 +212,10 @@ pub struct ShardReport {
     pub max_client_wait: Duration,
     /// The longest time without a successful response.
     pub longest_gap: Duration,
+    /// The time of the last send, if workflow steps or queued requests were sent after the last arrival.
+    pub overrun_until: Option<Duration>,
+    /// The time of the last successful response.
+    pub last_success: Duration,
     /// The engine's own delay of each request in nanoseconds: from when the request was scheduled and a client was
     /// idle, until the request was sent. In a closed loop, it starts at the receipt of the client's previous response.
     pub send_lag: TimeHistogram,
@@ -274,9 +278,14 @@ pub struct ServerMessage {
     pub text: String,
 }
 
-/// The first message of each series and status, up to a limit.
+/// The first message of each series and status, and the distinct warnings, each up to a limit.
 #[derive(Clone, Debug, Default)]
-pub struct ServerMessages(Vec<ServerMessage>);
+pub struct ServerMessages {
+    errors: Vec<ServerMessage>,
+    pub warnings: Warnings,
+    /// The `Warning` headers that a shard has already parsed, as encoded on the wire.
+    pub(crate) parsed_headers: Vec<Box<[u8]>>,
+}
 
 impl ServerMessages {
     const MAX: usize = 10;
@@ -284,24 +293,27 @@ impl ServerMessages {
     const MAX_PER_STATUS: usize = 3;
 
     pub fn iter(&self) -> impl Iterator<Item = &ServerMessage> {
-        self.0.iter()
+        self.errors.iter()
     }
 
     pub(crate) fn accepts(&self, series: &str, status: u16) -> bool {
         let same_status = || self.iter().filter(|message| message.status == status);
-        self.0.len() < Self::MAX
+        self.errors.len() < Self::MAX
             && same_status().count() < Self::MAX_PER_STATUS
             && same_status().all(|message| message.series != series)
     }
 
     pub(crate) fn insert(&mut self, message: ServerMessage) {
         if self.accepts(&message.series, message.status) {
-            self.0.push(message);
+            self.errors.push(message);
         }
     }
 
     pub(crate) fn merge(&mut self, other: Self) {
-        for message in other.0 {
+        for warning in other.warnings.iter() {
+            self.warnings.insert(warning);
+        }
+        for message in other.errors {
             self.insert(message);
         }
     }
@@ -312,7 +324,7 @@ impl ServerMessages {
 pub struct PhaseResult {
     pub name: String,
     pub start: SystemTime,
-    /// How long requests were sent, excluding the drain period.
+    /// How long iterations were started; see also [`Self::send_period`].
     pub length: Duration,
     /// In the order of the templates; templates of the same name share a series.
     pub series: Vec<Series>,
@@ -338,6 +350,24 @@ pub struct PhaseResult {
 }
 
 impl PhaseResult {
+    /// How long requests were sent.
+    #[must_use]
+    pub fn send_period(&self) -> Duration {
+        self.shards
+            .iter()
+            .filter_map(|shard| shard.overrun_until)
+            .fold(self.length, Duration::max)
+    }
+
+    /// The send period, extended to the last successful response.
+    #[must_use]
+    pub fn completion_period(&self) -> Duration {
+        self.shards
+            .iter()
+            .map(|shard| shard.last_success)
+            .fold(self.send_period(), Duration::max)
+    }
+
     /// The sum of the peaks of all shards.
     #[must_use]
     pub fn concurrency(&self) -> Concurrency {

@@ -4,10 +4,10 @@
 
 use kperf_engine::phase_result::counter;
 use kperf_report::{Answer, EndState, Finding, LoadGeneratorStatus, Outcome, Report, Threshold};
-use run_result::{GENERATOR_SATURATED, ThresholdStatus, is_comparison};
+use run_result::{GENERATOR_SATURATED, ThresholdStatus, is_comparison, rates::Rates};
 
 use crate::{
-    report_builder::{HIGH_ERROR_RATIO, PLUGIN_FAILURE_PREFIX, TARGET_UNREACHABLE},
+    report_builder::{BACKLOG, HIGH_ERROR_RATIO, PLUGIN_FAILURE_PREFIX, TARGET_UNREACHABLE},
     threshold::{ABORTED, ThresholdSpec, advice},
     workflow_results::{self, WORKFLOW_FAILURES},
 };
@@ -82,7 +82,15 @@ pub fn contradicting_threshold(report: &Report) -> Option<&Threshold> {
 /// may have several such findings and the message quotes at most one.
 pub(crate) fn is_quoted_cause(finding: &Finding, report: &Report) -> bool {
     let is_possible_cause = finding.code.starts_with(PLUGIN_FAILURE_PREFIX)
-        || [TARGET_UNREACHABLE, TIMED_OUT, NO_SUCCESS].contains(&finding.code.as_str());
+        || [
+            TARGET_UNREACHABLE,
+            TIMED_OUT,
+            NO_SUCCESS,
+            DROPPED,
+            CLIENTS_BUSY,
+            BACKLOG,
+        ]
+        .contains(&finding.code.as_str());
     is_possible_cause && report.answer.message.ends_with(&finding.message)
 }
 
@@ -257,6 +265,8 @@ pub const RUNNERS_FAILED: &str = "load/runners";
 pub const TIMED_OUT: &str = "run/timeout";
 /// Finding code for a load without a successful request.
 const NO_SUCCESS: &str = "self-check/no-success";
+pub(crate) const DROPPED: &str = "self-check/dropped";
+pub(crate) const CLIENTS_BUSY: &str = "self-check/clients-busy";
 
 /// The result of a run in which no request succeeded, or no iteration of one of its workflows.
 pub(crate) fn no_success_outcome(report: &Report) -> Option<(Outcome, String)> {
@@ -360,16 +370,31 @@ fn caveat(report: &Report) -> String {
         "the load generator was saturated, so the metrics do not describe the server".to_owned()
     } else if let Some(message) = finding_message(report, NO_SUCCESS) {
         message
-    } else if report.load_generator_status() == Some(LoadGeneratorStatus::Saturated) {
-        let throughput = overall.succeeded as f64 / (report.length_ns as f64 / 1e9).max(1e-9);
-        format!(
-            "the server did not keep up with the target rate: throughput was {throughput:.0} req/s"
-        )
+    } else if let Some(dropped) = report
+        .findings
+        .iter()
+        .find(|finding| finding.code == DROPPED && finding.is_error())
+    {
+        dropped.message.clone()
     } else if error_ratio >= HIGH_ERROR_RATIO {
         format!("{:.1} % of the requests failed", error_ratio * 100.0)
     } else {
-        finding_message(report, WORKFLOW_FAILURES).unwrap_or_default()
+        finding_message(report, WORKFLOW_FAILURES)
+            .or_else(|| missed_rate_reason(report))
+            .or_else(|| finding_message(report, BACKLOG))
+            .unwrap_or_default()
     }
+}
+
+/// Explains why a load sent clearly less than its target rate.
+fn missed_rate_reason(report: &Report) -> Option<String> {
+    let is_behind = report
+        .phases
+        .iter()
+        .any(|phase| Rates::from_phases(&[phase]).offered.is_some());
+    finding_message(report, DROPPED)
+        .or_else(|| finding_message(report, CLIENTS_BUSY))
+        .filter(|_| is_behind)
 }
 
 #[cfg(test)]

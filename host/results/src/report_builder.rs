@@ -1,5 +1,6 @@
 //! Builds the report from the measurements of a run.
 
+mod backlog;
 mod failure_findings;
 mod measured_phase;
 mod phase_metrics;
@@ -8,15 +9,18 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use kperf_engine::{
     histogram::TimeHistogram,
-    phase_result::{Counters, EndReason, Interval, Series, counter},
+    phase_result::{Counters, EndReason, Interval, Series},
 };
 use kperf_formats::finding_subjects;
 use kperf_report::{self as report, EndState, LoadGeneratorStatus, Metric};
+use run_result::rates::Rates;
+pub(crate) use run_result::rates::per_second;
 
 pub use self::measured_phase::MeasuredPhase;
 pub(crate) use self::{
+    backlog::BACKLOG,
     failure_findings::{HIGH_ERROR_RATIO, error_ratio_finding},
-    phase_metrics::{achieved_rate, cpu_per_request, per_second, rates},
+    phase_metrics::{add_rates, cpu_per_request, rate_metrics},
 };
 use crate::{
     histogram::histogram,
@@ -112,10 +116,7 @@ pub fn build(
     });
     let mut metrics = Vec::new();
     if !phases.is_empty() {
-        let sent = phases
-            .iter()
-            .map(|phase| phase.report.counter(counter::SENT));
-        metrics.extend(rates(sent.sum(), overall.received_bytes, phases_length_ns));
+        metrics.extend(rate_metrics(Rates::from_phases(&phase_reports)));
     }
     metrics.extend(results.metrics);
     metrics.extend(workflow_results::run_metrics(&phase_reports));

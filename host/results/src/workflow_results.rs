@@ -6,6 +6,7 @@ use std::cmp::Reverse;
 
 use kperf_engine::phase_result::{Series, counter};
 use kperf_report::{self as report, Distribution, Finding, Metric, Phase};
+use run_result::rates;
 use run_result::workflow::{
     self, ERROR_RATIO, FAILED, GENERATOR_COUNTER, ITERATION_RATE, LATENCY, NAME_LABEL,
     REASON_LABEL, STARTED, SUCCEEDED, Workflow,
@@ -14,7 +15,6 @@ use run_result::workflow::{
 use crate::{
     histogram::{DecodeCache, histogram},
     ordered_map::OrderedMap,
-    report_builder::per_second,
     series_aggregation::HistogramSum,
     terminal_summary::number_format,
 };
@@ -69,12 +69,7 @@ pub fn has_workflows(phase: &Phase) -> bool {
 
 /// Returns the rate of iterations, if any of the phases has workflows.
 pub(crate) fn iteration_rate(phases: &[&Phase]) -> Option<Metric> {
-    let counts = phases.iter().map(|phase| iterations(phase));
-    let lengths = phases.iter().map(|phase| phase.length_ns);
-    let rate = per_second(
-        counts.fold(0, u64::saturating_add),
-        lengths.fold(0, u64::saturating_add),
-    );
+    let rate = rates::rate(phases, iterations, rates::arrival_ns);
     phases
         .iter()
         .any(|phase| has_workflows(phase))

@@ -88,7 +88,7 @@ impl ProgressDisplay {
     }
 
     pub(crate) fn warn(&self, text: &str) {
-        self.print_message(terminal::format_warning(text));
+        terminal::warn_with(text, |line| self.print_message(line.to_owned()));
     }
 
     pub(crate) fn print_message(&self, message: String) {

@@ -5,13 +5,14 @@ use std::fmt;
 use kperf_report::Severity;
 use kperf_results::terminal_summary::quote_keywords;
 use kperf_text as text;
-use tracing::{Event, Level, Subscriber};
+use tracing::{Event, Level, Subscriber, field::Field};
 use tracing_subscriber::{
     filter::{LevelFilter, Targets},
     fmt::{
         FmtContext, FormatEvent, FormatFields,
         format::{Writer, debug_fn},
     },
+    layer::{Context, Layer},
     prelude::*,
     registry::LookupSpan,
 };
@@ -56,10 +57,29 @@ pub(super) fn init(verbose: u8, plain: bool) {
         builder
             .event_format(MessageFormat)
             .finish()
+            .with(DistinctWarnings)
             .with(from_flag)
             .init();
     } else {
-        builder.finish().with(filter.unwrap_or(from_flag)).init();
+        builder
+            .finish()
+            .with(DistinctWarnings)
+            .with(filter.unwrap_or(from_flag))
+            .init();
+    }
+}
+
+/// Drops a warning that was logged before. For example, kube warns about every connection without TLS verification.
+struct DistinctWarnings;
+
+impl<S: Subscriber> Layer<S> for DistinctWarnings {
+    fn event_enabled(&self, event: &Event<'_>, _: Context<'_, S>) -> bool {
+        if *event.metadata().level() != Level::WARN {
+            return true;
+        }
+        let mut values = Vec::new();
+        event.record(&mut |_: &Field, value: &dyn fmt::Debug| values.push(format!("{value:?}")));
+        terminal::register_warning(&values.join(" "))
     }
 }
 

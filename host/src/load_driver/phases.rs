@@ -9,11 +9,11 @@ use std::{
 };
 
 use anyhow::{Context as _, anyhow};
-use kperf_cluster::access::authorization_gate::Gate;
+use kperf_cluster::{access::authorization_gate::Gate, api::server_warnings};
 use kperf_engine::{
     ConnectError, Engine, StopSignal,
     config::{ArrivalProcess, EngineConfig, Growth, Pacing, PhaseConfig, Protocol, Target},
-    measure::self_check,
+    measure::{busy_clients::ClientShortageDetector, self_check},
     phase_result::{Interval, PhaseResult},
 };
 use kperf_results::report_builder::MeasuredPhase;
@@ -45,6 +45,10 @@ pub trait PhaseListener {
     fn on_start(&mut self, phase: &PhaseConfig);
     fn on_interval(&mut self, phase: &PhaseConfig, interval: Interval);
     fn on_end(&mut self, phase: &MeasuredPhase);
+
+    fn on_warning(&mut self, text: &str) {
+        warn(text);
+    }
 }
 
 /// Passes on only the intervals.
@@ -72,6 +76,7 @@ pub struct PhaseRunner {
     start_at: Option<SystemTime>,
     /// Number of phases started so far.
     phase_count: u32,
+    has_warned_about_clients: bool,
 }
 
 impl PhaseRunner {
@@ -132,6 +137,7 @@ impl PhaseRunner {
             classes: None,
             start_at: None,
             phase_count: 0,
+            has_warned_about_clients: false,
         })
     }
 
@@ -219,11 +225,21 @@ impl PhaseRunner {
         self.phase_count += 1;
         listener.on_start(phase_config);
         let start_time = self.start_at.take();
+        let mut shortage = ClientShortageDetector::default();
         let result =
             self.engine
                 .run_at(start_time, phase_config, &factory, stop, &mut |interval| {
+                    if !self.has_warned_about_clients
+                        && let Some(warning) = shortage.on_interval(phase_config, &interval)
+                    {
+                        self.has_warned_about_clients = true;
+                        listener.on_warning(&format!("{}: {warning}", phase_config.name));
+                    }
                     listener.on_interval(phase_config, interval);
                 });
+        for warning in result.server_messages.warnings.iter() {
+            server_warnings::pending().insert(warning);
+        }
         let health = self_check(&result, phase_config, self.config.tick);
         let settings = self.settings(phase_config, &result);
         let measured = MeasuredPhase::new(&result, &settings, &health);

@@ -96,7 +96,9 @@ impl LiveView {
 
     /// Prints a warning, above the progress bar if there is one.
     pub fn warn(&self, text: impl Display) {
-        self.print_message(&crate::terminal::format_warning(text));
+        if !self.is_silent {
+            crate::terminal::warn_with(text, |line| self.print_message(line));
+        }
     }
 
     pub fn warn_all(&self, warnings: &[impl Display]) {

@@ -7,7 +7,7 @@ use kperf_engine::StopSignal;
 use kperf_report::{EndState, Metric, Report};
 use kperf_results::overall_result::{self, ConclusionInputs};
 
-use super::{Run, evaluate_thresholds};
+use super::{Run, evaluate_thresholds, server_warnings};
 use crate::{
     output::{live_progress::LiveView, run_exporters::Exporters},
     process::{exit_code::Exit, shutdown},
@@ -33,6 +33,7 @@ impl Run {
     pub fn checkpoint(&self, report: &Report, pending: &str) {
         self.exporters.checkpoint(|| {
             let mut report = report.clone();
+server_warnings::copy_to(&mut report);
             evaluate_thresholds(
                 &mut report,
                 &self.job.thresholds,
@@ -103,6 +104,7 @@ pub fn conclude_and_export(
     exporters: Exporters,
     on_stderr: bool,
 ) -> Exit {
+    server_warnings::move_to(&mut report);
     let exit = conclude(&mut report, inputs);
     print_and_export(report, exit, exporters, on_stderr)
 }

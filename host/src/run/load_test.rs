@@ -349,6 +349,10 @@ impl PhaseListener for ProgressListener<'_> {
         }
     }
 
+    fn on_warning(&mut self, text: &str) {
+        self.live.warn(text);
+    }
+
     fn on_end(&mut self, _: &MeasuredPhase) {
         self.live.end_phase();
     }

@@ -44,7 +44,7 @@ fn distributions() -> impl Iterator<Item = &'static str> {
 }
 
 /// Examples of thresholds, each with the names that other tools give to its metric.
-const SYNONYMS: [(&str, &[&str]); 5] = [
+const SYNONYMS: [(&str, &[&str]); 6] = [
     (
         "response p99 < 100ms",
         &[
@@ -71,10 +71,8 @@ const SYNONYMS: [(&str, &[&str]); 5] = [
             "checks",
         ],
     ),
-    (
-        "achieved_rate >= 100",
-        &["rate", "qps", "rps", "throughput", "http_reqs"],
-    ),
+    ("achieved_rate >= 100", &["rate", "qps", "rps", "http_reqs"]),
+    ("request_throughput >= 100", &["throughput"]),
     ("dropped == 0", &["dropped_iterations"]),
 ];
 

@@ -2,6 +2,7 @@
 
 mod breakdown;
 mod impact;
+pub mod rates;
 mod statuses;
 pub mod workflow;
 
@@ -17,6 +18,8 @@ pub use self::{
 pub const INCONCLUSIVE: &str = "inconclusive";
 /// Code of the findings that quote the server's message for a failed request.
 pub const SERVER_MESSAGE: &str = "target/server-message";
+/// Code of the findings that quote a `Warning` header.
+pub const SERVER_WARNING: &str = "target/server-warning";
 /// Code of the finding by which a comparison with enough runs declares that some metrics may hide a regression.
 pub const UNRESOLVED_METRICS: &str = "compare/inconclusive";
 

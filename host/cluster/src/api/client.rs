@@ -14,6 +14,7 @@ use kube::client::{Body, middleware::BaseUriLayer};
 use rustls::{ClientConfig, RootCertStore};
 use tower::{BoxError, Layer as _};
 
+use super::server_warnings;
 use crate::target::{tcp_connector::Dialer, tls};
 
 /// The same as in kube's default client.
@@ -57,9 +58,14 @@ pub(crate) fn connect(target: &Target, mode: ConnectionMode) -> Result<kube::Cli
     };
     let http = http.build(connector);
     let credentials = Arc::clone(&target.headers);
-    let service = tower::service_fn(move |request| {
+    let service = tower::service_fn(move |request: Request<Body>| {
         let (http, credentials) = (http.clone(), Arc::clone(&credentials));
-        async move { send_authenticated(&*credentials, &http, request).await }
+        async move {
+            let uri = request.uri().clone();
+            send_authenticated(&*credentials, &http, request)
+                .await
+                .inspect(|response| server_warnings::record(&uri, response.headers()))
+        }
     });
     let service = BaseUriLayer::new(target.url().parse()?).layer(service);
     Ok(kube::Client::new(service, "default"))

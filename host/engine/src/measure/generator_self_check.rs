@@ -6,10 +6,11 @@ use std::time::Duration;
 
 use serde::Serialize;
 
+use super::busy_clients;
 use crate::{
-    config::{Growth, Pacing, PhaseConfig},
+    config::{Pacing, PhaseConfig},
     histogram::TimeHistogram,
-    phase_result::{EndReason, PhaseResult, ShardReport, counter},
+    phase_result::{EndReason, PhaseResult, counter},
     rate_limiter::variable_rate::planned_arrivals,
 };
 
@@ -114,7 +115,7 @@ pub fn self_check(result: &PhaseResult, phase: &PhaseConfig, tick: Duration) -> 
         .is_some_and(|finding| finding.severity > Severity::Note);
     findings.extend(stream_wait);
     if !lacks_streams {
-        check_clients(&result.shards, phase, &mut findings);
+        check_clients(result, phase, &mut findings);
     }
     check_feed(result, &mut findings);
     check_dropped(result, phase, lacks_streams, &mut findings);
@@ -275,19 +276,12 @@ fn client_wait_ratio(result: &PhaseResult, tick: Duration) -> f64 {
     )
 }
 
-/// Advice for a phase whose clients were all busy.
-fn more_clients(phase: &PhaseConfig) -> String {
-    match phase.growth {
-        Growth::Fixed => "add clients (--client)".to_owned(),
-        Growth::Clients | Growth::ClientsAndConnections => format!(
-            "set --client above the automatic limit of {}, with enough connections (--conns)",
-            phase.clients
-        ),
-    }
-}
-
-fn check_clients(shards: &[ShardReport], phase: &PhaseConfig, findings: &mut Vec<Finding>) {
-    let max_wait = shards.iter().map(|shard| shard.max_client_wait).max();
+fn check_clients(result: &PhaseResult, phase: &PhaseConfig, findings: &mut Vec<Finding>) {
+    let max_wait = result
+        .shards
+        .iter()
+        .map(|shard| shard.max_client_wait)
+        .max();
     let Some(max_wait) = max_wait.filter(|max_wait| *max_wait >= limit::MIN_REPORTED_WAIT) else {
         return;
     };
@@ -295,9 +289,8 @@ fn check_clients(shards: &[ShardReport], phase: &PhaseConfig, findings: &mut Vec
         severity: Severity::Note,
         code: "clients-busy",
         message: format!(
-            "requests waited up to {max_wait:.1?} because all clients were busy; the wait counts as response time, but the \
-             server saw less concurrency than scheduled; to apply the full load, {}",
-            more_clients(phase)
+            "requests waited up to {max_wait:.1?} for a client, which counts as response time: {}",
+            busy_clients::explain(result, phase)
         ),
     });
 }
@@ -371,10 +364,7 @@ fn check_dropped(
         } else if lacks_streams {
             "clients were waiting for HTTP/2 streams; raise --conns, or lower the rate"
         } else {
-            &format!(
-                "all clients were busy; {}, or lower the rate to the server's capacity",
-                more_clients(phase)
-            )
+            &busy_clients::explain(result, phase)
         };
         findings.push(Finding {
             severity,

@@ -1,4 +1,4 @@
-//! Samples the server's message from the first failure of each series and status.
+//! Samples the server's message from the first failure of each series and status, and its `Warning` headers.
 
 use std::{cell::RefCell, rc::Rc};
 
@@ -7,7 +7,10 @@ use super::{
     response_capture::{Capture, CapturePointers},
     watch_event_counter::protobuf,
 };
-use crate::phase_result::{ServerMessage, ServerMessages};
+use crate::{
+    phase_result::{ServerMessage, ServerMessages},
+    warning_header::MAX_WARNINGS,
+};
 
 /// Only this many leading bytes of a body are read.
 const MAX_PREFIX_BYTES: usize = 16 << 10;
@@ -28,6 +31,28 @@ impl MessageSampler {
         status >= 400
             && !matches!(status, 401 | 429)
             && self.samples.borrow().accepts(&self.series, status)
+    }
+
+    /// Every response of a load may repeat a warning, so a known header is neither decoded nor parsed.
+    #[cold]
+    pub(super) fn record_warning<T: AsRef<[u8]>>(
+        &self,
+        encoded: &[u8],
+        decode: impl FnOnce() -> T,
+    ) {
+        let mut samples = self.samples.borrow_mut();
+        if samples.warnings.is_full()
+            || samples
+                .parsed_headers
+                .iter()
+                .any(|known| **known == *encoded)
+        {
+            return;
+        }
+        if samples.parsed_headers.len() < MAX_WARNINGS {
+            samples.parsed_headers.push(encoded.into());
+        }
+        samples.warnings.insert_header(decode().as_ref());
     }
 
     /// Also stores an empty message, so that no further body with this status is read.

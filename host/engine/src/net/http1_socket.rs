@@ -11,7 +11,7 @@ use std::{
 use bytes::Bytes;
 use http::{
     Request,
-    header::{CONTENT_ENCODING, CONTENT_TYPE},
+    header::{CONTENT_ENCODING, CONTENT_TYPE, WARNING},
 };
 use http_body_util::{BodyExt as _, Full};
 use hyper::client::conn::http1::{self, SendRequest};
@@ -142,6 +142,12 @@ impl Http1Socket {
             let is_gzip = encoding.is_some_and(|encoding| encoding == "gzip");
             let header = |name: &str| Some(head.headers.get(name)?.as_bytes().to_vec());
             let content_type = head.headers.get(CONTENT_TYPE).map(|value| value.as_bytes());
+            for value in head.headers.get_all(WARNING) {
+                exchange
+                    .request
+                    .messages
+                    .record_warning(value.as_bytes(), || value);
+            }
             let is_held = exchange.on_headers(
                 head.status.as_u16(),
                 received_at,

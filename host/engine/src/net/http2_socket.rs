@@ -75,6 +75,14 @@ impl ResponseHandler for ExchangeHandler {
             .event_queue
             .timestamp
             .received_after(self.exchange.sent_at);
+        if response.has_warning {
+            for (encoded, decode) in response.warnings() {
+                self.exchange
+                    .request
+                    .messages
+                    .record_warning(encoded, decode);
+            }
+        }
         let header = |name: &str| response.header(name);
         let content_type = response.content_type();
         if self.exchange.on_headers(

@@ -256,6 +256,9 @@ async fn run_phase(mut assignment: Assignment, pool: &ConnectionPool) {
         sending_cpu_wait: (sending.thread - thread_start).cpu_wait,
         max_client_wait: Duration::from_nanos(phase.totals.max_client_wait_ns),
         longest_gap: Duration::from_nanos(phase.totals.longest_gap_ns(end.at_ns)),
+        overrun_until: Some(Duration::from_nanos(phase.totals.last_send_ns))
+            .filter(|last_send| *last_send > Duration::from_nanos(sending.at_ns) + END_GRACE),
+        last_success: Duration::from_nanos(phase.totals.last_success_ns),
         // Left empty: `Merger` sums it from the intervals.
         send_lag: TimeHistogram::default(),
         streams: phase.totals.streams.take_usage(),
@@ -399,10 +402,16 @@ fn sending_period(phase: &Phase, phase_config: &PhaseConfig, end: Progress) -> (
             (end, phase.totals.last_response_ns)
         }
         _ if is_replay => (closed, closed_ns),
-        // In a closed loop, assume that the requests still in flight took as long as the others on average.
+        // In a closed loop, assume that the requests still in flight took as long as the others on average, within the
+        // bounds that were measured.
         _ => {
             let scale = end.finished as f64 / closed.finished.max(1) as f64;
-            (closed, (closed_ns as f64 * scale) as u64)
+            let estimate_ns =
+                ((closed_ns as f64 * scale) as u64).min(phase.totals.last_response_ns);
+            (
+                closed,
+                estimate_ns.max(closed_ns).max(phase.totals.last_send_ns),
+            )
         }
     }
 }

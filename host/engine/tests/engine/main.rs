@@ -454,6 +454,13 @@ fn sends_first_request_with_sub_millisecond_precision() {
 }
 
 #[test]
+fn collects_each_http2_warning_header_once() {
+    let result = run("/warnings", 10, 2);
+    let warnings = Vec::from_iter(result.server_messages.warnings.iter());
+    assert_eq!(warnings, ["first", "second"]);
+}
+
+#[test]
 fn warns_that_all_clients_are_busy_only_in_open_loop() {
     let phase = PhaseConfig {
         pacing: Pacing::OpenLoop {

@@ -332,6 +332,12 @@ async fn handle_request(
             let head = status(429).header("retry-after", "0").body(()).unwrap();
             reply(&mut respond, head, "busy".into());
         }
+        "/warnings" => {
+            let head = status(200)
+                .header("warning", r#"299 - "first""#)
+                .header("warning", r#"299 - "second""#);
+            reply(&mut respond, head.body(()).unwrap(), "ok".into());
+        }
         "/calm" => respond.send_reset(Reason::ENHANCE_YOUR_CALM),
         "/refuse-odd" => {
             if stats.requests.load(Ordering::Relaxed) % 2 == 1 {

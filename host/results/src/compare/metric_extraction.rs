@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, fmt, str::FromStr};
 use kperf_report::{Finding, Histogram, Phase, Report, Series};
 use run_result::{
     expected_statuses,
+    rates::Rates,
     workflow::{self, Workflow},
 };
 
@@ -346,12 +347,10 @@ impl Collector {
         }
         // Retries within workflows raise the rate of requests, which is no improvement.
         let (rate_name, rate) = match phase.metric(workflow::ITERATION_RATE) {
-            Some(rate) => (format!("{name}: iterations"), Some(rate)),
-            None => (name.to_owned(), phase.metric("achieved_rate")),
+            Some(rate) => (format!("{name}: iterations"), rate),
+            None => (name.to_owned(), Rates::from_phases(&[phase]).throughput),
         };
-        if phase.setting("rate") == Some("0")
-            && let Some(rate) = rate
-        {
+        if phase.setting("rate") == Some("0") && rate > 0.0 {
             let observation = self.add(&rate_name, Measure::Rate, rate, true);
             let [lag, _] = lags;
             if let Some((observation, service)) =

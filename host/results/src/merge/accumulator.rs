@@ -6,6 +6,7 @@ use kperf_report::{
     Distribution, EndState, Finding, Labels, LoadGeneratorStatus, Metric, Phase, Plugin, Report,
     SCHEMA, Threshold,
 };
+use run_result::rates::Rates;
 
 use super::{
     Merged,
@@ -21,7 +22,7 @@ use super::{
 use crate::{
     histogram::DecodeCache,
     ordered_map::OrderedMap,
-    report_builder::{rates, rfc3339},
+    report_builder::{rate_metrics, rfc3339},
     series_aggregation::{HistogramSum, SeriesSum, sum_by_name},
     threshold::ThresholdSpec,
     workflow_results,
@@ -172,12 +173,9 @@ impl Accumulator {
         let lengths = phases.iter().map(|phase| phase.length_ns);
         let phases_length_ns = lengths.fold(0, u64::saturating_add);
         let mut metrics = Vec::new();
+        let merged_phases = Vec::from_iter(&phases);
         if !phases.is_empty() {
-            metrics.extend(rates(
-                overall.sent,
-                overall.received_bytes,
-                phases_length_ns,
-            ));
+            metrics.extend(rate_metrics(Rates::from_phases(&merged_phases)));
         }
         let reports = self.runners.len();
         metrics.push(Metric::new("runners", reports as f64, "count"));
@@ -185,7 +183,6 @@ impl Accumulator {
         metrics.push(self.periods.longest_runner());
         metrics.extend(self.metrics.finish(reports));
         metrics.extend(self.breakdown.finish());
-        let merged_phases = Vec::from_iter(&phases);
         metrics.extend(workflow_results::run_metrics(&merged_phases));
         findings.extend(workflow_results::findings(&merged_phases));
 

@@ -3,7 +3,9 @@
 
 use std::fmt;
 
+use kperf_engine::warning_header::MAX_WARNINGS;
 use kperf_report::{EndState, Finding, Labels, LoadGeneratorStatus};
+use run_result::SERVER_WARNING;
 
 use crate::ordered_map::OrderedMap;
 
@@ -168,12 +170,24 @@ impl MergedLabels {
 /// Findings grouped by severity and code. Findings with the same code differ only in their figures, so a few messages
 /// per group are enough.
 #[derive(Debug, Default)]
-pub(super) struct Findings(OrderedMap<(String, String), DistinctValues<3>>);
+pub(super) struct Findings {
+    groups: OrderedMap<(String, String), DistinctValues<3>>,
+    /// Each of these has its own subject, and none depends on the runner.
+    server_warnings: Vec<Finding>,
+}
 
 impl Findings {
     pub(super) fn add(&mut self, runner: &str, finding: Finding) {
+        if finding.code == SERVER_WARNING {
+            if self.server_warnings.len() <= MAX_WARNINGS
+                && !self.server_warnings.contains(&finding)
+            {
+                self.server_warnings.push(finding);
+            }
+            return;
+        }
         let key = (finding.severity, finding.code);
-        if let Some(texts) = self.0.entry(key, MAX_KEYS) {
+        if let Some(texts) = self.groups.entry(key, MAX_KEYS) {
             texts.add(runner, &finding.message);
         }
     }
@@ -181,7 +195,7 @@ impl Findings {
     /// Returns the merged findings. Each message names its runners, unless all `runners` reported it.
     pub(super) fn finish(self, runners: u64) -> Vec<Finding> {
         let mut findings = Vec::new();
-        for ((severity, code), texts) in self.0.entries {
+        for ((severity, code), texts) in self.groups.entries {
             findings.extend(texts.values.entries.iter().map(|(text, names)| {
                 let is_unanimous = runners > 1 && names.count >= runners;
                 let message = if is_unanimous {
@@ -196,6 +210,7 @@ impl Findings {
                 last.message.push_str(&suffix);
             }
         }
+        findings.extend(self.server_warnings);
         findings
     }
 }

@@ -9,7 +9,7 @@
 //! `of_runners`.
 
 use kperf_report::{Labels, Metric};
-use run_result::workflow;
+use run_result::{rates, workflow};
 
 use super::active_periods::{LONGEST_RUNNER, START_SKEW};
 use crate::{ordered_map::OrderedMap, user_results::USER_METRICS};
@@ -41,6 +41,9 @@ fn aggregation(name: &str) -> Aggregation {
             Aggregation::Derived
         }
         workflow::ERROR_RATIO | workflow::ITERATION_RATE => Aggregation::Derived,
+        rates::REQUEST_THROUGHPUT | rates::ARRIVAL_PERIOD | rates::COMPLETION_PERIOD => {
+            Aggregation::Derived
+        }
         workflow::GENERATOR_COUNTER => Aggregation::Sum,
         _ if workflow::is_count(name) => Aggregation::Sum,
         _ if USER_METRICS.contains(&name) => Aggregation::Sum,

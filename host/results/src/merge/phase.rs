@@ -1,7 +1,7 @@
 //! Merges one phase of all runners.
 
 use kperf_report::{Counts, EndState, Exchanges, Phase};
-use run_result::workflow::Workflow;
+use run_result::{rates, workflow::Workflow};
 
 use super::{
     active_periods::ActivePeriods,
@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{
     histogram::DecodeCache,
-    report_builder::{achieved_rate, cpu_per_request},
+    report_builder::{add_rates, cpu_per_request},
     series_aggregation::{SeriesSum, SumsByName, add_counts},
     workflow_results,
 };
@@ -24,6 +24,8 @@ pub(super) struct PhaseAccumulator {
     runners: usize,
     /// When the runners were in this phase.
     pub(super) periods: ActivePeriods,
+    arrival_periods: ActivePeriods,
+    completion_periods: ActivePeriods,
     settings: MergedLabels,
     pub(super) metrics: Metrics,
     series: SumsByName,
@@ -38,6 +40,10 @@ impl PhaseAccumulator {
         self.ended.add(runner, phase.end_state());
         self.periods
             .add(phase.start_unix_us, phase.length_ns, &phase.metrics);
+        self.arrival_periods
+            .add(phase.start_unix_us, rates::arrival_ns(&phase), &[]);
+        self.completion_periods
+            .add(phase.start_unix_us, rates::completion_ns(&phase), &[]);
         add_settings(&mut self.settings, runner, &phase.settings);
         add_counts(&mut self.counters, &phase.counters);
         self.metrics.add(runner, phase.metrics);
@@ -61,7 +67,7 @@ impl PhaseAccumulator {
         let series = self.series.finish();
         let overall = SeriesSum::total("overall", &series);
         let sent = self.counters.get("sent").copied().unwrap_or(overall.sent);
-        let mut metrics = vec![achieved_rate(sent, length_ns)];
+        let mut metrics = Vec::new();
         let cpu = self.metrics.sum("cpu");
         metrics.extend(cpu.map(|cpu| cpu_per_request(cpu, sent)));
         metrics.extend([self.periods.start_skew(), self.periods.longest_runner()]);
@@ -81,8 +87,11 @@ impl PhaseAccumulator {
             counters: self.counters,
             raw: self.raw,
         };
-        let iteration_rate = workflow_results::iteration_rate(&[&phase]);
-        phase.metrics.extend(iteration_rate);
+        add_rates(
+            &mut phase,
+            self.arrival_periods.length_ns(),
+            self.completion_periods.length_ns(),
+        );
         phase
     }
 }

@@ -9,9 +9,11 @@ use kperf_report::{self as report, LoadGeneratorStatus, Severity};
 use run_result::SERVER_MESSAGE;
 
 use super::{
-    PLUGIN_FAILURE_PREFIX, TARGET_UNREACHABLE, counters, end_state,
-    failure_findings::server_message_findings, nanos, phase_metrics::phase_metrics, series,
-    snake_case_labels, unix_us,
+    PLUGIN_FAILURE_PREFIX, TARGET_UNREACHABLE, backlog, counters, end_state,
+    failure_findings::server_message_findings,
+    nanos,
+    phase_metrics::{add_rates, phase_metrics},
+    series, snake_case_labels, unix_us,
 };
 use crate::{series_aggregation::SeriesSum, workflow_results};
 
@@ -70,10 +72,12 @@ impl MeasuredPhase {
         };
         let early_end = early_end.map(|(code, message)| report::Finding::error(&code, message));
         findings.extend(early_end);
+        let report = phase(result, settings);
+        findings.extend(backlog::finding(&report));
         findings.extend(ended_watches(result));
         findings.extend(server_message_findings(&result.server_messages));
         Self {
-            report: phase(result, settings),
+            report,
             generator_status: match self_check.status {
                 SelfCheckStatus::Ok => LoadGeneratorStatus::Ok,
                 SelfCheckStatus::Degraded => LoadGeneratorStatus::Degraded,
@@ -149,7 +153,7 @@ fn phase(result: &PhaseResult, settings: &[(String, String)]) -> report::Phase {
     let mut phase = report::Phase {
         name: result.name.clone(),
         start_unix_us: unix_us(result.start),
-        length_ns: nanos(result.length),
+        length_ns: nanos(result.send_period()),
         settings: snake_case_labels(settings),
         overall: SeriesSum::total("overall", &series),
         series,
@@ -158,8 +162,11 @@ fn phase(result: &PhaseResult, settings: &[(String, String)]) -> report::Phase {
         raw: result.raw.as_ref().map(exchanges),
         ended: end_state(&result.end_reason).to_string(),
     };
-    let iteration_rate = workflow_results::iteration_rate(&[&phase]);
-    phase.metrics.extend(iteration_rate);
+    add_rates(
+        &mut phase,
+        nanos(result.length),
+        nanos(result.completion_period()),
+    );
     phase
 }
 

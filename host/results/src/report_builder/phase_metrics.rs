@@ -7,31 +7,30 @@ use kperf_engine::{
     phase_result::{PhaseResult, counter},
 };
 use kperf_report::{self as report, Metric};
+use run_result::rates::{ARRIVAL_PERIOD, COMPLETION_PERIOD, REQUEST_THROUGHPUT, Rates};
 
-use super::nanos;
 use crate::workflow_results;
 
-/// A rate per second; 0 if the length is zero.
-pub(crate) fn per_second(count: u64, length_ns: u64) -> f64 {
-    if length_ns == 0 {
-        0.0
-    } else {
-        count as f64 / (length_ns as f64 / 1e9)
-    }
-}
-
-/// Requests and bytes per second over a whole run.
-pub(crate) fn rates(sent: u64, received_bytes: u64, length_ns: u64) -> [Metric; 2] {
-    let received = per_second(received_bytes, length_ns);
+/// The rates of a run, or of a window.
+pub(crate) fn rate_metrics(rates: Rates) -> [Metric; 3] {
     [
-        achieved_rate(sent, length_ns),
-        Metric::new("received_rate", received, "bytes-per-second"),
+        Metric::new("achieved_rate", rates.sent, "requests-per-second"),
+        Metric::new("received_rate", rates.received_bytes, "bytes-per-second"),
+        Metric::new(REQUEST_THROUGHPUT, rates.throughput, "requests-per-second"),
     ]
 }
 
-pub(crate) fn achieved_rate(sent: u64, length_ns: u64) -> Metric {
-    let rate = per_second(sent, length_ns);
-    Metric::new("achieved_rate", rate, "requests-per-second")
+/// Adds the periods and the rates to a phase that has its counts.
+pub(crate) fn add_rates(phase: &mut report::Phase, arrival_ns: u64, completion_ns: u64) {
+    phase.metrics.extend([
+        Metric::new(ARRIVAL_PERIOD, arrival_ns as f64 / 1e9, "seconds"),
+        Metric::new(COMPLETION_PERIOD, completion_ns as f64 / 1e9, "seconds"),
+    ]);
+    let [sent, _, throughput] = rate_metrics(Rates::from_phases(&[phase]));
+    let iteration_rate = workflow_results::iteration_rate(&[phase]);
+    phase.metrics.insert(0, sent);
+    phase.metrics.push(throughput);
+    phase.metrics.extend(iteration_rate);
 }
 
 pub(crate) fn cpu_per_request(cpu_seconds: f64, sent: u64) -> Metric {
@@ -52,7 +51,6 @@ pub(super) fn phase_metrics(result: &PhaseResult) -> Vec<Metric> {
         lag.add(&shard.send_lag);
     }
     let mut metrics = vec![
-        achieved_rate(sent, nanos(result.length)),
         Metric::new("cpu", cpu, "seconds"),
         cpu_per_request(cpu, sent),
     ];

@@ -4,7 +4,7 @@ use kperf_report::{Finding, Report, Severity};
 use run_result::{INCONCLUSIVE, SERVER_MESSAGE};
 
 use super::layout::{Field, Layout, Tone};
-use crate::overall_result::{self, BENCHMARK_FAILED, BENCHMARK_PASSED};
+use crate::overall_result::{self, BENCHMARK_FAILED, BENCHMARK_PASSED, CLIENTS_BUSY, DROPPED};
 
 /// Code of the notes that list the plan of a dry run. All of them are shown.
 const DRY_RUN: &str = "dry-run";
@@ -25,6 +25,12 @@ const MAX_NOTES: usize = 5;
 
 pub(super) fn write_report_findings(report: &Report, out: &mut Layout) {
     let conclusions = conclusions(report);
+    // The finding about dropped requests has the same explanation as that about busy clients.
+    let hides_busy_clients = !out.is_verbose()
+        && report
+            .findings
+            .iter()
+            .any(|finding| finding.code == DROPPED);
     let findings = report.findings.iter().filter(|finding| {
         ![
             INCONCLUSIVE,
@@ -34,6 +40,7 @@ pub(super) fn write_report_findings(report: &Report, out: &mut Layout) {
         ]
         .contains(&finding.code.as_str())
             && !overall_result::is_quoted_cause(finding, report)
+            && (finding.code != CLIENTS_BUSY || !hides_busy_clients)
     });
     write_findings(findings, out);
     let has_measurements = !report.phases.is_empty() || !report.distributions.is_empty();

@@ -4,7 +4,11 @@ use std::cmp::Reverse;
 
 use kperf_engine::phase_result::counter;
 use kperf_report::{Counts, LoadGeneratorStatus, Phase, Report, Series};
-use run_result::{describe_successes, workflow};
+use run_result::{
+    describe_successes,
+    rates::{self, Rates},
+    workflow,
+};
 
 use super::{
     is_benchmark,
@@ -52,7 +56,7 @@ pub(super) fn setup_fields(report: &Report, verbose: bool) -> Vec<Field> {
     };
     let setting = |name: &str| load.setting(name).unwrap_or("?");
     let count = |name, noun| kperf_text::count(number_format::group_digits(setting(name)), noun);
-    let duration = number_format::nanoseconds(load.length_ns);
+    let duration = number_format::nanoseconds(rates::arrival_ns(load));
     let rate_unit = if has_workflows(load) {
         "iterations/s"
     } else {
@@ -223,17 +227,21 @@ fn describe_class(report: &Report, class: &str) -> String {
 
 fn rate_fields(load: &Phase, out: &Layout) -> Vec<Field> {
     let received = load.overall.received_bytes;
+    let rates = Rates::from_phases(&[load]);
     let mut rate = format!(
-        "{} req/s, {} received",
-        number_format::rate(load.metric("achieved_rate").unwrap_or(0.0)),
-        number_format::value(per_second(received, load.length_ns), "bytes-per-second"),
+        "{}, {} received",
+        rates.describe(|rate| format!("{} req/s", number_format::rate(rate))),
+        number_format::value(rates.received_bytes, "bytes-per-second")
     );
     if let Some(iterations) = load.metric(workflow::ITERATION_RATE) {
         rate = format!("{} iterations/s, {rate}", number_format::rate(iterations));
     }
     let uncompressed = load.overall.counters.get(counter::UNCOMPRESSED_BYTES);
     if let Some(&bytes) = uncompressed.filter(|bytes| **bytes != received && out.is_verbose()) {
-        let bytes = number_format::value(per_second(bytes, load.length_ns), "bytes-per-second");
+        let bytes = number_format::value(
+            per_second(bytes, rates::completion_ns(load)),
+            "bytes-per-second",
+        );
         rate.push_str(&format!(" ({bytes} uncompressed)"));
     }
     let mut fields = vec![Field::new("Rate", rate)];
@@ -318,7 +326,7 @@ pub(super) fn generator_fields(report: &Report, verbose: bool) -> Vec<Field> {
             Tone::Caution,
         ),
         Some(LoadGeneratorStatus::Saturated) if report.is_server_behind() => (
-            "not the bottleneck; latency is underestimated, because requests failed or were never sent".to_owned(),
+            "latency is underestimated, because requests failed or were never sent".to_owned(),
             Tone::Caution,
         ),
         Some(LoadGeneratorStatus::Saturated) => (

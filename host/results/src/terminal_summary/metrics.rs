@@ -16,13 +16,14 @@ const MAX_METRICS_PER_NAME: usize = 4;
 const MAX_DISTRIBUTIONS: usize = 16;
 
 /// Metrics that repeat the rate of the loads, or that exist for exporters: limits, and the durations of test cases.
-const DETAIL_METRICS: [&str; 9] = [
+const DETAIL_METRICS: [&str; 10] = [
     "objects_remaining",
     "objects_created",
     "objects_untracked",
     "achieved_rate",
     workflow::ITERATION_RATE,
     "received_rate",
+    "request_throughput",
     "threshold",
     "latency_threshold",
     "case",

@@ -25,7 +25,7 @@ pub(crate) fn count(count: u64) -> String {
 }
 
 /// Formats a rate per second, without its unit.
-pub(super) fn rate(rate: f64) -> String {
+pub(crate) fn rate(rate: f64) -> String {
     group_digits(&format!("{rate:.1}"))
 }
 
@@ -33,7 +33,7 @@ pub(super) fn seconds(seconds: f64) -> String {
     value(seconds, "seconds")
 }
 
-pub(super) fn nanoseconds(ns: u64) -> String {
+pub(crate) fn nanoseconds(ns: u64) -> String {
     seconds(ns as f64 / 1e9)
 }
 

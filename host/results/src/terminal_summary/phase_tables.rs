@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 
 use kperf_report::{Counts, Metric, Phase, Report};
-use run_result::Impact;
+use run_result::{Impact, rates::Rates};
 
 use super::{
     layout::{Layout, Row, Table, Tone},
@@ -151,7 +151,7 @@ fn cells(phases: &[&Phase], impact: Option<&Impact>) -> Vec<String> {
     let mut cells = vec![
         number_format::count(sent),
         number_format::count(sum(|phase| phase.overall.failed)),
-        number_format::rate(per_second(sent, sum(|phase| phase.length_ns))),
+        number_format::rate(Rates::from_phases(phases).throughput),
     ];
     // Percentiles cannot be summed. The report has them for each phase.
     match (phases, impact) {

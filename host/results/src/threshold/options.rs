@@ -12,7 +12,12 @@ use super::{
     selector::names_match,
 };
 
-const RATES: [&str; 3] = ["achieved_rate", "received_rate", workflow::ITERATION_RATE];
+const RATES: [&str; 4] = [
+    "achieved_rate",
+    "received_rate",
+    "request_throughput",
+    workflow::ITERATION_RATE,
+];
 /// The counters that each interval has for the whole load, but not for each series.
 const INTERVAL_COUNTERS: [&str; 6] = [
     counter::SCHEDULED,

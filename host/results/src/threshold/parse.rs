@@ -402,7 +402,7 @@ fn k6_hint(token: &str) -> &'static str {
     let statistic = token.split(['<', '>', '=']).next().unwrap_or_default();
     match statistic {
         "rate" => {
-            "; write an error rate as `errors ratio < 1%`, and throughput as `achieved_rate > 100`"
+            "; write an error rate as `errors ratio < 1%`, and throughput as `request_throughput > 100`"
         }
         "abortOnFail" => "; write `abortOnFail` as in `errors ratio < 1% abort`",
         "avg" => "; write the average as in `response mean < 200ms`",

@@ -11,6 +11,7 @@ use kperf_runtime::{
     benchmark::{LoadHandle, LoadOutcome},
     failure,
 };
+use run_result::rates::per_second;
 use tokio::sync::oneshot;
 
 use crate::benchmark::host_state::interrupted;
@@ -25,11 +26,7 @@ pub(super) fn load_outcome(phases: &[MeasuredPhase]) -> LoadOutcome {
         succeeded: total.succeeded,
         failed: total.failed,
         length_ns,
-        achieved_rate: if length_ns > 0 {
-            total.sent as f64 / (length_ns as f64 / 1e9)
-        } else {
-            0.0
-        },
+        achieved_rate: per_second(total.sent, length_ns),
         response_p50_ns: total.response_time.quantile_ns(0.5).unwrap_or(0),
         response_p99_ns: total.response_time.quantile_ns(0.99).unwrap_or(0),
         reason: last

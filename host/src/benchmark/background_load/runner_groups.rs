@@ -346,6 +346,14 @@ impl GroupLoad {
         merged
             .findings
             .retain(|finding| !workflow_results::is_workflow_finding(finding));
+        // The server's warnings belong to the run, so that several loads do not repeat them.
+        for warning in merged
+            .findings
+            .extract_if(.., |finding| finding.code == run_result::SERVER_WARNING)
+        {
+            self.recorder
+                .add_finding(Severity::Warning, &warning.code, warning.message);
+        }
         let phases = to_run_phases(&self.name, &merged);
         let mut outcome = load_outcome(&phases);
         if !missing.is_empty() && EndState::parse(&outcome.ended) == Some(EndState::Completed) {
@@ -378,8 +386,11 @@ impl GroupLoad {
             }
         }
         for metric in merged.metrics {
-            // The report computes these two metrics for the whole run.
-            if matches!(metric.name.as_str(), "achieved_rate" | "received_rate") {
+            // The report computes these metrics for the whole run.
+            if matches!(
+                metric.name.as_str(),
+                "achieved_rate" | "received_rate" | "request_throughput"
+            ) {
                 continue;
             }
             let mut labels = metric.labels;

@@ -216,8 +216,10 @@ fn serialise(
     reports: Vec<report::Report>,
     has_third_party: bool,
 ) -> serde_json::Result<[Arc<Reports>; 2]> {
-    let has_messages =
-        |report: &report::Report| run_result::server_messages(report).next().is_some();
+    let quotes_server = |finding: &report::Finding| {
+        [run_result::SERVER_MESSAGE, run_result::SERVER_WARNING].contains(&finding.code.as_str())
+    };
+    let has_messages = |report: &report::Report| report.findings.iter().any(quotes_server);
     let needs_redaction = has_third_party && reports.iter().any(has_messages);
     let redacted = needs_redaction.then(|| reports.clone());
     let complete = Arc::new(Reports::new(reports)?);
@@ -225,9 +227,7 @@ fn serialise(
         return Ok([Arc::clone(&complete), complete]);
     };
     for report in &mut redacted {
-        report
-            .findings
-            .retain(|finding| finding.code != run_result::SERVER_MESSAGE);
+        report.findings.retain(|finding| !quotes_server(finding));
     }
     Ok([complete, Arc::new(Reports::new(redacted)?)])
 }

@@ -42,7 +42,7 @@ pub(crate) fn validity_notes(report: &Report) -> Vec<String> {
             Some("Load generator: degraded. It may have distorted the measurements.")
         }
         Some(LoadGeneratorStatus::Saturated) if report.is_server_behind() => Some(
-            "Latency is underestimated: some requests failed, or were never sent because all clients were waiting for the server.",
+            "Latency is underestimated: some requests failed, or were never sent because all clients were busy.",
         ),
         Some(LoadGeneratorStatus::Saturated) => Some(
             "Load generator: saturated. The results do not reflect the performance of the server.",

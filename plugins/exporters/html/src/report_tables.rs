@@ -2,7 +2,7 @@
 
 use kperf_sdk::report::{Distribution, Histogram, Labels, Report, Series};
 use maud::{Markup, html};
-use run_result::{Breakdown, Impact, workflow};
+use run_result::{Breakdown, Impact, rates::Rates, workflow};
 
 use crate::{
     comparison,
@@ -65,12 +65,7 @@ pub(crate) fn phase_table(report: &Report) -> Markup {
         .iter()
         .filter(|phase| !impacts.contains_key(phase.name.as_str()))
         .map(|phase| {
-            let seconds = phase.length_ns as f64 / 1e9;
-            let rate = if seconds > 0.0 {
-                phase.overall.sent as f64 / seconds
-            } else {
-                0.0
-            };
+            let rate = Rates::from_phases(&[phase]).throughput;
             let rate = Cell::value(Some(rate), "");
             let cells = [rate].into_iter().chain(request_cells(&phase.overall));
             (phase.name.clone(), cells.collect())

@@ -2,6 +2,7 @@
 
 use kperf_sdk::report::{Histogram, Report, Series};
 use maud::{Markup, Render, html};
+use run_result::rates::Rates;
 
 use crate::{
     percentile_charts::main_distributions,
@@ -75,16 +76,16 @@ pub(crate) fn of_run(report: &Report) -> Vec<Tile> {
     let has_load = report.phases.iter().any(|phase| !phase.is_bulk());
     let mut tiles = Vec::new();
     if requests.sent > 0 {
-        let mean_rate = || requests.sent as f64 / (report.length_ns as f64 / 1e9);
-        let sent_rate = report.metric("achieved_rate").unwrap_or_else(mean_rate);
-        // Like the throughput chart, the tile counts only successful requests.
-        let rate = match requests.failed {
-            0 => sent_rate,
-            _ => sent_rate * requests.succeeded as f64 / requests.sent as f64,
-        };
-        let detail = format!("{} sent", format_count(requests.sent));
-        let rate = format_value(rate, "requests-per-second");
-        tiles.push(Tile::new("Throughput", rate, detail));
+        let rates = Rates::from_report(report);
+        let format_rate = |rate| format_value(rate, "requests-per-second");
+        let detail = rates
+            .describe_demand(format_rate)
+            .unwrap_or_else(|| format!("{} sent", format_count(requests.sent)));
+        tiles.push(Tile::new(
+            "Throughput",
+            format_rate(rates.throughput),
+            detail,
+        ));
     }
     match main_distributions(report).first() {
         Some(slowest) if !has_load || requests.response_time.count == 0 => {

@@ -52,6 +52,11 @@ pub(crate) fn of_run(report: &Report) -> Vec<Chart> {
     if report.overall.failed == 0 {
         throughput.thresholds = threshold_lines::matching(report, "achieved_rate", str::is_empty);
     }
+    throughput.thresholds.extend(threshold_lines::matching(
+        report,
+        "request_throughput",
+        str::is_empty,
+    ));
     if load_count > MAX_LINES {
         let note =
             format!("The charts show the first {MAX_LINES} of {load_count} concurrent loads.");

@@ -18,10 +18,11 @@ pub(crate) const SEARCH_STEP: &str = "search_step";
 pub(crate) const INCIDENT_SLOWDOWN: &str = "incident_slowdown";
 
 /// Metrics that other sections show, or that exist for other exporters.
-const HIDDEN_METRICS: [&str; 6] = [
+const HIDDEN_METRICS: [&str; 7] = [
     SEARCH_STEP,
     "achieved_rate",
     "received_rate",
+    "request_throughput",
     "threshold",
     "latency_threshold",
     "case",

@@ -2,7 +2,7 @@
 
 use kperf_sdk::report::{Finding, LoadGeneratorStatus, Report, Severity, Threshold};
 use kperf_text::Amount;
-use run_result::{RunResult, ThresholdStatus};
+use run_result::{RunResult, ThresholdStatus, rates::Rates};
 
 use crate::{
     document::{
@@ -81,8 +81,10 @@ fn requests(report: &Report) -> String {
         inline::value(overall.failed as f64 / overall.sent as f64, "ratio")
     );
     // Several phases each have their own rate.
-    if let ([_], Some(rate)) = (report.phases.as_slice(), report.metric("achieved_rate")) {
-        text.extend([", ", &inline::value(rate, "requests-per-second")]);
+    if report.phases.len() == 1 {
+        let rates =
+            Rates::from_report(report).describe(|rate| inline::value(rate, "requests-per-second"));
+        text.extend([", ", &rates]);
     }
     text
 }
@@ -93,7 +95,7 @@ fn load_generator(report: &Report) -> &'static str {
         Some(LoadGeneratorStatus::Ok) => "ok",
         Some(LoadGeneratorStatus::Degraded) => "degraded; it may have distorted the measurements",
         _ if report.is_server_behind() => {
-            "not the bottleneck; latency is underestimated, because requests failed or were never sent"
+            "latency is underestimated, because requests failed or were never sent"
         }
         Some(LoadGeneratorStatus::Saturated) => "saturated; the metrics do not describe the server",
         _ => "",

@@ -38,6 +38,8 @@ fn result(counters: &[(&'static str, u64)], cpu: Duration, lag: Duration) -> Pha
             sending_cpu_wait: Duration::ZERO,
             max_client_wait: Duration::ZERO,
             longest_gap: Duration::ZERO,
+            overrun_until: None,
+            last_success: Duration::ZERO,
             send_lag,
             concurrency: Default::default(),
             streams: StreamUsage::default(),

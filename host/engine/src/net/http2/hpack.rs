@@ -48,6 +48,7 @@ const HUFFMAN_CONTENT_ENCODING: &[u8] = &[
 ];
 const HUFFMAN_CONTENT_LENGTH: &[u8] = &[0x21, 0xea, 0x49, 0x6a, 0x4a, 0xd4, 0x16, 0xa9, 0x93, 0x3f];
 const HUFFMAN_CONTENT_TYPE: &[u8] = &[0x21, 0xea, 0x49, 0x6a, 0x4a, 0xc9, 0xf5, 0x59, 0x7f];
+const HUFFMAN_WARNING: &[u8] = &[0xf0, 0x3b, 0x2a, 0x35, 0x53, 0x7f];
 /// The common `content-type` values, Huffman-encoded, so that they need not be decoded for every response.
 const HUFFMAN_JSON: &[u8] = &[
     0x1d, 0x75, 0xd0, 0x62, 0x0d, 0x26, 0x3d, 0x4c, 0x74, 0x41, 0xea,
@@ -190,6 +191,7 @@ pub(crate) struct ResponseHead<'a> {
     pub(crate) content_length: Option<u64>,
     /// `content-encoding` is `gzip`.
     pub(crate) is_gzip: bool,
+    pub(crate) has_warning: bool,
     content_type: Option<HeaderString<'a>>,
     block: &'a [u8],
 }
@@ -204,6 +206,7 @@ impl<'a> ResponseHead<'a> {
             status: first.status()?,
             content_length: None,
             is_gzip: false,
+            has_warning: false,
             content_type: None,
             block,
         };
@@ -221,6 +224,8 @@ impl<'a> ResponseHead<'a> {
                 response.is_gzip = *field.value.decode()? == *b"gzip";
             } else if field.is_content_type() {
                 response.content_type.get_or_insert(field.value);
+            } else if field.is_warning() {
+                response.has_warning = true;
             }
         }
         Ok(response)
@@ -237,6 +242,21 @@ impl<'a> ResponseHead<'a> {
             }
             text => text.decode().ok(),
         }
+    }
+
+    /// The encoded value of each `warning` header, with a function that decodes it.
+    pub(crate) fn warnings(
+        &self,
+    ) -> impl Iterator<Item = (&'a [u8], impl FnOnce() -> Cow<'a, [u8]>)> {
+        let mut fields = FieldReader::new(self.block).ok();
+        std::iter::from_fn(move || fields.as_mut()?.next().ok()?)
+            .filter(Field::is_warning)
+            .filter_map(|Field { value, .. }| match value {
+                HeaderString::Static(..) => None,
+                HeaderString::Plain(encoded) | HeaderString::Huffman(encoded) => {
+                    Some((encoded, move || value.decode().unwrap_or_default()))
+                }
+            })
     }
 
     /// The first value of a header, by its lower-case name.
@@ -330,6 +350,13 @@ impl Field<'_> {
             HeaderString::Plain(name) => name == b"content-type",
             HeaderString::Huffman(name) => name == HUFFMAN_CONTENT_TYPE,
         }
+    }
+
+    fn is_warning(&self) -> bool {
+        matches!(
+            self.name,
+            HeaderString::Plain(b"warning") | HeaderString::Huffman(HUFFMAN_WARNING)
+        )
     }
 
     /// The value of a `:status` field, which must have three digits.

@@ -24,7 +24,9 @@ pub(in crate::shard) struct Totals {
     /// Maximum time that an arrival waited for an idle client.
     pub(in crate::shard) max_client_wait_ns: u64,
     pub(in crate::shard) streams: StreamRecorder,
-    last_success_ns: u64,
+    /// When the last request was first sent.
+    pub(in crate::shard) last_send_ns: u64,
+    pub(in crate::shard) last_success_ns: u64,
     longest_gap_ns: u64,
     /// Half of the planned duration; `None` once that time has passed.
     halfway_ns: Option<u64>,
@@ -32,8 +34,10 @@ pub(in crate::shard) struct Totals {
 
 impl Totals {
     pub(super) fn new(phase_config: &PhaseConfig) -> Self {
+        let schedule_ns = || phase_config.pacing.time_of_ns(phase_config.total? as f64);
+        let planned_ns = phase_config.duration.map(as_ns).or_else(schedule_ns);
         Self {
-            halfway_ns: phase_config.duration.map(|duration| as_ns(duration) / 2),
+            halfway_ns: planned_ns.map(|ns| ns / 2),
             ..Self::default()
         }
     }
@@ -78,7 +82,8 @@ impl Phase {
         is_follow_up_step: bool,
         now: Instant,
     ) {
-        let delay_ns = self.clock.to_ns(now).saturating_sub(scheduled_ns);
+        self.totals.last_send_ns = self.clock.to_ns(now);
+        let delay_ns = self.totals.last_send_ns.saturating_sub(scheduled_ns);
         if let Some(series) = self.recorder.series.get_mut(series) {
             series.sent += 1;
             series.follow_up_steps += u64::from(is_follow_up_step);

@@ -4,7 +4,7 @@ use std::slice;
 
 use kperf_engine::phase_result::{Interval, Series, counter};
 use kperf_report::{self as report, Metric, Phase, Report};
-use run_result::workflow::ITERATION_RATE;
+use run_result::{rates::Rates, workflow::ITERATION_RATE};
 
 use super::{in_flight::Flow, window::Slice};
 use crate::{
@@ -118,12 +118,8 @@ impl Target {
             Self::AllRequests => {
                 report.overall = series();
                 let length_ns = u64::try_from(window.length.as_nanos()).unwrap_or(u64::MAX);
-                let rates = report_builder::rates(
-                    phase.overall.sent,
-                    report.overall.received_bytes,
-                    length_ns,
-                );
-                report.metrics.extend(rates);
+                let rates = Rates::from_series(&report.overall, length_ns);
+                report.metrics.extend(report_builder::rate_metrics(rates));
                 let iterations =
                     report_builder::per_second(workflow_results::iterations(&phase), length_ns);
                 report.metrics.push(Metric::new(

@@ -132,6 +132,10 @@ impl Tracker {
             series.response_time = TimeHistogram::default();
             series.service_time = TimeHistogram::default();
         }
+        // The drain period adds no time to a window, so its workflow steps and responses would inflate a rate.
+        if spec.is_rate() && step.sending.is_zero() {
+            return None;
+        }
         // Errors and watch events also occur after the last request was sent.
         let includes_drain =
             spec.is_count() && spec.is_upper_bound() || spec.is_on(counter::WATCH_EVENTS);

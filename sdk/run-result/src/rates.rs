@@ -1,0 +1,179 @@
+//! Computes the rates of loads. Each rate divides a count by the period in which its events occurred.
+
+use kperf_report::{Phase, Report, Series};
+
+/// Metric: successful requests per second.
+pub const REQUEST_THROUGHPUT: &str = "request_throughput";
+/// Metric of a phase: how long iterations were started.
+pub const ARRIVAL_PERIOD: &str = "arrival_period";
+/// Metric of a phase: its length, extended to the last successful response.
+pub const COMPLETION_PERIOD: &str = "completion_period";
+
+/// Rates are shown separately if the lower is below this fraction of the higher.
+const MIN_EQUAL_RATIO: f64 = 0.95;
+
+/// All rates are per second.
+#[derive(Clone, Copy, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct Rates {
+    /// Scheduled requests; `None` unless clearly fewer were sent.
+    pub offered: Option<f64>,
+    pub sent: f64,
+    /// Successful requests.
+    pub throughput: f64,
+    pub received_bytes: f64,
+}
+
+impl Rates {
+    /// The rates of requests that were sent and completed within one period.
+    pub fn from_series(requests: &Series, length_ns: u64) -> Self {
+        Self {
+            offered: None,
+            sent: per_second(requests.sent, length_ns),
+            throughput: per_second(requests.succeeded, length_ns),
+            received_bytes: per_second(requests.received_bytes, length_ns),
+        }
+    }
+
+    pub fn from_phases(phases: &[&Phase]) -> Self {
+        let sent = rate(phases, |phase| phase.overall.sent, |phase| phase.length_ns);
+        let offered = match phases {
+            [phase] => offered_rate(phase),
+            _ => None,
+        };
+        Self {
+            offered: offered.filter(|offered| sent < offered * MIN_EQUAL_RATIO),
+            sent,
+            throughput: rate(phases, |phase| phase.overall.succeeded, completion_ns),
+            received_bytes: rate(phases, |phase| phase.overall.received_bytes, completion_ns),
+        }
+    }
+
+    pub fn from_report(report: &Report) -> Self {
+        if report.phases.is_empty() {
+            return Self::from_series(&report.overall, report.length_ns);
+        }
+        Self::from_phases(&Vec::from_iter(&report.phases))
+    }
+
+    /// The rates that clearly exceed the throughput, such as `200 req/s offered, 100 req/s sent`.
+    pub fn describe_demand(&self, format: impl Fn(f64) -> String) -> Option<String> {
+        let sent = Some(self.sent).filter(|sent| self.throughput < sent * MIN_EQUAL_RATIO);
+        Some(match (self.offered.map(&format), sent.map(&format)) {
+            (Some(offered), Some(sent)) => format!("{offered} offered, {sent} sent"),
+            (offered, sent) => format!("{} offered", offered.or(sent)?),
+        })
+    }
+
+    /// The throughput, after any rates that clearly exceed it.
+    pub fn describe(&self, format: impl Fn(f64) -> String) -> String {
+        match self.describe_demand(&format) {
+            Some(demand) => format!("{demand}, {} succeeded", format(self.throughput)),
+            None => format(self.throughput),
+        }
+    }
+}
+
+/// Returns 0 if the length is zero.
+pub fn per_second(count: u64, length_ns: u64) -> f64 {
+    if length_ns == 0 {
+        0.0
+    } else {
+        count as f64 / (length_ns as f64 / 1e9)
+    }
+}
+
+/// Divides the total count by the time that the periods cover. The time of concurrent phases counts once.
+pub fn rate(
+    phases: &[&Phase],
+    count: impl Fn(&Phase) -> u64,
+    period_ns: impl Fn(&Phase) -> u64,
+) -> f64 {
+    let mut phases = phases.to_vec();
+    phases.sort_by_key(|phase| phase.start_unix_us);
+    let (mut total, mut covered_ns, mut covered_until_ns) = (0_u64, 0_u64, 0_u64);
+    for phase in phases {
+        let (start_ns, length_ns) = (phase.start_unix_us.saturating_mul(1000), period_ns(phase));
+        let overlap_ns = if has_gaps(phase) {
+            0
+        } else {
+            covered_until_ns.saturating_sub(start_ns)
+        };
+        total = total.saturating_add(count(phase));
+        covered_ns = covered_ns.saturating_add(length_ns.saturating_sub(overlap_ns));
+        covered_until_ns = covered_until_ns.max(start_ns.saturating_add(length_ns));
+    }
+    per_second(total, covered_ns)
+}
+
+pub fn arrival_ns(phase: &Phase) -> u64 {
+    period_ns(phase, ARRIVAL_PERIOD)
+}
+
+pub fn completion_ns(phase: &Phase) -> u64 {
+    period_ns(phase, COMPLETION_PERIOD)
+}
+
+/// The reports of earlier releases have only the length.
+fn period_ns(phase: &Phase, metric: &str) -> u64 {
+    phase
+        .metric(metric)
+        .map_or(phase.length_ns, |seconds| (seconds * 1e9).round() as u64)
+}
+
+/// True for a phase that was merged from runs at different times. Its length excludes the time between the runs.
+fn has_gaps(phase: &Phase) -> bool {
+    let Some((skew, longest)) = phase
+        .metric("start_skew")
+        .zip(phase.metric("longest_runner"))
+    else {
+        return false;
+    };
+    skew > longest || phase.length_ns as f64 / 1e9 * MIN_EQUAL_RATIO > skew + longest
+}
+
+/// `None` for a closed loop, and for workflows, whose later requests have no schedule.
+fn offered_rate(phase: &Phase) -> Option<f64> {
+    let target = phase.setting("rate").filter(|rate| *rate != "0")?;
+    if phase.is_bulk() || phase.counter("follow_up_steps") > 0 {
+        return None;
+    }
+    // A load without a duration lasts until its backlog is sent, so only its setting shows the rate of its schedule.
+    if phase.setting("duration_ns").is_none() && !has_gaps(phase) {
+        return target.parse().ok();
+    }
+    Some(per_second(phase.counter("intended"), arrival_ns(phase)))
+}
+
+#[cfg(test)]
+mod tests {
+    use kperf_report::Metric;
+
+    use super::*;
+
+    /// Sends 300 requests in 3 s, which complete in 6 s.
+    fn overloaded(start_seconds: u64) -> Phase {
+        Phase {
+            start_unix_us: start_seconds * 1_000_000,
+            length_ns: 3_000_000_000,
+            overall: Series {
+                sent: 300,
+                succeeded: 300,
+                ..Series::default()
+            },
+            metrics: vec![Metric::new(COMPLETION_PERIOD, 6.0, "seconds")],
+            ..Phase::default()
+        }
+    }
+
+    #[test]
+    fn rates_add_up_only_for_concurrent_phases() {
+        for (start, expected) in [
+            (0, "200 offered, 100 succeeded"),
+            (60, "100 offered, 50 succeeded"),
+        ] {
+            let rates = Rates::from_phases(&[&overloaded(start), &overloaded(0)]);
+            assert_eq!(rates.describe(|rate| rate.to_string()), expected);
+        }
+    }
+}
