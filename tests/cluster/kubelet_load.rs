@@ -35,10 +35,15 @@ fn assert_stored_values(node: &Value, lease: &Value, run_id: &str) {
     assert_eq!(node["metadata"]["labels"]["kubernetes.io/hostname"], *name);
     let taints = ["NoSchedule", "NoExecute"]
         .map(|effect| json!({"key": "kperf-host.io/kubelets", "effect": effect}));
-    assert_eq!(node["spec"]["taints"], json!(taints));
+    let cordon = json!({"key": "node.kubernetes.io/unschedulable", "effect": "NoSchedule"});
+    assert_eq!(
+        node["spec"]["taints"],
+        json!([taints[0], taints[1], cordon])
+    );
+    assert_eq!(node["spec"]["unschedulable"], true);
     let status = &node["status"];
     let resources =
-        json!({"cpu": "32", "memory": "256Gi", "ephemeral-storage": "100Gi", "pods": "110"});
+        json!({"cpu": "1", "memory": "1Gi", "ephemeral-storage": "100Gi", "pods": "110"});
     assert_eq!(
         [&status["capacity"], &status["allocatable"]],
         [&resources; 2]

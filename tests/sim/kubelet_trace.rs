@@ -248,3 +248,18 @@ fn impersonates_fewer_nodes_than_threads() {
     let arguments: Vec<&str> = command.split_whitespace().collect();
     kperf!().run(&arguments).assert_exit_code(0);
 }
+
+#[test]
+fn limit_of_impersonated_nodes_is_per_thread() {
+    let command =
+        "run --plugin kubelets --set impersonate=true --conns 2 --client 10 --total 10 --sim";
+    for (flags, exit_code) in [
+        ("--set nodes=2500 --shards 1", 0),
+        ("--set nodes=2501 --shards 1 --dry-run", 2),
+        ("--set nodes=2501 --shards 2 --dry-run", 0),
+        ("--set nodes=2501 --shards 2", 0),
+    ] {
+        let arguments: Vec<&str> = command.split(' ').chain(flags.split(' ')).collect();
+        kperf!().run(&arguments).assert_exit_code(exit_code);
+    }
+}

@@ -32,5 +32,5 @@ fn kubelets_dry_run_warns_about_cluster_side_effects() {
     kperf!()
         .run(&arguments)
         .assert_exit_code(0)
-        .assert_stderr_contains(&["pod CIDRs", "DaemonSets"]);
+        .assert_stderr_contains(&["pod CIDRs", "DaemonSets", "Cluster Autoscaler", "DNS"]);
 }

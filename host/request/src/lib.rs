@@ -6,6 +6,7 @@
 
 mod batch;
 mod expected_statuses;
+pub mod redaction;
 mod source;
 
 pub use batch::{Batch, HeaderColumn, MalformedBatch, Row, parse_path};

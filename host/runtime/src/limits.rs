@@ -100,7 +100,7 @@ impl Default for Limits {
             tool_output_bytes: 16 << 20,
             batch_items: 4096,
             arena_bytes: 16 << 20,
-            templates: 10_000,
+            templates: 12_500,
             generator_call_bytes: 24 << 20,
             exporter_call_bytes: 34 << 20,
             chunk_bytes: 1 << 20,

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use http::{HeaderName, HeaderValue, Method, uri::PathAndQuery};
-use kperf_request::{ExchangeKind, ExpectedStatuses, HEADER_PREFIX, Template};
+use kperf_request::{ExchangeKind, ExpectedStatuses, HEADER_PREFIX, Template, redaction};
 use kperf_text::one_line;
 
 use crate::{Label, bindings_v0_1::kperf::workload::requests as wit, limits::Limits};
@@ -86,6 +86,7 @@ fn validate(template: wit::Template) -> Result<Template, String> {
         })?;
     let kind = parse_kind(&template)?;
     let hint = |key| template.hints.iter().find(|hint| hint.key == key);
+    redaction::register_query(&template.path);
     Ok(Template {
         needs_path: template.path.is_empty(),
         path: match &*template.path {
@@ -98,7 +99,7 @@ fn validate(template: wit::Template) -> Result<Template, String> {
             .map(parse_header)
             .collect::<Result<_, _>>()?,
         capture: parse_captures(template.capture)?,
-        series: template.series,
+        series: redaction::redact_url(&template.series),
         method,
         body: template.body.into(),
         kind,

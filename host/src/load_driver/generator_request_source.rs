@@ -22,6 +22,9 @@ use crate::{
     },
 };
 
+/// Marks an instance that stands for all shards, and whose requests are examined but not sent.
+pub(super) const SAMPLE_LABEL: (&str, &str) = ("sample", "true");
+
 /// One entry of a request mix: a plugin, its configuration and its weight.
 #[derive(Clone, Debug)]
 pub struct WeightedGenerator {
@@ -174,7 +177,7 @@ fn open_entry(
     // Each entry of a mix and each phase of a run needs its own random sequence. The host guarantees seeds below 2^53.
     let salt = (number as u64) << 32 ^ u64::from(context.number) << 42;
     let seed = (context.seed ^ salt) & ((1 << 53) - 1);
-    let open_context = OpenContext {
+    let mut open_context = OpenContext {
         seed,
         phase: context.number,
         shard: shard.shard,
@@ -188,6 +191,9 @@ fn open_entry(
         files: Some(Arc::clone(&entry.files)),
         discovery: None,
     };
+    if !context.sends_requests {
+        open_context.labels.push(SAMPLE_LABEL.into());
+    }
     let mut generator = entry.open(open_context, instances)?;
     if context.sends_requests {
         generator.warn_about_slow_calls();

@@ -6,14 +6,14 @@ use super::{Template, TemplateId};
 use crate::failure::{Failure, Label};
 
 /// Maximum number of templates that a generator may declare.
-const MAX_TEMPLATES: usize = 10_000;
+const MAX_TEMPLATES: usize = 12_500;
 
 /// The request templates of a generator. [`add`](Templates::add) returns the ID that requests refer to.
 #[derive(Debug, Default)]
 pub struct Templates(Vec<Template>);
 
 impl Templates {
-    /// Declares a template and returns its ID. A generator must declare between 1 and 10,000 templates.
+    /// Declares a template and returns its ID. A generator must declare between 1 and 12,500 templates.
     pub fn add(&mut self, template: Template) -> TemplateId {
         let index = u32::try_from(self.0.len()).unwrap_or(u32::MAX);
         self.0.push(template);

@@ -133,9 +133,9 @@ fn rejects_zero_or_too_many_templates() {
     let empty_error = validate_all(Vec::new(), &Limits::default()).unwrap_err();
     assert!(empty_error.contains("0 request templates"), "{empty_error}");
     let excess_error =
-        validate_all(vec![valid_template(); 10_001], &Limits::default()).unwrap_err();
+        validate_all(vec![valid_template(); 12_501], &Limits::default()).unwrap_err();
     assert!(
-        excess_error.contains("10001 request templates; expected 1 to 10000"),
+        excess_error.contains("12501 request templates; expected 1 to 12500"),
         "{excess_error}"
     );
 }

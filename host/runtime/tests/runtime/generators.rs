@@ -260,7 +260,7 @@ fn open_reports_failures_and_invalid_templates() {
     assert_open_fails(
         "open-many-templates",
         "malformed-template",
-        &["10001 request templates"],
+        &["12501 request templates"],
     );
     assert_open_fails(
         "open-bad-header",

@@ -1,11 +1,11 @@
-//! Chooses the number of sending threads, and checks that the system allows enough memory maps for their plugin
-//! instances.
+//! Chooses the number of sending threads, and checks that their plugin instances can be opened.
 
 use std::{fs, num::NonZero};
 
 use anyhow::anyhow;
 use kperf_engine::config::{Growth, Pacing};
-use kperf_runtime::Plugin;
+use kperf_runtime::{OpenContext, Plugin, SharedInstances};
+use tracing::subscriber::NoSubscriber;
 
 use super::PreparedPhase;
 use crate::process::exit_code::{Exit, ExitError};
@@ -87,8 +87,9 @@ const MAPS_PER_INSTANCE: u64 = 4;
 /// Memory maps reserved for the rest of the process.
 const OTHER_MAPS: u64 = 2_000;
 
-/// Rejects a load whose plugin instances need more memory maps than Linux allows per process.
+/// Rejects a load whose plugin instances need too many templates, or more memory maps than Linux allows per process.
 pub fn check_instances(phases: &[PreparedPhase], shards: u32) -> Result<(), ExitError> {
+    check_users_per_shard(phases, shards)?;
     let limit = fs::read_to_string("/proc/sys/vm/max_map_count");
     let limit = limit.ok().and_then(|text| text.trim().parse().ok());
     let entries = phases.iter().map(|phase| {
@@ -98,6 +99,28 @@ pub fn check_instances(phases: &[PreparedPhase], shards: u32) -> Result<(), Exit
     limit.map_or(Ok(()), |limit| {
         check_maps(entries.max().unwrap_or_default(), shards, limit)
     })
+}
+
+/// A generator needs templates for each user that it impersonates, so its configuration may need a minimum number of shards.
+fn check_users_per_shard(phases: &[PreparedPhase], shards: u32) -> Result<(), ExitError> {
+    let entries = phases.iter().flat_map(|phase| &phase.generators);
+    for entry in entries.filter(|entry| entry.impersonates) {
+        let context = OpenContext {
+            shards,
+            files: Some(entry.files.clone()),
+            ..OpenContext::default()
+        };
+        // The generator has already printed its warnings.
+        let opened = tracing::subscriber::with_default(NoSubscriber::new(), || {
+            entry.open(context, &mut SharedInstances::default())
+        });
+        if let Err(error) = opened
+            && error.details().plugin_code.as_deref() == Some("invalid-config")
+        {
+            return Err(Exit::Usage.with_error(anyhow!("{}: {error}", entry.location)));
+        }
+    }
+    Ok(())
 }
 
 fn check_maps(entries: u64, shards: u32, limit: u64) -> Result<(), ExitError> {

@@ -17,6 +17,7 @@ use kperf_runtime::{OpenContext, SharedInstances};
 use tracing::subscriber::NoSubscriber;
 
 use super::PreparedPhase;
+use crate::load_driver::generator_request_source::SAMPLE_LABEL;
 use crate::load_driver::workflow_sampling::simulate_successes;
 
 /// Limits of the prediction. If watches exhaust the streams only later, the self-check reports it after the run.
@@ -53,6 +54,7 @@ fn open(phase: &PreparedPhase) -> Option<Mix> {
     let sources = phase.generators.iter().map(|entry| {
         let context = OpenContext {
             shards: 1,
+            labels: vec![SAMPLE_LABEL.into()],
             ..OpenContext::default()
         };
         let source: Box<dyn Source> = Box::new(entry.open(context, &mut instances).ok()?);

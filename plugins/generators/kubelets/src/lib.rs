@@ -80,7 +80,7 @@ const ACCEPT: &str = "application/vnd.kubernetes.protobuf,application/json";
 /// when the load ends.
 const WATCH_DURATION: Duration = Duration::from_secs(24 * 3600);
 /// The host's limit on the number of templates.
-const MAX_TEMPLATES: usize = 10_000;
+const MAX_TEMPLATES: usize = 12_500;
 const TEMPLATES_PER_USER: usize = 5;
 
 /// The request templates of one node, or those shared by all nodes.
@@ -173,6 +173,13 @@ fn warn_about_side_effects(nodes: u32) {
         "DaemonSets that tolerate every taint and have no node selector create a pod for each simulated node; these pods never \
          start, and can block a rollout"
     );
+    kperf_sdk::warn!(
+        "simulated nodes become NotReady after the load, and Cluster Autoscaler stops scaling while more than 45% of all nodes are \
+         unready; use --cleanup to delete them"
+    );
+    kperf_sdk::warn!(
+        "a DNS autoscaler (cluster-proportional-autoscaler) with `includeUnschedulableNodes` adds replicas for the simulated nodes"
+    );
 }
 
 impl Generator for Kubelets {
@@ -205,28 +212,37 @@ impl Generator for Kubelets {
                 has_reported_status: false,
             })
             .collect();
+        // The host samples the nodes of all shards in one instance. No request is sent, so one user suffices.
+        let is_sample = context
+            .label("preflight")
+            .or(context.label("sample"))
+            .is_some();
+        let user_count = if is_sample { 1 } else { nodes.len() };
         // A shard without nodes must also declare templates.
         let users: Vec<Option<String>> = if config.impersonate && !nodes.is_empty() {
-            let names = nodes.iter().map(|node| objects.name(node.number));
+            let names = nodes
+                .iter()
+                .take(user_count)
+                .map(|node| objects.name(node.number));
             names
                 .map(|name| Some(format!("system:node:{name}")))
                 .collect()
         } else {
             vec![None]
         };
+        if users.len() * TEMPLATES_PER_USER > MAX_TEMPLATES {
+            let message = format!(
+                "a thread can impersonate at most {} nodes, but one thread was assigned {}; use more threads (--shards, with at least as many --conns) or more processes, or disable \
+                 `impersonate`",
+                MAX_TEMPLATES / TEMPLATES_PER_USER,
+                users.len()
+            );
+            return Err(Failure::invalid_config("impersonate", message));
+        }
         let templates_by_user: Vec<NodeTemplates> = users
             .into_iter()
             .map(|user| NodeTemplates::new(templates, user))
             .collect();
-        if templates_by_user.len() * TEMPLATES_PER_USER > MAX_TEMPLATES {
-            let message = format!(
-                "a thread can impersonate at most {} nodes, but one thread was assigned {}; use more threads (--shards) or more processes, or disable \
-                 `impersonate`",
-                MAX_TEMPLATES / TEMPLATES_PER_USER,
-                templates_by_user.len()
-            );
-            return Err(Failure::invalid_config("impersonate", message));
-        }
         if context.label("preflight").is_some() {
             warn_about_side_effects(config.nodes);
         }

@@ -13,6 +13,8 @@ const IMAGE_COUNT: u32 = 50;
 const LEASE_DURATION_SECONDS: u64 = 40;
 /// `ObjectMeta.labels`.
 const LABELS: u64 = 11;
+/// `NodeSpec.unschedulable`.
+const UNSCHEDULABLE: u64 = 4;
 
 /// Builds the request bodies of a run.
 pub(crate) struct ObjectBuilder {
@@ -97,9 +99,16 @@ impl ObjectBuilder {
                 .string(1, "kperf-host.io/kubelets")
                 .string(3, effect)
         };
+        // Autoscalers ignore taints, but by default count only schedulable nodes as capacity. Without the matching taint, the
+        // node lifecycle controller would patch every node.
+        let cordon = Message::new()
+            .string(1, "node.kubernetes.io/unschedulable")
+            .string(3, "NoSchedule");
         let spec = Message::new()
+            .integer(UNSCHEDULABLE, 1)
             .message(5, &taint("NoSchedule"))
-            .message(5, &taint("NoExecute"));
+            .message(5, &taint("NoExecute"))
+            .message(5, &cordon);
         let address = Message::new().string(1, "Hostname").string(2, name);
         let status = self.node_status.clone().message(5, &address);
         let node = Message::new()
@@ -159,9 +168,10 @@ const CONDITIONS: [(&str, &str, &str); 4] = [
 
 fn node_status() -> Message {
     let mut status = Message::new();
+    // Autoscalers add up the cores and the memory of all nodes, for replica counts and for cluster limits.
     for (resource, amount) in [
-        ("cpu", "32"),
-        ("memory", "256Gi"),
+        ("cpu", "1"),
+        ("memory", "1Gi"),
         ("ephemeral-storage", "100Gi"),
         ("pods", "110"),
     ] {

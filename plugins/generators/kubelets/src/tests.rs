@@ -147,7 +147,7 @@ fn impersonates_each_node_and_rejects_too_many_nodes() {
     assert_eq!(opened.templates.len(), 2 * TEMPLATES_PER_USER);
     assert!(user(0).starts_with("system:node:kubelet-"), "{}", user(0));
     assert_ne!(user(0), user(TEMPLATES_PER_USER));
-    let many = json!({"nodes": 2001, "impersonate": true});
+    let many = json!({"nodes": 2501, "impersonate": true});
     assert_eq!(
         testing::open::<Kubelets>(many).err().unwrap().code,
         "invalid-config"

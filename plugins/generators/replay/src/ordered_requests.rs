@@ -20,7 +20,7 @@ use crate::{
     watch_lookahead::{WATCH_READ_AHEAD_BYTES, WatchScanner},
 };
 
-/// Maximum number of request shapes declared at the start. The host accepts 10 000 templates; the remainder is for
+/// Maximum number of request shapes declared at the start. The host accepts 12,500 templates; the remainder is for
 /// shapes that appear later, and for the request that fetches the resource version.
 pub(crate) const MAX_SHAPES: usize = 9_900;
 /// Size of the read-ahead buffer: the maximum number of requests, and the maximum size of their bodies in bytes. If

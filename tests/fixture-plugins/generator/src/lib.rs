@@ -120,7 +120,7 @@ impl generator::Guest for Hostile {
             "random-series" => template.series = format!("{:x}", hash()),
             "open-no-templates" => count = 0,
             "no-path" => template.path = String::new(),
-            "open-many-templates" => count = 10_001,
+            "open-many-templates" => count = 12_501,
             "open-bad-header" => template.headers.push(Label {
                 key: "Authorization".into(),
                 value: "Bearer s3cret".into(),
