@@ -84,7 +84,6 @@ fn check_params(verb: &str, call: &ApiCall<'_>) -> Result<(), Status> {
         "create" => "CreateOptions",
         "update" => "UpdateOptions",
         "patch" => "PatchOptions",
-        "delete" | "deletecollection" => "DeleteOptions",
         _ => return Ok(()),
     };
     match &call.params.invalid_dry_run {

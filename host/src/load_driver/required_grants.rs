@@ -189,8 +189,9 @@ pub fn missing_grants(
             .next(SAMPLE_AND_BATCH_SIZE.1)
             .map_err(to_exit_error)?;
         sampled += batch.count;
-        let record_step =
-            &mut |_: usize, template: &Template, path: &str| record_request(&gate, template, path);
+        let record_step = &mut |_: usize, template: &Template, path: &str, _: &[u8]| {
+            record_request(&gate, template, path)
+        };
         // A workflow may reject the simulated responses and still work with those of a server.
         let steps = workflow_sampling::complete_iterations(&mut *source, &batch, record_step);
         // A reactive generator receives no responses here.

@@ -27,15 +27,23 @@ pub fn request_path<'a>(batch: &'a Batch, row: &Row, template: &'a Template) -> 
     }
 }
 
-/// Completes the iterations that `batch` starts. Calls `on_step` with the template index, the template and the path of
-/// each later step.
+/// The body of a request, which defaults to that of its template.
+pub fn request_body<'a>(batch: &'a Batch, row: &Row, template: &'a Template) -> &'a [u8] {
+    match batch.bytes(&row.body) {
+        [] => &template.body,
+        body => body,
+    }
+}
+
+/// Completes the iterations that `batch` starts. Calls `on_step` with the template index, the template, the path and
+/// the body of each later step.
 ///
 /// # Errors
 /// Fails if the generator returns an error.
 pub fn complete_iterations(
     source: &mut dyn Source,
     batch: &Batch,
-    on_step: &mut dyn FnMut(usize, &Template, &str),
+    on_step: &mut impl FnMut(usize, &Template, &str, &[u8]),
 ) -> Result<(), SourceError> {
     for first in batch.rows() {
         let mut next = respond(source, batch, &first)?;
@@ -44,7 +52,12 @@ pub fn complete_iterations(
             let Some(row) = step.rows().next() else { break };
             if let Some(template) = source.templates().get(row.template as usize) {
                 let path = request_path(&step, &row, template).replace(UNKNOWN_VALUE, "$captured");
-                on_step(row.template as usize, template, &path);
+                on_step(
+                    row.template as usize,
+                    template,
+                    &path,
+                    request_body(&step, &row, template),
+                );
             }
             next = respond(source, &step, &row)?;
         }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use percent_encoding::percent_decode_str;
 
-use super::{affected_objects::Effect, describe_namespaces};
+use super::{affected_objects::Effect, describe_namespaces, request_options};
 use crate::{
     access::grant::{Request, RequestClass, Verb},
     api::Manifest,
@@ -153,8 +153,10 @@ impl Intents {
         caveats.chain(unclassified).chain(overflow).collect()
     }
 
-    /// Adds an HTTP request of a load.
-    pub fn add_http(&mut self, method: &str, path_and_query: &str) {
+    /// Adds an HTTP request of a load. `body` is `None` if it is unknown.
+    pub fn add_http(&mut self, method: &str, url: &str, body: Option<&[u8]>) {
+        // A fragment is not sent.
+        let path_and_query = url.split('#').next().unwrap_or_default();
         let (path, query) = path_and_query
             .split_once('?')
             .unwrap_or((path_and_query, ""));
@@ -172,13 +174,9 @@ impl Intents {
         };
         let version_segment = if request.group.is_empty() { 2 } else { 3 };
         let version = decoded.split('/').nth(version_segment).unwrap_or_default();
-        let parameter = |key: &str| {
-            let mut pairs = form_urlencoded::parse(query.as_bytes());
-            let value = pairs.find_map(|(name, value)| (name == key).then_some(value));
-            value.unwrap_or_default().into_owned()
-        };
+        let parameter = |key| request_options::parameter(query, key);
         let intent = Intent::from_request(&request, version);
-        if intent.is_write() && parameter("dryRun") == "All" {
+        if intent.is_write() && request_options::is_dry_run(&request, query, body) {
             // A dry run needs the permission but affects no object.
             self.entry(intent, |targets| targets.is_dry_run = true);
         } else if request.verb == Verb::DeleteCollection {

@@ -182,6 +182,9 @@ fn bind(call: &ApiCall<'_>, name: &str, binding: &Value) -> Result<ApiResponse, 
 /// `pods/eviction`: deletes a pod. There are no PodDisruptionBudgets that could prevent it.
 pub(super) fn eviction(call: &ApiCall<'_>, body: &Bytes) -> Result<ApiResponse, Status> {
     let value = super::decode_kind(call, body, "Eviction")?;
+    if call.params.dry_run || value["deleteOptions"]["dryRun"][0] == "All" {
+        return super::get::find(call).map(|_| created());
+    }
     let options = super::delete::DeleteOptions::from_value(&value["deleteOptions"]);
     super::delete::delete(call, call.namespace, call.name, &options)?;
     Ok(created())

@@ -39,22 +39,23 @@ impl DeleteOptions {
         }
     }
 
-    /// Parses the options from the body and the query. Also returns whether the request is a dry run.
+    /// Parses the options from the body, or from the query if there is no body. Also returns whether the request is a
+    /// dry run.
     fn from_request(call: &ApiCall<'_>, body: &Bytes) -> Result<(Self, bool), Status> {
-        let mut value = if body.is_empty() {
-            json!({})
+        let value = if body.is_empty() {
+            let params = &call.params;
+            let dry_run = params.invalid_dry_run.as_deref().unwrap_or("All");
+            json!({
+                "gracePeriodSeconds": params.grace_period_seconds,
+                "propagationPolicy": params.propagation_policy,
+                "dryRun": params.dry_run.then_some([dry_run]),
+            })
         } else {
             super::decode(call, body)?
         };
         if let Some(go_type) = GoType::by_name("v1.DeleteOptions") {
             let checked = go_type.check(&value);
             checked.map_err(|mismatch| Status::unclassified(mismatch.decode_message()))?;
-        }
-        if let Some(seconds) = call.params.grace_period_seconds {
-            value["gracePeriodSeconds"] = json!(seconds);
-        }
-        if value["propagationPolicy"].is_null() {
-            value["propagationPolicy"] = json!(call.params.propagation_policy);
         }
         let (policy, policies) = (
             str_or_empty(&value["propagationPolicy"]),
@@ -64,8 +65,11 @@ impl DeleteOptions {
             let error = FieldError::unsupported("propagationPolicy", policy, &policies);
             return Err(Status::invalid_options("DeleteOptions", error));
         }
-        let dry_run = call.params.dry_run || array_items(&value["dryRun"]).any(|v| v == "All");
-        Ok((Self::from_value(&value), dry_run))
+        if let Some(invalid) = array_items(&value["dryRun"]).find(|mode| *mode != "All") {
+            let error = FieldError::unsupported("dryRun", str_or_empty(invalid), &["All"]);
+            return Err(Status::invalid_options("DeleteOptions", error));
+        }
+        Ok((Self::from_value(&value), has_items(&value["dryRun"])))
     }
 }
 

@@ -22,7 +22,7 @@ use crate::{
     load_driver::{
         generator_request_source::{self, PhaseContext, WeightedGenerator},
         phases::PreparedPhase,
-        workflow_sampling::{request_path, simulate_successes},
+        workflow_sampling::{request_body, request_path, simulate_successes},
     },
     run_id,
 };
@@ -296,6 +296,7 @@ fn take(
             intents.add_http(
                 template.method.as_str(),
                 &request_path(&batch, &row, template),
+                Some(request_body(&batch, &row, template)),
             );
         }
         steps.add_following(source, &batch, intents)?;

@@ -55,9 +55,9 @@ impl<'a> WorkflowSteps<'a> {
                 self.reached.entry(index).or_insert_with(path);
             }
         }
-        workflow_sampling::complete_iterations(source, batch, &mut |index, template, path| {
+        workflow_sampling::complete_iterations(source, batch, &mut |index, template, path, body| {
             self.reached.entry(index).or_insert_with(|| path.to_owned());
-            self.add(template, path, intents);
+            self.add(template, path, Some(body), intents);
         })
     }
 
@@ -68,7 +68,7 @@ impl<'a> WorkflowSteps<'a> {
                 continue;
             }
             if !template.needs_path {
-                self.add(template, template.path.as_str(), intents);
+                self.add(template, template.path.as_str(), None, intents);
             } else if !template.method.is_safe() {
                 self.add_unknown_target(template, intents);
             }
@@ -99,10 +99,10 @@ impl<'a> WorkflowSteps<'a> {
         workflows
     }
 
-    fn add(&self, template: &Template, path: &str, intents: &mut Intents) {
+    fn add(&self, template: &Template, path: &str, body: Option<&[u8]>, intents: &mut Intents) {
         let method = template.method.as_str();
         let RequestClass::Resource(request) = RequestClass::parse(method, path) else {
-            return intents.add_http(method, path);
+            return intents.add_http(method, path, body);
         };
         let is_target_unknown = match request.verb {
             // The selectors are in the query.
@@ -113,7 +113,7 @@ impl<'a> WorkflowSteps<'a> {
                 .chain(request.namespace)
                 .any(has_placeholder),
         };
-        if is_target_unknown && may_affect_existing(method, path) {
+        if is_target_unknown && may_affect_existing(method, path, body) {
             self.add_unknown_target(template, intents);
             intents.add_permission(&Request {
                 namespace: request
@@ -125,6 +125,7 @@ impl<'a> WorkflowSteps<'a> {
             intents.add_http(
                 method,
                 &workflow_sampling::without_unknown_namespace(method, path),
+                body,
             );
         }
     }
@@ -137,8 +138,8 @@ impl<'a> WorkflowSteps<'a> {
     }
 }
 
-fn may_affect_existing(method: &str, path: &str) -> bool {
+fn may_affect_existing(method: &str, path: &str, body: Option<&[u8]>) -> bool {
     let mut intents = Intents::default();
-    intents.add_http(method, path);
+    intents.add_http(method, path, body);
     intents.may_affect_existing()
 }

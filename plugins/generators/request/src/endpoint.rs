@@ -6,6 +6,7 @@ use crate::{
     body::Document,
     config::{PatchType, RequestConfig, Verb, invalid},
     scope::{Piece, Scope},
+    selectors,
     url::Url,
 };
 
@@ -121,6 +122,9 @@ impl<'a> Endpoint<'a> {
         if let Some(subresource) = &config.subresource {
             url.push_name(subresource)
                 .map_err(|message| invalid("subresource", message))?;
+        }
+        if verb == Verb::DeleteCollection {
+            selectors::push(&mut url, &object["metadata"], config, scope).map_err(locate)?;
         }
         let is_named = object.pointer("/metadata/name").is_some();
         let object = (is_named

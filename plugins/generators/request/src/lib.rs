@@ -16,6 +16,7 @@ mod pattern;
 mod request;
 mod run_label;
 mod scope;
+mod selectors;
 mod statuses;
 mod url;
 mod workflow;

@@ -63,9 +63,15 @@ impl Request {
             content_type.or_insert_with(|| default_content_type(config, &method).to_owned());
         }
         let (path, display_path) = url.finish()?;
+        let is_dry_run = path.to_placeholder_text().contains("dryRun=");
+        if is_dry_run
+            && method == "DELETE"
+            && let Some(body) = &body
+        {
+            require_dry_run(body, config)?;
+        }
         let compiled = compile_body(body, set, (&method, &path), is_json, scope)?;
         let (body, creation) = compiled.unzip();
-        let is_dry_run = path.to_placeholder_text().contains("dryRun=");
         let creation = creation.flatten().filter(|_| !is_dry_run);
         let name = match &config.name {
             Some(name) => validate_name(name).map(|()| name.clone())?,
@@ -158,10 +164,6 @@ fn validate_options(config: &RequestConfig, endpoint: &Endpoint<'_>) -> Result<(
             "requires a request that creates or changes an object",
         ));
     }
-    if config.dry_run && method == "DELETE" && endpoint.body.is_some() {
-        let message = "the API server ignores the query of a deletion that has a body; set `dryRun: [All]` in `body`";
-        return Err(invalid("dryRun", message));
-    }
     if config.dry_run && !is_write && method != "DELETE" {
         return Err(invalid(
             "dryRun",
@@ -169,6 +171,16 @@ fn validate_options(config: &RequestConfig, endpoint: &Endpoint<'_>) -> Result<(
         ));
     }
     Ok(())
+}
+
+/// Rejects the body of a deletion if it would cancel the `dryRun` in the query.
+fn require_dry_run(body: &Document, config: &RequestConfig) -> Result<(), Failure> {
+    let parsed = body.parse_json_text();
+    if parsed.as_ref().unwrap_or(body).value["dryRun"][0] == "All" {
+        return Ok(());
+    }
+    let message = "the API server ignores `dryRun` in the query of a deletion that has a body; set `dryRun: [All]` in `body`";
+    Err(invalid(if config.dry_run { "dryRun" } else { "" }, message))
 }
 
 fn push_query(config: &RequestConfig, endpoint: &mut Endpoint<'_>) -> Result<(), Failure> {

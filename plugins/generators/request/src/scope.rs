@@ -21,6 +21,8 @@ pub(crate) struct Scope {
     pub(crate) created: Vec<CreatedObject>,
     pub(crate) run: String,
     pub(crate) namespace: Option<String>,
+    /// True for the one instance that logs warnings.
+    pub(crate) is_preflight: bool,
     payload_bytes: usize,
 }
 
@@ -68,6 +70,7 @@ impl Scope {
                 .label("namespace")
                 .or(placeholder)
                 .map(str::to_owned),
+            is_preflight: placeholder.is_some(),
             payload_bytes: payload as usize,
         };
         for (name, value) in &scope.variables {

@@ -107,7 +107,11 @@ fn verbs_determine_method_path_and_content_type() {
             Some("application/apply-patch+yaml"),
         ),
         (json!({"verb": "delete"}), "DELETE /w", None),
-        (json!({"verb": "deletecollection"}), "DELETE ", None),
+        (
+            json!({"verb": "deletecollection"}),
+            "DELETE ?fieldSelector=metadata.name%3Dw",
+            None,
+        ),
     ] {
         config["manifest"] = widget("w");
         let opened = open(config);

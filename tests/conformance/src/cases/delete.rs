@@ -51,6 +51,11 @@ pub(super) const CASES: &[Case] = &[
         negative_grace_period,
     ),
     Case::new("delete: dry run", dry_run),
+    Case::new(
+        "delete: a body replaces the options in the query",
+        body_replaces_query,
+    ),
+    Case::new("delete: eviction dry run", eviction_dry_run),
     Case::new("delete: collection by selector", delete_collection),
     Case::new("delete: collection dry run", delete_collection_dry_run),
 ];
@@ -309,6 +314,42 @@ fn dry_run(api: &Api) -> anyhow::Result<()> {
         .json(&json!({"dryRun": ["All"]}))
         .expect_status(200)?;
     api.get(ns.core("configmaps/a"))
+        .expect_status(200)?
+        .expect_absent("/metadata/deletionTimestamp")?;
+    Ok(())
+}
+
+fn body_replaces_query(api: &Api) -> anyhow::Result<()> {
+    let ns = api.namespace("delete-body")?;
+    for path in ["secrets/a", "secrets"] {
+        api.post(ns.core("secrets"), &json!({"metadata": {"name": "a"}}))
+            .expect_status(201)?;
+        api.delete(ns.core(path))
+            .json(&json!({"dryRun": ["Some"]}))
+            .expect_status(422)?;
+        api.delete(ns.core(path))
+            .query("dryRun", "All")
+            .query("propagationPolicy", "Invalid")
+            .json(&json!({}))
+            .expect_status(200)?;
+        api.get(ns.core("secrets/a")).expect_status(404)?;
+    }
+    Ok(())
+}
+
+fn eviction_dry_run(api: &Api) -> anyhow::Result<()> {
+    let ns = api.namespace("evict-dry")?;
+    api.post(ns.core("pods"), &unscheduled_pod("a"))
+        .expect_status(201)?;
+    let mut eviction =
+        json!({"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "a"}});
+    api.post(ns.core("pods/a/eviction"), &eviction)
+        .query("dryRun", "All")
+        .expect_status(201)?;
+    eviction["deleteOptions"] = json!({"dryRun": ["All"]});
+    api.post(ns.core("pods/a/eviction"), &eviction)
+        .expect_status(201)?;
+    api.get(ns.core("pods/a"))
         .expect_status(200)?
         .expect_absent("/metadata/deletionTimestamp")?;
     Ok(())

@@ -3,7 +3,7 @@ use super::*;
 fn intents_from(requests: &[(&str, &str)]) -> Intents {
     let mut intents = Intents::default();
     for (method, path) in requests {
-        intents.add_http(method, path);
+        intents.add_http(method, path, Some(&[]));
     }
     intents
 }
@@ -63,5 +63,36 @@ fn sampled_name_list_is_partial_if_any_name_occurs_only_once() {
         intents.mark_sampled();
         let targets = intents.groups.values().next().unwrap();
         assert_eq!(targets.is_partial, expected);
+    }
+}
+
+#[test]
+fn dry_run_counts_only_where_the_server_reads_it() {
+    let eviction = r#"{"deleteOptions":{"dryRun":["All"]}}"#;
+    for (method, rest, body, is_write) in [
+        ("DELETE", "/a?dryRun=All", Some("{}"), true),
+        ("DELETE", "?dryRun=All", Some("k8s\0"), true),
+        ("DELETE", "/a?dryRun=All", None, true),
+        ("DELETE", "/a?b#&dryRun=All", Some(""), true),
+        ("DELETE", "/a", Some(r#"{"DryRun":["All"]}"#), true),
+        ("DELETE", "/a", Some(r#"{"dryRun":["All"]}"#), false),
+        ("PUT", "/a", Some(r#"{"dryRun":["All"]}"#), true),
+        ("POST", "/a/proxy/b?dryRun=All", Some(""), true),
+        ("POST", "/a/eviction", Some(eviction), false),
+    ] {
+        let mut intents = Intents::default();
+        let path = format!("/api/v1/namespaces/shop/pods{rest}");
+        intents.add_http(method, &path, body.map(str::as_bytes));
+        assert_eq!(intents.may_affect_existing(), is_write, "{rest} {body:?}");
+    }
+}
+
+#[test]
+fn selector_that_the_server_drops_selects_everything() {
+    for selector in ["a=b;c", "a=5%"] {
+        let path = format!("/api/v1/nodes?labelSelector={selector}");
+        let intents = intents_from(&[("DELETE", &path)]);
+        let targets = intents.groups.values().next().unwrap();
+        assert!(targets.selectors.contains(&Default::default()));
     }
 }

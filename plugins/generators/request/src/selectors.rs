@@ -1,0 +1,72 @@
+//! Restricts a `deletecollection` to the objects that its manifest describes.
+
+use kperf_sdk::generator::prelude::*;
+
+use crate::{
+    config::{RequestConfig, invalid},
+    headers::scalar_text,
+    scope::Scope,
+    url::Url,
+};
+
+/// Appends selectors for the labels and the name in `metadata`. A selector in `query` takes precedence, so that the
+/// manifest from which a load creates many objects can also delete them.
+pub(crate) fn push(
+    url: &mut Url<'_>,
+    metadata: &Value,
+    config: &RequestConfig,
+    scope: &Scope,
+) -> Result<(), Failure> {
+    let in_query = |parameter: &str| {
+        config
+            .query
+            .get(parameter)
+            .is_some_and(|selector| selector != "")
+    };
+    let has_selector = in_query("labelSelector") || in_query("fieldSelector");
+    let labels = label_selector(&metadata["labels"])?;
+    let name = match &metadata["name"] {
+        name if name.is_null() || name == "" => String::new(),
+        name => format!("metadata.name={}", scalar_text("metadata.name", name)?),
+    };
+    if !has_selector && labels.is_empty() && name.is_empty() && !metadata["generateName"].is_null()
+    {
+        let message = "`deletecollection` cannot select objects by a prefix; add labels, or remove this key to delete all objects";
+        return Err(invalid("metadata.generateName", message));
+    }
+    for (key, parameter, selector, is_overridden) in [
+        (
+            "metadata.labels",
+            "labelSelector",
+            labels,
+            in_query("labelSelector"),
+        ),
+        ("metadata.name", "fieldSelector", name, has_selector),
+    ] {
+        if selector.is_empty() {
+            continue;
+        }
+        if !is_overridden {
+            url.push_parameter(parameter, &selector)
+                .map_err(|message| invalid(key, message))?;
+        } else if scope.is_preflight {
+            kperf_sdk::warn!(
+                "`deletecollection` uses the selector in `query`, and ignores the manifest's `{key}`"
+            );
+        }
+    }
+    Ok(())
+}
+
+fn label_selector(labels: &Value) -> Result<String, Failure> {
+    let labels = match labels {
+        Value::Null => return Ok(String::new()),
+        Value::Object(labels) => labels,
+        _ => return Err(invalid("metadata.labels", "expected a map of labels")),
+    };
+    let requirements: Result<Vec<String>, Failure> = labels
+        .iter()
+        .map(|(key, value)| Ok(format!("{key}={}", scalar_text("metadata.labels", value)?)))
+        .collect();
+    Ok(requirements?.join(","))
+}
