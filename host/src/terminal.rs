@@ -29,6 +29,7 @@ use std::{
 };
 
 use anyhow::Context as _;
+use kperf_engine::request::redaction::redact_output;
 use kperf_report::Severity;
 use kperf_results::terminal_summary::quote_keywords;
 use kperf_text as text;
@@ -202,7 +203,7 @@ fn neutralise_ci_commands(text: &str) -> String {
 
 /// Sanitises a message, and indents all lines after the first so that they cannot be mistaken for separate messages.
 pub(crate) fn format_message(text: &str) -> String {
-    let text = neutralise_ci_commands(&text::printable(text));
+    let text = neutralise_ci_commands(&text::printable(&redact_output(text)));
     let mut lines = text.trim_end().split('\n').map(quote_keywords);
     let mut message = lines.next().unwrap_or_default();
     for line in lines {

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use kperf_engine::request::redaction::redact_output;
 use kperf_report::Severity;
 use kperf_results::terminal_summary::quote_keywords;
 use kperf_text as text;
@@ -39,7 +40,7 @@ pub(super) fn init(verbose: u8, plain: bool) {
     let from_environment = std::env::var("RUST_LOG").ok();
     let filter: Option<Targets> = from_environment.and_then(|targets| targets.parse().ok());
     let fields = debug_fn(|line, field, value| {
-        let value = quote_keywords(&text::line(&format!("{value:?}")));
+        let value = quote_keywords(&redact_output(&text::line(&format!("{value:?}"))));
         match field.name() {
             "message" => write!(line, "{value}"),
             name => write!(line, "{name}={value}"),

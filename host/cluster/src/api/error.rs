@@ -3,6 +3,7 @@
 use std::{error::Error, fmt, io, time::Duration};
 
 use http::{HeaderMap, header::RETRY_AFTER};
+use kperf_engine::request::redaction;
 use serde_json::Value;
 
 /// Messages are truncated to this length, because servers may send arbitrarily long ones.
@@ -150,16 +151,18 @@ impl ApiFailure {
             429 => Code::Throttled,
             _ => Code::Failed,
         };
+        let (method, path) = request.split_once(' ').unwrap_or_default();
+        let redact = |text: &str| redaction::redact_error(method, path, status, text);
         let message = match value["message"].as_str() {
-            Some(message) if !message.is_empty() => message.to_owned(),
+            Some(message) if !message.is_empty() => match redact(message) {
+                redacted if redacted == message => redacted,
+                redacted => format!("HTTP {status}{}: {redacted}", invalid_field(&value)),
+            },
             _ => {
                 // The body is not a Status: it comes from a proxy, or the path does not exist.
                 let text = String::from_utf8_lossy(body);
                 let text = text.trim();
-                format!(
-                    "{request}: HTTP {status}: {}",
-                    truncate(text.to_owned(), 200)
-                )
+                format!("{request}: HTTP {status}: {}", truncate(redact(text), 200))
             }
         };
         let retry_after = headers
@@ -209,6 +212,12 @@ impl ApiFailure {
             ..Self::new(Code::Unreachable, format!("{request}: {text}{hint}"))
         }
     }
+}
+
+/// Names the first invalid field of a `Status`, which a redacted message may no longer do.
+fn invalid_field(status: &Value) -> String {
+    let field = status["details"]["causes"][0]["field"].as_str();
+    field.map_or_else(String::new, |field| format!(" for `{field}`"))
 }
 
 struct ConnectionCause {

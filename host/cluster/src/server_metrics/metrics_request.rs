@@ -149,6 +149,7 @@ async fn read_sample(
                 .and_then(|status| status["message"].as_str());
             return Err(ScrapeError::Forbidden {
                 server_message: message.map_or_else(String::new, |message| {
+                    let message = kperf_engine::request::redaction::redact_server_text(message);
                     let message: String = message.chars().take(300).collect();
                     format!(": {message}")
                 }),

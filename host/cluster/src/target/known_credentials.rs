@@ -12,6 +12,7 @@ use std::{
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use http::HeaderValue;
+use kperf_engine::request::redaction;
 use kube::config::AuthInfo;
 use parking_lot::Mutex;
 use percent_encoding::percent_decode_str;
@@ -76,6 +77,7 @@ pub fn register_file(name: &'static str, path: &Path) {
 
 pub fn register(name: &str, secret: &str) {
     let secret = secret.trim();
+    redaction::register_secret(secret);
     let secrets = &mut REGISTRY.lock().secrets;
     let is_duplicate = |existing: &Secret| existing.text.expose_secret() == secret;
     if secret.is_empty() || secrets.iter().any(is_duplicate) {

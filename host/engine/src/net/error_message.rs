@@ -2,6 +2,8 @@
 
 use std::{cell::RefCell, rc::Rc};
 
+use kperf_request::redaction;
+
 use super::{
     cbor_lookup,
     response_capture::{Capture, CapturePointers},
@@ -57,11 +59,12 @@ impl MessageSampler {
 
     /// Also stores an empty message, so that no further body with this status is read.
     #[cold]
-    pub(crate) fn record(&self, status: u16, body: &ErrorBody) {
+    pub(crate) fn record(&self, method: &str, path: &str, status: u16, body: &ErrorBody) {
+        let message = body.message().unwrap_or_default();
         self.samples.borrow_mut().insert(ServerMessage {
             series: self.series.to_string(),
             status,
-            text: body.message().unwrap_or_default(),
+            text: redaction::redact_error(method, path, status, &message),
         });
     }
 }
@@ -142,11 +145,11 @@ mod tests {
         assert!(!a.needs(200) && !a.needs(401) && !a.needs(429));
         for sampler in [&a, &b, &c] {
             assert!(sampler.needs(404));
-            sampler.record(404, &ErrorBody::default());
+            sampler.record("GET", "/", 404, &ErrorBody::default());
             assert!(!sampler.needs(404));
         }
         assert!(!d.needs(404) && d.needs(400));
-        (500..520).for_each(|status| a.record(status, &ErrorBody::default()));
+        (500..520).for_each(|status| a.record("GET", "/", status, &ErrorBody::default()));
         assert!(!d.needs(400));
     }
 }

@@ -168,7 +168,12 @@ impl Phase {
         if failure.is_empty() {
             self.totals.count_success(ended_ns);
         } else if let Some(body) = completion.body.as_ref().and_then(|body| body.error_body()) {
-            request.template.messages.record(completion.status, body);
+            let template = &request.template;
+            let path = request.fetched.overrides.path.as_ref();
+            let path = path.unwrap_or(&template.path).as_str();
+            template
+                .messages
+                .record(template.method.as_str(), path, completion.status, body);
         }
         self.report_creation(request, completion.status);
         if !self.feed.wants_outcomes() && request.iteration.is_none() {
