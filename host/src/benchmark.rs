@@ -139,6 +139,8 @@ pub fn run(
     if benchmark.dry_run {
         // A dry run has no samples to evaluate.
         job.thresholds.clear();
+        // Its empty report must not replace the results of a real run on a server.
+        job.outputs.retain(|output| !output.destination.is_remote());
     }
     let epoch = Instant::now();
     let mut run = Run::start(job, target, None, live)?;

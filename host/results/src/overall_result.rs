@@ -2,7 +2,7 @@
 //!
 //! A threshold that cannot be evaluated never passes: it makes the result inconclusive.
 
-use kperf_engine::phase_result::counter;
+use kperf_engine::{phase_result::counter, request::redaction::redact_output};
 use kperf_report::{Answer, EndState, Finding, LoadGeneratorStatus, Outcome, Report, Threshold};
 use run_result::{GENERATOR_SATURATED, ThresholdStatus, is_comparison, rates::Rates};
 
@@ -30,6 +30,10 @@ pub struct ConclusionInputs {
 
 /// Determines the result and writes it into the report. The thresholds must already be evaluated.
 pub fn conclude(report: &mut Report, inputs: &ConclusionInputs) -> Outcome {
+    // Every report passes through here, and the result may quote a finding.
+    for finding in &mut report.findings {
+        finding.message = redact_output(&finding.message);
+    }
     if is_generator_bottleneck(report) {
         let mut thresholds = std::mem::take(&mut report.thresholds);
         for threshold in &mut thresholds {
@@ -42,7 +46,7 @@ pub fn conclude(report: &mut Report, inputs: &ConclusionInputs) -> Outcome {
     }
     advice::remove_redundant(report);
     let (outcome, message) = determine_outcome(report, inputs);
-    report.answer = Answer::new(outcome, message);
+    report.answer = Answer::new(outcome, redact_output(&message));
     outcome
 }
 

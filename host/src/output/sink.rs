@@ -104,6 +104,10 @@ impl Destination {
         }
     }
 
+    pub fn is_remote(&self) -> bool {
+        matches!(self, Self::Http(_) | Self::ConfigMap(_))
+    }
+
     pub fn is_stdout(&self) -> bool {
         matches!(self, Self::Stdout)
     }
