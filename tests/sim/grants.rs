@@ -257,3 +257,63 @@ fn validate_warns_about_the_missing_grants_of_a_generator() {
     let output = kperf.run(&["validate", "load.yaml"]).assert_exit_code(0);
     output.assert_stderr_contains(&["--grant 'delete:pods@a'"]);
 }
+
+#[test]
+fn run_scope_warns_about_privileged_pods_unless_baseline_is_enforced() {
+    const FLAG: &str = "--pod-security-baseline";
+    let server = Server::start();
+    let pod = json!({
+        "apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p"},
+        "spec": {"hostPID": true, "schedulerName": "none", "containers": [{"name": "c", "image": "i"}]},
+    });
+    let mut spec = spec("", "");
+    spec["requests"][0]["config"]["requests"][0] = json!({
+        "method": "POST", "path": "/api/v1/namespaces/$namespace/pods",
+        "headers": {"content-type": "application/json"}, "body": pod.to_string(),
+    });
+    let group = json!({"count": 1, "loadProfile": {"version": 1, "specs": [spec]}});
+    server.kperf.write("group.yaml", &group.to_string());
+    server
+        .run_load(&[spec], &[])
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["--grant 'create:pods@_run'", FLAG]);
+
+    let flags = [
+        "--grant=*:*.*@_run",
+        "--kubeconfig",
+        server.sim.kubeconfig(),
+    ];
+    for command in ["run load.yaml", "rg run --runnergroup=group.yaml --local=1"] {
+        let mut args: Vec<&str> = command.split(' ').chain(flags).collect();
+        let log = server.kperf.run(&args).assert_exit_code(0).stderr;
+        assert_eq!(log.matches(FLAG).count(), 1, "{log}");
+        args.push(FLAG);
+        let output = server.kperf.run(&args).text();
+        assert!(
+            output.contains("violates PodSecurity") && !output.contains(FLAG),
+            "{output}"
+        );
+    }
+    server
+        .run(&["load.yaml", FLAG, "--namespace=ns-0"], &["create:pods"])
+        .assert_exit_code(2)
+        .assert_stderr_contains(&[FLAG]);
+}
+
+#[test]
+fn enforced_baseline_overrides_the_grant_for_privileged_namespaces() {
+    let server = Server::start();
+    let labels = json!({"pod-security.kubernetes.io/enforce": "privileged"});
+    let namespace = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "$RUN", "labels": labels}});
+    let steps = format!(
+        "--set=steps={}",
+        json!([{"op": "create", "object": namespace}])
+    );
+    let plugin = format!("--plugin={}", scripted("benchmark").display());
+    server
+        .run(
+            &[&plugin, &steps, "--pod-security-baseline"],
+            &["create:namespaces/privileged"],
+        )
+        .assert_stderr_contains(&["[create] ERR", "--pod-security-baseline"]);
+}

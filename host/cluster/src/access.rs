@@ -3,6 +3,7 @@
 pub mod authorization_gate;
 pub mod grant;
 pub mod load_objects;
+pub mod pod_access;
 pub mod policy;
 pub(crate) mod protected_metadata;
 pub mod rbac_preflight;

@@ -97,10 +97,11 @@ impl Host {
         let id: RunId = run.id.parse().or_exit(Exit::Failure)?;
         let grants = run.job.access.policy.grants.clone();
         let targets_simulator = is_own_simulator(run, &benchmark);
-        let access = Access {
+        let mut access = Access {
             targets_simulator,
             ..Access::for_benchmark(grants, &id, benchmark.is_builtin)
         };
+        access.policy.enforces_baseline = run.job.access.policy.enforces_baseline;
         let target = run.target.server.clone();
         let recorder = Arc::new(Recorder::default());
         let server_version = runtime.block_on(server_version::fetch_fact(&cluster));

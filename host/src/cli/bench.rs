@@ -79,7 +79,7 @@ fn run_scenario(
         schema_flags::apply_overrides(plugin, config, matches)
     })?;
     let is_builtin = plugins.is_builtin(plugin);
-    let access = plugin_config::benchmark_access(plugin, is_builtin, &keys, &common.grants.grants)?;
+    let access = plugin_config::benchmark_access(plugin, is_builtin, &keys, &common.grants)?;
     let outputs = output_flags::prepare(&common.output, &mut plugins)?;
     let kperf = prepare_kperf_result(&common, &outputs, &mut plugins)?;
     let runners = common.runners.placement(&common.target)?;

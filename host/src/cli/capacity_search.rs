@@ -57,7 +57,7 @@ pub fn run(args: &SearchArgs, live: &LiveView) -> Result<Exit, ExitError> {
     if args.runners > 1 && runners.is_none() {
         bail_usage!("--runners requires --local or --runner-image");
     }
-    let grants = &args.grants.grants;
+    let grants = &args.grants;
     let access = match &operator {
         Some(file) => benchmark_access(&file.plugin, true, &file.keys, grants)?,
         None => benchmark_access(&search, true, &HostKeys::default(), grants)?,

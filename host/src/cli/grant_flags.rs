@@ -1,9 +1,9 @@
-//! The `--grant` flag, shared by all commands that run plugins.
+//! The flags that define what plugins may do, shared by all commands that run plugins.
 
 use clap::Args;
-use kperf_cluster::access::grant::Grant;
+use kperf_cluster::access::{grant::Grant, policy::Policy};
 
-#[derive(Clone, Debug, Args)]
+#[derive(Clone, Debug, Default, Args)]
 pub struct GrantArgs {
     /// Allow third-party plugins to make these API requests.
     ///
@@ -17,4 +17,17 @@ pub struct GrantArgs {
         hide_short_help = true
     )]
     pub grants: Vec<Grant>,
+    /// Reject privileged pods in the namespaces that the run creates.
+    ///
+    /// Enforces the Pod Security level `baseline` there, as for third-party benchmarks. Without it, a third-party
+    /// generator with a grant such as `*:*.*@_run` can take over a node. Existing namespaces are not changed.
+    #[arg(long, help_heading = "Plugins", hide_short_help = true)]
+    pub pod_security_baseline: bool,
+}
+
+impl GrantArgs {
+    pub(super) fn add_to(&self, policy: &mut Policy) {
+        policy.grants.extend(self.grants.iter().cloned());
+        policy.enforces_baseline = self.pod_security_baseline;
+    }
 }

@@ -51,7 +51,7 @@ pub fn run(command: RunnerCommand, mut live: LiveView) -> Result<Exit, ExitError
     };
     load.check_thresholds(&job.thresholds)
         .or_exit(Exit::Usage)?;
-    job.access.policy.grants.extend(args.grants.grants);
+    args.grants.add_to(&mut job.access.policy);
     job.load.raw = args.raw_data;
     job.server = args.server.scrape_schedule()?;
     args.load.configure_dashboard(&mut live, &mut job.server);

@@ -10,7 +10,7 @@ use kperf_text::file::{self, Kind};
 use serde_json::{Map, Value};
 
 use crate::{
-    cli::{output_flags, run::read_yaml},
+    cli::{grant_flags::GrantArgs, output_flags, run::read_yaml},
     input::{file_types::file_types, profile, units},
     plugins::shorthands,
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
@@ -94,7 +94,7 @@ pub(super) fn benchmark_access(
     plugin: &Plugin,
     is_builtin: bool,
     keys: &HostKeys,
-    flags: &[Grant],
+    flags: &GrantArgs,
 ) -> Result<Access, ExitError> {
     let info = plugin.manifest();
     let mut grants = if is_builtin {
@@ -102,8 +102,10 @@ pub(super) fn benchmark_access(
     } else {
         Vec::new()
     };
-    grants.extend(keys.grants.iter().chain(flags).cloned());
-    Ok(Access::for_user_profile(grants))
+    grants.extend(keys.grants.iter().cloned());
+    let mut access = Access::for_user_profile(grants);
+    flags.add_to(&mut access.policy);
+    Ok(access)
 }
 
 /// Parses each string. A parse failure is a usage error.

@@ -18,7 +18,9 @@ use serde_json::{Value, json};
 use crate::{
     benchmark::{self, Benchmark, PoolPlacement, eks},
     cli::{
-        EngineArgs, TargetArgs, node_affinity_flags,
+        EngineArgs, TargetArgs,
+        grant_flags::GrantArgs,
+        node_affinity_flags,
         plugin_config::{self, HostKeys},
         runner_placement_flags::RunnersArgs,
         table::{self, ListFormat},
@@ -186,7 +188,12 @@ impl WarmupArgs {
                 "nodes": self.nodes, "pods": self.pods, "parallelism": self.parallelism,
             })))
             .or_exit(Exit::Usage)?;
-        let access = plugin_config::benchmark_access(&plugin, true, &HostKeys::default(), &[])?;
+        let access = plugin_config::benchmark_access(
+            &plugin,
+            true,
+            &HostKeys::default(),
+            &GrantArgs::default(),
+        )?;
         let load = self.engine.to_engine_config(None)?;
         let job = Job {
             summary_on_stderr: self.output != ListFormat::Table,

@@ -3,7 +3,7 @@
 
 use std::{
     collections::BTreeSet,
-    sync::Arc,
+    sync::{Arc, Once},
     time::{Duration, Instant, SystemTime},
 };
 
@@ -11,6 +11,7 @@ use anyhow::{Context as _, anyhow};
 use kperf_cluster::access::{
     authorization_gate::{Access, Gate, LoadRequest, MissingGrants},
     grant::{Grant, merge_grants},
+    pod_access,
 };
 use kperf_engine::request::{ShardContext, SourceError, Template};
 use kperf_report as report;
@@ -23,7 +24,7 @@ use crate::{
         workflow_sampling::{self, UNKNOWN_VALUE},
     },
     process::exit_code::{Exit, ExitError, OrExit as _},
-    run_id,
+    run_id, terminal,
 };
 
 /// The number of requests to sample, and the batch size.
@@ -43,6 +44,7 @@ const MAX_FLAGS: usize = 64;
 /// # Errors
 /// Fails if grants are missing, naming all flags to add, or if a generator fails.
 pub fn check_grants(phases: &[PreparedPhase], access: &Access) -> Result<(), ExitError> {
+    warn_about_pod_access(phases, access);
     check_entries(phases, |entry| {
         let mut missing = MissingGrants::default();
         if entry.is_builtin && access.trusts_builtin {
@@ -71,6 +73,7 @@ pub fn check_grants(phases: &[PreparedPhase], access: &Access) -> Result<(), Exi
 /// # Errors
 /// Fails if grants are missing, naming all flags to add, or if a declaration is invalid.
 pub fn check_declared_grants(phases: &[PreparedPhase], access: &Access) -> Result<(), ExitError> {
+    warn_about_pod_access(phases, access);
     check_entries(phases, |entry| {
         let mut missing = MissingGrants::default();
         if !entry.is_builtin {
@@ -79,6 +82,15 @@ pub fn check_declared_grants(phases: &[PreparedPhase], access: &Access) -> Resul
         }
         Ok(missing)
     })
+}
+
+/// Warns once if a third-party generator could start a privileged pod in the run's namespaces.
+pub fn warn_about_pod_access(phases: &[PreparedPhase], access: &Access) {
+    static WARNED: Once = Once::new();
+    let mut entries = phases.iter().flat_map(|phase| &phase.generators);
+    if entries.any(|entry| !entry.is_builtin) && pod_access::is_unconfined(&access.policy) {
+        WARNED.call_once(|| terminal::warn(pod_access::WARNING));
+    }
 }
 
 /// Returns the grants that a generator declares for its configuration, or `None` if it has no declaration.
@@ -234,6 +246,7 @@ pub fn remove_redundant(grants: &mut BTreeSet<Grant>) {
 #[must_use]
 pub fn format_flags<'a>(grants: impl IntoIterator<Item = &'a Grant>) -> String {
     let grants = merge_grants(grants, MAX_NAMESPACES);
+    let note = pod_access::suggestion_note(&grants);
     let mut grants = grants.iter();
     let flags: Vec<String> = grants
         .by_ref()
@@ -242,8 +255,8 @@ pub fn format_flags<'a>(grants: impl IntoIterator<Item = &'a Grant>) -> String {
         .collect();
     let text = flags.join(" ");
     match grants.count() {
-        0 => text,
-        omitted => format!("{text} and {omitted} more"),
+        0 => text + &note,
+        omitted => format!("{text} and {omitted} more{note}"),
     }
 }
 

@@ -9,7 +9,11 @@ mod object_template;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use kperf_cluster::{access::grant::Verb, api::Resource, run_preview::Intents};
+use kperf_cluster::{
+    access::{grant::Verb, policy::Policy},
+    api::Resource,
+    run_preview::Intents,
+};
 
 use self::object_template::ObjectTemplate;
 use crate::{
@@ -29,6 +33,8 @@ pub struct Setup {
     scope: RunScope,
     /// Whether the user provided the namespace. Otherwise, the run creates it.
     namespace_exists: bool,
+    /// Whether new namespaces get the Pod Security level `baseline`.
+    enforces_baseline: bool,
     steps: Vec<Step>,
     defined_kinds: Vec<Resource>,
     /// The source of the steps.
@@ -98,6 +104,18 @@ impl Setup {
         if let Some(mut profile) = self.profile.take().map(Arc::unwrap_or_clone) {
             profile.scope.set_run(id);
             *self = Self::from_profile(&profile)?;
+        }
+        Ok(())
+    }
+
+    /// Adopts the Pod Security setting of the run.
+    pub fn set_pod_security(&mut self, policy: &Policy) -> Result<(), ExitError> {
+        self.enforces_baseline = policy.enforces_baseline;
+        if self.enforces_baseline && self.namespace_exists {
+            return Err(Exit::Usage.with_error(anyhow::anyhow!(
+                "--pod-security-baseline does not change the existing namespace of --namespace; give that namespace the label \
+                 pod-security.kubernetes.io/enforce=baseline instead"
+            )));
         }
         Ok(())
     }

@@ -40,6 +40,7 @@ impl Run {
         let seed = job.seed.unwrap_or_else(run_id::random_seed);
         let id = id.or_else(|| job.setup.run_id().map(str::to_owned));
         let id = id.unwrap_or_else(|| run_id::new(start, seed));
+        job.setup.set_pod_security(&job.access.policy)?;
         let granted = required_grants::format_grants(&job.access.policy.grants);
         // Respect `disable-compression` in the kubeconfig.
         job.load.gzip &= !target.config.disable_compression;

@@ -18,7 +18,7 @@ use crate::{
     input::profile::{GroupFile, Profile},
     load_driver::{
         kind_discovery::{self, UnknownKind},
-        phases::PreparedPhase,
+        phases::{PreparedPhase, check_instances},
         prepare_phases::prepare_phases,
         required_grants,
         setup::Setup,
@@ -41,6 +41,8 @@ pub struct GroupOptions {
     pub affinity: Vec<(String, Vec<String>)>,
     /// Added to the file's grants.
     pub grants: Vec<Grant>,
+    /// Whether the namespaces of the set-up get the Pod Security level `baseline`.
+    pub enforces_baseline: bool,
     /// The APF settings for the runners' requests.
     pub flow: FlowControl,
     /// Overrides the file's image. A group in a cluster needs an image.
@@ -143,7 +145,7 @@ pub fn prepare(
         .scope
         .run
         .get_or_insert_with(|| run.to_string());
-    let setup = Setup::from_profile(&file.profile)?;
+    let mut setup = Setup::from_profile(&file.profile)?;
     // Check the cheap settings first: opening thousands of generators takes long.
     let mut profile = file.profile.clone();
     let mut components = collect_components(&mut profile, plugins)?;
@@ -165,12 +167,18 @@ pub fn prepare(
     let files = file.profile.files().for_launcher();
     file.profile.files = Some(files.clone());
     let phases = prepare_phases(&file.profile, &resolved, plugins)?;
+    // A runner may have only one thread.
+    check_instances(&phases, 1)?;
     options.kinds.connect(&phases, &setup)?;
-    let access = options.access.clone().unwrap_or_else(|| Access {
+    let mut access = options.access.clone().unwrap_or_else(|| Access {
         targets_simulator: options.is_simulator,
         ..Access::for_user_profile(user_grants(&file, &options))
             .with_run_namespace(file.profile.created_namespace())
     });
+    if options.access.is_none() {
+        access.policy.enforces_baseline = options.enforces_baseline;
+        setup.set_pod_security(&access.policy)?;
+    }
     if options.access.is_none() && !access.targets_simulator {
         required_grants::check_grants(&phases, &access)?;
     }

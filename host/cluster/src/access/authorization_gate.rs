@@ -141,6 +141,15 @@ impl Gate {
             .map_or_else(MissingGrants::default, |missing| missing.lock().clone())
     }
 
+    /// Sets [`Policy::enforces_baseline`].
+    pub fn enforce_baseline(&self) {
+        self.policy.write().enforces_baseline = true;
+    }
+
+    pub(crate) fn enforces_baseline(&self) -> bool {
+        self.policy.read().enforces_baseline
+    }
+
     /// Returns whether the run may create namespaces with arbitrary labels. Does not record a missing grant.
     pub(crate) fn allows_any_labels(&self) -> bool {
         self.missing.is_some() || authorize(&self.policy.read(), &PRIVILEGED_NAMESPACE).is_ok()

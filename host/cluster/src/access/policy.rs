@@ -32,6 +32,10 @@ pub struct Policy {
     /// scope `_run` apply in it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub run_namespace: Option<String>,
+    /// Whether every namespace that the run creates gets at least the Pod Security level `baseline`, whatever the grants.
+    /// Runners do not need it, because their launcher creates the namespaces.
+    #[serde(skip)]
+    pub enforces_baseline: bool,
 }
 
 impl Policy {
@@ -137,7 +141,8 @@ impl fmt::Display for Denied {
             Some(grant) if grant.is_run_scoped() => {
                 write!(
                     f,
-                    "to allow it in the run's namespaces, add --grant '{grant}'"
+                    "to allow it in the run's namespaces, add --grant '{grant}'{}",
+                    super::pod_access::suggestion_note([&**grant])
                 )
             }
             Some(grant) if self.is_widened => {

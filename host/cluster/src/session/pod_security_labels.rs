@@ -2,7 +2,8 @@
 //!
 //! The Pod Security level isolates pods from the nodes: the API server rejects pods that violate it. Policies and
 //! webhooks select namespaces by other labels. An untrusted benchmark may create namespaces and pods without any grant,
-//! so the host sets the level `baseline` and allows no other label except a stricter level.
+//! so the host sets the level `baseline` and allows no other label except a stricter level. With `--pod-security-baseline`,
+//! the host sets that level in every kind of run.
 
 use k8s_openapi::{
     api::core::v1::{Container, Pod, PodSpec},
@@ -95,7 +96,11 @@ impl Session {
             self.authorize(&PRIVILEGED_NAMESPACE)
                 .map_err(|_| label_denied(namespace, &label))?;
         }
-        if self.gate().allows_any_labels() || enforced_level(namespace) == Some("restricted") {
+        if enforced_level(namespace) == Some("privileged") {
+            self.check_baseline_not_enforced(namespace)?;
+        }
+        let allows_any_level = self.gate().allows_any_labels() && !self.gate().enforces_baseline();
+        if allows_any_level || enforced_level(namespace) == Some("restricted") {
             return Ok(());
         }
         let strict_default = self.has_strict_default().await;
@@ -125,6 +130,7 @@ impl Session {
         {
             return Ok(());
         }
+        self.check_baseline_not_enforced(after)?;
         // A namespace without the label uses the cluster's default level.
         let label = format!(
             "{ENFORCE_LABEL}={}",
@@ -134,9 +140,22 @@ impl Session {
             .map_err(|_| label_denied(after, &label))
     }
 
+    fn check_baseline_not_enforced(&self, namespace: &Value) -> Result<(), ApiFailure> {
+        if !self.gate().enforces_baseline() {
+            return Ok(());
+        }
+        let name = &namespace["metadata"]["name"];
+        Err(ApiFailure::invalid(format!(
+            "--pod-security-baseline forbids a weaker Pod Security level for namespace {name}"
+        )))
+    }
+
     /// Extends a Pod Security rejection with a hint about the grant that would allow the pod.
     pub(crate) fn with_pod_security_hint(&self, failure: ApiFailure) -> ApiFailure {
-        if !failure.message.contains("violates PodSecurity") || self.gate().allows_any_labels() {
+        if !failure.message.contains("violates PodSecurity")
+            || self.gate().allows_any_labels()
+            || self.gate().enforces_baseline()
+        {
             return failure;
         }
         ApiFailure {

@@ -35,7 +35,7 @@ pub(super) fn run(
     let file = args.config.as_deref();
     let (config, keys) = benchmark_config(plugin, file, &args.sets, |config| config)?;
     let is_builtin = plugins.is_builtin(plugin);
-    let access = benchmark_access(plugin, is_builtin, &keys, &args.grants.grants)?;
+    let access = benchmark_access(plugin, is_builtin, &keys, &args.grants)?;
     let mut load = args
         .engine
         .to_engine_config(args.load.user_agent.as_deref())?;

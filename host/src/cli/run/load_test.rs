@@ -71,7 +71,8 @@ pub(super) fn run(
         .extend(parse_load_thresholds(&args.thresholds)?);
     job.prometheus = args.prometheus.source(&mut plugins)?;
     check_thresholds(&job, &specs).or_exit(Exit::Usage)?;
-    job.access.policy.grants.extend(args.grants.grants);
+    args.grants.add_to(&mut job.access.policy);
+    required_grants::warn_about_pod_access(&specs, &job.access);
     job.labels = labels;
     job.server = args.server.scrape_schedule()?;
     args.load.configure_dashboard(&mut live, &mut job.server);

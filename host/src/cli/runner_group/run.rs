@@ -148,6 +148,7 @@ fn prepare_groups(
         let options = GroupOptions {
             affinity: affinity.clone(),
             grants: args.grants.grants.clone(),
+            enforces_baseline: args.grants.pod_security_baseline,
             flow: args.runner_flowcontrol.clone(),
             image: args.runner_image.clone(),
             resources: args.resources.to_overrides(),

@@ -38,6 +38,9 @@ impl Setup {
         let Some(namespace) = self.namespace() else {
             return Ok(());
         };
+        if self.enforces_baseline {
+            session.gate().enforce_baseline();
+        }
         self.check_kinds(session).await?;
         self.provide_namespace(session, namespace).await?;
         let mut settled_at = Instant::now();

@@ -5,6 +5,7 @@ use std::{path::Path, sync::Arc};
 use kperf_cluster::access::{
     authorization_gate::Access,
     grant::{self, Grant},
+    pod_access,
     policy::Policy,
 };
 use kperf_runtime::Plugin;
@@ -46,6 +47,7 @@ pub(super) struct RequiredGrants {
     pub(super) malformed: Vec<String>,
     /// The reason why `grants` may be incomplete.
     pub(super) caveat: Option<&'static str>,
+    is_third_party_generator: bool,
 }
 
 impl RequiredGrants {
@@ -99,6 +101,7 @@ impl RequiredGrants {
             grants: grants.filter(|grants| !grants.is_empty() || malformed.is_empty()),
             malformed,
             caveat,
+            is_third_party_generator: !is_builtin && plugin.world().is_generator(),
         }
     }
 
@@ -113,7 +116,10 @@ impl RequiredGrants {
         let caveat = self
             .caveat
             .map(|reason| format!("this list may be incomplete: {reason}"));
-        self.malformed.iter().cloned().chain(caveat)
+        let mut grants = self.grants.iter().flatten();
+        let warning = (self.is_third_party_generator && grants.any(pod_access::needs_warning))
+            .then(|| format!("warning: {}", pod_access::WARNING));
+        self.malformed.iter().cloned().chain(caveat).chain(warning)
     }
 }
 
