@@ -1,0 +1,132 @@
+//! Rates cover the period of their requests, and a missed rate is attributed to its cause.
+
+use std::fs;
+
+use kperf_tests::{
+    kperf,
+    report_assertions::{finding, metric},
+};
+
+const GET: &str = "requests: [{shares: 1, staleGet: {version: v1, resource: nodes, name: node-1}}]";
+const LOAD: &str = "run --plugin stale_get --sim=pods=0 --output json=r.json";
+
+fn words(command: &str) -> Vec<&str> {
+    command.split(' ').collect()
+}
+
+#[test]
+fn too_few_clients_are_named_during_the_load_and_in_the_conclusion() {
+    let kperf = kperf!();
+    for end in ["--duration 2s", "--total 20"] {
+        let command = format!("{LOAD} --sim-faults latency=100ms --rate 50 {end}");
+        let output = kperf.run(&words(&command)).assert_exit_code(0);
+        for text in [&output.stderr, &output.stdout] {
+            assert_eq!(text.matches("bottleneck").count(), 1, "{text}");
+        }
+        assert!(output.stdout.contains("req/s offered"), "{}", output.stdout);
+        let conclusion = kperf.json("r.json")["answer"]["message"].to_string();
+        assert!(conclusion.contains("number of clients (1)"), "{conclusion}");
+    }
+}
+
+#[test]
+fn throughput_does_not_exceed_the_capacity_of_the_server() {
+    let kperf = kperf!();
+    let load = format!("{LOAD} --sim-faults capacity=50 --rate 150 --total 150 --client auto");
+    for command in [&load, "merge r.json"] {
+        let command = format!(
+            "{command} --threshold request_throughput>60 --output json=out.json --output markdown=r.md --output html=r.html"
+        );
+        kperf.run(&words(&command)).assert_exit_code(3);
+        let report = kperf.json("out.json");
+        assert!(metric(&report, "request_throughput", &[]).unwrap() < 55.0);
+        assert!(finding(&report, "target/backlog").is_some(), "{report}");
+        for name in ["r.md", "r.html"] {
+            let text = fs::read_to_string(kperf.path(name)).unwrap();
+            assert!(text.contains(" offered"), "{text}");
+        }
+    }
+}
+
+#[test]
+fn send_rate_covers_the_steps_after_the_last_arrival() {
+    let kperf = kperf!();
+    let steps = "[{name: a, path: /version}, {think: 2s}, {name: b, path: /version}]";
+    kperf.write("p.yaml", &format!("{{version: 1, specs: [{{rate: 20, total: 20, requests: [{{name: w, steps: {steps}}}]}}]}}"));
+    kperf
+        .run(&words("run p.yaml --sim=pods=0 --output json=r.json"))
+        .assert_exit_code(0);
+    let report = kperf.json("r.json");
+    assert!(metric(&report, "achieved_rate", &[]).unwrap() < 40.0 / 2.9);
+    let period = metric(&report["phases"][0], "arrival_period", &[]).unwrap();
+    assert!((metric(&report, "iteration_rate", &[]).unwrap() * period - 20.0).abs() < 1e-6);
+    assert_eq!(finding(&report, "target/backlog"), None);
+}
+
+#[test]
+fn closed_loop_ends_no_later_than_its_last_interval() {
+    let kperf = kperf!();
+    // Half of the requests finish just after the duration, so an extrapolation would double the length.
+    let steps = "[{name: a, path: /version}, {think: 1s}, {name: b, path: /version}]";
+    kperf.write("p.yaml", &format!("{{version: 1, specs: [{{client: 4, duration: 1, requests: [{{name: w, steps: {steps}}}]}}]}}"));
+    kperf
+        .run(&words("run p.yaml --sim=pods=0 --output json=r.json"))
+        .assert_exit_code(0);
+    let report = kperf.json("r.json");
+    let intervals = report["intervals"].as_array().unwrap().iter();
+    let elapsed: u64 = intervals
+        .map(|interval| interval["length_ns"].as_u64().unwrap())
+        .sum();
+    assert!(report["length_ns"].as_u64().unwrap() <= elapsed, "{report}");
+}
+
+#[test]
+fn client_auto_works_in_profiles_runner_groups_and_incidents() {
+    let kperf = kperf!();
+    let spec = format!("{{rate: 20, total: 5, client: auto, {GET}}}");
+    let profile = format!("{{version: 1, specs: [{spec}, {spec}]}}");
+    kperf.write("p.yaml", &profile);
+    kperf.write("g.yaml", &format!("{{count: 2, loadProfile: {profile}}}"));
+    let load = format!("rate: 20, client: auto, {GET}");
+    kperf.write("i.yaml", &format!("incident: i\ntimes: {{before: 8s, during: 8s, after: 8s}}\nquiet: [{{name: q, {load}}}]\nhappens: [{{name: s, {load}}}]"));
+    kperf
+        .run(&words("run i.yaml --sim --dry-run"))
+        .assert_exit_code(0);
+    for command in ["run p.yaml", "rg run --local 2 --runnergroup g.yaml"] {
+        let output = kperf.run(&words(&format!(
+            "{command} --sim=pods=0 --output json=r.json"
+        )));
+        assert!(kperf.path("r.json").exists(), "{}", output.text());
+        let report = kperf.json("r.json");
+        let phases = report["phases"].as_array().unwrap();
+        assert!(phases.len() > 1, "{}", output.text());
+        assert!(
+            phases
+                .iter()
+                .all(|phase| phase["settings"]["peak_clients"].is_string()),
+            "{command}"
+        );
+        fs::remove_file(kperf.path("r.json")).unwrap();
+    }
+}
+
+#[test]
+fn client_auto_needs_a_schedule() {
+    let kperf = kperf!();
+    kperf.write(
+        "p.yaml",
+        &format!("{{version: 1, specs: [{{client: auto, {GET}}}]}}"),
+    );
+    for (command, code) in [
+        ("validate p.yaml", 2),
+        ("run --plugin stale_get --sim --client auto", 2),
+        ("run p.yaml --sim --client 2 --total 2", 0),
+        ("search p.yaml --sim --client auto --dry-run", 0),
+        (
+            "run --plugin kubelets --set nodes=2 --sim --client auto --duration 1s",
+            0,
+        ),
+    ] {
+        kperf.run(&words(command)).assert_exit_code(code);
+    }
+}
