@@ -16,6 +16,7 @@ mod benchmarks;
 mod capacity_search;
 mod cleanup_list;
 mod compare_command;
+mod deletion_preview;
 mod dry_run_permissions;
 mod example_profiles;
 mod existing_cluster;

@@ -1,6 +1,6 @@
 //! Files and servers of other tools behave as they do with the original tool.
 
-mod http_mock;
+pub(crate) mod http_mock;
 mod kube_burner_paths;
 mod kubevirt_operations;
 mod prometheus_versions;

@@ -4,6 +4,7 @@
 mod countdown;
 mod dry_run;
 mod protected_contexts;
+mod redaction;
 
 use std::process::Command;
 

@@ -10,9 +10,12 @@
     reason = "test support: any error here is a test failure"
 )]
 
+pub mod cleanup_checks;
 mod cluster_command_runner;
 pub mod data_command_checks;
+pub mod deletion_preview_checks;
 pub mod fault_injection;
+pub mod gadget_operator;
 pub mod generated_file_checks;
 pub mod kubelet_trace;
 pub mod openshift;

@@ -7,13 +7,13 @@ use std::{
     thread,
 };
 
-pub(super) struct Request {
+pub(crate) struct Request {
     /// Method and path, without the query.
-    pub(super) line: String,
-    pub(super) body: String,
+    pub(crate) line: String,
+    pub(crate) body: String,
 }
 
-pub(super) enum Action {
+pub(crate) enum Action {
     Respond(u16, String),
     /// Forwards the request to this address.
     Forward(String),
@@ -22,7 +22,7 @@ pub(super) enum Action {
 }
 
 /// Returns the URL. The server ends with the test process.
-pub(super) fn serve(handler: impl Fn(&Request) -> Action + Send + Sync + 'static) -> String {
+pub(crate) fn serve(handler: impl Fn(&Request) -> Action + Send + Sync + 'static) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
     let handler = Arc::new(handler);

@@ -251,3 +251,27 @@ fn dry_run_reports_when_affected_objects_cannot_be_determined() {
         assert!(!output.stderr.contains("found no existing"), "{output:?}");
     }
 }
+
+#[test]
+fn preview_names_exactly_the_deleted_objects() {
+    let production = Production::new();
+    kperf_tests::deletion_preview_checks::assert_preview_matches_effect(kperf_tests::ClusterCli {
+        kperf: &production.kperf,
+        kubeconfig: production.server.kubeconfig(),
+    });
+}
+
+#[test]
+fn dry_run_does_not_connect_to_remote_outputs() {
+    let production = Production::new();
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    listener.set_nonblocking(true).unwrap();
+    let address = listener.local_addr().unwrap();
+    for command in ["run put.yaml", "run delete.yml", "search put.yaml"] {
+        let outputs = format!("--output pushgateway=http://{address}");
+        production
+            .run(&format!("{command} --dry-run {outputs}"))
+            .assert_exit_code(0);
+        assert!(listener.accept().is_err(), "{command}");
+    }
+}
