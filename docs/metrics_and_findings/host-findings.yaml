@@ -84,8 +84,8 @@
       fix: "Check the reasons in the table of workflows, and set a threshold on `workflow_error_ratio`."
     - code: workflow/unfinished
       severity: [warning]
-      meaning: "Iterations of a workflow were still running when a completed load stopped waiting for them. If most were, thresholds on the workflow's latency and error ratio fail."
-      fix: "Lower the rate, or lengthen the load."
+      meaning: "Iterations of a workflow were still running when a completed load stopped waiting for them. They count against thresholds on the workflow, or make the run inconclusive."
+      fix: "Raise `--drain` to wait for them."
     - code: target/content-type
       severity: [warning]
       meaning: "A 2xx response was not an API response."

@@ -23,7 +23,7 @@
   metrics:
     - {name: incident_begin, unit: seconds, meaning: "Start of the incident, since the start of the run."}
     - {name: incident_end, unit: seconds, meaning: "End of the incident, since the start of the run."}
-    - {name: incident_slowdown, unit: times, labels: [load], meaning: "p50 latency of a `quiet` load during the incident, as a multiple of its baseline."}
+    - {name: incident_slowdown, unit: times, labels: [load], meaning: "p50 latency of a `quiet` load during the incident, as a multiple of its baseline. For a workflow that slowed down between its requests, the p50 of its iterations."}
     - {name: incident_degraded, unit: count, labels: [load], meaning: "1 if a `quiet` load was [degraded](../guides/incidents.md#how-the-impact-is-measured), otherwise 0."}
     - {name: impact_latency, unit: seconds, labels: [load, phase, quantile], meaning: "p50 and p99 of all requests of a period, including timeouts and requests that were never sent."}
     - {name: impact_error_ratio, unit: ratio, labels: [load, phase], meaning: "Ratio of the requests of a period that failed or were never sent."}
@@ -42,7 +42,7 @@
     their source.
   metrics:
     - {name: create_to_ready, in: [distributions], meaning: "Time from the create request of an object until a watch observes that it is ready."}
-    - {name: update_to_reconciled, in: [distributions], meaning: "Time from the update request of an object until a watch observes the new `observedGeneration`."}
+    - {name: update_to_reconciled, in: [distributions], meaning: "Time from the update request of an object until a watch observes it ready with the new `observedGeneration`."}
     - {name: delete_to_gone, in: [distributions], meaning: "Time from the delete request of an object until a watch observes its removal."}
     - {name: reconcile_throughput, unit: objects-per-second, labels: [operation], meaning: "Reconciled objects, divided by the time from the first request to the last watch event. `operation` is `create`, `update` or `delete`. Absent if objects timed out."}
     - {name: controller_cpu, unit: seconds, meaning: "CPU time of the controller's process."}
@@ -177,7 +177,7 @@
   by: [plugins]
   metrics:
     - {name: api_retries, by: [host], unit: requests, labels: [class], meaning: "Retries of a benchmark's API requests, by error class. Absent if it is 0."}
-    - {name: objects_without_times, unit: objects, labels: [transition, part, job, condition, iterations, test, measurement, method, definition], meaning: "Objects without a sample in the distribution that `transition` names. It has the labels of that distribution, and equals its statistic `missing`."}
+    - {name: objects_without_times, by: [host, plugins], unit: objects, labels: [transition, part, job, condition, iterations, test, measurement, method, definition], meaning: "Objects without a sample in the distribution that `transition` names. It has the labels of that distribution, and equals its statistic `missing`."}
     - {name: latency_threshold, unit: seconds, labels: [expression, load], meaning: "The value of a latency threshold of a search or an incident, for charts."}
 
 - title: Network benchmarks

@@ -41,9 +41,10 @@ impl LoadResult {
             run::impact(&during, &before)?,
             run::impact(&after, &before)?,
         );
-        report_stats(name, &before, &impact_during.baseline);
-        report_stats(name, &during, &impact_during.measured);
-        report_stats(name, &after, &impact_after.measured);
+        for phase in [&before, &during, &after] {
+            // Compared with itself, a phase has the latencies of its requests, and never those of a slow workflow.
+            report_stats(name, phase, &run::impact(phase, phase)?.measured);
+        }
         report_latency_thresholds(&load.thresholds, Some(name));
         let labels = [Label::from(("load", name.as_str()))];
         run::report_metric(
