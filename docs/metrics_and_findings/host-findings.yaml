@@ -341,7 +341,7 @@
       fix: "Alternate the runs before and after the change."
     - code: compare/settings
       severity: [warning]
-      meaning: "The runs differ in their load settings."
+      meaning: "The runs differ in their load settings, in a benchmark's configuration or files, or in the sampling of a peak."
       fix: "Use the same settings, unless they are the change under test."
     - code: compare/conditions
       severity: [info]

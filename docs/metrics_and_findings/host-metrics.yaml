@@ -161,7 +161,7 @@
     - {name: server_core_wait, unit: seconds, labels: [instance, quantile, bound], meaning: "Go scheduler latency."}
     - {name: server_without_core, unit: cores, labels: [instance], meaning: "Average number of threads waiting for a CPU, for a server on this machine."}
     - {name: server_throttled, unit: ratio, labels: [instance], meaning: "CPU throttling ratio, for a server on this machine."}
-    - {name: server_memory, unit: bytes, labels: [instance, when], meaning: "Resident memory. `when` is `before`, `after` or `max`. Absent with `--sim`."}
+    - {name: server_memory, unit: bytes, labels: [instance, when, bound], meaning: "Resident memory. `when` is `before`, `after` or `max`. `bound` marks a maximum that is only a [lower bound](../guides/thresholds.md#thresholds-on-peaks). Absent with `--sim`."}
     - {name: server_memory_short, unit: count, labels: [instance], meaning: "1 if Go's garbage collector hit its CPU limit under memory pressure, otherwise absent."}
     - {name: server_restarted, unit: count, labels: [instance], meaning: "1 if the instance restarted, otherwise absent."}
     - {name: server_seats, unit: seats, labels: [priority_level], meaning: "APF seats at the end of the run."}
@@ -185,7 +185,7 @@
     - {name: server_objects, unit: objects, labels: [resource], meaning: "Stored objects, which the server counts once a minute."}
     - {name: server_storage_size, unit: bytes, meaning: "Size of etcd's database files; the largest if there are several etcd clusters."}
     - {name: server_interval_cores_used, unit: cores, labels: [instance, at, length], meaning: "Cores used between two periodic scrapes. `at` and `length` are in seconds."}
-    - {name: server_interval_memory, unit: bytes, labels: [instance, at, length], meaning: "Resident memory at a periodic scrape."}
+    - {name: server_interval_memory, unit: bytes, labels: [instance, at, length, bound], meaning: "Resident memory at a periodic scrape."}
     - {name: server_interval_rate, unit: requests-per-second, labels: [instance, at, length], meaning: "Throughput between two periodic scrapes."}
     - {name: server_interval_latency_p99, unit: seconds, labels: [instance, at, length, bound], meaning: "p99 of the request latency between two periodic scrapes."}
 
@@ -209,11 +209,11 @@
 
 - title: Comparisons
   by: [host]
-  labels: [number, measure, verdict]
+  labels: [number, measure, verdict, bound]
   notes: >-
     `compare` writes these metrics to its outputs. It takes [tolerances](../guides/regression-testing.md#set-a-tolerance)
     instead of thresholds. `number` and `measure` identify the compared metric, such as a series and `p99`, and `verdict`
-    is the result. `UNIT` is the unit of the compared metric.
+    is the result. `bound` marks a comparison of lower bounds. `UNIT` is the unit of the compared metric.
   metrics:
     - {name: before, meaning: "Value before the change."}
     - {name: after, meaning: "Value after the change."}

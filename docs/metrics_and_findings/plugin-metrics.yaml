@@ -47,8 +47,8 @@
     - {name: reconcile_throughput, unit: objects-per-second, labels: [operation], meaning: "Reconciled objects, divided by the time from the first request to the last watch event. `operation` is `create`, `update` or `delete`. Absent if objects timed out."}
     - {name: controller_cpu, unit: seconds, meaning: "CPU time of the controller's process."}
     - {name: controller_cpu_per_object, unit: seconds, meaning: "`controller_cpu` per created object."}
-    - {name: controller_peak_memory, unit: bytes, meaning: "Highest resident memory in any scrape."}
-    - {name: controller_peak_queue_depth, unit: count, meaning: "Highest work queue depth in any scrape."}
+    - {name: controller_peak_memory, unit: bytes, labels: [bound], meaning: "Highest resident memory in any scrape."}
+    - {name: controller_peak_queue_depth, unit: count, labels: [bound], meaning: "Highest work queue depth in any scrape."}
     - {name: controller_queue_wait, unit: seconds, meaning: "Mean time that an item waited in the work queue."}
     - {name: controller_queue_retries, unit: count, meaning: "Items that were requeued with a delay, for example after an error."}
     - {name: controller_reconciles, unit: count, meaning: "Reconciles of a controller-runtime controller."}

@@ -3,22 +3,27 @@
 //! A metric that the endpoint does not expose is absent from the report, and a warning names it.
 
 mod endpoint;
+mod sample_times;
 mod totals;
 
 use kperf_sdk::benchmark::{cluster::Call, prelude::*};
-use workload::{IMMEDIATELY, wait_for_reply};
+use workload::retry_call;
 
 pub(crate) use endpoint::Endpoint;
+use sample_times::SampleTimes;
 use totals::{Totals, source};
 
 /// A controller counts a request or a reconcile only after the write that ends the measurement.
 const SETTLE_MS: u64 = 200;
+/// The first sample is early, so that a short measurement has a sample too.
+const FIRST_SAMPLE_MS: u64 = 100;
 const MAX_LISTED_NAMES: usize = 20;
 
 pub(crate) struct Scraper<'a> {
     endpoint: &'a Endpoint,
     periodic: Call,
     totals: Totals,
+    sample_times: SampleTimes,
     /// The messages of the scrapes that failed.
     failures: Vec<String>,
 }
@@ -26,7 +31,7 @@ pub(crate) struct Scraper<'a> {
 impl<'a> Scraper<'a> {
     /// Scrapes the baseline, and continues to scrape in the background. `run_start_unix_us` is the origin of the run's clock.
     pub(crate) fn start(endpoint: &'a Endpoint, run_start_unix_us: u64) -> Result<Self, Failure> {
-        let baseline = wait_for_reply(&endpoint.call(IMMEDIATELY)?).map_err(|failure| {
+        let baseline = retry_call(|times| endpoint.call(times)).map_err(|failure| {
             let message = format!(
                 "cannot scrape the controller's metrics from {endpoint}: {}",
                 failure.message
@@ -37,13 +42,14 @@ impl<'a> Scraper<'a> {
         let mut totals = Totals::new(endpoint.controller.clone(), start_seconds);
         totals.add_scrape(&String::from_utf8_lossy(&baseline.body));
         let times = cluster::CallTimes {
-            after_ms: endpoint.interval_ms,
+            after_ms: FIRST_SAMPLE_MS,
             every_ms: endpoint.interval_ms,
         };
         Ok(Self {
             endpoint,
             periodic: endpoint.call(times)?,
             totals,
+            sample_times: SampleTimes::new(baseline.end_ns),
             failures: Vec::new(),
         })
     }
@@ -60,6 +66,7 @@ impl<'a> Scraper<'a> {
     fn add_reply(&mut self, reply: Result<cluster::Reply, Failure>) -> Result<bool, Failure> {
         match reply {
             Ok(reply) => {
+                self.sample_times.add(reply.end_ns);
                 self.totals
                     .add_scrape(&String::from_utf8_lossy(&reply.body));
                 Ok(true)
@@ -76,7 +83,7 @@ impl<'a> Scraper<'a> {
     fn scrape_last(&mut self) -> Result<bool, Failure> {
         run::sleep(SETTLE_MS)?;
         self.process_replies()?;
-        self.add_reply(wait_for_reply(&self.endpoint.call(IMMEDIATELY)?))
+        self.add_reply(retry_call(|times| self.endpoint.call(times)))
     }
 
     /// Scrapes once more, and reports the metrics of a measurement with this many objects. `None` stands for a measurement
@@ -122,6 +129,7 @@ impl<'a> Scraper<'a> {
         let increase = |name| self.totals.increase(name);
         let per_object = |name| Some(increase(name)? / objects? as f64);
         let queue_wait = increase(source::QUEUE_WAIT_SUM).zip(increase(source::QUEUE_WAIT_COUNT));
+        let has_gap = objects.is_none() || self.sample_times.has_gap(self.endpoint.interval_ms);
         for (name, value, unit) in [
             ("controller_cpu", increase(source::CPU), "seconds"),
             (
@@ -166,7 +174,11 @@ impl<'a> Scraper<'a> {
             ),
         ] {
             if let Some(value) = value.filter(|value| value.is_finite()) {
-                run::report_metric(name, value, unit, labels);
+                let mut labels = labels.to_vec();
+                if has_gap && name.starts_with("controller_peak_") {
+                    labels.push(Label::from(("bound", "at-least")));
+                }
+                run::report_metric(name, value, unit, &labels);
             }
         }
     }
