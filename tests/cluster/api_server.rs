@@ -8,6 +8,7 @@ mod overload;
 mod pod_requests;
 mod ramp;
 mod request_kinds;
+mod runner_resources;
 mod server_metrics;
 
 use std::path::Path;

@@ -394,3 +394,22 @@ fn replay_reports_users_beyond_the_limit_together() {
     assert_eq!((sent.len(), sent["(other)"]), (51, 10.0));
     assert!(!summary.contains('\u{7}'), "{summary}");
 }
+
+#[test]
+fn top_counts_requests_that_fail_authentication() {
+    let kperf = kperf!();
+    let rejected = |ms| {
+        with(
+            event("", "list", PODS, ms, 1),
+            "responseStatus",
+            json!({"code": 401}),
+        )
+    };
+    let started = [1, 2].map(|ms| stage(&rejected(ms), "ResponseStarted"));
+    kperf.write(
+        "audit.log",
+        &to_log(started.into_iter().chain([rejected(2), rejected(3)])),
+    );
+    let total = &top(&kperf, &["audit.log"])["total"];
+    assert_eq!([&total["requests"], &total["errors"]], [3, 3]);
+}

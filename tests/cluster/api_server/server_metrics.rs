@@ -8,7 +8,7 @@ use std::{
 use kperf_control_plane::{Client, ControlPlane, Options};
 use kperf_tests::{
     Kperf, kperf,
-    report_assertions::{assert_matches_schema, finding, metric},
+    report_assertions::{assert_matches_schema, finding, metric, metrics},
 };
 use serde_json::{Value, json};
 
@@ -266,4 +266,45 @@ fn check_metrics_forbidden(kperf: &Kperf, kubeconfig: &str) {
         );
         assert_eq!(metric(&report, "server_cores", &[]), None);
     }
+}
+
+#[test]
+fn threshold_on_peak_memory_uses_samples_from_during_the_load() {
+    let kperf = kperf!();
+    let options = Options::api_server().dedicated();
+    let Some(plane) = ControlPlane::start_or_skip(options).unwrap() else {
+        return;
+    };
+    let client = plane.client().unwrap();
+    for _ in 0..20 {
+        let object =
+            json!({"metadata": {"generateName": "large-"}, "data": {"a": "x".repeat(500_000)}});
+        let response = client.post("/api/v1/namespaces/default/configmaps", &object);
+        response.unwrap().error_for_status().unwrap();
+    }
+    let kubeconfig = plane.kubeconfig();
+    let run = |code, flags: &str| {
+        let generator = "quorum_list version=v1 resource=configmaps";
+        run_with_exit_code(code, &kperf, path_str(&kubeconfig), generator, flags)
+    };
+    let bound = [("when", "max"), ("bound", "at-least")];
+    assert!(metric(&run(0, "--total 1"), "server_memory", &bound).is_some());
+    let unsampled = run(
+        3,
+        "--total 1 --server-metrics-interval 1h --threshold server_memory<100GiB",
+    );
+    assert_eq!(unsampled["answer"]["outcome"], "no-answer");
+
+    let report = run(
+        3,
+        r#"--duration 4s --client 4 --threshold server_memory{when="max"}<50MiB"#,
+    );
+    let samples = metrics(&report, "server_interval_memory");
+    assert!(samples.len() > 1, "{samples:?}");
+    let peak = samples
+        .iter()
+        .filter_map(|sample| sample["value"].as_f64())
+        .chain(metric(&report, "server_memory", &[("when", "before")]))
+        .reduce(f64::max);
+    assert_eq!(report["thresholds"][0]["measured"].as_f64(), peak);
 }

@@ -273,3 +273,32 @@ fn retries_detection_of_openshift() {
         assert_eq!(context["runAsUser"], expected_user);
     }
 }
+
+#[test]
+fn retries_requests_outside_the_measurement() {
+    let request = json!({"verb": "list", "manifest": {"apiVersion": "v1", "kind": "ConfigMap"}});
+    let profile = json!({"version": 1, "spec": {"total": 3, "requests": [{"request": request}]}});
+    for (request, status, command) in [
+        (("GET", "/api/v1"), 429, "run load.yml"),
+        (("GET", "/api/v1"), 503, "run load.yml --dry-run"),
+        (("GET", "/api/v1"), 429, "run config.yml"),
+        (
+            ("GET", "/metrics"),
+            502,
+            "run load.yml --threshold server_answered>0",
+        ),
+        (
+            ("POST", "/selfsubjectaccessreviews"),
+            500,
+            "run load.yml --dry-run",
+        ),
+        (("GET", "/configmaps"), 429, "rg delete"),
+    ] {
+        let case = Case::new(request, 2, status, "{}");
+        case.kperf.write("load.yml", &profile.to_string());
+        let mut args: Vec<&str> = command.split(' ').collect();
+        args.push("--kubeconfig=proxy.kubeconfig");
+        case.kperf.run(&args).assert_exit_code(0);
+        assert!(case.matched.load(Ordering::SeqCst) > 2, "{command}");
+    }
+}

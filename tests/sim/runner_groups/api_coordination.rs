@@ -197,6 +197,9 @@ fn runners_synchronise_and_report_through_the_kubernetes_api() {
     }
 
     rg(&["delete"]).assert_exit_code(0);
+    rg(&["delete", "gone"])
+        .assert_exit_code(0)
+        .assert_stderr_contains(&["gone not found"]);
     let leftovers = get(
         &client,
         "/api/v1/configmaps?labelSelector=kperf-host.io%2Frunner-group",

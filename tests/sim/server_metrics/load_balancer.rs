@@ -158,8 +158,10 @@ async fn single_server_keeps_its_address_and_receives_one_request() {
     let before = scraper.scrape().await;
     assert_eq!(balancer.take_requests(), (1, 0));
 
-    balancer.route(&[Down, Up(NOW)]);
+    balancer.route(&[Down]);
     assert_eq!(only_failure(&scraper.scrape().await).0, address);
+    // A lost connection is retried.
+    balancer.route(&[Down, Up(NOW)]);
     let after = scraper.scrape().await;
     assert_eq!(balancer.take_requests(), (1, 0));
     assert!(ScrapeDelta::between(&before, &after).instances[0].restarted);
