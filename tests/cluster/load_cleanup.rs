@@ -1,7 +1,7 @@
-//! The objects of a third-party generator on a real API server, with and without the permission to list them.
+//! The cleanup of a load's objects on a real API server.
 
 use kperf_control_plane::{ControlPlane, Options};
-use kperf_tests::{ClusterCli, eventually, kperf, plugin_build::scripted};
+use kperf_tests::{ClusterCli, cleanup_checks, eventually, kperf, plugin_build::scripted};
 use serde_json::{Value, json};
 
 use crate::admin_kubeconfig;
@@ -91,4 +91,15 @@ fn objects_of_a_generator_are_reported_without_the_list_permission_and_deleted()
         update,
     );
     assert_eq!(admin.run_json("run p.yaml")["overall"]["succeeded"], 2);
+}
+
+#[test]
+fn cleanup_keeps_older_objects_and_waits_for_finalizers_on_a_real_server() {
+    let Some(plane) = ControlPlane::start_or_skip(Options::full().dedicated()).unwrap() else {
+        return;
+    };
+    cleanup_checks::check_ownership_and_order(ClusterCli {
+        kperf: &kperf!(),
+        kubeconfig: &admin_kubeconfig(&plane),
+    });
 }

@@ -8,7 +8,7 @@ mod created_object;
 mod priority_level;
 mod slowdown;
 mod tcp_proxy;
-pub(crate) mod tcp_server;
+pub mod tcp_server;
 
 pub use admission_webhook::{AdmissionWebhook, WebhookKind};
 pub use background_loops::BackgroundLoops;

@@ -12,14 +12,14 @@ use std::{
 
 /// Accepts connections until it is dropped. Open connections last until their peers close them.
 #[derive(Debug)]
-pub(crate) struct TcpServer {
+pub struct TcpServer {
     port: u16,
     stopped: Arc<AtomicBool>,
 }
 
 impl TcpServer {
     /// Listens on a free port. `serve` receives each connection and its sequence number; an error closes the connection.
-    pub(crate) fn start(
+    pub fn start(
         serve: impl Fn(TcpStream, usize) -> io::Result<()> + Send + Sync + 'static,
     ) -> io::Result<Self> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
@@ -43,7 +43,7 @@ impl TcpServer {
         Ok(server)
     }
 
-    pub(crate) fn port(&self) -> u16 {
+    pub fn port(&self) -> u16 {
         self.port
     }
 }

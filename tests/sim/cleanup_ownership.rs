@@ -1,0 +1,193 @@
+//! The cleanup deletes only what the run created, in reverse order of creation.
+
+use std::{
+    fs,
+    io::{BufRead as _, BufReader, Write as _},
+    time::UNIX_EPOCH,
+};
+
+use kperf_control_plane::Client;
+use kperf_tests::{
+    ClusterCli, cleanup_checks, eventually,
+    fault_injection::tcp_server::TcpServer,
+    gadget_operator::{self, GadgetOperator, cluster_state, credentials, gadget},
+    kperf,
+    plugin_build::scripted,
+};
+use serde_json::{Value, json};
+
+fn with_simulator(test: impl FnOnce(ClusterCli<'_>, &Client)) {
+    let kperf = kperf!();
+    let server = kperf.start_sim(&[
+        "--objects",
+        "pods=0,configmaps=0",
+        "--audit-log",
+        "audit.log",
+    ]);
+    let cli = ClusterCli {
+        kperf: &kperf,
+        kubeconfig: server.kubeconfig(),
+    };
+    test(cli, &Client::from_kubeconfig(&server.kubeconfig).unwrap());
+}
+
+fn manifest(kind: &str, name: &str) -> Value {
+    json!({"apiVersion": "v1", "kind": kind, "metadata": {"name": name}})
+}
+
+#[test]
+fn cleanup_keeps_older_objects_and_waits_for_finalizers() {
+    with_simulator(|cli, _| cleanup_checks::check_ownership_and_order(cli));
+}
+
+#[test]
+fn deletes_kinds_in_reverse_order_of_creation() {
+    with_simulator(|cli, _| {
+        let setup = ["Secret", "ServiceAccount", "ConfigMap"]
+            .map(|kind| json!({"manifest": manifest(kind, "a")}));
+        let request = json!({"verb": "create", "manifest": manifest("Endpoints", "a")});
+        let profile = json!({"version": 1, "setup": setup, "specs": [{"total": 1, "requests": [{"request": request}]}]});
+        cli.kperf.write("p.yaml", &profile.to_string());
+        cli.run("run p.yaml --namespace default")
+            .assert_exit_code(0);
+        let deleted: Vec<Value> = fs::read_to_string(cli.kperf.path("audit.log"))
+            .unwrap()
+            .lines()
+            .map(|line| serde_json::from_str::<Value>(line).unwrap())
+            .filter(|event| event["verb"] == "delete")
+            .map(|event| event["objectRef"]["resource"].clone())
+            .collect();
+        assert_eq!(
+            deleted,
+            ["endpoints", "configmaps", "serviceaccounts", "secrets"]
+        );
+    });
+}
+
+#[test]
+fn objects_in_namespaces_of_the_setup_are_not_reported_as_leftovers() {
+    with_simulator(|cli, _| {
+        let mut map = manifest("ConfigMap", "load-$unique");
+        map["metadata"]["namespace"] = "tenant".into();
+        let requests =
+            ["create", "apply"].map(|verb| json!({"request": {"verb": verb, "manifest": map}}));
+        let profile = json!({
+            "version": 1, "setup": [{"manifest": manifest("Namespace", "tenant")}],
+            "specs": [{"total": 20, "requests": requests}],
+        });
+        cli.kperf.write("p.yaml", &profile.to_string());
+        cli.kperf.write(
+            "g.yaml",
+            &json!({"count": 1, "loadProfile": profile}).to_string(),
+        );
+        for command in ["run p.yaml", "rg run --local 1 --runnergroup g.yaml"] {
+            let report = cli.run_json(command);
+            assert_eq!(report["overall"]["succeeded"], 20);
+            assert!(
+                !report["findings"].to_string().contains("cleanup/"),
+                "{}",
+                report["findings"]
+            );
+        }
+    });
+}
+
+#[test]
+fn delete_all_of_a_plugin_keeps_objects_with_a_copied_label() {
+    with_simulator(|cli, client| {
+        gadget_operator::install(client);
+        let before = cluster_state(client);
+        let _operator = GadgetOperator::start(cli.kubeconfig.as_ref(), true);
+        let mut object = gadget("new", "no");
+        object["metadata"]["namespace"] = "default".into();
+        // The operator copies the labels before it makes the Gadget ready.
+        let wait = json!({
+            "name": "wait", "path": "/apis/example.com/v1/namespaces/default/gadgets/new", "capture": {"phase": "/status/phase"},
+            "check": {"phase": {"equals": "Ready"}}, "retry": {"on": "check", "delay": "100ms", "max": 600},
+        });
+        let profile = json!({"version": 1, "specs": [{"total": 1, "requests": [{"name": "ready", "steps": [wait]}]}]});
+        let steps = json!([
+            {"op": "create", "object": credentials("default")},
+            {"op": "create", "object": object},
+            {"op": "load", "name": "wait", "profile": profile},
+            {"op": "delete-all", "version": "example.com/v1", "kind": "Gadget"},
+        ]);
+        cli.kperf
+            .write("steps.json", &json!({"steps": steps}).to_string());
+        let plugin = scripted("benchmark");
+        cli.run(&format!(
+            "run --plugin {} --config steps.json --grant *:*.*@default --grant create:secrets@default",
+            plugin.display()
+        ))
+        .assert_exit_code(0)
+        .assert_stderr_contains(&["[load] OK", "[delete-all] OK"]);
+        assert_eq!(cluster_state(client), before);
+    });
+}
+
+#[test]
+fn run_id_has_the_time_of_the_server() {
+    let server = TcpServer::start(|mut stream, _| {
+        let lines = BufReader::new(stream.try_clone()?).lines().map_while(Result::ok);
+        for _ in lines.filter(String::is_empty) {
+            let headers = "date: Sun, 09 Sep 2001 01:46:39 GMT\r\ncontent-type: application/json\r\ncontent-length: 2";
+            write!(stream, "HTTP/1.1 200 OK\r\n{headers}\r\n\r\n{{}}")?;
+        }
+        Ok(())
+    })
+    .unwrap();
+    let kperf = kperf!();
+    let request =
+        json!({"method": "POST", "path": "/api/v1/namespaces/default/configmaps", "body": {}});
+    let profile = json!({"version": 1, "specs": [{"total": 1, "disableHTTP2": true, "requests": [{"request": request}]}]});
+    kperf.write("p.yaml", &profile.to_string());
+    let url = format!("http://127.0.0.1:{}", server.port());
+    kperf
+        .run(&["run", "p.yaml", "--server", &url, "--output", "json=r.json"])
+        .assert_exit_code(0);
+    let report = kperf.json("r.json");
+    assert_eq!(
+        report["run_id"].as_str().unwrap()[..9],
+        format!("r{:x}", 1_000_000_000)
+    );
+}
+
+#[test]
+fn cleans_up_runs_of_earlier_releases_whose_clock_was_wrong() {
+    with_simulator(|cli, client| {
+        let now = || UNIX_EPOCH.elapsed().unwrap().as_secs();
+        let seeded = now();
+        eventually("the next second", || {
+            (now() > seeded).then_some(()).ok_or_else(String::new)
+        });
+        for skew in [-3600, 0, 3600] {
+            let run = format!("r{:x}-0abee3", now().saturating_add_signed(skew));
+            let labelled = |name: &str| json!({"metadata": {"name": name, "labels": {"kperf-host.io/run": run}}});
+            let exists = |path: &str| {
+                client
+                    .get(&format!("/api/v1/namespaces/{path}"))
+                    .unwrap()
+                    .status
+                    == 200
+            };
+            let own = [format!("kperf-{run}"), "ns-0/configmaps/new".to_owned()];
+            client
+                .post("/api/v1/namespaces", &labelled(&own[0]))
+                .unwrap();
+            client
+                .post("/api/v1/namespaces/ns-0/configmaps", &labelled("new"))
+                .unwrap();
+            client
+                .merge_patch("/api/v1/namespaces/ns-0", &labelled("ns-0"))
+                .unwrap();
+            assert!(own.iter().all(|path| exists(path)));
+            cli.run(&format!("cleanup --run {run}"))
+                .assert_exit_code(0)
+                .assert_stderr_contains(&["skipped"]);
+            assert!(
+                exists("ns-0") && !own.iter().any(|path| exists(path)),
+                "skew {skew}"
+            );
+        }
+    });
+}

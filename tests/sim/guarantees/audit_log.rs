@@ -1,0 +1,105 @@
+//! The requests in the simulator's audit log.
+
+use std::{
+    fs::File,
+    io::{BufRead as _, BufReader},
+    path::Path,
+    time::{Duration, SystemTime},
+};
+
+use serde_json::Value;
+
+use super::scenario::Moment;
+
+#[derive(Debug)]
+pub(super) struct Request {
+    verb: String,
+    /// Such as `gadgets` or `gadgets/status`.
+    resource: String,
+    pub(super) succeeded: bool,
+    pub(super) received: SystemTime,
+    pub(super) duration: Duration,
+}
+
+pub(super) struct AuditLog {
+    file: BufReader<File>,
+    /// The simulator may be in the middle of writing a line.
+    partial_line: String,
+    requests: Vec<Request>,
+    /// The run label of the first object that was created.
+    pub(super) run_id: Option<String>,
+}
+
+impl AuditLog {
+    /// Skips the requests that the log already has.
+    pub(super) fn follow(path: &Path) -> Self {
+        let mut log = Self {
+            file: BufReader::new(File::open(path).unwrap()),
+            partial_line: String::new(),
+            requests: Vec::new(),
+            run_id: None,
+        };
+        log.read_new_requests();
+        log.requests.clear();
+        log
+    }
+
+    pub(super) fn read_new_requests(&mut self) {
+        while self.file.read_line(&mut self.partial_line).unwrap() > 0
+            && self.partial_line.ends_with('\n')
+        {
+            let event: Value =
+                serde_json::from_str(&std::mem::take(&mut self.partial_line)).unwrap();
+            let text = |pointer: &str| {
+                event
+                    .pointer(pointer)
+                    .and_then(Value::as_str)
+                    .unwrap_or_default()
+            };
+            let time = |pointer: &str| humantime::parse_rfc3339(text(pointer)).unwrap();
+            let received = time("/requestReceivedTimestamp");
+            let resource = format!(
+                "{}/{}",
+                text("/objectRef/resource"),
+                text("/objectRef/subresource")
+            );
+            if let Some(run) =
+                event["requestObject"]["metadata"]["labels"]["kperf-host.io/run"].as_str()
+            {
+                self.run_id.get_or_insert_with(|| run.to_owned());
+            }
+            self.requests.push(Request {
+                verb: text("/verb").to_owned(),
+                resource: resource.trim_end_matches('/').to_owned(),
+                succeeded: event["responseStatus"]["code"].as_u64() < Some(300),
+                received,
+                duration: time("/stageTimestamp")
+                    .duration_since(received)
+                    .unwrap_or_default(),
+            });
+        }
+    }
+
+    pub(super) fn requests(&self, verb: &str, resource: &str) -> impl Iterator<Item = &Request> {
+        self.requests
+            .iter()
+            .filter(move |request| request.verb == verb && request.resource == resource)
+    }
+
+    pub(super) fn successes(&self, verb: &str, resource: &str) -> usize {
+        self.requests(verb, resource)
+            .filter(|request| request.succeeded)
+            .count()
+    }
+
+    pub(super) fn has_reached(&self, moment: Moment) -> bool {
+        match moment {
+            Moment::FirstWrite => self.run_id.is_some(),
+            Moment::Gadget(count) => self.requests("create", "gadgets").count() >= count,
+            Moment::FirstDeletion => self
+                .requests
+                .iter()
+                .any(|request| request.verb.starts_with("delete")),
+        }
+    }
+}

@@ -1,0 +1,114 @@
+//! Runs a scenario against a simulator of its own, and collects the evidence.
+
+use std::{collections::BTreeSet, fs, time::SystemTime};
+
+use kperf_control_plane::Client;
+use kperf_sim::{Faults, Sim, SimConfig};
+use kperf_tests::{
+    Kperf, ProcessOutput, eventually,
+    gadget_operator::{self, GadgetOperator, cluster_state},
+    send_signal,
+};
+use serde_json::Value;
+
+use super::{
+    audit_log::AuditLog,
+    scenario::{Ending, Fault, MAX_LATENCY, Scenario},
+};
+
+pub(super) struct Observed {
+    pub(super) output: ProcessOutput,
+    /// Null if the run wrote no report.
+    pub(super) report: Value,
+    pub(super) log: AuditLog,
+    pub(super) before: BTreeSet<String>,
+    pub(super) after: BTreeSet<String>,
+    pub(super) signalled_at: Option<SystemTime>,
+    pub(super) bearer_token: String,
+}
+
+pub(super) fn run(kperf: &Kperf, scenario: &Scenario) -> Observed {
+    let command = format!(
+        "{} --kubeconfig kubeconfig --output json=report.json",
+        scenario.prepare(kperf)
+    );
+    let sim = Sim::start(SimConfig {
+        seed_objects: "nodes=1,namespaces=1,pods=0,configmaps=1".parse().unwrap(),
+        audit_log: Some(kperf.path("audit.log")),
+        ..SimConfig::default()
+    })
+    .unwrap();
+    let kubeconfig = kperf.write("kubeconfig", &sim.kubeconfig());
+    let client = Client::from_kubeconfig(&kubeconfig).unwrap();
+    gadget_operator::install(&client);
+    let before = cluster_state(&client);
+    let mut log = AuditLog::follow(&kperf.path("audit.log"));
+    let _operator = GadgetOperator::start(&kubeconfig, scenario.copies_labels);
+    if let Fault::Injected(faults) = scenario.fault {
+        sim.faults()
+            .set(format!("{faults},seed={}", scenario.seed).parse().unwrap());
+    }
+
+    let (mut output, signalled_at) = disturb(kperf, &command, scenario, &sim, &mut log);
+    if let (Ending::Kill(_), Some(run)) = (scenario.ending, &log.run_id) {
+        let cleanup = kperf.run(&[
+            "cleanup",
+            "--run",
+            run,
+            "--timeout",
+            "40s",
+            "--kubeconfig",
+            "kubeconfig",
+        ]);
+        output.stderr.push_str(&cleanup.stderr);
+    }
+    sim.faults().set(Faults::default());
+    let after = cluster_state(&client);
+    log.read_new_requests();
+    let report = fs::read(kperf.path("report.json"));
+    Observed {
+        output,
+        report: report.map_or(Value::Null, |json| serde_json::from_slice(&json).unwrap()),
+        log,
+        before,
+        after,
+        signalled_at,
+        bearer_token: sim.token().to_owned(),
+    }
+}
+
+/// Runs the command, and stalls the server and sends the signal when the audit log reaches their moments.
+fn disturb(
+    kperf: &Kperf,
+    command: &str,
+    scenario: &Scenario,
+    sim: &Sim,
+    log: &mut AuditLog,
+) -> (ProcessOutput, Option<SystemTime>) {
+    let mut stall = match scenario.fault {
+        Fault::Stall(moment) => Some(moment),
+        _ => None,
+    };
+    let mut signal = match scenario.ending {
+        Ending::Complete => None,
+        Ending::Signal(name, moment) => Some((name, moment)),
+        Ending::Kill(moment) => Some(("KILL", moment)),
+    };
+    let mut signalled_at = None;
+    let mut process = kperf.start(&command.split(' ').collect::<Vec<_>>());
+    eventually("the run ends", || {
+        log.read_new_requests();
+        if process.has_exited() {
+            return Ok(());
+        }
+        if stall.take_if(|moment| log.has_reached(*moment)).is_some() {
+            sim.faults().stall(MAX_LATENCY * 3 / 2);
+        }
+        if let Some((name, _)) = signal.take_if(|(_, moment)| log.has_reached(*moment)) {
+            signalled_at = Some(SystemTime::now());
+            send_signal(process.id(), name);
+        }
+        Err(format!("{scenario:?}\n{}", process.stderr()))
+    });
+    (process.wait(), signalled_at)
+}

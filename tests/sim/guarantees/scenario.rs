@@ -1,0 +1,230 @@
+//! The choices of a seed, and the input files of its run. Every kind of run creates a Secret, and then Gadgets.
+
+use std::time::Duration;
+
+use kperf_splitmix::SplitMix64;
+use kperf_tests::{
+    Kperf,
+    gadget_operator::{API, credentials, gadget},
+    plugin_build::scripted,
+};
+use serde_json::{Value, json};
+
+/// The latency that the thresholds allow.
+pub(super) const MAX_LATENCY: Duration = Duration::from_secs(2);
+/// The number of Gadgets that a complete run creates; a search and an incident create more.
+pub(super) const GADGETS: usize = 16;
+pub(super) const QUERY_TOKEN: &str = "made-up-query-token";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Kind {
+    Incident,
+    Search,
+    Load,
+    Workflow,
+    RunnerGroup,
+    Operator,
+    ThirdPartyBenchmark,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Fault {
+    None,
+    /// Faults of the simulator, from the first request on.
+    Injected(&'static str),
+    /// The server stalls for longer than [`MAX_LATENCY`].
+    Stall(Moment),
+    /// Some Gadgets never become ready.
+    StuckGadgets,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Moment {
+    FirstWrite,
+    /// The server has received this number of requests to create a Gadget.
+    Gadget(usize),
+    FirstDeletion,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Ending {
+    Complete,
+    Signal(&'static str, Moment),
+    /// SIGKILL, followed by `cleanup --run`.
+    Kill(Moment),
+}
+
+#[derive(Debug)]
+pub(super) struct Scenario {
+    pub(super) seed: u64,
+    pub(super) kind: Kind,
+    pub(super) fault: Fault,
+    pub(super) ending: Ending,
+    /// Whether the Gadgets are created next to the existing objects.
+    shares_namespace: bool,
+    pub(super) copies_labels: bool,
+}
+
+fn choose<T: Copy>(random: &mut SplitMix64, choices: &[T]) -> T {
+    choices[random.below(choices.len() as u64) as usize]
+}
+
+fn choose_moment(random: &mut SplitMix64) -> Moment {
+    let any = Moment::Gadget(1 + random.below(GADGETS as u64) as usize);
+    choose(
+        random,
+        &[
+            Moment::FirstWrite,
+            any,
+            any,
+            Moment::Gadget(GADGETS),
+            Moment::FirstDeletion,
+        ],
+    )
+}
+
+impl Scenario {
+    pub(super) fn from_seed(seed: u64) -> Self {
+        let random = &mut SplitMix64::new(seed);
+        let kinds = [
+            Kind::Incident,
+            Kind::Search,
+            Kind::Load,
+            Kind::Workflow,
+            Kind::RunnerGroup,
+            Kind::Operator,
+            Kind::ThirdPartyBenchmark,
+        ];
+        let faults = [
+            Fault::None,
+            Fault::Injected("latency=10ms,jitter=20ms"),
+            Fault::Injected("429=0.1:0s"),
+            Fault::Injected("5xx=0.05"),
+            Fault::Injected("respond=403:create:gadgets:2"),
+            Fault::Stall(choose_moment(random)),
+            Fault::StuckGadgets,
+        ];
+        let moment = choose_moment(random);
+        let endings = [
+            Ending::Complete,
+            Ending::Complete,
+            Ending::Signal("INT", moment),
+            Ending::Signal("TERM", moment),
+            Ending::Kill(moment),
+        ];
+        Self {
+            seed,
+            kind: kinds[seed as usize % kinds.len()],
+            fault: choose(random, &faults),
+            ending: choose(random, &endings),
+            shares_namespace: choose(random, &[true, false]),
+            copies_labels: choose(random, &[true, true, false]),
+        }
+    }
+
+    /// Writes the input file, and returns the command line without a target and outputs.
+    pub(super) fn prepare(&self, kperf: &Kperf) -> String {
+        let max = format!("max < {}s", MAX_LATENCY.as_secs());
+        let thresholds = json!([format!("response {max}"), "errors ratio < 0.01%"]);
+        let setup = json!([{"manifest": credentials(self.namespace())}]);
+        let creates = json!([{"name": "create", "request": self.create_request()}]);
+        let profile = |spec: Value| json!({"version": 1, "setup": setup, "thresholds": thresholds, "specs": [spec]});
+        let spec = json!({"rate": 8, "total": GADGETS, "requests": creates});
+        let mut command = "run input.yaml --cleanup-timeout 40s".to_owned();
+        let input = match self.kind {
+            Kind::Load => profile(spec),
+            Kind::Workflow => {
+                command.push_str(" --drain 5s");
+                let mut profile = profile(
+                    json!({"rate": GADGETS / 2, "duration": 2, "requests": [self.workflow()]}),
+                );
+                profile["thresholds"][0] = format!("workflow {max}").into();
+                profile
+            }
+            Kind::RunnerGroup => {
+                command = "rg run --local 2 --runnergroup input.yaml".to_owned();
+                let mut profile =
+                    profile(json!({"rate": 4, "total": GADGETS / 2, "requests": creates}));
+                profile["cleanup"] = self.shares_namespace.into();
+                json!({"count": 2, "loadProfile": profile})
+            }
+            Kind::Search => {
+                command =
+                    "search input.yaml --from 8 --to 16 --step 1s --precision 50 --timeout 20s"
+                        .to_owned();
+                let mut profile = profile(json!({"requests": creates}));
+                profile["thresholds"] = json!(["response p50 < 500ms"]);
+                profile
+            }
+            Kind::Incident => json!({
+                "incident": "lists", "times": {"before": 8, "during": 8, "after": 8}, "objects": setup, "thresholds": thresholds,
+                "quiet": [{"name": "writes", "rate": 2, "requests": creates}],
+                "happens": [{"name": "lists", "rate": 2, "requests": [{"request": {"path": "/api/v1/nodes"}}]}],
+            }),
+            Kind::Operator => json!({
+                "operator": "gadgets", "count": GADGETS, "rate": 8, "timeout": "8s", "setup": setup,
+                "manifest": self.gadget("g-$index", "$index"), "ready": {"field": "/status/phase", "equals": "Ready"},
+                "thresholds": [format!("create_to_ready {max}")],
+            }),
+            Kind::ThirdPartyBenchmark => {
+                command = format!(
+                    "run --plugin {} --config input.yaml --grant *:*.*@default --grant create:secrets@default --cleanup --cleanup-timeout 40s",
+                    scripted("benchmark").display()
+                );
+                json!({"thresholds": thresholds, "steps": [
+                    {"op": "namespace", "name": self.namespace()},
+                    {"op": "create", "object": credentials(self.namespace())},
+                    {"op": "load", "name": "load", "profile": {"version": 1, "specs": [spec]}},
+                ]})
+            }
+        };
+        kperf.write("input.yaml", &input.to_string());
+        // The `--namespace` of a runner group is that of its pods.
+        if self.shares_namespace && self.kind != Kind::RunnerGroup {
+            command.push_str(" --namespace default");
+        }
+        command
+    }
+
+    fn namespace(&self) -> &'static str {
+        match self.kind {
+            _ if self.shares_namespace => "default",
+            Kind::ThirdPartyBenchmark => "scripted-$RUN",
+            _ => "$namespace",
+        }
+    }
+
+    /// `stuck` is a variable that is 0 for some Gadgets.
+    fn gadget(&self, name: &str, stuck: &str) -> Value {
+        let mut gadget = gadget(
+            name,
+            if self.fault == Fault::StuckGadgets {
+                stuck
+            } else {
+                "no"
+            },
+        );
+        gadget["metadata"]["namespace"] = self.namespace().into();
+        gadget
+    }
+
+    fn create_request(&self) -> Value {
+        json!({"verb": "create", "manifest": self.gadget("g-$unique", "$random(4)"), "query": {"token": QUERY_TOKEN}})
+    }
+
+    /// The last step shows in the audit log that an iteration has finished.
+    fn workflow(&self) -> Value {
+        let mut create = self.create_request();
+        create["name"] = "create".into();
+        json!({"name": "provision", "steps": [
+            create,
+            {
+                "name": "wait", "path": format!("{API}/namespaces/$namespace/gadgets/g-$unique"),
+                "capture": {"phase": "/status/phase"}, "check": {"phase": {"equals": "Ready"}},
+                "retry": {"on": "check", "delay": "300ms", "max": 600},
+            },
+            {"think": "300ms"},
+            {"name": "finish", "path": "/api/v1/nodes/node-0"},
+        ]})
+    }
+}
