@@ -296,13 +296,9 @@ fn result_line_of_a_comparison_counts_inconclusive_metrics() {
     for (name, rate) in [("a", 100), ("b", 300), ("c", 100), ("d", 300)] {
         let mut run = read("2026-12-26/reports/load.json");
         run["run_id"] = json!(name);
-        let mut metrics = run["phases"][0]["metrics"]
-            .as_array_mut()
-            .unwrap()
-            .iter_mut();
-        metrics
-            .find(|metric| metric["name"] == "achieved_rate")
-            .unwrap()["value"] = json!(rate);
+        let phase = &mut run["phases"][0];
+        let succeeded = phase["overall"]["succeeded"].as_u64().unwrap();
+        phase["length_ns"] = json!(succeeded * 1_000_000_000 / rate);
         kperf.write(name, &run.to_string());
     }
     let output = kperf

@@ -9,7 +9,7 @@ use crate::{terminal_summary::number_format, workflow_results::has_workflows};
 pub(crate) const BACKLOG: &str = "target/backlog";
 
 /// The requests in flight must grow by this many standard deviations of a Poisson count.
-const MIN_GROWTH_SIGMAS: f64 = 3.0;
+const MIN_GROWTH_SIGMAS: f64 = 2.0;
 /// The backlog must take this fraction of the load's length to drain. Held watches and think times need no draining.
 const MIN_DRAIN_RATIO: f64 = 0.05;
 /// The p90 response time must exceed this multiple of the minimum. A high but constant latency is no backlog.

@@ -23,6 +23,7 @@ use kperf_runtime::{
     benchmark::{LoadHandle, LoadOutcome},
     failure,
 };
+use run_result::SERVER_WARNING;
 use run_result::workflow;
 use serde_json::json;
 use tokio::sync::oneshot;
@@ -349,10 +350,10 @@ impl GroupLoad {
         // The server's warnings belong to the run, so that several loads do not repeat them.
         for warning in merged
             .findings
-            .extract_if(.., |finding| finding.code == run_result::SERVER_WARNING)
+            .extract_if(.., |finding| finding.code == SERVER_WARNING)
         {
             self.recorder
-                .add_finding(Severity::Warning, &warning.code, warning.message);
+                .add_finding(Severity::Warning, SERVER_WARNING, warning.message);
         }
         let phases = to_run_phases(&self.name, &merged);
         let mut outcome = load_outcome(&phases);

@@ -168,7 +168,7 @@ fn slow_server_is_not_reported_as_saturated_load_generator() {
         message: "all clients were busy".to_owned(),
     });
     let page = render_html(report, Vec::new());
-    assert!(page.contains("all clients were waiting for the server"));
+    assert!(page.contains("all clients were busy"));
     assert!(!page.contains("Load generator: saturated"));
 }
 

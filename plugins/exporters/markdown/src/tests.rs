@@ -30,6 +30,7 @@ fn phase(name: &str, p50_ms: u64) -> Phase {
     Phase {
         name: name.to_owned(),
         overall: series(name, p50_ms),
+        length_ns: 11_800_000_000,
         ..Phase::default()
     }
 }
