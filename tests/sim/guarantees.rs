@@ -37,9 +37,10 @@ fn holds_for(seed: u64) -> bool {
         eprintln!("ok: {scenario:?}, exit code {:?}", observed.output.code);
     } else {
         eprintln!(
-            "FAILED: {scenario:?}\n{}\n{}",
+            "FAILED: {scenario:?}\n{}\n{}{}",
             violations.join("\n"),
-            observed.output.text()
+            observed.output.stderr,
+            observed.output.stdout
         );
     }
     violations.is_empty()

@@ -219,7 +219,7 @@ impl Host {
             started_rx,
             outcome_rx,
             &self.session,
-            StopSignal::abort,
+            handle::cancel,
         )
         .await
     }
@@ -229,7 +229,7 @@ impl Host {
     pub(super) fn finish_loads(&self, runtime: &BlockingRuntime, live: &LiveView) -> bool {
         let threads = std::mem::take(&mut *self.loads.threads.lock());
         for (stop, _) in &threads {
-            stop.abort();
+            handle::cancel(stop, self.session.stop());
         }
         for (_, thread) in threads {
             // If the thread panicked, the panic was already printed and its phase is lost.

@@ -112,12 +112,14 @@ impl Scenario {
             Ending::Signal("TERM", moment),
             Ending::Kill(moment),
         ];
+        let kind = kinds[seed as usize % kinds.len()];
         Self {
             seed,
-            kind: kinds[seed as usize % kinds.len()],
+            kind,
             fault: choose(random, &faults),
             ending: choose(random, &endings),
-            shares_namespace: choose(random, &[true, false]),
+            // The loads of a third-party benchmark may create objects only in the run's namespaces.
+            shares_namespace: choose(random, &[true, false]) && kind != Kind::ThirdPartyBenchmark,
             copies_labels: choose(random, &[true, true, false]),
         }
     }
@@ -126,6 +128,7 @@ impl Scenario {
     pub(super) fn prepare(&self, kperf: &Kperf) -> String {
         let max = format!("max < {}s", MAX_LATENCY.as_secs());
         let thresholds = json!([format!("response {max}"), "errors ratio < 0.01%"]);
+        let grants = ["create:gadgets.example.com", "create:secrets@default"];
         let setup = json!([{"manifest": credentials(self.namespace())}]);
         let creates = json!([{"name": "create", "request": self.create_request()}]);
         let profile = |spec: Value| json!({"version": 1, "setup": setup, "thresholds": thresholds, "specs": [spec]});
@@ -158,6 +161,7 @@ impl Scenario {
             }
             Kind::Incident => json!({
                 "incident": "lists", "times": {"before": 8, "during": 8, "after": 8}, "objects": setup, "thresholds": thresholds,
+                "grants": grants,
                 "quiet": [{"name": "writes", "rate": 2, "requests": creates}],
                 "happens": [{"name": "lists", "rate": 2, "requests": [{"request": {"path": "/api/v1/nodes"}}]}],
             }),
@@ -168,10 +172,10 @@ impl Scenario {
             }),
             Kind::ThirdPartyBenchmark => {
                 command = format!(
-                    "run --plugin {} --config input.yaml --grant *:*.*@default --grant create:secrets@default --cleanup --cleanup-timeout 40s",
+                    "run --plugin {} --config input.yaml --cleanup-timeout 40s",
                     scripted("benchmark").display()
                 );
-                json!({"thresholds": thresholds, "steps": [
+                json!({"thresholds": thresholds, "grants": grants, "steps": [
                     {"op": "namespace", "name": self.namespace()},
                     {"op": "create", "object": credentials(self.namespace())},
                     {"op": "load", "name": "load", "profile": {"version": 1, "specs": [spec]}},

@@ -39,6 +39,16 @@ pub(super) fn load_outcome(phases: &[MeasuredPhase]) -> LoadOutcome {
     }
 }
 
+/// Ends a load that the plugin no longer waits for. If the run was interrupted, the in-flight requests are awaited and
+/// reported, as in a load test.
+pub(super) fn cancel(load: &StopSignal, run: &StopSignal) {
+    if run.is_stopped() {
+        load.stop();
+    } else {
+        load.abort();
+    }
+}
+
 pub(super) struct RunningLoad {
     stop: StopSignal,
     outcome_rx: oneshot::Receiver<Result<LoadOutcome, Failure>>,
@@ -46,7 +56,7 @@ pub(super) struct RunningLoad {
     outcome: Option<Result<LoadOutcome, Failure>>,
     session: Arc<Session>,
     /// Stops the load when the plugin drops the handle.
-    on_drop: fn(&StopSignal),
+    on_drop: fn(load: &StopSignal, run: &StopSignal),
 }
 
 impl RunningLoad {
@@ -56,7 +66,7 @@ impl RunningLoad {
         started_rx: oneshot::Receiver<()>,
         outcome_rx: oneshot::Receiver<Result<LoadOutcome, Failure>>,
         session: &Arc<Session>,
-        on_drop: fn(&StopSignal),
+        on_drop: fn(load: &StopSignal, run: &StopSignal),
     ) -> Result<Box<dyn LoadHandle>, Failure> {
         let handle = Self {
             stop,
@@ -127,7 +137,7 @@ fn flatten_outcome(
 impl Drop for RunningLoad {
     fn drop(&mut self) {
         // Has no effect if the load has already ended.
-        (self.on_drop)(&self.stop);
+        (self.on_drop)(&self.stop, self.session.stop());
     }
 }
 

@@ -107,7 +107,7 @@ impl Host {
             started_rx,
             outcome_rx,
             &self.session,
-            StopSignal::stop,
+            |load, _| load.stop(),
         )
         .await
     }
