@@ -1,9 +1,12 @@
-//! Checks the grants that a third-party benchmark and the generators of its loads declare, before they send anything.
+//! Checks the grants that a third-party benchmark and the generators of its loads need, before they send anything.
 
 use anyhow::Context as _;
 use kperf_cluster::{
     RunId,
-    access::{authorization_gate::Access, grant::Grant},
+    access::{
+        authorization_gate::{Access, MissingGrants},
+        grant::Grant,
+    },
 };
 use kperf_runtime::{Failure, failure};
 
@@ -12,8 +15,10 @@ use crate::{
     input::profile::Profile,
     load_driver::{
         declared_grants,
+        generator_request_source::WeightedGenerator,
+        kind_discovery::{self, UnknownKind},
         phases::PreparedPhase,
-        required_grants::{check_declared_grants, format_flags},
+        required_grants::{check_declared_grants, format_flags, missing_grants},
     },
     output::live_progress::LiveView,
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
@@ -65,7 +70,7 @@ pub(super) fn check(job: &Job, benchmark: &Benchmark, live: &LiveView) -> Result
 }
 
 impl Host {
-    /// Fails with `denied` if a third-party generator of a load declares grants that the run does not have.
+    /// Fails with `denied` if an untrusted generator of a load needs grants that the run does not have.
     pub(super) fn check_load_grants(
         &self,
         load: &str,
@@ -78,7 +83,44 @@ impl Host {
         // A load may be validated before its namespace is created.
         let access = self.session.gate().access();
         let access = access.with_run_namespace(profile.created_namespace());
-        check_declared_grants(phases, &access)
+        if self.benchmark.dry_run && !self.benchmark.is_builtin {
+            // A failure recurs when the preview samples the load, and is reported then.
+            kind_discovery::connect(phases, &self.target, &[], UnknownKind::Guess).ok();
+        }
+        check_declared_grants(phases, &access, |entry| self.sample_grants(entry, &access))
             .map_err(|error| failure("denied", format!("load `{load}`: {error}")))
+    }
+
+    /// Returns the grants that a sample of a generator's requests lacks, even after the benchmark has created its namespaces.
+    fn sample_grants(&self, entry: &WeightedGenerator, access: &Access) -> MissingGrants {
+        // Sampling would delay the loads of a built-in benchmark, which may have to start together.
+        let is_skipped = access.trusts_builtin && (entry.is_builtin || !self.benchmark.dry_run);
+        if is_skipped || entry.discovery.is_guessing() {
+            return MissingGrants::default();
+        }
+        // The failure of a generator recurs in the load, and is reported then.
+        let mut missing = missing_grants(entry, &Access::default()).unwrap_or_default();
+        let run = self.session.run().as_str();
+        // A namespace with a placeholder is sampled as all namespaces, although it may stand for those of the run.
+        if entry.config.to_string().contains(run) {
+            missing.grants.retain(|grant| grant.namespace().is_some());
+        }
+        let needed = Vec::from_iter(missing.grants);
+        let may_create = |namespace: &&str| {
+            namespace.contains(run)
+                || format!("create:namespaces@{namespace}")
+                    .parse()
+                    .is_ok_and(|grant| access.policy.missing_grants(&[grant]).is_empty())
+        };
+        let mut predicted = access.policy.clone();
+        if let Some(ownership) = &mut predicted.ownership {
+            let namespaces = needed
+                .iter()
+                .filter_map(Grant::namespace)
+                .filter(may_create);
+            ownership.namespaces.extend(namespaces.map(str::to_owned));
+        }
+        missing.grants = predicted.missing_grants(&needed);
+        missing
     }
 }

@@ -68,17 +68,23 @@ pub fn check_grants(phases: &[PreparedPhase], access: &Access) -> Result<(), Exi
     })
 }
 
-/// Like [`check_grants`], for only the grants that third-party generators declare.
+/// Like [`check_grants`], for the grants that third-party generators declare and those that `sample` finds missing.
 ///
 /// # Errors
 /// Fails if grants are missing, naming all flags to add, or if a declaration is invalid.
-pub fn check_declared_grants(phases: &[PreparedPhase], access: &Access) -> Result<(), ExitError> {
+pub fn check_declared_grants(
+    phases: &[PreparedPhase],
+    access: &Access,
+    sample: impl Fn(&WeightedGenerator) -> MissingGrants,
+) -> Result<(), ExitError> {
     warn_about_pod_access(phases, access);
     check_entries(phases, |entry| {
-        let mut missing = MissingGrants::default();
+        let mut missing = sample(entry);
         if !entry.is_builtin {
             let declared = declared_by(entry)?.unwrap_or_default();
-            missing.grants = access.policy.missing_grants(&declared);
+            missing
+                .grants
+                .extend(access.policy.missing_grants(&declared));
         }
         Ok(missing)
     })
