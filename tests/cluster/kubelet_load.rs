@@ -99,7 +99,7 @@ fn simulated_kubelets_make_nodes_ready() {
         let mut ready = conditions
             .iter()
             .filter(|condition| condition["type"] == "Ready");
-        node["spec"]["taints"].as_array().unwrap().len() == 2
+        node["spec"]["taints"].as_array().unwrap().len() == 3
             && node["metadata"]["labels"]["node.kubernetes.io/exclude-from-external-load-balancers"]
                 == "true"
             && ready.all(|condition| condition["status"] == "True")

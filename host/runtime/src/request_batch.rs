@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::{HeaderName, HeaderValue};
 use kperf_request::{
-    Batch, HEADER_PREFIX, HeaderColumn, MalformedBatch, NextStep, Outcomes, Template,
+    Batch, HEADER_PREFIX, HeaderColumn, MalformedBatch, NextStep, Outcomes, Template, redaction,
 };
 use kperf_text::one_line;
 
@@ -87,7 +87,11 @@ pub(crate) fn next_step_from_wit(
     let step = match action {
         Action::Send(step) => step,
         Action::Succeed => return Ok(NextStep::Succeed),
-        Action::Fail(reason) => return Ok(NextStep::Fail(one_line(&reason, MAX_REASON_BYTES))),
+        Action::Fail(reason) => {
+            // The default name of a step contains its URL.
+            let reason = redaction::redact_output(&one_line(&reason, MAX_REASON_BYTES));
+            return Ok(NextStep::Fail(reason));
+        }
     };
     let delay = Duration::from_micros(step.delay_us);
     if delay > MAX_THINK_TIME {

@@ -76,6 +76,8 @@ fn tokens_in_queries_are_redacted() {
     let load = profile(&json!({"request": {"path": path}}));
     assert_redacted(LOAD, &load, "GET /login?access_token=[redacted]&limit=1");
     assert_redacted("run input.yaml --dry-run", &load, "plan:");
+    let workflow = profile(&json!({"name": "w", "steps": [{"path": path}]}));
+    assert_redacted(LOAD, &workflow, "[redacted]&limit=1: HTTP 422");
 
     // The gate denies this request during the run, and quotes its URL.
     let config = json!({"hide": true, "requests": [{"own": path}]});

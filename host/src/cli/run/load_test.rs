@@ -72,6 +72,7 @@ pub(super) fn run(
     job.prometheus = args.prometheus.source(&mut plugins)?;
     check_thresholds(&job, &specs).or_exit(Exit::Usage)?;
     args.grants.add_to(&mut job.access.policy);
+    job.setup.set_pod_security(&job.access.policy)?;
     required_grants::warn_about_pod_access(&specs, &job.access);
     job.labels = labels;
     job.server = args.server.scrape_schedule()?;
