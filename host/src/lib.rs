@@ -10,7 +10,8 @@
 //! | [`runner_group`], [`network_benchmark`] | distributed load generation; network benchmarks |
 //! | [`run`] | the lifecycle that all measurements share: start, execute, finish |
 //! | [`load_driver`] | builds phases from a profile's specs and runs them on connections |
-//! | [`target`], `protected_contexts`, [`run_id`] | the cluster or simulator that a command contacts; run IDs and seeds |
+//! | [`run_id`] | run IDs and seeds |
+//! | [`target`], `protected_contexts` | the cluster or simulator that a command contacts |
 //! | [`output`] | exporters, their destinations, live progress |
 //! | [`server_metrics`] | metrics from API servers and Prometheus |
 //! | `diagnosis` | the impact on a load, and the breakdown of its latency |
