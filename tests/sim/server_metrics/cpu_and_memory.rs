@@ -93,7 +93,10 @@ fn threshold_on_peak_memory_samples_during_the_run() {
         let threshold = &server.kperf.json("r.json")["thresholds"][0];
         assert_eq!(threshold["measured"], f64::from(SPIKE_BYTES), "{command}");
     }
-    let search = server.run("search peak.yaml --from=1 --to=2 --step=1s", "r.json");
+    let search = server.run(
+        "search peak.yaml --from=50 --step=1s --timeout=3s",
+        "r.json",
+    );
     let failure = format!("`{THRESHOLD}` failed (measured 2");
     assert!(search.text().contains(&failure), "{}", search.text());
 }
