@@ -75,7 +75,8 @@ struct DistinctWarnings;
 
 impl<S: Subscriber> Layer<S> for DistinctWarnings {
     fn event_enabled(&self, event: &Event<'_>, _: Context<'_, S>) -> bool {
-        if *event.metadata().level() != Level::WARN {
+        // A plugin's log is its own output, in which a repeated line may matter.
+        if *event.metadata().level() != Level::WARN || event.metadata().target() == "plugin" {
             return true;
         }
         let mut values = Vec::new();
