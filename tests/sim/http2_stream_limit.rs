@@ -51,7 +51,11 @@ fn waiting_for_http2_streams_is_attributed_to_the_load_generator() {
         "{}",
         output.stdout
     );
-    assert!(!output.text().contains("add clients"), "{}", output.stdout);
+    assert!(
+        !output.text().contains("--client auto"),
+        "{}",
+        output.stdout
+    );
     let report = kperf.json("r.json");
     assert_matches_schema(&report);
     assert_eq!(report["answer"]["outcome"], "no-answer");

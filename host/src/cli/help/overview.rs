@@ -26,7 +26,7 @@ const HELP_COMMAND: &str = "help";
 
 const EXAMPLES: &str = "Examples:
   # Run a first load test against the built-in API server simulator
-  kperf-host run --plugin quorum_list --sim --rate 200 --client auto
+  kperf-host run --plugin stale_get --sim --rate 200 --client auto
 
 Without --sim, the target is your current kubectl context.";
 

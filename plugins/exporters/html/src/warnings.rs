@@ -71,8 +71,12 @@ pub(crate) fn of_run(report: &Report) -> Vec<Warning> {
                 finding.message == report.answer.message || finding.code == "target/failures";
             finding.severity() != Some(Severity::Info) && !is_duplicate
         })
-        .take(MAX_LISTED)
-        .map(|finding| {
+        .enumerate()
+        // The host limits the number of the server's warnings.
+        .filter(|(index, finding)| {
+            *index < MAX_LISTED || finding.code == run_result::SERVER_WARNING
+        })
+        .map(|(_, finding)| {
             let status = if finding.is_error() {
                 Status::Fail
             } else {

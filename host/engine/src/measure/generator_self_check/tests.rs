@@ -1,7 +1,7 @@
 use std::time::SystemTime;
 
 use super::*;
-use crate::phase_result::{Series, StreamUsage};
+use crate::phase_result::{Series, ShardReport, StreamUsage};
 
 fn phase_config(pacing: Pacing) -> PhaseConfig {
     PhaseConfig {
@@ -183,7 +183,7 @@ fn attributes_dropped_requests_to_outage_only_after_dial_failures() {
     let counters = [(counter::SCHEDULED, 1000), (counter::DROPPED, 500)];
     let mut dropping = result(&counters, Duration::ZERO, Duration::ZERO);
     for (error, expected) in [
-        ("connection/connection reset by peer", "add clients"),
+        ("connection/connection reset by peer", "--client auto"),
         ("connection/connection refused", "unreachable"),
     ] {
         dropping.series[0].errors.insert(error.into(), 1);
@@ -261,7 +261,7 @@ fn suggests_more_connections_not_clients_if_http2_streams_run_out() {
     assert_eq!(codes(&check), ["stream-wait", "dropped"]);
     for finding in check.findings {
         assert!(finding.message.contains("--conns"), "{finding:?}");
-        assert!(!finding.message.contains("add clients"), "{finding:?}");
+        assert!(!finding.message.contains("--client auto"), "{finding:?}");
     }
 }
 
