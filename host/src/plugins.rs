@@ -354,7 +354,7 @@ fn current_executable() -> PathBuf {
 /// Returns `$KPERF_CACHE_DIR`, where an empty value disables the cache. The default is `kperf-host/plugins` in
 /// `$XDG_CACHE_HOME` or `~/.cache`. Other programs write to those two directories, and must not be able to modify
 /// compiled plugins.
-fn cache_dir() -> Option<PathBuf> {
+pub(crate) fn cache_dir() -> Option<PathBuf> {
     if let Some(dir) = std::env::var_os("KPERF_CACHE_DIR") {
         return (!dir.is_empty()).then(|| PathBuf::from(dir));
     }

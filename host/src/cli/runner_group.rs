@@ -22,6 +22,7 @@ mod results;
 mod run;
 mod setup;
 mod status;
+mod tombstone;
 
 /// Maximum number of local processes per group.
 const MAX_LOCAL_RUNNERS: u32 = 1000;

@@ -197,9 +197,6 @@ fn runners_synchronise_and_report_through_the_kubernetes_api() {
     }
 
     rg(&["delete"]).assert_exit_code(0);
-    rg(&["delete", "gone"])
-        .assert_exit_code(0)
-        .assert_stderr_contains(&["gone not found"]);
     let leftovers = get(
         &client,
         "/api/v1/configmaps?labelSelector=kperf-host.io%2Frunner-group",
@@ -268,4 +265,23 @@ loadProfile:
             "list:pods",
         ]);
     assert_eq!(kperf.json("merged.json")["overall"]["succeeded"], 9);
+}
+
+#[test]
+fn delete_accepts_a_group_that_was_removed_after_its_failure() {
+    let kperf = kperf!();
+    let server = kperf.start_sim(&[]);
+    let cli = kperf_tests::ClusterCli {
+        kperf: &kperf,
+        kubeconfig: server.kubeconfig(),
+    };
+    let profile = "{version: 1, specs: [{total: 1, requests: [{request: {path: /api/v1/nodes}}]}]}";
+    kperf.write("failing.yaml", &format!("count: 1\nloadProfile: {profile}"));
+    // The simulator's pods end without a report.
+    let failed = cli.run("rg run --wait --runner-image=x --runnergroup=failing.yaml");
+    assert_ne!(failed.code, Some(0));
+    cli.run("rg delete failing")
+        .assert_exit_code(0)
+        .assert_stderr_contains(&["already deleted"]);
+    cli.run("rg delete misspelt").assert_exit_code(2);
 }

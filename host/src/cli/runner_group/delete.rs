@@ -7,7 +7,8 @@ use kperf_pods::runner_group::{self, GroupRef};
 
 use super::{
     DeleteArgs,
-    lookup::{connect, find_groups, join_ordered},
+    lookup::{connect, find_groups, join_ordered, select_groups},
+    tombstone::Tombstone,
 };
 use crate::{
     cli::cluster_connection::ClusterConnection,
@@ -24,16 +25,20 @@ pub(super) fn run(args: &DeleteArgs, live: &LiveView) -> Result<Exit, ExitError>
     let connection = connect(&args.place.target)?;
     let namespace = &args.place.namespace;
     let mut groups = find_groups(&connection, namespace, &[])?;
-    groups.retain(|group| args.groups.is_empty() || args.groups.contains(&group.name));
-    // A missing group is not an error, because `rg run --wait` deletes a group that fails.
-    for name in &args.groups {
-        if groups.iter().all(|group| group.name != *name) {
-            live.warn(format_args!(
-                "runner group {name} not found in namespace {namespace}"
+    if !args.groups.is_empty() {
+        let (deleted, names): (Vec<String>, Vec<String>) =
+            args.groups.iter().cloned().partition(|name| {
+                groups.iter().all(|group| group.name != *name)
+                    && Tombstone::new(&connection, namespace, name)
+                        .is_some_and(|tombstone| tombstone.exists())
+            });
+        groups = select_groups(&groups, namespace, &names)?;
+        for name in deleted {
+            live.print_message(&format!(
+                "runner group {name} was already deleted after it failed"
             ));
         }
-    }
-    if groups.is_empty() && args.groups.is_empty() {
+    } else if groups.is_empty() {
         live.print_message(&format!("no runner groups found in namespace {namespace}"));
     }
     let ClusterConnection {
@@ -95,5 +100,8 @@ pub(super) fn delete_failed_group(
     };
     let report = runtime.block_on(runner_group::delete(cluster, &group, DELETE_TIMEOUT));
     print_cleanup_report(&report, &group.run, live);
+    if let Some(tombstone) = Tombstone::new(connection, namespace, &group.name) {
+        tombstone.write();
+    }
     Ok(())
 }

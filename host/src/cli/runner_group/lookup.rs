@@ -38,6 +38,15 @@ pub(super) fn find_groups(
     if names.is_empty() {
         return Ok(existing);
     }
+    select_groups(&existing, namespace, names)
+}
+
+/// Fails if a named group does not exist.
+pub(super) fn select_groups(
+    existing: &[GroupRef],
+    namespace: &str,
+    names: &[String],
+) -> Result<Vec<GroupRef>, ExitError> {
     let mut groups = Vec::with_capacity(names.len());
     for name in names {
         let Some(group) = existing.iter().find(|group| group.name == *name) else {
