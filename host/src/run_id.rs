@@ -7,7 +7,7 @@ use kperf_cluster::RunId;
 use crate::{process::blocking_runtime::BlockingRuntime, target::RunTarget};
 
 /// Some proxies forward only resource requests, and respond to other requests late or never.
-const CLOCK_TIMEOUT: Duration = Duration::from_secs(2);
+const CLOCK_TIMEOUT: Duration = Duration::from_secs(5);
 /// The resolution of `creationTimestamp`.
 const CLOCK_TICK: Duration = Duration::from_secs(1);
 

@@ -5,14 +5,24 @@ use std::time::{Duration, SystemTime};
 use http::header::DATE;
 use jiff::{Timestamp, fmt::rfc2822::DateTimeParser};
 
-use super::{ApiFailure, Cluster, PreparedRequest, transport::MAX_BODY_BYTES};
+use super::{
+    ApiFailure, Cluster, PreparedRequest, default_retry::retry_transient, retry::Idempotent,
+    transport::MAX_BODY_BYTES,
+};
 
 impl Cluster {
     /// Returns the server's time in Unix seconds, or `None` if no response with a `Date` header arrives. A health check
     /// needs no permission and is not throttled, and a rejection has the header too.
     pub async fn current_second(&self) -> Option<i64> {
-        let request = PreparedRequest::for_path("/livez").to_http().ok()?;
-        let response = self.client().send(request).await.ok()?;
+        let send = || async {
+            let request = PreparedRequest::for_path("/livez").to_http();
+            let request = request.map_err(|error| ApiFailure::invalid(error.to_string()))?;
+            let response = self.client().send(request).await;
+            response.map_err(|error| ApiFailure::from_connection_error("GET /livez", &error))
+        };
+        let response = retry_transient(Idempotent::Yes, send, |sent| sent.as_ref().err().cloned())
+            .await
+            .ok()?;
         let date = response.headers().get(DATE)?.as_bytes();
         Some(
             DateTimeParser::new()
