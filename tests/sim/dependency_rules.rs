@@ -215,6 +215,7 @@ const LAYERS: [(&str, &[&str]); 2] = [
             "run_preview",
             "session",
             "object_tracking",
+            "pod_admission",
             "pod_problems",
             "server_metrics",
             "access",
