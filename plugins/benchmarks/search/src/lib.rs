@@ -34,15 +34,6 @@ use kperf_sdk::benchmark::prelude::*;
 
 use rate_bisection::{RateSearch, StepOutcome};
 
-#[derive(Clone, Copy, Debug, Deserialize, JsonSchema)]
-#[serde(rename_all = "lowercase")]
-#[schemars(inline)]
-enum ClientCount {
-    Auto,
-    #[serde(untagged)]
-    Fixed(#[schemars(range(min = 1))] u64),
-}
-
 /// The configuration of a capacity search. Set one of `profile`, `pod` and `operator`.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
@@ -50,8 +41,9 @@ pub struct Config {
     /// A load profile with exactly one spec. The search overrides its rate, total and duration, and treats its clients
     /// and connections as minimums.
     profile: Option<Value>,
-    /// Fixed number of clients for all rates. If unset or `auto`, the number scales with the rate.
-    clients: Option<ClientCount>,
+    /// Fixed number of clients for all rates. If unset, the number scales with the rate.
+    #[schemars(range(min = 1))]
+    clients: Option<u64>,
     /// Fixed number of connections. If unset, the number scales with the clients.
     #[schemars(range(min = 1))]
     connections: Option<u64>,

@@ -5,7 +5,7 @@ use kperf_sdk::benchmark::prelude::*;
 use thresholds::{evaluate, start_reading};
 
 use crate::{
-    ClientCount, Config, StepResult,
+    Config, StepResult,
     bottleneck::{Evidence, Symptom, checkpoint},
     workflow_timing::WorkflowTiming,
 };
@@ -94,10 +94,7 @@ impl RequestWorkload {
             profile: profile.clone(),
             min_clients: number("client"),
             min_connections: number("conns"),
-            fixed_clients: match config.clients {
-                Some(ClientCount::Fixed(count)) => Some(count),
-                Some(ClientCount::Auto) | None => None,
-            },
+            fixed_clients: config.clients,
             fixed_connections: config.connections,
             min_seconds: config.step_seconds,
             max_seconds: config.timeout_seconds.map_or(MAX_STEP_SECONDS, |seconds| {

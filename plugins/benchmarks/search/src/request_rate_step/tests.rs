@@ -46,7 +46,7 @@ fn client_count_scales_with_latency_threshold() {
     // A waiting client must not delay the next request.
     assert_eq!(clients(&config, 0.2), Some(json!(10)));
     let fixed = Config {
-        clients: Some(ClientCount::Fixed(5)),
+        clients: Some(5),
         ..config
     };
     assert_eq!(clients(&fixed, 10.0), Some(json!(5)));
