@@ -232,3 +232,14 @@ fn result_line_stays_out_of_machine_readable_output() {
     serde_json::from_str::<Value>(&output.stdout).unwrap();
     assert_eq!(output.stderr.lines().last(), Some("RESULT: COMPLETED"));
 }
+
+#[test]
+fn summary_marks_only_unoptimised_builds() {
+    let output = kperf!().run(&["run", "--plugin", "stale_get", "--sim", "--total", "1"]);
+    let summary = output.assert_exit_code(0).stdout;
+    assert_eq!(
+        summary.contains("unoptimised"),
+        cfg!(debug_assertions),
+        "{summary}"
+    );
+}

@@ -214,14 +214,8 @@ impl Host {
                 )
             })?;
         loads.threads.lock().push((stop.clone(), thread));
-        RunningLoad::wait_for_start(
-            stop,
-            started_rx,
-            outcome_rx,
-            &self.session,
-            handle::cancel,
-        )
-        .await
+        RunningLoad::wait_for_start(stop, started_rx, outcome_rx, &self.session, handle::cancel)
+            .await
     }
 
     /// Stops the loads that are still running, waits for them, and deletes their runners. Returns whether a runner

@@ -107,7 +107,12 @@ impl RunInfo {
 }
 
 /// Facts that the host sets only for some runs. Their absence has a meaning too, so a benchmark may never set them.
-const OPTIONAL_HOST_FACTS: [&str; 3] = [kperf_report::SIMULATOR_KEY, "grants", "k8sVersion"];
+const OPTIONAL_HOST_FACTS: [&str; 4] = [
+    kperf_report::SIMULATOR_KEY,
+    kperf_results::terminal_summary::UNOPTIMISED_KEY,
+    "grants",
+    "k8sVersion",
+];
 
 pub(super) fn fact_name(name: &str, is_taken: bool) -> String {
     if is_taken {

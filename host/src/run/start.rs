@@ -74,6 +74,8 @@ impl Run {
             .target
             .is_simulator
             .then(|| (report::SIMULATOR_KEY.to_owned(), true.to_string()));
+        let unoptimised =
+            (env!("OPT_LEVEL") == "0").then(|| (UNOPTIMISED_KEY.to_owned(), true.to_string()));
         RunMetadata {
             run_id: self.id.clone(),
             description: self.job.description.clone(),
@@ -82,6 +84,7 @@ impl Run {
             environment: self::environment(&self.target.description)
                 .into_iter()
                 .chain(simulator)
+                .chain(unoptimised)
                 .chain(granted)
                 .chain(environment)
                 .collect(),
@@ -103,9 +106,6 @@ pub fn environment(target: &str) -> Vec<(String, String)> {
                 .to_string(),
         ),
     ];
-    if env!("OPT_LEVEL") == "0" {
-        facts.push((UNOPTIMISED_KEY.to_owned(), true.to_string()));
-    }
     if let Ok(system) = nix::sys::utsname::uname() {
         let release = system.release().to_string_lossy();
         facts.push(("kernel".to_owned(), release.into_owned()));

@@ -102,13 +102,9 @@ impl Host {
         };
         let task = tokio::spawn(load.run(started_tx, outcome_tx));
         self.loads.groups.lock().push((stop.clone(), task));
-        RunningLoad::wait_for_start(
-            stop,
-            started_rx,
-            outcome_rx,
-            &self.session,
-            |load, _| load.stop(),
-        )
+        RunningLoad::wait_for_start(stop, started_rx, outcome_rx, &self.session, |load, _| {
+            load.stop()
+        })
         .await
     }
 

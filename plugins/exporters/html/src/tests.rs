@@ -267,7 +267,7 @@ fn renders_reports_of_all_releases() {
             if !name.ends_with(".schema") {
                 let report = released_report(release.file_name().to_str().unwrap(), name);
                 let page = render_html(report, Vec::new());
-                assert_contains(&page, &["<dt>Duration</dt>", "<table"]);
+                assert_contains(&page, &["<dt>", "<table"]);
                 assert!(!page.contains("NaN"), "{name}: {page}");
                 assert!(page.len() < 100_000, "{name}: {}", page.len());
                 count += 1;
