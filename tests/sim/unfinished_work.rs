@@ -63,3 +63,49 @@ fn benchmark_that_ignores_its_failed_load_does_not_pass() {
         output.text()
     );
 }
+
+#[test]
+fn only_a_threshold_on_the_same_requests_tolerates_their_failures() {
+    let kperf = kperf!();
+    let get = |name: &str, shares: u32| json!({"name": name, "shares": shares, "request": {"path": format!("/api/v1/nodes/{name}")}});
+    let profile = json!({
+        "version": 1, "thresholds": ["response p99 < 1m"],
+        "specs": [{"total": 100, "requests": [get("node-1", 3), get("missing", 1)]}],
+    });
+    kperf.write("p.yaml", &profile.to_string());
+    for (errors, passes) in [
+        ("errors ratio < 90%", true),
+        ("errors{name=\"missing\"} count < 90", true),
+        ("errors{name=\"node-1\"} count == 0", false),
+        ("errors count >= 0", false),
+    ] {
+        let output = kperf.run(&[&RUN[..], &["--seed=1", "--threshold", errors]].concat());
+        assert_eq!(
+            kperf.json("r.json")["thresholds"][0]["passed"],
+            passes,
+            "{}",
+            output.text()
+        );
+    }
+}
+
+#[test]
+fn iterations_in_progress_at_the_end_of_a_disruption_do_not_fail_it() {
+    let kperf = kperf!();
+    let get = |name: &str| json!({"name": name, "path": "/api/v1/nodes/node-1"});
+    let visit = json!({"name": "visit", "steps": [get("first"), {"think": "1s"}, get("second")]});
+    let incident = json!({
+        "incident": "visits", "times": {"before": 8, "during": 8, "after": 8}, "thresholds": ["workflow p99 < 1m"],
+        "quiet": [{"name": "reads", "rate": 5, "requests": [{"request": {"path": "/api/v1/nodes/node-1"}}]}],
+        "happens": [{"name": "visits", "rate": 5, "requests": [visit]}],
+    });
+    kperf.write("p.yaml", &incident.to_string());
+    let output = kperf.run(&RUN);
+    let report = kperf.json("r.json");
+    let is_saturated = report["verdict"] == "invalid";
+    assert!(
+        is_saturated || report["thresholds"][0]["passed"] == true,
+        "{}",
+        output.text()
+    );
+}

@@ -369,7 +369,7 @@ pub fn evaluate(report: &Report, specs: &[ThresholdSpec]) -> Vec<Threshold> {
         .iter()
         .flat_map(|spec| spec.expand(report))
         .map(|spec| {
-            let threshold = spec.evaluate_with(report, spec.failures_among(&all));
+            let threshold = spec.evaluate_with(report, spec.failures_among(&all, report));
             spec.check_lower_bound(threshold, report)
         })
         .collect()

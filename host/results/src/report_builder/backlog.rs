@@ -35,10 +35,13 @@ pub(super) fn finding(phase: &Phase) -> Option<Finding> {
         && drain_ns as f64 > load_ns as f64 * MIN_DRAIN_RATIO
         && phase.series.iter().any(has_slowed);
     is_backlog.then(|| {
-let message = format!(
-            "a backlog grew to {} requests and took {} to drain: throughput was {} req/s, and latency depends on the length \
-             of the load",
-number_format::count(at_end), number_format::nanoseconds(drain_ns), number_format::rate(Rates::from_phases(&[phase]).throughput));
-Finding::warning(BACKLOG, message)
-})
+        let message = format!(
+            "a backlog grew to {} requests and took {} to drain: throughput was {} req/s, and \
+             latency depends on the length of the load",
+            number_format::count(at_end),
+            number_format::nanoseconds(drain_ns),
+            number_format::rate(Rates::from_phases(&[phase]).throughput)
+        );
+        Finding::warning(BACKLOG, message)
+    })
 }

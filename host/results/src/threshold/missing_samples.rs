@@ -126,21 +126,57 @@ impl<'a> Population<'a> {
 
 impl ThresholdSpec {
     /// Decides whether one of the run's thresholds limits the failures of this threshold's requests or iterations.
-    pub(super) fn failures_among(&self, specs: &[Self]) -> Failures {
-        let is_limited = specs.iter().any(|other| {
-            let names = self.selected_name().zip(other.selected_name());
-            other.limit.is_finite()
-                && (other.is_on_workflow_failures()
-                    || other.is_on_errors() && !self.is_on_workflows())
-                && names.is_none_or(|(name, other)| {
-                    name == other || name.starts_with(&format!("{other}/"))
-                })
-        });
+    pub(super) fn failures_among(&self, specs: &[Self], report: &Report) -> Failures {
+        let limits: Vec<&Self> = specs.iter().filter(|spec| spec.limits_failures()).collect();
+        let (limited, unlimited): (Vec<Workflow>, Vec<Workflow>) =
+            Workflow::from_metrics(&report.metrics)
+                .into_iter()
+                .partition(|workflow| limits.iter().any(|limit| limit.counts_unfinished(workflow)));
+        let is_series_limited = |series: &Series| {
+            let is_step_of =
+                |workflow: &Workflow| series.name.starts_with(&format!("{}/", workflow.name));
+            limited.iter().any(is_step_of)
+                || limits
+                    .iter()
+                    .any(|limit| limit.is_on_errors() && limit.includes(series))
+        };
+        let is_limited = if self.is_on_workflows() {
+            limits.iter().any(|limit| limit.is_on_workflow_failures())
+                && !unlimited
+                    .iter()
+                    .any(|workflow| workflow.failed() > 0 && self.counts_unfinished(workflow))
+        } else {
+            let is_relevant = |series: &&Series| {
+                series.failed > 0 && (self.needs_api_calls() || self.includes(series))
+            };
+            !limits.is_empty()
+                && report
+                    .series
+                    .iter()
+                    .filter(is_relevant)
+                    .all(is_series_limited)
+        };
         if is_limited {
             Failures::EvaluatedElsewhere
         } else {
             Failures::CountAsSlow
         }
+    }
+
+    /// True for an upper limit on the failures of every cause.
+    fn limits_failures(&self) -> bool {
+        (self.is_on_errors() || self.is_on_workflow_failures())
+            && self.is_upper_bound()
+            && self.limit.is_finite()
+            && self
+                .required_labels()
+                .all(|key| key != workflow::REASON_LABEL)
+    }
+
+    fn includes(&self, series: &Series) -> bool {
+        let mut selector = self.selector().clone();
+        selector.name.take_if(|_| self.metric_name().is_some());
+        selector.matches_series(&series.name, &series.labels)
     }
 
     /// Returns the reason why the threshold cannot pass, although its measured value is within the limit.

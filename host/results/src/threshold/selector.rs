@@ -39,7 +39,7 @@ impl Selector {
         Self { name: None, labels }.series(report)
     }
 
-    fn matches_series(&self, name: &str, labels: &Labels) -> bool {
+    pub(super) fn matches_series(&self, name: &str, labels: &Labels) -> bool {
         self.name.as_ref().is_none_or(|wanted| wanted == name)
             && self.labels.iter().all(|(key, expected)| {
                 has_label(labels, key, expected)

@@ -1,6 +1,6 @@
 //! The rules for thresholds on workflows that follow from their failed, unfinished and dropped iterations.
 
-use kperf_report::{Report, labels};
+use kperf_report::{Phase, Report, labels};
 use run_result::workflow::{self, NAME_LABEL, REASON_LABEL, Workflow};
 
 use super::{
@@ -8,13 +8,44 @@ use super::{
 };
 use crate::workflow_results;
 
-/// Returns the iterations of the phases that no interruption of the run cut short, including loads that a benchmark stopped.
+/// Returns the iterations of the phases that no interruption of the run cut short. Of a load that a benchmark
+/// stopped, the iterations that were still on time are omitted.
 pub(super) fn uninterrupted(report: &Report) -> Vec<Workflow> {
-    if report.is_completed() {
-        Workflow::from_metrics(report.phases.iter().flat_map(|phase| &phase.metrics))
-    } else {
-        workflow_results::in_completed_phases(&report.phases)
+    if !report.is_completed() {
+        return workflow_results::in_completed_phases(&report.phases);
     }
+    let mut workflows =
+        Workflow::from_metrics(report.phases.iter().flat_map(|phase| &phase.metrics));
+    for phase in report.phases.iter().filter(|phase| !phase.is_completed()) {
+        for stopped in Workflow::from_metrics(&phase.metrics) {
+            let on_time = stopped
+                .unfinished()
+                .min(max_in_progress(&stopped, phase, report));
+            if let Some(total) = workflows
+                .iter_mut()
+                .find(|total| total.name == stopped.name)
+            {
+                total.started = total.started.saturating_sub(on_time);
+            }
+        }
+    }
+    workflows
+}
+
+/// Returns how many iterations can be in progress if none is slower than the finished ones. By Little's law, the mean is
+/// the rate times the latency; the margin is two standard deviations of Poisson arrivals.
+fn max_in_progress(workflow: &Workflow, phase: &Phase, report: &Report) -> u64 {
+    let slowest_ns = report
+        .distributions
+        .iter()
+        .filter(|latency| {
+            latency.name == workflow::LATENCY && latency.label(NAME_LABEL) == Some(&workflow.name)
+        })
+        .map(|latency| latency.times.max_ns)
+        .max();
+    let mean =
+        workflow.started as f64 * slowest_ns.unwrap_or(0) as f64 / phase.length_ns.max(1) as f64;
+    (mean + 2.0 * mean.sqrt()).ceil() as u64
 }
 
 impl ThresholdSpec {
