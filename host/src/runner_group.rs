@@ -24,7 +24,7 @@ pub use placement::Placement;
 pub use prepare_group::{Group, GroupOptions, KindSource, prepare};
 pub use resources::{ResourceList, ResourceOverrides};
 pub use result::{GroupResult, RunnerStatus};
-pub use running_group::{RunningGroup, start_in_cluster};
+pub use running_group::{RunningGroup, delete_group, start_in_cluster};
 pub use spec_uri::{SpecUri, SpecUriError};
 
 /// Converts text to a valid prefix of a Kubernetes name. Returns `fallback` if the text has no letter.

@@ -1,5 +1,7 @@
 //! The cleanup of a load's objects on a real API server.
 
+use std::time::UNIX_EPOCH;
+
 use kperf_control_plane::{ControlPlane, Options};
 use kperf_tests::{ClusterCli, cleanup_checks, eventually, kperf, plugin_build::scripted};
 use serde_json::{Value, json};
@@ -98,8 +100,62 @@ fn cleanup_keeps_older_objects_and_waits_for_finalizers_on_a_real_server() {
     let Some(plane) = ControlPlane::start_or_skip(Options::full().dedicated()).unwrap() else {
         return;
     };
-    cleanup_checks::check_ownership_and_order(ClusterCli {
+    let cli = ClusterCli {
         kperf: &kperf!(),
         kubeconfig: &admin_kubeconfig(&plane),
+    };
+    cleanup_checks::check_ownership_and_order(cli);
+
+    // All of these objects are newer than the run, so only `managedFields` shows who set the label.
+    let client = plane.client().unwrap();
+    let labels = json!({"kperf-host.io/run": "r60000000-000000"});
+    let objects = [
+        (
+            "/api/v1/namespaces",
+            json!({"metadata": {"name": "newer"}}),
+            true,
+        ),
+        (
+            MAPS,
+            json!({"metadata": {"name": "newer"}, "data": {"a": "b"}}),
+            true,
+        ),
+        (
+            MAPS,
+            json!({"metadata": {"name": "own", "labels": labels}, "data": {"a": "b"}}),
+            false,
+        ),
+    ]
+    .map(|(collection, object, is_kept)| {
+        client
+            .post(collection, &object)
+            .unwrap()
+            .error_for_status()
+            .unwrap();
+        (
+            format!(
+                "{collection}/{}",
+                object["metadata"]["name"].as_str().unwrap()
+            ),
+            is_kept,
+        )
     });
+    let now = || UNIX_EPOCH.elapsed().unwrap().as_secs();
+    let created = now();
+    eventually("the next second", || {
+        (now() > created).then_some(()).ok_or_else(String::new)
+    });
+    for (path, _) in &objects {
+        let patch = json!({"metadata": {"labels": labels}});
+        client
+            .merge_patch(&format!("{path}?fieldManager=controller"), &patch)
+            .unwrap()
+            .error_for_status()
+            .unwrap();
+    }
+    cli.run("cleanup --run r60000000-000000")
+        .assert_exit_code(0);
+    for (path, is_kept) in objects {
+        assert_eq!(client.get(&path).unwrap().status == 200, is_kept, "{path}");
+    }
 }

@@ -191,3 +191,48 @@ fn cleans_up_runs_of_earlier_releases_whose_clock_was_wrong() {
         }
     });
 }
+
+#[test]
+fn keeps_a_newer_secret_for_a_pending_finalizer() {
+    with_simulator(|cli, client| {
+        gadget_operator::install(client);
+        let setup = [gadget("held", "no"), credentials("default")]
+            .map(|manifest| json!({"manifest": manifest}));
+        let profile = json!({"version": 1, "setup": setup, "specs": [{"total": 1, "requests": [{"request": {"path": "/api/v1/nodes"}}]}]});
+        cli.kperf.write("p.yaml", &profile.to_string());
+        cli.run("run p.yaml --namespace default --cleanup-timeout 6s")
+            .assert_exit_code(7);
+        assert_eq!(
+            client
+                .get("/api/v1/namespaces/default/secrets/credentials")
+                .unwrap()
+                .status,
+            200
+        );
+    });
+}
+
+#[test]
+fn deletes_the_owners_of_unlabelled_objects_with_finalizers_before_the_setup() {
+    with_simulator(|cli, client| {
+        gadget_operator::install(client);
+        let before = cluster_state(client);
+        let _operator = GadgetOperator::start(cli.kubeconfig.as_ref(), false);
+        let mut child = gadget("child", "no");
+        child["metadata"]["ownerReferences"] =
+            json!([{"apiVersion": "v1", "kind": "ConfigMap", "name": "owner", "uid": "$uid"}]);
+        let steps = json!([
+            {"name": "owner", "verb": "apply", "manifest": manifest("ConfigMap", "owner"), "capture": {"uid": "/metadata/uid"}},
+            {"name": "child", "verb": "apply", "manifest": child},
+        ]);
+        let profile = json!({
+            "version": 1, "setup": [{"manifest": credentials("$namespace")}],
+            "specs": [{"total": 1, "requests": [{"name": "family", "steps": steps}]}],
+        });
+        cli.kperf.write("p.yaml", &profile.to_string());
+        cli.run("run p.yaml --cleanup-timeout 60s")
+            .assert_exit_code(0)
+            .assert_stderr_contains(&["deleted 1 configmap"]);
+        assert_eq!(cluster_state(client), before);
+    });
+}

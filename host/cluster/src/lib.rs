@@ -28,7 +28,9 @@ pub mod server_metrics;
 pub mod session;
 pub mod target;
 
-pub use access::run_id::{OUTER_RUN_LABEL, RUN_LABEL, RunId, RunIdError, check_not_owned_by_run};
+pub use access::run_id::{
+    GROUP_LABEL, OUTER_RUN_LABEL, RUN_LABEL, RunId, RunIdError, check_not_owned_by_run,
+};
 pub use api::security_context::{PodUser, set_restricted_security_context};
 pub use k8s_openapi;
 pub use object_tracking::request_timing::{RequestTiming, RequestTimings, Write};

@@ -24,7 +24,7 @@ use crate::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _},
     },
-    run::cleanup::{clean_up_with_progress, print_cleanup_report},
+    run::cleanup::{print_cleanup_report, with_progress},
 };
 
 mod list;
@@ -48,7 +48,9 @@ pub fn run(args: &CleanupArgs, live: &LiveView) -> Result<Exit, ExitError> {
         Some(_) => DeletionOutcome::default(),
         None => runtime.block_on(delete_groups(cluster, &id, args.timeout, live)),
     };
-    let deletion = clean_up_with_progress(cluster, &id, scope.as_ref(), args.timeout, live);
+    let deletion = with_progress(args.timeout, live.is_plain(), |on_progress| {
+        cleanup::clean_up(cluster, &id, scope.as_ref(), args.timeout, on_progress)
+    });
     let report = runtime.block_on(deletion);
     print_cleanup_report(&report, &id, live);
     let pools = match scope {
@@ -137,7 +139,10 @@ async fn delete_groups(
     let mut outcome = DeletionOutcome::default();
     for group in groups {
         outcome.found_any = true;
-        let report = clean_up_with_progress(cluster, &group.run, None, timeout, live).await;
+        let report = with_progress(timeout, live.is_plain(), |on_progress| {
+            cleanup::clean_up(cluster, &group.run, None, timeout, on_progress)
+        })
+        .await;
         print_cleanup_report(&report, &group.run, live);
         outcome.has_leftovers |= !report.is_complete();
         if let Err(error) = delete_namespace(cluster, &group.namespace, timeout).await {

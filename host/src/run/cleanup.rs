@@ -5,12 +5,10 @@ use std::time::Duration;
 use kperf_cluster::{
     RunId, Session,
     access::load_objects::LoadObjects,
-    api::Cluster,
-    session::cleanup::{self, CleanupProgress, CleanupReport, RunObjects},
+    session::cleanup::{self, CleanupProgress, CleanupReport},
 };
 use kperf_report::Finding;
-use parking_lot::Mutex;
-use tokio::time::Instant;
+use tokio::{sync::watch, time::Instant};
 
 use crate::{output::live_progress::LiveView, process::blocking_runtime::BlockingRuntime};
 
@@ -77,43 +75,47 @@ pub fn delete_objects(
             ..CleanupOutcome::default()
         };
     }
-    let deletion = clean_up_with_progress(
-        session.cluster(),
-        run,
-        Some(&objects),
-        options.timeout,
-        live,
-    );
+    let deletion = with_progress(options.timeout, live.is_plain(), |on_progress| {
+        cleanup::clean_up(
+            session.cluster(),
+            run,
+            Some(&objects),
+            options.timeout,
+            on_progress,
+        )
+    });
     let report = runtime.block_on(deletion);
     conclude_cleanup(&report, run, &cleanup_command, options.timeout, live)
 }
 
-/// Shows the progress of [`cleanup::clean_up`], also while the server does not respond.
-pub async fn clean_up_with_progress(
-    cluster: &Cluster,
-    run: &RunId,
-    recorded: Option<&RunObjects>,
+type ProgressCallback = Box<dyn FnMut(&CleanupProgress) + Send>;
+
+/// Runs a cleanup and shows its progress, also while the server does not respond.
+pub async fn with_progress<F: Future>(
     timeout: Duration,
-    live: &LiveView,
-) -> CleanupReport {
+    is_plain: bool,
+    start: impl FnOnce(ProgressCallback) -> F,
+) -> F::Output {
     let started = Instant::now();
-    let status = Mutex::new("listing the run's objects".to_owned());
-    let on_progress = |progress: &CleanupProgress| *status.lock() = format_progress(progress);
+    let (sender, status) = watch::channel("listing the run's objects".to_owned());
+    let cleanup = start(Box::new(move |progress| {
+        sender.send_replace(format_progress(progress));
+    }));
     let show_status = async {
         tokio::time::sleep(PROGRESS_DELAY).await;
-        let view = live.step_progress();
+        let view = LiveView::new(is_plain).step_progress();
         loop {
             let seconds_left = timeout.saturating_sub(started.elapsed()).as_secs();
             view.set_status(format!(
                 "cleanup (up to {} s left): {}",
                 seconds_left.next_multiple_of(COUNTDOWN_STEP_SECS),
-                status.lock()
+                *status.borrow()
             ));
             tokio::time::sleep(PROGRESS_INTERVAL).await;
         }
     };
     tokio::select! {
-        report = cleanup::clean_up(cluster, run, recorded, timeout, on_progress) => report,
+        report = cleanup => report,
         never = show_status => never,
     }
 }

@@ -33,7 +33,7 @@ impl Run {
     pub fn checkpoint(&self, report: &Report, pending: &str) {
         self.exporters.checkpoint(|| {
             let mut report = report.clone();
-server_warnings::copy_to(&mut report);
+            server_warnings::copy_to(&mut report);
             evaluate_thresholds(
                 &mut report,
                 &self.job.thresholds,
@@ -87,9 +87,10 @@ server_warnings::copy_to(&mut report);
     }
 }
 
-/// A signal interrupts the run even if it arrives after the measurement, for example during the cleanup.
+/// A signal interrupts the run even if it arrives after the measurement, for example during the cleanup. Leftover
+/// objects then keep their exit code, on which scripts run `cleanup`.
 fn conclude(report: &mut Report, inputs: &ConclusionInputs) -> Exit {
-    if shutdown::is_requested() && report.is_completed() {
+    if shutdown::is_requested() && report.is_completed() && !inputs.has_leftovers {
         report.ended = EndState::Interrupted.to_string();
     }
     overall_result::conclude(report, inputs).into()

@@ -419,7 +419,10 @@ impl Group {
             },
             tolerations: file.tolerations.clone(),
             resources,
-explicit_resources: options.resources.resolve_explicit(&file.resources).or_exit(Exit::Usage)?,
+            explicit_resources: options
+                .resources
+                .resolve_explicit(&file.resources)
+                .or_exit(Exit::Usage)?,
             labels: file.labels.clone(),
             flow: options.flow.clone(),
             verbosity: options.verbosity,

@@ -22,6 +22,7 @@ use kperf_pods::{
 use super::{Group, GroupResult, local_processes::LocalGroup, result::MissingRunner};
 use crate::{
     process::exit_code::{Exit, ExitError},
+    run::cleanup::with_progress,
     terminal::warn,
 };
 
@@ -204,7 +205,7 @@ impl RunningGroup {
     /// Deletes all objects of the group.
     pub async fn delete(self, timeout: Duration) -> CleanupReport {
         match self {
-            Self::Cluster { cluster, group } => delete(&cluster, &group, timeout).await,
+            Self::Cluster { cluster, group } => delete_group(&cluster, &group, timeout).await,
             // Dropping a local group kills its processes and removes its files.
             Self::Local(_) => CleanupReport::default(),
         }
@@ -302,4 +303,12 @@ where
         }
     }
     Ok(collector.finish(plan, start))
+}
+
+/// Prints the progress as lines, because several groups may be deleted concurrently.
+pub async fn delete_group(cluster: &Cluster, group: &GroupRef, timeout: Duration) -> CleanupReport {
+    with_progress(timeout, true, |on_progress| {
+        delete(cluster, group, timeout, on_progress)
+    })
+    .await
 }

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     authorization_gate::is_review,
-    grant::{RequestClass, Verb},
+    grant::{Grant, Request, RequestClass, Verb},
 };
 use crate::api::{Resource, is_namespace_name, is_resource_name};
 
@@ -149,6 +149,8 @@ pub struct LoadObjects {
     pub containers: Containers,
     /// Whether `labelled` may lack resources, because there are too many or because other processes sent the load.
     pub is_partial: bool,
+    /// The requests that runners send. Empty if this process sends the loads.
+    pub runner_grants: Vec<Grant>,
     /// Whether the objects are deleted at the end of the run.
     pub is_deletion_requested: bool,
 }
@@ -179,7 +181,19 @@ impl LoadObjects {
     /// Returns whether a load may have created a labelled object in this collection.
     pub(crate) fn covers(&self, resource: &Resource, namespace: &str) -> bool {
         let recorded = self.labelled.get(&resource.to_string());
-        self.is_partial
+        let creation = Request {
+            verb: Verb::Create,
+            group: &resource.group,
+            resource: &resource.plural,
+            subresource: "",
+            namespace: Some(namespace),
+            name: Some(""),
+        };
+        self.labelled.len() >= MAX_RESOURCES
+            || self
+                .runner_grants
+                .iter()
+                .any(|grant| grant.covers(&creation))
             || recorded.is_some_and(|(_, namespaces)| {
                 namespaces.contains("") || namespaces.contains(namespace)
             })

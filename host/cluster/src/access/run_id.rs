@@ -13,6 +13,9 @@ pub const RUN_LABEL: &str = "kperf-host.io/run";
 /// ID of that outer run. The group also has its own run ID, which is used to delete it.
 pub const OUTER_RUN_LABEL: &str = "kperf-host.io/outer-run";
 
+/// The label on the objects of a runner group. Its value is the name of the group.
+pub const GROUP_LABEL: &str = "kperf-host.io/runner-group";
+
 /// The label on objects of a load that the host has labelled. They are deleted only on request: by `cleanup`, or by a run
 /// with `--cleanup`.
 pub(crate) const CREATED_BY_LABEL: &str = "kperf-host.io/created-by";

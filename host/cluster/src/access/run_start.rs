@@ -80,10 +80,11 @@ impl StartEvidence {
 }
 
 impl RunId {
-    /// Returns whether a single object has the run label and did not exist before the run.
+    /// Returns whether a single object has the run label, and nothing shows that the label was copied to it.
     pub(crate) fn may_have_created(&self, metadata: &Value) -> bool {
         let is_older = RunStart(self.start_second()).is_after(creation_second(metadata));
         self.is_label_of(metadata)
+            && !was_labelled_later(metadata)
             && (!is_older || is_named_after(self, metadata) || was_created_with_label(metadata))
     }
 }
@@ -93,13 +94,45 @@ fn is_named_after(run: &RunId, metadata: &Value) -> bool {
     name.is_some_and(|name| name.contains(run.as_str()))
 }
 
+/// Returns the labels that an entry of `managedFields` owns. The key `.` stands for the map itself.
+fn owned_labels(entry: &Value) -> &Value {
+    &entry["fieldsV1"]["f:metadata"]["f:labels"]
+}
+
+fn owns_run_label(entry: &Value) -> bool {
+    !owned_labels(entry)[format!("f:{RUN_LABEL}")].is_null()
+}
+
 /// Returns whether the field manager of the run label has not changed the object since its creation.
 fn was_created_with_label(metadata: &Value) -> bool {
-    let field = format!("f:{RUN_LABEL}");
     array_items(&metadata["managedFields"])
-        .filter(|entry| !entry["fieldsV1"]["f:metadata"]["f:labels"][&field].is_null())
+        .filter(|entry| owns_run_label(entry))
         .filter_map(|entry| parse_second(&entry["time"]))
         .any(|changed| Some(changed) <= creation_second(metadata))
+}
+
+/// Returns whether `managedFields` shows that another client created the object without the run label. This needs no
+/// clock, and also holds for an object that is newer than the run.
+pub(crate) fn was_labelled_later(metadata: &Value) -> bool {
+    let (labellers, others): (Vec<&Value>, Vec<&Value>) = array_items(&metadata["managedFields"])
+        .filter(|entry| entry["subresource"].is_null())
+        .partition(|entry| owns_run_label(entry));
+    let added_first_label = |entry: &Value| !owned_labels(entry)["."].is_null();
+    let owns_content = |entry: &Value| {
+        let fields = entry["fieldsV1"].as_object();
+        fields.is_some_and(|fields| fields.keys().any(|key| key != "f:metadata"))
+    };
+    let is_preceded = |labeller: &Value, other: &Value| {
+        let is_older = parse_second(&other["time"]) < parse_second(&labeller["time"]);
+        // A server-side apply never owns the map.
+        let found_labels = labeller["operation"] == "Update" && !added_first_label(labeller);
+        added_first_label(other)
+            || (is_older && (found_labels || (owns_content(other) && !owns_content(labeller))))
+    };
+    !labellers.is_empty()
+        && labellers
+            .iter()
+            .all(|labeller| others.iter().any(|other| is_preceded(labeller, other)))
 }
 
 #[cfg(test)]

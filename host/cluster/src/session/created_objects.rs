@@ -6,7 +6,10 @@ use std::{
 use serde_json::Value;
 
 use crate::{
-    access::{load_objects::LoadObjects, run_id::CREATED_BY_LABEL},
+    access::{
+        load_objects::LoadObjects,
+        run_id::{CREATED_BY_LABEL, GROUP_LABEL},
+    },
     api::Resource,
     object_tracking::request_timing::RequestTimings,
 };
@@ -235,6 +238,19 @@ impl RunObjects {
         timing.map(|timing| timing.sent_ns)
     }
 
+    /// The record of runners may miss a kind, and a group's own objects have the run label too. For a kind that the session
+    /// created, a second label must show that the run label is not a copy from the session's objects.
+    fn may_be_from_load(&self, resource: &Resource, metadata: &Value) -> bool {
+        let has_label = |key: &str| !metadata["labels"][key].is_null();
+        let is_session_kind = self
+            .kinds()
+            .any(|(kind, _)| kind.is(&resource.group, &resource.plural));
+        self.loads
+            .covers(resource, metadata["namespace"].as_str().unwrap_or_default())
+            || (self.loads.is_partial
+                && (!is_session_kind || has_label(CREATED_BY_LABEL) || has_label(GROUP_LABEL)))
+    }
+
     /// Returns whether the run created an object that has the run label, provided that the object is not older than
     /// the run.
     pub(crate) fn owns(&self, resource: &Resource, metadata: &Value) -> bool {
@@ -249,7 +265,7 @@ impl RunObjects {
         self.owns_all_in(namespace)
             || self.existing_namespace() == Some(namespace)
             || self.creation_ns(resource, metadata).is_some()
-            || (self.loads.is_deletion_requested && self.loads.covers(resource, namespace))
+            || (self.loads.is_deletion_requested && self.may_be_from_load(resource, metadata))
             || is_pending(name)
             || (!text("generateName").is_empty() && is_pending(""))
     }

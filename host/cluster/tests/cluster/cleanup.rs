@@ -125,6 +125,7 @@ async fn cleanup_of_loads_is_limited_to_their_collections() {
         session.create(&manifest).await.unwrap();
     };
     create(&session, "ns-0", "own").await;
+    create(&other, "kube-public", "foreign").await;
     create(&other, "default", "recorded").await;
     create(&other, "ns-0", "unrecorded").await;
     let path = "/api/v1/namespaces/default/configmaps";
@@ -134,8 +135,14 @@ async fn cleanup_of_loads_is_limited_to_their_collections() {
     let mut objects = LoadObjects::default();
     objects.add_labelled(&collection, true);
     objects.is_deletion_requested = true;
-    for (is_partial, remaining) in [(false, &["cm-0", "unrecorded"][..]), (true, &["cm-0"])] {
+    for (is_partial, remaining) in [
+        (false, &["cm-0", "foreign", "unrecorded"][..]),
+        (true, &["cm-0", "foreign"]),
+    ] {
         objects.is_partial = is_partial;
+        objects
+            .runner_grants
+            .extend(is_partial.then(|| "create:configmaps@ns-0".parse().unwrap()));
         let recorded = session.objects().with_loads(objects.clone());
         let report = clean_up(
             &test.cluster,

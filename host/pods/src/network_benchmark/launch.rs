@@ -52,6 +52,8 @@ pub enum LaunchEvent<'a> {
     /// The orchestrator is being terminated, so that it stores its results.
     StoppingOrchestrator,
     CleaningUp,
+    /// The object or the error for which the cleanup waits.
+    CleanupWaiting(String),
 }
 
 #[derive(Debug)]
@@ -135,6 +137,15 @@ pub async fn launch(
     }
     progress(LaunchEvent::CleaningUp);
     let recorded = session.objects();
+    let mut last_blocker = None;
+    let on_progress = |current: &cleanup::CleanupProgress| {
+        if current.blocker != last_blocker
+            && let Some(blocker) = &current.blocker
+        {
+            progress(LaunchEvent::CleanupWaiting(blocker.clone()));
+            last_blocker = Some(blocker.clone());
+        }
+    };
     launched.cleanup = tokio::select! {
         biased;
         () = stop.aborted() => CleanupReport {
@@ -144,7 +155,7 @@ pub async fn launch(
             )],
             ..CleanupReport::default()
         },
-        report = cleanup::clean_up(cluster, &spec.run, Some(&recorded), spec.timeout + CLEANUP_TIMEOUT, |_| {}) => report,
+        report = cleanup::clean_up(cluster, &spec.run, Some(&recorded), spec.timeout + CLEANUP_TIMEOUT, on_progress) => report,
     };
     launched
 }

@@ -11,7 +11,7 @@ use kperf_cluster::{
     access::grant::Grant,
     api::{ApiFailure, Cluster, Code, DeleteOptions, Scope, retry_idempotent},
     check_not_owned_by_run,
-    session::cleanup::{self, CleanupReport, RunObjects},
+    session::cleanup::{self, CleanupProgress, CleanupReport, RunObjects},
 };
 use kperf_engine::StopSignal;
 
@@ -288,7 +288,12 @@ impl GroupRef {
 
 /// Deletes all objects of a group in all namespaces, and waits until they are gone. The plan is deleted last: as long
 /// as it exists, the group can be found and the deletion retried.
-pub async fn delete(cluster: &Cluster, group: &GroupRef, timeout: Duration) -> CleanupReport {
+pub async fn delete(
+    cluster: &Cluster,
+    group: &GroupRef,
+    timeout: Duration,
+    on_progress: impl FnMut(&CleanupProgress),
+) -> CleanupReport {
     let deadline = Instant::now() + timeout;
     let error_report = |context: &str, error: String| CleanupReport {
         errors: vec![format!("{context}: {error}")],
@@ -321,7 +326,7 @@ pub async fn delete(cluster: &Cluster, group: &GroupRef, timeout: Duration) -> C
         }
     }
     let objects = RunObjects::from_kinds(kinds);
-    let report = cleanup::clean_up(cluster, &group.run, Some(&objects), timeout, |_| {}).await;
+    let report = cleanup::clean_up(cluster, &group.run, Some(&objects), timeout, on_progress).await;
     if !report.is_complete() {
         return report;
     }

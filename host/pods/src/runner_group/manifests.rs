@@ -13,6 +13,7 @@
 
 use std::collections::BTreeMap;
 
+pub use kperf_cluster::GROUP_LABEL;
 use kperf_cluster::{
     PodUser, RUN_LABEL,
     api::typed_objects::{
@@ -53,8 +54,6 @@ use crate::{
 
 /// Default namespace of runner groups, as in kperf.
 pub const NAMESPACE: &str = "runnergroups-kperf-io";
-/// Label on all objects of a group. Its value is the group's name.
-pub const GROUP_LABEL: &str = "kperf-host.io/runner-group";
 /// Label on a namespace that was created for runner groups, and is deleted with its last group.
 pub(crate) const NAMESPACE_LABEL: &str = "kperf-host.io/runner-groups";
 /// Label that distinguishes the ConfigMaps of a group.

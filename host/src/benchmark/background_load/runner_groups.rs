@@ -150,6 +150,11 @@ impl Host {
             Ok(group) => group.map_err(|failed| invalid(&failed))?,
             Err(error) => return Err(failure("failed", format!("load `{name}`: {error}"))),
         };
+        self.session
+            .gate()
+            .load_objects()
+            .runner_grants
+            .extend(group.grants.clone());
         for warning in &group.warnings {
             let message = format!("{name}: {warning}");
             self.recorder

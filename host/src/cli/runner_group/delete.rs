@@ -15,7 +15,7 @@ use crate::{
     output::live_progress::LiveView,
     process::exit_code::{Exit, ExitError, OrExit as _},
     run::cleanup::print_cleanup_report,
-    runner_group::Group,
+    runner_group::{Group, delete_group},
 };
 
 /// The timeout for each deletion of a failed `rg run`.
@@ -47,7 +47,7 @@ pub(super) fn run(args: &DeleteArgs, live: &LiveView) -> Result<Exit, ExitError>
     let deletions = groups.into_iter().map(|runner_group| {
         let (cluster, timeout) = (cluster.clone(), args.timeout);
         async move {
-            let report = runner_group::delete(&cluster, &runner_group, timeout).await;
+            let report = delete_group(&cluster, &runner_group, timeout).await;
             (runner_group.run, report)
         }
     });
@@ -98,7 +98,7 @@ pub(super) fn delete_failed_group(
         namespace: namespace.to_owned(),
         run: group.run().clone(),
     };
-    let report = runtime.block_on(runner_group::delete(cluster, &group, DELETE_TIMEOUT));
+    let report = runtime.block_on(delete_group(cluster, &group, DELETE_TIMEOUT));
     print_cleanup_report(&report, &group.run, live);
     if let Some(tombstone) = Tombstone::new(connection, namespace, &group.name) {
         tombstone.write();

@@ -42,6 +42,7 @@ pub(super) fn with_setup(
         *gate.load_objects() = LoadObjects {
             may_create: true,
             is_partial: true,
+            runner_grants: group.grants.clone(),
             is_deletion_requested: group.cleanup,
             ..LoadObjects::default()
         };

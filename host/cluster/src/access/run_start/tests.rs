@@ -54,3 +54,56 @@ fn objects_of_the_run_correct_a_wrong_client_clock() {
         );
     }
 }
+
+#[test]
+fn managed_fields_reveal_a_label_that_was_added_later() {
+    let run_label = format!("f:{RUN_LABEL}");
+    let entry = |second: i64, labels: &[&str], owns_data: bool| {
+        let labels: serde_json::Map<_, _> = labels
+            .iter()
+            .map(|key| ((*key).to_owned(), json!({})))
+            .collect();
+        let mut fields = json!({"f:metadata": {"f:labels": labels}});
+        if owns_data {
+            fields["f:data"] = json!({});
+        }
+        json!({"operation": "Update", "time": timestamp(second), "fieldsV1": fields})
+    };
+    for (other, labeller, expected) in [
+        (
+            entry(0, &[".", "f:app"], false),
+            entry(0, &[&run_label], false),
+            true,
+        ),
+        (
+            entry(0, &["f:app"], false),
+            entry(5, &[&run_label], true),
+            true,
+        ),
+        (
+            entry(0, &[], true),
+            entry(5, &[".", &run_label], false),
+            true,
+        ),
+        // The run created the object, a controller changed it, and the run may have updated it.
+        (
+            entry(0, &["f:app"], true),
+            entry(5, &[".", &run_label], true),
+            false,
+        ),
+        (
+            entry(1, &[], true),
+            entry(0, &[".", &run_label], false),
+            false,
+        ),
+        (
+            entry(0, &["f:app"], false),
+            entry(5, &[".", &run_label], false),
+            false,
+        ),
+    ] {
+        let metadata = json!({"managedFields": [other, labeller]});
+        assert_eq!(was_labelled_later(&metadata), expected, "{metadata}");
+    }
+    assert!(!was_labelled_later(&json!({})));
+}

@@ -2,7 +2,8 @@
 //! record, and their finalizers may need an object that is deleted before the namespace or the CRD.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::{BTreeMap, BTreeSet, HashMap, HashSet},
+    sync::Arc,
     time::Duration,
 };
 
@@ -11,7 +12,7 @@ use tokio::time::Instant;
 
 use super::{
     label_search::{MATCH_ALL, deletable_resources, fold_metadata, map_concurrently, retry_until},
-    listed_object::{ListedObject, has_custom_finalizer},
+    listed_object::ListedObject,
     listing::Cleaner,
 };
 use crate::api::{ApiFailure, Code, Resource, Scope};
@@ -21,30 +22,51 @@ const MAX_NAMESPACES: usize = 16;
 /// The search includes kinds that are unrelated to the run and may be permanently unavailable.
 const RETRY_PERIOD: Duration = Duration::from_secs(5);
 
+/// The objects of one kind in the run's namespaces and CRDs, by the namespace of the list request.
+type Contents = BTreeMap<String, Vec<ListedObject>>;
+
 impl Cleaner {
-    /// Returns the kinds that have such objects, and the namespaces in which to list them. Skips the kinds that cannot
-    /// be listed, because their objects are still deleted with the namespace or the CRD.
-    pub(super) async fn search_contents(&self) -> Vec<(Resource, BTreeSet<String>)> {
-        let discovery = retry_until(self.retry_deadline(), || {
-            deletable_resources(&self.cluster, self.deadline)
+    /// Returns the kinds that have objects with finalizers or their owners, and the namespaces in which to list them.
+    /// Skips the kinds that cannot be listed, because their objects are still deleted with the namespace or the CRD.
+    pub(super) async fn search_contents(
+        &mut self,
+        deadline: Instant,
+    ) -> Vec<(Resource, BTreeSet<String>)> {
+        let searcher = Self {
+            deadline,
+            ..self.clone()
+        };
+        let discovery = retry_until(searcher.retry_deadline(), || {
+            deletable_resources(&searcher.cluster, deadline)
         });
-        let mut found = map_concurrently(discovery.await.unwrap_or_default(), |resource| {
-            let cleaner = self.clone();
+        let kinds = map_concurrently(discovery.await.unwrap_or_default(), |resource| {
+            let searcher = searcher.clone();
             async move {
-                let namespaces = cleaner.search_kind(&resource).await;
-                (resource, namespaces)
+                let contents = searcher.search_kind(&resource).await;
+                (resource, contents)
             }
         })
         .await;
-        found.retain(|(_, namespaces)| !namespaces.is_empty());
+        self.owner_uids = Arc::new(find_owners(&kinds));
+        let mut found = Vec::new();
+        for (resource, mut contents) in kinds {
+            contents.retain(|_, objects| {
+                objects
+                    .iter()
+                    .any(|object| self.needs_ordered_deletion(object))
+            });
+            if !contents.is_empty() {
+                found.push((resource, contents.into_keys().collect()));
+            }
+        }
         found
     }
 
-    async fn search_kind(&self, resource: &Resource) -> BTreeSet<String> {
+    async fn search_kind(&self, resource: &Resource) -> Contents {
         let is_defined = self.containers.defines(resource);
-        let mut found = BTreeSet::new();
+        let mut contents = Contents::new();
         if !is_defined && !resource.namespaced {
-            return found;
+            return contents;
         }
         let namespaces = if is_defined || self.containers.namespaces.len() > MAX_NAMESPACES {
             BTreeSet::from([String::new()])
@@ -56,37 +78,58 @@ impl Cleaner {
                 self.list_contents(resource, &namespace)
             });
             let Ok(objects) = listed.await else { break };
-            if !objects.is_empty() {
-                found.insert(namespace);
-            }
+            contents.insert(namespace, objects);
         }
-        found
+        contents
     }
 
     fn retry_deadline(&self) -> Instant {
         self.deadline.min(Instant::now() + RETRY_PERIOD)
     }
 
+    pub(super) fn needs_ordered_deletion(&self, object: &ListedObject) -> bool {
+        object.has_finalizer || self.owner_uids.contains(&object.uid)
+    }
+
     pub(super) async fn list_contents(
         &self,
         resource: &Resource,
         namespace: &str,
-    ) -> Result<BTreeMap<String, ListedObject>, ApiFailure> {
+    ) -> Result<Vec<ListedObject>, ApiFailure> {
         let is_defined = self.containers.defines(resource);
-        let add = |objects: &mut BTreeMap<_, _>, metadata: &Value| {
+        let add = |objects: &mut Vec<_>, metadata: &Value| {
             let namespace = metadata["namespace"].as_str().unwrap_or_default();
-            if has_custom_finalizer(metadata)
-                && (is_defined || self.containers.namespaces.contains(namespace))
-            {
-                let object = ListedObject::new(&self.run, metadata);
-                objects.insert(object.full_name(), object);
+            if is_defined || self.containers.namespaces.contains(namespace) {
+                objects.push(ListedObject::new(&self.run, metadata));
             }
         };
         // The selector identifies these optional requests in an audit log.
         let scope = Scope::namespace(namespace).labels(MATCH_ALL);
         match fold_metadata(&self.cluster, resource, &scope, self.deadline, add).await {
-            Err(failure) if failure.code == Code::Forbidden => Ok(BTreeMap::new()),
+            Err(failure) if failure.code == Code::Forbidden => Ok(Vec::new()),
             result => result,
         }
     }
+}
+
+/// Returns the UIDs of the direct and indirect owners of the objects with finalizers. A controller would recreate an
+/// object whose owner still exists.
+fn find_owners(kinds: &[(Resource, Contents)]) -> HashSet<String> {
+    let objects = || {
+        kinds
+            .iter()
+            .flat_map(|(_, contents)| contents.values().flatten())
+    };
+    let by_uid: HashMap<&String, &ListedObject> =
+        objects().map(|object| (&object.uid, object)).collect();
+    let mut pending: Vec<&ListedObject> = objects().filter(|object| object.has_finalizer).collect();
+    let mut owners = HashSet::new();
+    while let Some(object) = pending.pop() {
+        for uid in &object.owner_uids {
+            if owners.insert(uid.clone()) {
+                pending.extend(by_uid.get(uid));
+            }
+        }
+    }
+    owners
 }

@@ -1,6 +1,6 @@
 //! The cleanup loop: deletes and lists objects repeatedly, until none are left or the deadline passes.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use tokio::time::Instant;
 
@@ -21,6 +21,8 @@ use crate::{
     api::Cluster,
 };
 
+/// How long the kinds that cannot be listed may delay the deletion of the other kinds.
+const MAX_LISTING_DELAY: Duration = Duration::from_secs(5);
 const FINALIZERS_PENDING: &str = "kept the remaining objects, because pending finalizers may need them; wait for the \
                                   finalizers or remove them, then repeat the cleanup";
 
@@ -51,6 +53,7 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
             recorded: recorded.map(Arc::new),
             start: RunStart::default(),
             containers: Arc::default(),
+            owner_uids: Arc::default(),
             deadline,
         };
         Self {
@@ -61,8 +64,7 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
     }
 
     pub(super) async fn run(mut self, targets: Vec<CleanupTarget>) -> CleanupReport {
-        self.repeat(Pass::ListOnly, targets, self.share_of_time(0.5))
-            .await;
+        self.list_all_kinds(targets).await;
         self.establish_ownership();
         let load_object_count = self.count_load_objects();
         self.add_container_contents().await;
@@ -96,6 +98,22 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
         }
     }
 
+    /// Waits for an unreachable server, but only briefly for single kinds, which later steps retry.
+    async fn list_all_kinds(&mut self, mut targets: Vec<CleanupTarget>) {
+        let (count, deadline) = (targets.len(), self.share_of_time(0.5));
+        let mut retry_deadline = deadline;
+        loop {
+            targets = self.pass(Pass::ListOnly, targets, deadline).await;
+            if targets.len() < count {
+                retry_deadline = retry_deadline.min(Instant::now() + MAX_LISTING_DELAY);
+            }
+            if targets.is_empty() || Instant::now() + BACKOFF.0 >= retry_deadline {
+                return;
+            }
+            tokio::time::sleep(BACKOFF.0).await;
+        }
+    }
+
     /// Excludes the objects that existed before the run. This must precede every deletion.
     fn establish_ownership(&mut self) {
         let mut evidence = StartEvidence::default();
@@ -124,8 +142,7 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
             .count() as u64
     }
 
-    /// The search lists every kind, so it is skipped if the order of deletion cannot matter, or if neither a load nor an
-    /// operator can have created an object.
+    /// The search lists every kind, so it is skipped if neither a load nor an operator can have created an object.
     async fn add_container_contents(&mut self) {
         let Cleaner {
             recorded,
@@ -140,15 +157,11 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
                 .inventory
                 .objects()
                 .any(|(_, object)| object.has_finalizer);
-        let has_objects = self
-            .inventory
-            .objects()
-            .any(|(resource, _)| Stage::of(resource) == Stage::Objects);
-        if containers.is_empty() || !may_have_contents || !has_objects {
+        if containers.is_empty() || !may_have_contents {
             return;
         }
-        let cleaner = self.cleaner_until(self.share_of_time(0.25));
-        for (resource, namespaces) in cleaner.search_contents().await {
+        let deadline = self.share_of_time(0.25);
+        for (resource, namespaces) in self.cleaner.search_contents(deadline).await {
             let state = self.inventory.add(CleanupTarget::new(Arc::new(resource)));
             state.target.contained_in = namespaces;
         }
@@ -215,8 +228,11 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
     /// Waits until the objects are gone, and deletes dependent objects, CRDs and namespaces.
     async fn delete_remaining(&mut self) {
         for stage in [Stage::Objects, Stage::Definitions] {
-            let is_due =
-                |state: &KindState| !state.is_clean() && Stage::of(&state.target.resource) == stage;
+            let is_due = |state: &KindState| {
+                !state.is_clean()
+                    && state.target.contained_in.is_empty()
+                    && Stage::of(&state.target.resource) == stage
+            };
             self.repeat(
                 Pass::DeleteAll,
                 self.inventory.targets(is_due),

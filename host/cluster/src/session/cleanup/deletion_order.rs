@@ -20,14 +20,40 @@ use crate::api::Resource;
 /// If no finalizer completes for this long, the finalizers may be waiting for the deletion of newer objects.
 const STALL_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// More workloads than this are part of the load, not of an operator.
+const MAX_OPERATOR_WORKLOADS: usize = 20;
+
 /// Objects of one kind that are deleted together.
 #[derive(Debug)]
 pub(super) struct Batch {
-    pub(super) resource: Resource,
+    pub(super) resource: Box<Resource>,
     /// As `NAMESPACE/NAME` or `NAME`.
     pub(super) names: HashSet<String>,
     has_finalizers: bool,
     oldest: CreationOrder,
+}
+
+impl Batch {
+    fn is_workload(&self) -> bool {
+        matches!(&*self.resource.group, "apps" | "batch") || self.resource.is("", "pods")
+    }
+
+    /// Without its controller, or the controller's permissions and credentials, a finalizer never completes.
+    fn may_be_operator_part(&self) -> bool {
+        match (&*self.resource.group, &*self.resource.plural) {
+            ("apps", _) => self.names.len() <= MAX_OPERATOR_WORKLOADS,
+            ("rbac.authorization.k8s.io", _) | ("", "secrets" | "serviceaccounts") => true,
+            _ => false,
+        }
+    }
+
+    /// Webhooks, admission policies, APF settings and the pods of a load must not outlive the run.
+    fn affects_other_users(&self) -> bool {
+        matches!(
+            &*self.resource.group,
+            "admissionregistration.k8s.io" | "flowcontrol.apiserver.k8s.io"
+        ) || (self.is_workload() && !self.may_be_operator_part())
+    }
 }
 
 #[derive(Debug)]
@@ -72,7 +98,7 @@ impl DeletionOrder {
             let batch = batches
                 .entry((resource, is_recorded))
                 .or_insert_with(|| Batch {
-                    resource: resource.clone(),
+                    resource: Box::new(resource.clone()),
                     names: HashSet::new(),
                     has_finalizers: object.has_finalizer,
                     oldest: object.creation_order(),
@@ -103,21 +129,25 @@ impl DeletionOrder {
         let is_late = now >= self.soft_deadline;
         let is_stalled = is_late || now >= self.last_change.1 + STALL_TIMEOUT;
         let is_newer = |batch: &Batch| Some(batch.oldest) > oldest;
-        let has_operator = self
-            .pending
-            .iter()
-            .any(|batch| may_be_operator_part(&batch.resource));
+        let has_operator = self.pending.iter().any(Batch::may_be_operator_part);
         let is_due = |batch: &Batch| {
-            oldest.is_none()
-                || (is_stalled && is_newer(batch))
-                || (is_late
-                    && (!has_operator
-                        || batch.has_finalizers
-                        || affects_other_users(&batch.resource)))
+            if oldest.is_none() {
+                true
+            } else if is_late {
+                !has_operator
+                    || batch.has_finalizers
+                    || batch.affects_other_users()
+                    || (is_newer(batch) && batch.is_workload())
+            } else {
+                is_stalled
+                    && is_newer(batch)
+                    && !batch.may_be_operator_part()
+                    && !batch.resource.is("", "configmaps")
+            }
         };
         match self.pending.iter().rposition(is_due) {
             Some(index) => Step::Delete(self.pending.remove(index)),
-            None if self.pending.is_empty() => Step::Done,
+            None if self.pending.is_empty() && (oldest.is_none() || is_late) => Step::Done,
             None => Step::Wait,
         }
     }
@@ -125,15 +155,32 @@ impl DeletionOrder {
     /// Returns the objects with finalizers that are terminating, or that the garbage collector is about to delete.
     fn finalizing<'a>(&self, inventory: &'a Inventory) -> Vec<&'a ListedObject> {
         let objects = || inventory.objects().map(|(_, object)| object);
-        let existing: HashSet<&String> = objects().map(|object| &object.uid).collect();
-        let is_gone = |uid: &String| self.known_uids.contains(uid) && !existing.contains(uid);
-        let is_orphan = |object: &ListedObject| {
-            !object.owner_uids.is_empty() && object.owner_uids.iter().all(is_gone)
-        };
+        let mut gone: HashSet<&String> = self.known_uids.iter().collect();
+        for object in objects() {
+            gone.remove(&object.uid);
+        }
+        while let Some(orphans) = new_orphans(objects(), &gone) {
+            gone.extend(orphans);
+        }
         objects()
-            .filter(|object| object.has_finalizer && (object.terminating || is_orphan(object)))
+            .filter(|object| {
+                object.has_finalizer && (object.terminating || gone.contains(&object.uid))
+            })
             .collect()
     }
+}
+
+/// Returns the UIDs of the further objects whose owners are all gone, if there are any.
+fn new_orphans<'a>(
+    objects: impl Iterator<Item = &'a ListedObject>,
+    gone: &HashSet<&String>,
+) -> Option<Vec<&'a String>> {
+    let orphans: Vec<&String> = objects
+        .filter(|object| !object.owner_uids.is_empty() && !gone.contains(&object.uid))
+        .filter(|object| object.owner_uids.iter().all(|uid| gone.contains(uid)))
+        .map(|object| &object.uid)
+        .collect();
+    (!orphans.is_empty()).then_some(orphans)
 }
 
 /// CRDs are deleted after their objects, and namespaces last.
@@ -154,20 +201,4 @@ impl Stage {
             Self::Objects
         }
     }
-}
-
-/// Without its controller, or the controller's permissions and credentials, a finalizer never completes.
-fn may_be_operator_part(resource: &Resource) -> bool {
-    matches!(
-        (&*resource.group, &*resource.plural),
-        ("apps" | "rbac.authorization.k8s.io", _) | ("", "secrets" | "serviceaccounts")
-    )
-}
-
-/// Webhooks, admission policies and APF settings must not outlive the run.
-fn affects_other_users(resource: &Resource) -> bool {
-    matches!(
-        &*resource.group,
-        "admissionregistration.k8s.io" | "flowcontrol.apiserver.k8s.io"
-    )
 }

@@ -65,7 +65,7 @@ impl ListedObject {
 
 /// Kubernetes' own finalizers need no object of the run. Some, such as that of a PersistentVolumeClaim, even wait for
 /// the deletion of older objects.
-pub(super) fn has_custom_finalizer(metadata: &Value) -> bool {
+fn has_custom_finalizer(metadata: &Value) -> bool {
     let is_builtin = |finalizer: &str| {
         let domain = finalizer.split('/').next().unwrap_or_default();
         let mut parts = domain.rsplit('.');

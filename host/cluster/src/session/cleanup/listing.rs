@@ -1,7 +1,7 @@
 //! Lists the objects of one kind, and decides which of them belong to the run.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::{BTreeMap, BTreeSet, HashSet},
     sync::Arc,
 };
 
@@ -18,7 +18,7 @@ use crate::{
     access::{
         load_objects::Containers,
         run_id::RunId,
-        run_start::{RunStart, StartEvidence},
+        run_start::{RunStart, StartEvidence, was_labelled_later},
     },
     api::{ApiFailure, Cluster, Code, Resource, Scope},
 };
@@ -56,6 +56,8 @@ pub(super) struct Cleaner {
     /// `start` and `containers` are derived from the first listing of all kinds.
     pub(super) start: RunStart,
     pub(super) containers: Arc<Containers>,
+    /// The direct and indirect owners of the objects with finalizers in `containers`.
+    pub(super) owner_uids: Arc<HashSet<String>>,
     pub(super) deadline: Instant,
 }
 
@@ -72,9 +74,11 @@ impl Cleaner {
         let resource = &target.resource;
         let mut listing = Listing::default();
         for namespace in &target.contained_in {
-            listing
-                .owned
-                .extend(self.list_contents(resource, namespace).await?);
+            for object in self.list_contents(resource, namespace).await? {
+                if self.needs_ordered_deletion(&object) {
+                    listing.owned.insert(object.full_name(), object);
+                }
+            }
         }
         if let Some((recorded, namespaces)) =
             self.recorded.as_ref().zip(target.recorded_in.as_ref())
@@ -189,9 +193,10 @@ impl Cleaner {
             .add(&self.run, resource, metadata, creation_ns.is_some());
         let mut object = ListedObject::new(&self.run, metadata);
         object.creation_ns = creation_ns;
-        if recorded.is_none_or(|recorded| recorded.owns(resource, metadata)) {
+        let is_copy = creation_ns.is_none() && was_labelled_later(metadata);
+        if !is_copy && recorded.is_none_or(|recorded| recorded.owns(resource, metadata)) {
             listing.owned.insert(object.full_name(), object);
-        } else if object.owner_uids.is_empty() {
+        } else if is_copy || object.owner_uids.is_empty() {
             // A dependent object may inherit its owner's labels, and is deleted with its owner.
             listing.foreign.insert(object.full_name());
         }

@@ -46,6 +46,9 @@ pub(super) fn format_event(event: &LaunchEvent<'_>, spec: &LaunchSpec) -> String
         LaunchEvent::StoppingOrchestrator => {
             "requesting partial results from the orchestrator".to_owned()
         }
+        LaunchEvent::CleanupWaiting(blocker) => {
+            format!("cleanup: {}", kperf_text::one_line(blocker, 300))
+        }
         LaunchEvent::CleaningUp => format!("deleting namespace {} and its objects", spec.namespace),
     }
 }
