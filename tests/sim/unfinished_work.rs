@@ -109,3 +109,19 @@ fn iterations_in_progress_at_the_end_of_a_disruption_do_not_fail_it() {
         output.text()
     );
 }
+
+#[test]
+fn search_step_with_unfinished_iterations_fails() {
+    let kperf = kperf!();
+    write_long_think(&kperf);
+    let flags = "search p.yaml --sim --from=5 --to=10 --step=1s --timeout=10s";
+    let args: Vec<&str> = flags
+        .split(' ')
+        .chain(["--threshold=response p50 < 5s"])
+        .collect();
+    let output = kperf.run(&args).assert_exit_code(3).text();
+    assert!(
+        output.contains("workflow iterations did not finish"),
+        "{output}"
+    );
+}

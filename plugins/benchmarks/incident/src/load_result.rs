@@ -23,6 +23,7 @@ pub(crate) struct LoadResult {
     pub(crate) phase: String,
     /// True if that phase is the one after the incident, because the load degraded only then.
     is_delayed: bool,
+    has_failed_iterations: bool,
     pub(crate) impact: LoadImpact,
     /// True if the load stalled before the incident, which may hide an impact.
     pub(crate) has_stalled_baseline: bool,
@@ -91,7 +92,9 @@ impl LoadResult {
         if !is_degraded || !impact.is_valid || waits_between_requests {
             diagnosis.cause = None;
         }
+        let failed_iterations = evaluate(&phase, &[], &["workflow_failed"], None)?.values;
         Ok(Self {
+            has_failed_iterations: failed_iterations.iter().any(|count| *count > Some(0.0)),
             name: name.clone(),
             phase,
             is_delayed,
@@ -141,8 +144,14 @@ impl LoadResult {
             }
             _ => figures.push("no successful response".to_owned()),
         }
+        // An iteration can fail although all its requests succeed.
+        let failed = if self.has_failed_iterations {
+            "or iterations failed"
+        } else {
+            "failed"
+        };
         for (count, outcome) in [
-            (measured.failed, "failed"),
+            (measured.failed, failed),
             (measured.never_sent, "were never sent"),
         ] {
             if count > 0 && has_worsened("errors") {

@@ -185,6 +185,9 @@ impl RequestWorkload {
         evaluation.ensure_measured(matches!(evaluation.values.last(), Some(Some(_))))?;
         let backlog = Backlog::new(&evaluation.values, rate, seconds as f64);
         let mut failures = evaluation.failures;
+        if failures.is_empty() && self.has_unfinished_iterations(name)? {
+            failures.push("workflow iterations did not finish".to_owned());
+        }
         if failures.is_empty() && backlog.is_growing() {
             failures.push(format!(
                 "the request backlog is growing ({:.2} s of added delay after {seconds} s)",
@@ -204,6 +207,17 @@ impl RequestWorkload {
             failures,
             is_final: false,
         })
+    }
+
+    /// Returns whether a step has unfinished iterations that count against none of the user's thresholds.
+    fn has_unfinished_iterations(&self, step: &str) -> Result<bool, Failure> {
+        let is_on_workflows = |threshold: &String| threshold.trim_start().starts_with("workflow");
+        if !self.has_workflows() || self.thresholds.iter().any(is_on_workflows) {
+            return Ok(false);
+        }
+        // An unfinished iteration counts as a failure for every reason, and no other failure has this reason.
+        let threshold = r#"workflow_failed{reason="unfinished"} == 0"#.to_owned();
+        Ok(!evaluate(step, &[threshold], &[], None)?.failures.is_empty())
     }
 
     /// Builds the profile for a step. It gets more clients than configured if the rate needs them, unless the user

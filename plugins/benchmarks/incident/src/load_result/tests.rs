@@ -16,6 +16,7 @@ fn describe(measured: RequestStats, worsened: &[&str], recovery_seconds: Option<
         name: "reads".to_owned(),
         phase: "reads during".to_owned(),
         is_delayed: false,
+        has_failed_iterations: false,
         has_stalled_baseline: false,
         impact: LoadImpact {
             baseline: stats(0.009, 0.085),
