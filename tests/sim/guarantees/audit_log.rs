@@ -9,7 +9,7 @@ use std::{
 
 use serde_json::Value;
 
-use super::scenario::Moment;
+use super::scenario::Trigger;
 
 #[derive(Debug)]
 pub(super) struct Request {
@@ -92,11 +92,11 @@ impl AuditLog {
             .count()
     }
 
-    pub(super) fn has_reached(&self, moment: Moment) -> bool {
-        match moment {
-            Moment::FirstWrite => self.run_id.is_some(),
-            Moment::Gadget(count) => self.requests("create", "gadgets").count() >= count,
-            Moment::FirstDeletion => self
+    pub(super) fn has_reached(&self, trigger: Trigger) -> bool {
+        match trigger {
+            Trigger::FirstWrite => self.run_id.is_some(),
+            Trigger::Gadget(count) => self.requests("create", "gadgets").count() >= count,
+            Trigger::FirstDeletion => self
                 .requests
                 .iter()
                 .any(|request| request.verb.starts_with("delete")),

@@ -77,7 +77,7 @@ pub(super) fn run(kperf: &Kperf, scenario: &Scenario) -> Observed {
     }
 }
 
-/// Runs the command, and stalls the server and sends the signal when the audit log reaches their moments.
+/// Runs the command, and stalls the server and sends the signal when the audit log reaches their triggers.
 fn disturb(
     kperf: &Kperf,
     command: &str,
@@ -86,13 +86,13 @@ fn disturb(
     log: &mut AuditLog,
 ) -> (ProcessOutput, Option<SystemTime>) {
     let mut stall = match scenario.fault {
-        Fault::Stall(moment) => Some(moment),
+        Fault::Stall(trigger) => Some(trigger),
         _ => None,
     };
     let mut signal = match scenario.ending {
         Ending::Complete => None,
-        Ending::Signal(name, moment) => Some((name, moment)),
-        Ending::Kill(moment) => Some(("KILL", moment)),
+        Ending::Signal(name, trigger) => Some((name, trigger)),
+        Ending::Kill(trigger) => Some(("KILL", trigger)),
     };
     let mut signalled_at = None;
     let mut process = kperf.start(&command.split(' ').collect::<Vec<_>>());
@@ -101,10 +101,10 @@ fn disturb(
         if process.has_exited() {
             return Ok(());
         }
-        if stall.take_if(|moment| log.has_reached(*moment)).is_some() {
+        if stall.take_if(|trigger| log.has_reached(*trigger)).is_some() {
             sim.faults().stall(MAX_LATENCY * 3 / 2);
         }
-        if let Some((name, _)) = signal.take_if(|(_, moment)| log.has_reached(*moment)) {
+        if let Some((name, _)) = signal.take_if(|(_, trigger)| log.has_reached(*trigger)) {
             signalled_at = Some(SystemTime::now());
             send_signal(process.id(), name);
         }

@@ -33,13 +33,13 @@ pub(super) enum Fault {
     /// Faults of the simulator, from the first request on.
     Injected(&'static str),
     /// The server stalls for longer than [`MAX_LATENCY`].
-    Stall(Moment),
+    Stall(Trigger),
     /// Some Gadgets never become ready.
     StuckGadgets,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Moment {
+pub(super) enum Trigger {
     FirstWrite,
     /// The server has received this number of requests to create a Gadget.
     Gadget(usize),
@@ -49,9 +49,9 @@ pub(super) enum Moment {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Ending {
     Complete,
-    Signal(&'static str, Moment),
+    Signal(&'static str, Trigger),
     /// SIGKILL, followed by `cleanup --run`.
-    Kill(Moment),
+    Kill(Trigger),
 }
 
 #[derive(Debug)]
@@ -69,16 +69,16 @@ fn choose<T: Copy>(random: &mut SplitMix64, choices: &[T]) -> T {
     choices[random.below(choices.len() as u64) as usize]
 }
 
-fn choose_moment(random: &mut SplitMix64) -> Moment {
-    let any = Moment::Gadget(1 + random.below(GADGETS as u64) as usize);
+fn choose_trigger(random: &mut SplitMix64) -> Trigger {
+    let any = Trigger::Gadget(1 + random.below(GADGETS as u64) as usize);
     choose(
         random,
         &[
-            Moment::FirstWrite,
+            Trigger::FirstWrite,
             any,
             any,
-            Moment::Gadget(GADGETS),
-            Moment::FirstDeletion,
+            Trigger::Gadget(GADGETS),
+            Trigger::FirstDeletion,
         ],
     )
 }
@@ -101,16 +101,16 @@ impl Scenario {
             Fault::Injected("429=0.1:0s"),
             Fault::Injected("5xx=0.05"),
             Fault::Injected("respond=403:create:gadgets:2"),
-            Fault::Stall(choose_moment(random)),
+            Fault::Stall(choose_trigger(random)),
             Fault::StuckGadgets,
         ];
-        let moment = choose_moment(random);
+        let trigger = choose_trigger(random);
         let endings = [
             Ending::Complete,
             Ending::Complete,
-            Ending::Signal("INT", moment),
-            Ending::Signal("TERM", moment),
-            Ending::Kill(moment),
+            Ending::Signal("INT", trigger),
+            Ending::Signal("TERM", trigger),
+            Ending::Kill(trigger),
         ];
         let kind = kinds[seed as usize % kinds.len()];
         Self {
