@@ -44,6 +44,7 @@
     - {name: workflow_failed, unit: count, labels: [name, reason], meaning: "Iterations that failed, by reason."}
     - {name: workflow_error_ratio, unit: ratio, labels: [name], meaning: "Failed iterations divided by those that succeeded or failed."}
     - {name: iteration_rate, unit: iterations-per-second, meaning: "Workflows and plain requests started per second, which is what `rate` sets. Only for loads with workflows."}
+    - {name: iterations_stopped, in: [phase], unit: count, meaning: "Iterations that were unfinished when a benchmark stopped the load. Only the number that the latency of the finished iterations does not explain counts against thresholds."}
     - {name: generator_counter, unit: count, labels: [name], meaning: "A counter that a generator plugin reports."}
 
 - title: Throughput and load generator

@@ -25,6 +25,7 @@ pub const WORKFLOW_FAILURES: &str = "workflow/failures";
 const WORKFLOW_UNFINISHED: &str = "workflow/unfinished";
 /// Maximum number of workflows with a finding.
 const MAX_FINDINGS: usize = 5;
+const ITERATIONS_STOPPED: &str = "iterations_stopped";
 
 /// Converts the engine's workflows to distributions. An iteration that failed without a timeout is `missing`.
 pub fn distributions(workflows: &[Series]) -> Vec<Distribution> {
@@ -137,6 +138,21 @@ pub(crate) fn sum_distributions<'a>(
         missing,
     })
     .collect()
+}
+
+/// Records that a benchmark stopped the load. The phase is still complete if it had started all its iterations.
+pub fn mark_stopped(phase: &mut Phase) {
+    let workflows = Workflow::from_metrics(&phase.metrics);
+    let unfinished: u64 = workflows.iter().map(Workflow::unfinished).sum();
+    if unfinished > 0 {
+        phase
+            .metrics
+            .push(Metric::new(ITERATIONS_STOPPED, unfinished as f64, "count"));
+    }
+}
+
+pub(crate) fn was_stopped(phase: &Phase) -> bool {
+    !phase.is_completed() || phase.metric(ITERATIONS_STOPPED).is_some()
 }
 
 /// Returns the iterations of the phases that ran to their end. No interruption explains their unfinished iterations.

@@ -403,6 +403,7 @@ impl InProcessLoad {
         let mut runner = runner.with_classes(classes);
         runner.warm_up(&specs, &stop, &mut |interval| request_log.add(interval));
         let mut listener = IntervalListener {
+            stop: stop.clone(),
             feed: engine.feed,
             started_tx: Some(started_tx),
             phase: Arc::default(),
@@ -416,6 +417,7 @@ impl InProcessLoad {
 }
 
 struct IntervalListener {
+    stop: StopSignal,
     feed: IntervalSender,
     started_tx: Option<oneshot::Sender<()>>,
     phase: Arc<str>,
@@ -441,7 +443,11 @@ impl PhaseListener for IntervalListener {
     }
 
     fn on_end(&mut self, phase: &MeasuredPhase) {
-        self.recorder.add_phase(phase.clone());
+        let mut phase = phase.clone();
+        if self.stop.is_stopped() {
+            kperf_results::workflow_results::mark_stopped(&mut phase.report);
+        }
+        self.recorder.add_phase(phase);
     }
 }
 

@@ -19,11 +19,12 @@ pub const LOAD_DISTRIBUTIONS: [&str; 4] = [
 ];
 
 /// Names of all metrics and counters of a load, except for the server's own metrics and the counters by status.
-pub const LOAD_METRICS: [&str; 49] = [
+pub const LOAD_METRICS: [&str; 50] = [
     "achieved_rate",
     "received_rate",
     "request_throughput",
     "arrival_period",
+    "iterations_stopped",
     "completion_period",
     "cpu",
     "cpu_per_request",

@@ -16,7 +16,11 @@ pub(super) fn uninterrupted(report: &Report) -> Vec<Workflow> {
     }
     let mut workflows =
         Workflow::from_metrics(report.phases.iter().flat_map(|phase| &phase.metrics));
-    for phase in report.phases.iter().filter(|phase| !phase.is_completed()) {
+    for phase in report
+        .phases
+        .iter()
+        .filter(|phase| workflow_results::was_stopped(phase))
+    {
         for stopped in Workflow::from_metrics(&phase.metrics) {
             let on_time = stopped
                 .unfinished()
