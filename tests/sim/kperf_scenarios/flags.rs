@@ -197,9 +197,9 @@ fn runs_third_party_scenario_within_its_grants() {
         .run(&untrusted)
         .assert_exit_code(5)
         .assert_stderr_contains(&[
-            "add --grant 'create:nodes'",
+            "add --grant 'list:events' --grant 'list:pods'",
             "all the access that it declares, use",
-            "--grant 'list:pods'",
+            "--grant 'create:nodes'",
         ]);
     let granted = [
         &untrusted[..],

@@ -136,8 +136,8 @@ async fn cleanup_of_loads_is_limited_to_their_collections() {
     objects.add_labelled(&collection, true);
     objects.is_deletion_requested = true;
     for (is_partial, remaining) in [
-        (false, &["cm-0", "foreign", "unrecorded"][..]),
-        (true, &["cm-0", "foreign"]),
+        (false, &["foreign", "cm-0", "unrecorded"][..]),
+        (true, &["foreign", "cm-0"]),
     ] {
         objects.is_partial = is_partial;
         objects
