@@ -183,6 +183,10 @@ impl MergedGroups {
             }
         }
         match failure {
+            // Runners that are stopped before their start deliver no report.
+            Some(error) if stop.is_stopped() && error.exit == Exit::Failure => {
+                Err(Exit::Interrupted.with_error(error.error))
+            }
             Some(error) => Err(error),
             None if stop.is_stopped() => Ok(Exit::Interrupted),
             None => Ok(worst),
