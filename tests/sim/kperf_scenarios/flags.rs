@@ -240,7 +240,7 @@ fn runs_third_party_scenario_within_its_grants() {
         .run(&locally)
         .assert_exit_code(5)
         .assert_stderr_contains(&[
-            "the run is not allowed to list events",
+            "a third-party plugin needs a grant",
             "--grant 'list:events'",
         ]);
 }
