@@ -73,6 +73,7 @@ fn bundle() -> Result<()> {
 
 fn watch_sources(root: &Path) -> Result<()> {
     let mut paths = [
+        "lib",
         "sdk",
         "wit",
         project_templates::LANGUAGES_DIR,

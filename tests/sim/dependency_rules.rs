@@ -74,8 +74,8 @@ fn dependencies_are_confined_to_their_layers() {
         "engine",
         "request",
         "results",
-        "../sdk/run-result",
-        "../sdk/text",
+        "../lib/run-result",
+        "../lib/text",
     ] {
         let manifest =
             fs::read_to_string(host_directory().join(crate_directory).join("Cargo.toml")).unwrap();
@@ -120,14 +120,15 @@ fn local_dependencies(manifest: &Path, text: &str) -> Vec<PathBuf> {
         .collect()
 }
 
-/// Shared libraries belong in `sdk/`. Dev-dependencies are exempt: tests of `host/network` call the tool plugins natively.
+/// Shared libraries belong in `lib/`. Dev-dependencies are exempt: tests of `host/network` call the tool plugins natively.
 #[test]
-fn host_and_plugins_share_libraries_only_through_sdk() {
+fn host_and_plugins_share_libraries_only_through_lib_and_sdk() {
     let root = host_directory().join("..").canonicalize().unwrap();
     for (layer, forbidden) in [
         ("host", &["plugins/lib"][..]),
         ("plugins", &["host"]),
-        ("sdk", &["host", "plugins"]),
+        ("lib", &["host", "plugins"]),
+        ("sdk", &["host", "lib", "plugins"]),
     ] {
         let mut checked = 0;
         for (manifest, text) in read_sources(&root.join(layer)) {

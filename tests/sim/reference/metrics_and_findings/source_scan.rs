@@ -114,8 +114,8 @@ pub(super) struct Emitted {
 
 /// Reads the paths and texts of the sources of the host and the built-in plugins, without their tests.
 pub(super) fn read_sources(root: &Path) -> Vec<(String, String)> {
-    // These crates in `sdk/` define names that the host uses.
-    let directories = ["host", "plugins", "sdk/run-result", "sdk/value-formats"];
+    // These crates in `lib/` define names that the host uses.
+    let directories = ["host", "plugins", "lib/run-result", "lib/value-formats"];
     let mut pending = directories.map(|directory| root.join(directory)).to_vec();
     let mut sources = Vec::new();
     while let Some(path) = pending.pop() {
