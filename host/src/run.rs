@@ -11,9 +11,9 @@ pub mod cleanup;
 mod dry_run;
 mod finish;
 mod live_thresholds;
-mod load_objects;
 mod load_test;
 pub mod prepared_run;
+mod remaining_objects;
 pub mod server_warnings;
 pub mod signals;
 mod start;
@@ -24,8 +24,8 @@ pub use self::{
     applied_setup::{AppliedSetup, apply_setup},
     dry_run::{preview_load, validate_load},
     finish::{FinishedRun, conclude_and_export, print_and_export},
-    load_objects::REMAINING_OBJECTS,
     load_test::{GroupMember, run_load, run_load_with},
+    remaining_objects::REMAINING_OBJECTS,
     start::{Run, describe_plugins, environment},
     threshold_evaluation::evaluate_thresholds,
     threshold_validation::PlannedLoad,

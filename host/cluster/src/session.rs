@@ -7,12 +7,12 @@
 
 pub mod bulk;
 pub mod cleanup;
-mod created_objects;
 pub(crate) mod object_operation;
 mod owned_namespaces;
 mod pod_security_labels;
 pub(crate) mod raw_get_and_exec;
 mod retry_stats;
+mod run_objects;
 pub mod stall_diagnosis;
 mod verbs;
 
@@ -36,8 +36,8 @@ use crate::{
     object_tracking::request_timing::RequestTimings,
 };
 
-use created_objects::RunObjects;
 pub use retry_stats::RetryStats;
+use run_objects::RunObjects;
 use stall_diagnosis::Rejections;
 
 /// Memory budget for the unfinished actions of a run, in KiB.

@@ -17,8 +17,8 @@ use kperf_runtime::{DataFiles, Generator, OpenContext, Plugin, PluginError, Shar
 use crate::{
     input::profile::RunScope,
     load_driver::{
-        created_objects, kind_discovery::EntryDiscovery, own_objects::OwnObjects,
-        prepare_phases::EntryOrigin,
+        kind_discovery::EntryDiscovery, owner_references::OwnObjects, prepare_phases::EntryOrigin,
+        run_labelling,
     },
 };
 
@@ -214,7 +214,7 @@ fn open_entry(
         ))
     };
     Ok(if context.sends_requests {
-        created_objects::track(source, &entry.scope, &context.gate)
+        run_labelling::track(source, &entry.scope, &context.gate)
     } else {
         source
     })

@@ -7,7 +7,7 @@ use http::Method;
 use kperf_runtime::Generator;
 use parking_lot::Mutex;
 
-use super::{created_objects::may_create, phases::PreparedPhase};
+use super::{phases::PreparedPhase, run_labelling::may_create};
 use crate::terminal::warn;
 
 /// The value is a warning that applies if the requests are sent in more than one phase.

@@ -37,7 +37,7 @@ use crate::{
     api::{Cluster, json_accessors::full_name},
 };
 
-pub use crate::session::created_objects::RunObjects;
+pub use crate::session::run_objects::RunObjects;
 pub use count_objects::count_remaining;
 pub(super) use deletion::delete_each;
 pub(crate) use find_runner_groups::age;
