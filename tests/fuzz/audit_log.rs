@@ -15,15 +15,24 @@ fuzz_target!(|log: &[u8]| {
     };
     let (mut scheduled, mut sent) = (0, 0);
     loop {
-        let times = generator.schedule(256).expect("scheduling should succeed for an accepted log");
-        let (batch, is_done) = generator.next(256).expect("generating requests should succeed for an accepted log");
+        let times = generator
+            .schedule(256)
+            .expect("scheduling should succeed for an accepted log");
+        let (batch, is_done) = generator
+            .next(256)
+            .expect("generating requests should succeed for an accepted log");
         let responses: Vec<_> = batch.iter().map(|request| request.answered(200)).collect();
-        generator.observe(&responses).expect("observing responses should succeed");
+        generator
+            .observe(&responses)
+            .expect("observing responses should succeed");
         scheduled += times.len();
         sent += batch.len();
         if is_done && times.is_empty() {
             break;
         }
     }
-    assert_eq!(scheduled, sent, "every request should have a scheduled time");
+    assert_eq!(
+        scheduled, sent,
+        "every request should have a scheduled time"
+    );
 });

@@ -3,11 +3,11 @@
 
 use std::sync::Arc;
 
-use libfuzzer_sys::fuzz_target;
-use pod_startup_latency::{
+use clusterloader2::{
     dry_run,
     test_config::{file_loader::Sources, resolved::Test},
 };
+use libfuzzer_sys::fuzz_target;
 use serde_json::json;
 
 fuzz_target!(|input: &str| {

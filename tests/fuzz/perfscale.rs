@@ -2,12 +2,15 @@
 //! NUL.
 #![no_main]
 
-use kubevirt_density::{Config, Plan};
 use libfuzzer_sys::fuzz_target;
+use perfscale::{Config, Plan};
 
 fuzz_target!(|input: &str| {
     let (file, template) = input.split_once('\0').unwrap_or((input, ""));
-    let Some(file) = yaml::documents(file).ok().and_then(|mut documents| documents.pop()) else {
+    let Some(file) = yaml::documents(file)
+        .ok()
+        .and_then(|mut documents| documents.pop())
+    else {
         return;
     };
     let Ok(config) = kperf_sdk::config::parse::<Config>(&file.to_string()) else {

@@ -12,7 +12,10 @@ fuzz_target!(|text: &str| {
         && let Ok(resolved) = parsed.profile.resolve()
     {
         // Runners receive a re-serialised copy of the parsed profile, so it must round-trip.
-        let yaml = parsed.profile.to_yaml(&resolved).expect("a resolved profile should serialise");
+        let yaml = parsed
+            .profile
+            .to_yaml(&resolved)
+            .expect("a resolved profile should serialise");
         if let Err(error) = profile::parse(&yaml, file, false) {
             panic!("{error}\n{yaml}");
         }

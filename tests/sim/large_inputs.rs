@@ -136,7 +136,7 @@ fn processes_hundreds_of_reports_and_large_network_results() {
         .assert_exit_code(0);
     assert!(compared.text().contains("150 runs before, 150 after"));
 
-    let output = repo_root().join("tests/samples/network/iperf3/tcp_json_bytes_50M.stdout");
+    let output = repo_root().join("tests/tool-samples/network/iperf3/tcp_json_bytes_50M.stdout");
     let text = std::fs::read_to_string(output).unwrap();
     let mut output: Value = serde_json::from_str(&text).unwrap();
     let intervals = output["intervals"].as_array_mut().unwrap();

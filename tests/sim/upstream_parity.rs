@@ -4,9 +4,11 @@
 use std::{fs, path::Path, thread, time::Duration};
 
 use kperf_control_plane::Client;
-use kperf_originals::{AcceptedDifferences, Timing, Tool, Trace, differences, files, observe};
 use kperf_sim::{Lifecycle, Seed, Sim, SimConfig};
 use kperf_tests::{kperf, repo_root};
+use kperf_upstream_parity::{
+    AcceptedDifferences, Timing, Tool, Trace, differences, files, observe,
+};
 
 #[test]
 fn workloads_match_recorded_traces_of_original_tools() {

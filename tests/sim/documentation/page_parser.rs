@@ -8,7 +8,7 @@ use std::{
 use kperf_tests::repo_root;
 
 /// Directories with build output, test data, or templates whose links work only in a generated project.
-const SKIPPED_DIRECTORIES: [&str; 4] = ["target", "node_modules", "samples", "template"];
+const SKIPPED_DIRECTORIES: [&str; 4] = ["target", "node_modules", "tool-samples", "template"];
 
 pub(super) struct Page {
     /// The path from the root of the repository.

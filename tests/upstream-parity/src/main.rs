@@ -16,7 +16,7 @@ use std::{
 
 use anyhow::Context as _;
 use clap::Parser;
-use kperf_originals::{AcceptedDifferences, Timing, Tool, differences};
+use kperf_upstream_parity::{AcceptedDifferences, Timing, Tool, differences};
 use run_workload::{Programs, RunOutput, run};
 
 /// Runs each file with its original tool and with kperf-host, each against a fresh API server, and reports the
@@ -53,7 +53,7 @@ fn main() -> ExitCode {
 fn compare(arguments: Arguments) -> anyhow::Result<bool> {
     let mut files = arguments.files;
     if files.is_empty() {
-        files = kperf_originals::files()?;
+        files = kperf_upstream_parity::files()?;
         // ClusterLoader2 is published as source only, and cannot be built here.
         files.retain(|file| !Tool::detect(file).is_ok_and(|tool| tool == Tool::ClusterLoader2));
     }
@@ -116,7 +116,7 @@ fn report_file(
         &ours.results,
     ));
     let name = file
-        .strip_prefix(kperf_originals::data_directory())
+        .strip_prefix(kperf_upstream_parity::data_directory())
         .unwrap_or(file);
     println!("{}", name.display());
     let stem = file.file_stem().unwrap_or_default().to_string_lossy();

@@ -10,8 +10,8 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 use kperf_control_plane::{ControlPlane, GoModule, Options, Seed};
-use kperf_originals::{Tool, Trace, observe};
 use kperf_test_support::ChildProcess;
+use kperf_upstream_parity::{Tool, Trace, observe};
 use serde_json::{Value, json};
 
 use crate::result_comparison;

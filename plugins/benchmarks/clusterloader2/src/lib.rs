@@ -110,7 +110,7 @@ impl Benchmark for ClusterLoader2 {
     }
 }
 
-kperf_sdk::export_benchmark!(ClusterLoader2);
+kperf_sdk::export_benchmark!(ClusterLoader2, name = "pod_startup_latency");
 
 /// Returns `test-` followed by six characters derived from the run ID, so that two runs never share namespaces.
 fn default_prefix(run_id: &str) -> String {

@@ -5,13 +5,13 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use clusterloader2::dry_run;
+use clusterloader2::measurements::{Selector, Task, controlled_pods, pod_startup};
+use clusterloader2::test_config::file_loader::Sources;
+use clusterloader2::test_config::resolved::{StepWork, Test};
+use clusterloader2::test_config::tuning_sets::Tuning;
 use kperf_sdk::Failure;
 use kperf_sdk::benchmark::cluster::Kind;
-use pod_startup_latency::dry_run;
-use pod_startup_latency::measurements::{Selector, Task, controlled_pods, pod_startup};
-use pod_startup_latency::test_config::file_loader::Sources;
-use pod_startup_latency::test_config::resolved::{StepWork, Test};
-use pod_startup_latency::test_config::tuning_sets::Tuning;
 use serde_json::{Map, Value, json};
 
 fn variables(value: Value) -> Map<String, Value> {

@@ -103,4 +103,4 @@ impl Benchmark for KubeBurner {
     }
 }
 
-kperf_sdk::export_benchmark!(KubeBurner);
+kperf_sdk::export_benchmark!(KubeBurner, name = "kube_burner");

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use kperf_sdk::Failure;
-use kubevirt_density::{Churn, Config, NamespaceNaming, Plan, WORKLOAD_LABEL};
+use perfscale::{Churn, Config, NamespaceNaming, Plan, WORKLOAD_LABEL};
 use serde_json::{Value, json};
 use workload::{RateLimit, readiness::Op};
 

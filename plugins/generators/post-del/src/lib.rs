@@ -165,7 +165,7 @@ impl ReactiveGenerator for PostDel {
     }
 }
 
-kperf_sdk::export_generator!(PostDel: ReactiveGenerator);
+kperf_sdk::export_generator!(PostDel: ReactiveGenerator, name = "post_del");
 
 #[cfg(test)]
 mod tests;
