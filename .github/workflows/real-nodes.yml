@@ -15,7 +15,11 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        level: [restricted, privileged]
+        include:
+          - level: restricted
+            filter: --skip under_privileged_default
+          - level: privileged
+            filter: under_privileged_default
     env:
       LEVEL: ${{ matrix.level }}
     steps:
@@ -43,12 +47,8 @@ jobs:
           kind create cluster --config tests/nodes/kind.yaml --kubeconfig target/kind.kubeconfig
           kubectl --kubeconfig target/kind.kubeconfig wait nodes --all --for condition=Ready --timeout 5m
       - name: Run the tests
-        shell: bash
-        run: cargo test --release --workspace --test nodes 2>&1 | tee target/kind/tests.log
+        run: cargo test --release --workspace --test nodes -- --ignored --skip fixture ${{ matrix.filter }}
         env:
-          KPERF_TESTS: all
           KPERF_TEST_NODES_KUBECONFIG: target/kind.kubeconfig
           KPERF_TEST_NODES_LOAD_IMAGES: kind load image-archive
           KPERF_TEST_NODES_AUDIT_LOG: target/kind/audit.log
-      - name: Check that only the tests for the other level were skipped
-        run: if grep 'skipped:' target/kind/tests.log | grep -v "Pod Security default is $LEVEL,"; then exit 1; fi

@@ -12,6 +12,7 @@ use kperf_tests::{kperf, report_assertions::metric};
 
 /// A server that shares its CPU cores with other processes is saturated although its own CPU usage is low.
 #[test]
+#[ignore = "needs a control plane"]
 fn detects_cpu_contention_as_bottleneck() {
     let kperf = kperf!();
     let seed = Seed {
@@ -20,9 +21,7 @@ fn detects_cpu_contention_as_bottleneck() {
         ..Seed::default()
     };
     let options = Options::api_server().dedicated().seed(seed);
-    let Some(plane) = ControlPlane::start_or_skip(options).unwrap() else {
-        return;
-    };
+    let plane = ControlPlane::start(options).unwrap();
     let kubeconfig = super::admin_kubeconfig(&plane);
     let args = [
         "search",

@@ -7,11 +7,9 @@ use serde_json::json;
 use crate::admin_kubeconfig;
 
 #[test]
+#[ignore = "needs a control plane"]
 fn cleanup_list_warns_about_resources_the_user_cannot_list() {
-    let Some(plane) = ControlPlane::start_or_skip(Options::api_server().dedicated()).unwrap()
-    else {
-        return;
-    };
+    let plane = ControlPlane::start(Options::api_server().dedicated()).unwrap();
     let client = plane.client().unwrap();
     let create = |path: &str, object| {
         client

@@ -6,10 +6,9 @@ use kperf_tests::kperf;
 use crate::admin_kubeconfig;
 
 #[test]
+#[ignore = "needs a control plane"]
 fn detects_latency_regression_from_larger_list() {
-    let Some(plane) = ControlPlane::start_or_skip(Options::api_server()).unwrap() else {
-        return;
-    };
+    let plane = ControlPlane::start(Options::api_server()).unwrap();
     let kperf = kperf!();
     let kubeconfig = admin_kubeconfig(&plane);
     let run_on_server = |command: &str| {

@@ -1,7 +1,7 @@
 //! A dry run names the RBAC permissions that the user lacks.
 
 use kperf_control_plane::{ControlPlane, Options};
-use kperf_tests::{ProcessOutput, kperf, skip};
+use kperf_tests::{ProcessOutput, kperf};
 use serde_json::json;
 
 const PROFILE: &str = "version: 1
@@ -28,10 +28,8 @@ fn missing_permissions(output: &ProcessOutput) -> Vec<&str> {
 }
 
 #[test]
+#[ignore = "needs a control plane"]
 fn dry_run_warns_about_missing_permissions() {
-    if skip("a control plane") {
-        return;
-    }
     let plane = ControlPlane::start(Options::api_server().dedicated()).unwrap();
     let rbac = "/apis/rbac.authorization.k8s.io/v1/namespaces/default";
     for (path, object) in [

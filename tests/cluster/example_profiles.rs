@@ -21,6 +21,7 @@ type CountsByStatus = BTreeMap<u64, u64>;
 
 /// The two examples share a control plane and run concurrently, because both mostly wait.
 #[test]
+#[ignore = "needs a control plane"]
 fn admission_and_conflict_examples_agree_with_audit_log() {
     let kperf = kperf!();
     let (policy, log) = (
@@ -31,9 +32,7 @@ fn admission_and_conflict_examples_agree_with_audit_log() {
         .with(Component::ControllerManager)
         .api_server_flag(format!("--audit-policy-file={}", policy.display()))
         .api_server_flag(format!("--audit-log-path={}", log.display()));
-    let Some(plane) = ControlPlane::start_or_skip(options).unwrap() else {
-        return;
-    };
+    let plane = ControlPlane::start(options).unwrap();
     let kubeconfig = admin_kubeconfig(&plane);
     let (admission, conflicts) = std::thread::scope(|scope| {
         let admission = scope.spawn(|| run_example(&kperf, &kubeconfig, "admission-webhook"));

@@ -1,16 +1,15 @@
 //! Tests that also work on an existing cluster: they use the cluster of `KPERF_TEST_KUBECONFIG`.
 
 use kperf_control_plane::{ControlPlane, Options};
-use kperf_tests::{kperf, skip};
+use kperf_tests::kperf;
 
 use crate::{admin_kubeconfig, api_server::run};
 
 /// Works with any authentication method that the kubeconfig uses.
 #[test]
+#[ignore = "needs a control plane"]
 fn lists_namespaces_with_each_protocol_and_encoding() {
-    let Some(plane) = ControlPlane::start_or_skip(Options::api_server()).unwrap() else {
-        return;
-    };
+    let plane = ControlPlane::start(Options::api_server()).unwrap();
     let kperf = kperf!();
     let kubeconfig = admin_kubeconfig(&plane);
     let target = ["--kubeconfig", &kubeconfig];
@@ -29,10 +28,8 @@ fn lists_namespaces_with_each_protocol_and_encoding() {
 
 /// Runs the conformance cases that the simulator must also pass.
 #[test]
+#[ignore = "needs a control plane"]
 fn real_api_server_passes_conformance_cases() -> anyhow::Result<()> {
-    if skip("a control plane") {
-        return Ok(());
-    }
     let mut output = Vec::new();
     let result = kperf_conformance::run_on_real_server(&mut output);
     println!("{}", String::from_utf8_lossy(&output));

@@ -4,7 +4,7 @@
 use std::{env, fs, process::Command};
 
 use kperf_tests::{
-    ChildProcess, Kperf, Port, Pushgateway, kperf, plugin_build, repo_root, skip_without,
+    ChildProcess, Kperf, Port, Pushgateway, kperf, plugin_build, repo_root, require_programs,
 };
 use serde_json::Value;
 
@@ -92,12 +92,11 @@ fn queries() -> Vec<(String, String)> {
 }
 
 #[test]
+#[ignore = "needs prometheus, prometheus-pushgateway and curl"]
 fn every_dashboard_query_returns_data() {
-    if skip_without(&["prometheus", "prometheus-pushgateway", "curl"]) {
-        return;
-    }
+    require_programs(&["prometheus", "prometheus-pushgateway", "curl"]);
     let (kperf, queries) = (kperf!(), queries());
-    let gateway = Pushgateway::start().unwrap().unwrap();
+    let gateway = Pushgateway::start().unwrap();
     let mut prometheus = Prometheus::start(&kperf, &gateway);
     let (mut jobs, mut outputs) = (
         vec!["kperf"],
@@ -155,10 +154,9 @@ fn every_dashboard_query_returns_data() {
 
 /// Prometheus 2 stores `le="1"` and Prometheus 3 `le="1.0"`. After an upgrade, the dashboard's range has both series.
 #[test]
+#[ignore = "needs promtool"]
 fn dashboard_quantiles_merge_equivalent_le_labels() {
-    if skip_without(&["promtool"]) {
-        return;
-    }
+    require_programs(&["promtool"]);
     let dashboard = repo_root().join("examples/dashboard/kperf-host.json");
     let dashboard: Value = serde_json::from_str(&fs::read_to_string(dashboard).unwrap()).unwrap();
     let targets = dashboard["panels"]

@@ -2,7 +2,7 @@
 
 use std::{fs, process::Command};
 
-use kperf_tests::{Kperf, kperf, repo_root, skip_without};
+use kperf_tests::{Kperf, kperf, repo_root, require_programs};
 use serde_json::{Value, json};
 
 /// The name of the executable on Debian.
@@ -11,10 +11,9 @@ const BROWSER: &str = "chromium";
 const PROBE: &str = include_str!("html_report/probe.html");
 
 #[test]
+#[ignore = "needs chromium"]
 fn html_reports_fit_narrow_screens_show_values_and_load_nothing() {
-    if skip_without(&[BROWSER]) {
-        return;
-    }
+    require_programs(&[BROWSER]);
     let kperf = kperf!();
     let reports = repo_root().join("tests/data/released/2026-12-26/reports");
     let stored = |name: &str| format!("{}/{name}.json", reports.display());

@@ -2,7 +2,7 @@
 
 use std::{fs, os::unix::fs::PermissionsExt as _, process::Command};
 
-use kperf_tests::{ChildProcess, ProcessOutput, SimServer, kperf, skip_without};
+use kperf_tests::{ChildProcess, ProcessOutput, SimServer, kperf, require_programs};
 
 fn kubectl(sim: &SimServer, arguments: &[&str]) -> ProcessOutput {
     let mut command = Command::new("kubectl");
@@ -15,10 +15,9 @@ fn kubectl(sim: &SimServer, arguments: &[&str]) -> ProcessOutput {
 }
 
 #[test]
+#[ignore = "needs kubectl"]
 fn simulator_supports_common_kubectl_commands() {
-    if skip_without(&["kubectl"]) {
-        return;
-    }
+    require_programs(&["kubectl"]);
     let kperf = kperf!();
     let sim = kperf.start_sim(&["--objects", "nodes=3,namespaces=2,pods=4,configmaps=2"]);
 
@@ -83,10 +82,9 @@ fn simulator_supports_common_kubectl_commands() {
 
 /// Covers credentials that kubectl ignores, empty values, and unused entries.
 #[test]
+#[ignore = "needs kubectl"]
 fn interprets_kubeconfigs_like_kubectl() {
-    if skip_without(&["kubectl"]) {
-        return;
-    }
+    require_programs(&["kubectl"]);
     let kperf = kperf!();
     let sim = kperf.start_sim(&[]);
     let original = fs::read_to_string(&sim.kubeconfig).unwrap();

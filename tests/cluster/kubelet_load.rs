@@ -81,15 +81,14 @@ fn assert_stored_values(node: &Value, lease: &Value, run_id: &str) {
 }
 
 #[test]
+#[ignore = "needs a control plane"]
 fn simulated_kubelets_make_nodes_ready() {
     // With many more nodes, an API server on a busy machine exceeds the timeout of the heartbeats.
     const NODES: usize = 20;
     let options = Options::api_server()
         .with(Component::ControllerManager)
         .api_server_flag("--enable-admission-plugins=NodeRestriction");
-    let Some(plane) = ControlPlane::start_or_skip(options.dedicated()).unwrap() else {
-        return;
-    };
+    let plane = ControlPlane::start(options.dedicated()).unwrap();
     let list_nodes = || {
         let response = plane.client().unwrap().get("/api/v1/nodes").unwrap();
         response.error_for_status().unwrap().json()["items"].take()

@@ -3,7 +3,6 @@
 use std::sync::{LazyLock, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use kperf_control_plane::{ControlPlane, Options, Seed};
-use kperf_tests::skip;
 
 /// Seeded with the simulator's default objects, as far as the profiles need them.
 static PLANE: LazyLock<RwLock<ControlPlane>> = LazyLock::new(|| {
@@ -20,12 +19,12 @@ pub(crate) fn options() -> Options {
     Options::full().nodes(2).kubevirt().dedicated()
 }
 
-/// Shares the control plane with other tests. Returns `None` if the test should be skipped.
-pub(crate) fn lock_shared() -> Option<RwLockReadGuard<'static, ControlPlane>> {
-    (!skip("a control plane")).then(|| PLANE.read().unwrap_or_else(PoisonError::into_inner))
+/// Shares the control plane with other tests.
+pub(crate) fn lock_shared() -> RwLockReadGuard<'static, ControlPlane> {
+    PLANE.read().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Locks the control plane for a test that inspects the whole cluster. Returns `None` if the test should be skipped.
-pub(crate) fn lock_exclusive() -> Option<RwLockWriteGuard<'static, ControlPlane>> {
-    (!skip("a control plane")).then(|| PLANE.write().unwrap_or_else(PoisonError::into_inner))
+/// Locks the control plane for a test that inspects the whole cluster.
+pub(crate) fn lock_exclusive() -> RwLockWriteGuard<'static, ControlPlane> {
+    PLANE.write().unwrap_or_else(PoisonError::into_inner)
 }

@@ -14,6 +14,7 @@ use kperf_tests::{
 const DELAY: Duration = Duration::from_millis(1500);
 
 #[test]
+#[ignore = "needs a control plane"]
 fn attributes_planted_delays_to_their_components() {
     let kperf = kperf!();
     let etcd_port = Port::reserve().unwrap();
@@ -27,9 +28,7 @@ fn attributes_planted_delays_to_their_components() {
         .dedicated()
         .etcd_proxy(etcd.port(), etcd_port)
         .seed(seed);
-    let Some(plane) = ControlPlane::start_or_skip(options).unwrap() else {
-        return;
-    };
+    let plane = ControlPlane::start(options).unwrap();
     let webhook =
         AdmissionWebhook::install(plane.client().unwrap(), WebhookKind::Validating, "ns-0")
             .unwrap();

@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use kperf_host::terminal::full_screen::FullScreen;
-use kperf_tests::{Kperf, kperf, repo_root, skip_without};
+use kperf_tests::{Kperf, kperf, repo_root, require_programs};
 
 /// `script` from util-linux runs a program in a pseudo-terminal and records its output.
 const SCRIPT_PROGRAM: &str = "script";
@@ -45,10 +45,9 @@ fn run_in_terminal(
 }
 
 #[test]
+#[ignore = "needs script"]
 fn live_view_uses_alternate_screen_and_restores_terminal() {
-    if skip_without(&[SCRIPT_PROGRAM]) {
-        return;
-    }
+    require_programs(&[SCRIPT_PROGRAM]);
     let kperf = kperf!();
     let load_args = [
         "run",
@@ -87,10 +86,9 @@ fn live_view_uses_alternate_screen_and_restores_terminal() {
 }
 
 #[test]
+#[ignore = "needs script"]
 fn summary_has_colours_unless_disabled() {
-    if skip_without(&[SCRIPT_PROGRAM]) {
-        return;
-    }
+    require_programs(&[SCRIPT_PROGRAM]);
     let kperf = kperf!();
     let report = repo_root().join("tests/data/summary/load.json");
     let command =
@@ -101,24 +99,23 @@ fn summary_has_colours_unless_disabled() {
     assert!(!transcript(command(&[]).env("NO_COLOR", "1")).contains('\x1b'));
 }
 
+/// The test runs itself in a terminal, as the process that panics.
 #[test]
-#[ignore = "helper that `panic_restores_terminal` runs in a terminal"]
-fn panics_in_full_screen_mode() {
-    let _screen = FullScreen::open().unwrap();
-    panic!("deliberate test panic");
-}
-
-#[test]
+#[ignore = "needs script"]
 fn panic_restores_terminal() {
-    if skip_without(&[SCRIPT_PROGRAM]) {
-        return;
+    const CHILD_VARIABLE: &str = "KPERF_TEST_CHILD";
+    if std::env::var_os(CHILD_VARIABLE).is_some() {
+        let _screen = FullScreen::open().unwrap();
+        panic!("deliberate test panic");
     }
+    require_programs(&[SCRIPT_PROGRAM]);
     let kperf = kperf!();
     let mut command = Command::new(std::env::current_exe().unwrap());
     command.args(["--ignored", "--exact", "--nocapture"]);
     // Test names do not include the crate name.
     let (_, module) = module_path!().split_once("::").unwrap();
-    command.arg(format!("{module}::panics_in_full_screen_mode"));
+    command.arg(format!("{module}::panic_restores_terminal"));
+    command.env(CHILD_VARIABLE, "1");
     let transcript = run_in_terminal(&kperf, (120, 40), &command, 101);
     let (_, after) = transcript
         .split_once(LEAVE_ALTERNATE_SCREEN)

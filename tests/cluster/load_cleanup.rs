@@ -11,11 +11,9 @@ use crate::admin_kubeconfig;
 const MAPS: &str = "/api/v1/namespaces/default/configmaps";
 
 #[test]
+#[ignore = "needs a control plane"]
 fn objects_of_a_generator_are_reported_without_the_list_permission_and_deleted() {
-    let Some(plane) = ControlPlane::start_or_skip(Options::api_server().dedicated()).unwrap()
-    else {
-        return;
-    };
+    let plane = ControlPlane::start(Options::api_server().dedicated()).unwrap();
     let client = plane.client().unwrap();
     let rbac = "/apis/rbac.authorization.k8s.io/v1/namespaces/default";
     let metadata = json!({"name": "writer"});
@@ -96,10 +94,9 @@ fn objects_of_a_generator_are_reported_without_the_list_permission_and_deleted()
 }
 
 #[test]
+#[ignore = "needs a control plane"]
 fn cleanup_keeps_older_objects_and_waits_for_finalizers_on_a_real_server() {
-    let Some(plane) = ControlPlane::start_or_skip(Options::full().dedicated()).unwrap() else {
-        return;
-    };
+    let plane = ControlPlane::start(Options::full().dedicated()).unwrap();
     let cli = ClusterCli {
         kperf: &kperf!(),
         kubeconfig: &admin_kubeconfig(&plane),

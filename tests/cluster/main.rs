@@ -1,5 +1,5 @@
 //! Tests of the real binary that need external programs: a real control plane, kubectl, network tools, Prometheus. They
-//! run with `KPERF_TESTS=all` (see the README). Without it, each test prints a line saying that it was skipped.
+//! are ignored by default, and run with `-- --include-ignored` (see the README).
 //!
 //! The tests share the control plane of `kwok_cluster`, in which kwok simulates the nodes and their pods. Tests that stop,
 //! kill or pause a server, or start it with other flags, use a dedicated control plane. Tests whose pods must really run
@@ -22,6 +22,7 @@ mod example_profiles;
 mod existing_cluster;
 mod grafana_dashboard;
 mod html_report;
+mod ignored_tests;
 mod kubectl;
 mod kubelet_load;
 mod kwok_cluster;

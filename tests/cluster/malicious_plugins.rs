@@ -6,8 +6,9 @@ use serde_json::json;
 use crate::{admin_kubeconfig, kwok_cluster::lock_shared};
 
 #[test]
+#[ignore = "needs a control plane"]
 fn generator_cannot_delete_namespace_without_grant() {
-    let Some(plane) = lock_shared() else { return };
+    let plane = lock_shared();
     let kperf = kperf!();
     let path = "/api/v1/namespaces/ns-0";
     let component = scripted("generator");

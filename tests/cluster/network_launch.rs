@@ -44,10 +44,9 @@ fn clean_up_as_suggested(kperf: &Kperf, plane: &ControlPlane, stderr: &str) {
 }
 
 #[test]
+#[ignore = "needs a control plane"]
 fn reports_missing_rbac_permissions() {
-    let Some(plane) = kwok_cluster::lock_shared() else {
-        return;
-    };
+    let plane = kwok_cluster::lock_shared();
     let kperf = kperf!();
     let kubeconfig = plane.kubeconfig_for_user("net-visitor", &[]).unwrap();
     let mut launcher = launch(
@@ -67,10 +66,9 @@ fn reports_missing_rbac_permissions() {
 }
 
 #[test]
+#[ignore = "needs a control plane"]
 fn fails_without_deleting_existing_namespace() {
-    let Some(plane) = kwok_cluster::lock_shared() else {
-        return;
-    };
+    let plane = kwok_cluster::lock_shared();
     let (kperf, client) = (kperf!(), plane.client().unwrap());
     let namespace = json!({"metadata": {"name": "net-taken"}});
     client
@@ -90,10 +88,9 @@ fn fails_without_deleting_existing_namespace() {
 }
 
 #[test]
+#[ignore = "needs a control plane"]
 fn rejected_pod_ends_run_and_keep_leaves_objects_for_cleanup() {
-    let Some(plane) = kwok_cluster::lock_shared() else {
-        return;
-    };
+    let plane = kwok_cluster::lock_shared();
     let kperf = kperf!();
     let args = ["--worker-image=trailing-space ", "--timeout=1h", "--keep"];
     let output = launch(&kperf, &admin_kubeconfig(&plane), "net-rejected", &args).wait();
@@ -105,10 +102,9 @@ fn rejected_pod_ends_run_and_keep_leaves_objects_for_cleanup() {
 }
 
 #[test]
+#[ignore = "needs a control plane"]
 fn second_ctrl_c_aborts_cleanup() {
-    let Some(plane) = kwok_cluster::lock_shared() else {
-        return;
-    };
+    let plane = kwok_cluster::lock_shared();
     let kperf = kperf!();
     let mut launcher = launch(&kperf, &admin_kubeconfig(&plane), "net-abort", &[IMAGE]);
     launcher.wait_for_stderr("objects in namespace");

@@ -11,7 +11,7 @@ use std::{
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kperf_control_plane::GoModule;
-use kperf_tests::{ChildProcess, Kperf, Port, ProcessOutput, kperf, repo_root, skip_without};
+use kperf_tests::{ChildProcess, Kperf, Port, ProcessOutput, kperf, repo_root, require_programs};
 
 /// `user:password`, and the matching htpasswd entry.
 const CREDENTIALS: (&str, &str) = (
@@ -90,10 +90,9 @@ fn load_args(plugin: &str) -> [&str; 6] {
 }
 
 #[test]
+#[ignore = "needs Go"]
 fn runs_plugin_by_oci_reference() {
-    if skip_without(&["go"]) {
-        return;
-    }
+    require_programs(&["go"]);
     let kperf = kperf!();
     let mut registry = Registry::start(&kperf.path("registry"), "");
     let reference = registry.reference("acme/hot-pods:1.2");
@@ -178,10 +177,9 @@ fn runs_plugin_by_oci_reference() {
 }
 
 #[test]
+#[ignore = "needs Go"]
 fn search_check_compares_plugin_list_entry_with_published_plugin() {
-    if skip_without(&["go"]) {
-        return;
-    }
+    require_programs(&["go"]);
     let kperf = kperf!();
     let registry = Registry::start(&kperf.path("registry"), "");
     let reference = registry.reference("acme/hot-pods:1.2");
@@ -226,10 +224,9 @@ fn search_check_compares_plugin_list_entry_with_published_plugin() {
 }
 
 #[test]
+#[ignore = "needs Go"]
 fn plugin_installed_from_registry_or_list_runs_offline() {
-    if skip_without(&["go"]) {
-        return;
-    }
+    require_programs(&["go"]);
     let kperf = kperf!();
     let mut registry = Registry::start(&kperf.path("registry"), "");
     let reference = registry.reference("acme/hot-pods:1.2");
@@ -256,10 +253,9 @@ fn plugin_installed_from_registry_or_list_runs_offline() {
 }
 
 #[test]
+#[ignore = "needs Go"]
 fn rejects_tag_whose_digest_differs_from_lock_file() {
-    if skip_without(&["go"]) {
-        return;
-    }
+    require_programs(&["go"]);
     let kperf = kperf!();
     let registry = Registry::start(&kperf.path("registry"), "");
     let reference = registry.reference("hot-pods:1");
@@ -304,10 +300,9 @@ fn rejects_tag_whose_digest_differs_from_lock_file() {
 
 /// Uses the credentials from `docker login`, and a CA certificate in the directory that docker and podman use.
 #[test]
+#[ignore = "needs Go"]
 fn private_registry_uses_docker_credentials_and_ca() {
-    if skip_without(&["go"]) {
-        return;
-    }
+    require_programs(&["go"]);
     let kperf = kperf!();
     let key = rcgen::KeyPair::generate().unwrap();
     let params = rcgen::CertificateParams::new(vec![
@@ -397,10 +392,9 @@ fn start_proxy(server: String) -> SocketAddr {
 
 /// kperf-host runs a plugin that oras pushed, and oras pulls a plugin that kperf-host pushed.
 #[test]
+#[ignore = "needs Go"]
 fn push_and_pull_interoperate_with_oras() {
-    if skip_without(&["go"]) {
-        return;
-    }
+    require_programs(&["go"]);
     let kperf = kperf!();
     let registry = Registry::start(&kperf.path("registry"), "");
     let oras = |arguments: &[&str]| {

@@ -67,6 +67,7 @@ fn min(values: &[f64]) -> f64 {
 }
 
 #[test]
+#[ignore = "needs a control plane"]
 fn deployment_latencies_agree_with_the_audit_log() {
     let kperf = kperf!();
     let (policy, log) = (kperf.write("policy.yaml", POLICY), kperf.path("audit.log"));
@@ -74,9 +75,7 @@ fn deployment_latencies_agree_with_the_audit_log() {
         .with(Component::ControllerManager)
         .api_server_flag(format!("--audit-policy-file={}", policy.display()))
         .api_server_flag(format!("--audit-log-path={}", log.display()));
-    let Some(plane) = ControlPlane::start_or_skip(options).unwrap() else {
-        return;
-    };
+    let plane = ControlPlane::start(options).unwrap();
     let example =
         fs::read_to_string(repo_root().join("examples/operators/deployment.yaml")).unwrap();
     // The example's thresholds would assert speed.

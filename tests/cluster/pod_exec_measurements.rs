@@ -14,7 +14,6 @@ use kperf_control_plane::{ControlPlane, Options};
 use kperf_tests::{
     kperf,
     report_assertions::{distribution, finding},
-    skip,
 };
 use serde_json::{Value, json};
 
@@ -68,10 +67,8 @@ fn service(name: &str, port: u16) -> String {
 }
 
 #[test]
+#[ignore = "needs a control plane"]
 fn kube_burner_collects_pprof_and_measures_service_latency() {
-    if skip("a control plane") {
-        return;
-    }
     let (kperf, port) = (kperf!(), serve_profiles());
     let pod = "{apiVersion: v1, kind: Pod, metadata: {name: web, labels: {app: web}}, spec: {containers: [{name: c, image: i}]}}";
     kperf.write("pod.yml", pod);
@@ -133,10 +130,8 @@ fn kube_burner_collects_pprof_and_measures_service_latency() {
 }
 
 #[test]
+#[ignore = "needs a control plane"]
 fn clusterloader2_measures_service_creation_latency_and_saves_server_metrics() {
-    if skip("a control plane") {
-        return;
-    }
     let kperf = kperf!();
     kperf.write("service.yaml", &service("{{.Name}}", serve_profiles()));
     let measurement = |method: &str, action: &str| {
@@ -222,10 +217,8 @@ fn serve_proxy(opened_at: Arc<Mutex<SystemTime>>) -> mpsc::Receiver<Value> {
 }
 
 #[test]
+#[ignore = "needs a control plane"]
 fn kube_burner_measures_network_policy_latency() {
-    if skip("a control plane") {
-        return;
-    }
     let kperf = kperf!();
     let opened_at = Arc::new(Mutex::new(SystemTime::now() + Duration::from_secs(3600)));
     let plans = serve_proxy(Arc::clone(&opened_at));
@@ -312,10 +305,8 @@ fn kube_burner_measures_network_policy_latency() {
 }
 
 #[test]
+#[ignore = "needs a control plane"]
 fn clusterloader2_measures_load_balancer_node_sync_latency() {
-    if skip("a control plane") {
-        return;
-    }
     let kperf = kperf!();
     kperf.write("service.yaml", &service("{{.Name}}", 80));
     let measurement = |action: &str| {

@@ -5,7 +5,7 @@ use std::{fs, path::Path, process::Command};
 use kperf_tests::{
     ChildProcess, Kperf, Port, ProcessOutput, kperf, repo_root,
     report_assertions::{assert_matches_schema, finding, metric},
-    skip_without,
+    require_programs,
 };
 
 use crate::kwok_cluster;
@@ -60,10 +60,9 @@ fn path_to_string(path: &Path) -> String {
 }
 
 #[test]
+#[ignore = "needs prometheus"]
 fn query_thresholds_set_exit_code_on_simulator() {
-    if skip_without(&["prometheus"]) {
-        return;
-    }
+    require_programs(&["prometheus"]);
     let kperf = kperf!();
     let sim = kperf.start_sim(&[]);
     let kubeconfig = fs::read_to_string(&sim.kubeconfig).unwrap();
@@ -76,13 +75,10 @@ fn query_thresholds_set_exit_code_on_simulator() {
 }
 
 #[test]
+#[ignore = "needs a control plane and prometheus"]
 fn query_thresholds_set_exit_code_on_real_api_server() {
-    if skip_without(&["prometheus"]) {
-        return;
-    }
-    let Some(plane) = kwok_cluster::lock_shared() else {
-        return;
-    };
+    require_programs(&["prometheus"]);
+    let plane = kwok_cluster::lock_shared();
     let kperf = kperf!();
     let (url, token, ca) = (plane.url(), plane.token().unwrap(), plane.ca_file());
     let prometheus = Prometheus::start(kperf.dir(), url, token, ca.as_deref());
@@ -93,13 +89,10 @@ fn query_thresholds_set_exit_code_on_real_api_server() {
 /// Runs a ClusterLoader2 test with Prometheus measurements. It needs exclusive access, because the measurements see the
 /// Jobs of all namespaces.
 #[test]
+#[ignore = "needs a control plane and prometheus"]
 fn clusterloader2_measurements_query_prometheus() {
-    if skip_without(&["prometheus"]) {
-        return;
-    }
-    let Some(plane) = kwok_cluster::lock_exclusive() else {
-        return;
-    };
+    require_programs(&["prometheus"]);
+    let plane = kwok_cluster::lock_exclusive();
     let kperf = kperf!();
     let (url, token, ca) = (plane.url(), plane.token().unwrap(), plane.ca_file());
     let mut prometheus = Prometheus::start(kperf.dir(), url, token, ca.as_deref());

@@ -3,10 +3,9 @@
 use kperf_tests::{Pushgateway, kperf};
 
 #[test]
+#[ignore = "needs prometheus-pushgateway"]
 fn exports_run_metrics_to_pushgateway() {
-    let Some(gateway) = Pushgateway::start().unwrap() else {
-        return;
-    };
+    let gateway = Pushgateway::start().unwrap();
     let kperf = kperf!();
     let arguments = ["run", "--plugin", "stale_get", "--sim", "--total", "100"];
     let push = gateway.output_arg();

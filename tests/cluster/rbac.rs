@@ -225,6 +225,7 @@ fn every_role_has_a_case() {
 }
 
 #[test]
+#[ignore = "needs a control plane"]
 fn commands_need_exactly_the_documented_roles() {
     let kperf = kperf!();
     let policy = kperf.write("policy.yaml", AUDIT_POLICY);
@@ -237,9 +238,7 @@ fn commands_need_exactly_the_documented_roles() {
         })
         .api_server_flag(format!("--audit-policy-file={}", policy.display()))
         .api_server_flag(format!("--audit-log-path={}", log.display()));
-    let Some(plane) = &ControlPlane::start_or_skip(options).unwrap() else {
-        return;
-    };
+    let plane = &ControlPlane::start(options).unwrap();
     let admin = plane.client().unwrap();
     let namespace = json!({"metadata": {"name": TENANT}});
     create(admin, "/api/v1/namespaces", &namespace);

@@ -2,13 +2,12 @@
 
 use std::process::Command;
 
-use kperf_tests::{kperf, skip_without};
+use kperf_tests::{kperf, require_programs};
 
 #[test]
+#[ignore = "needs bash"]
 fn bash_completes_subcommand_name() {
-    if skip_without(&["bash"]) {
-        return;
-    }
+    require_programs(&["bash"]);
     let kperf = kperf!();
     let text = kperf
         .run(&["completions", "bash"])

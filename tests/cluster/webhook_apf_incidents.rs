@@ -25,15 +25,14 @@ const INCIDENTS: [(&str, &str, &str, &str); 3] = [
 ];
 
 #[test]
+#[ignore = "needs a control plane"]
 fn slow_webhook_incidents_slow_down_only_the_affected_loads() {
     let kperf = kperf!();
     let options = Options::api_server()
         .with(Component::ControllerManager)
         .api_server_flag("--max-requests-inflight=10")
         .api_server_flag("--max-mutating-requests-inflight=10");
-    let Some(plane) = ControlPlane::start_or_skip(options).unwrap() else {
-        return;
-    };
+    let plane = ControlPlane::start(options).unwrap();
     let kubeconfig = super::admin_kubeconfig(&plane);
     let fork = plugin_build::incident_fork();
     kperf

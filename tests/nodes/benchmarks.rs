@@ -126,10 +126,9 @@ fn workload(kind: &str, pod: &Value) -> Value {
 }
 
 #[test]
+#[ignore = "needs a cluster with real nodes"]
 fn rejected_pods_fail_only_the_runs_that_wait_for_them() {
-    let Some(cluster) = cluster::restricted() else {
-        return;
-    };
+    let cluster = cluster::restricted();
     let admin = cluster.kubeconfig();
     let rule = |group: &str, resources: &[&str]| json!({"apiGroups": [group], "resources": resources, "verbs": ["*"]});
     let rules = [
@@ -164,10 +163,9 @@ fn rejected_pods_fail_only_the_runs_that_wait_for_them() {
 /// The conditions of the Deployments keep the message about the service account. There are more Deployments than event
 /// lookups in a diagnosis.
 #[test]
+#[ignore = "needs a cluster with real nodes"]
 fn rejection_is_found_behind_an_earlier_transient_failure() {
-    let Some(cluster) = cluster::restricted() else {
-        return;
-    };
+    let cluster = cluster::restricted();
     let mut pod = unrestricted_pod();
     pod["serviceAccountName"] = "late".into();
     let mut deployment = workload("Deployment", &pod);
@@ -192,10 +190,9 @@ fn rejection_is_found_behind_an_earlier_transient_failure() {
 }
 
 #[test]
+#[ignore = "needs a cluster with real nodes"]
 fn unpullable_images_end_the_wait_with_the_reason() {
-    let Some(cluster) = cluster::restricted() else {
-        return;
-    };
+    let cluster = cluster::restricted();
     let admin = cluster.kubeconfig();
     let pod = restricted_pod(MISSING_IMAGE);
     let deployment = workload("Deployment", &pod);

@@ -13,7 +13,6 @@ mod users;
 
 use std::{
     env,
-    io::{self, Write as _},
     ops::Deref,
     path::PathBuf,
     process::{self, Command, Stdio},
@@ -26,13 +25,13 @@ use std::{
 };
 
 use kperf_control_plane::Client;
-use kperf_tests::{ChildProcess, ProcessOutput, eventually, skip};
+use kperf_tests::{ChildProcess, ProcessOutput, eventually};
 use serde_json::{Value, json};
 
 use self::fixture::Fixture;
 
-/// When set, a test fails instead of being skipped because its cluster is unavailable.
-const REQUIRE_VARIABLE: &str = "KPERF_TEST_REQUIRE_NODES";
+/// Ends the name of each test that uses the `privileged` cluster.
+const PRIVILEGED_SUFFIX: &str = "under_privileged_default";
 
 /// Selects the nodes that run test pods.
 const NODE_SELECTOR: &str = "node-lifecycle=on-demand,pool=load";
@@ -49,17 +48,15 @@ macro_rules! under_both_policies {
     (@tests $name:ident, $restricted:ident, $privileged:ident) => {
         mod $name {
             #[test]
+            #[ignore = "needs a cluster with real nodes"]
             fn under_restricted_default() {
-                if let Some(cluster) = $crate::cluster::$restricted() {
-                    super::$name(&cluster);
-                }
+                super::$name(&$crate::cluster::$restricted());
             }
 
             #[test]
+            #[ignore = "needs a cluster with real nodes"]
             fn under_privileged_default() {
-                if let Some(cluster) = $crate::cluster::$privileged() {
-                    super::$name(&cluster);
-                }
+                super::$name(&$crate::cluster::$privileged());
             }
         }
     };
@@ -82,63 +79,48 @@ impl PodSecurity {
     }
 }
 
-/// Prints the skip line and returns true unless `KPERF_TESTS=all` is set. Locking a cluster includes this check.
-pub(crate) fn is_disabled() -> bool {
-    skip("a cluster with real nodes")
-}
-
-/// Shares the `restricted` cluster, for a test that stays in its own namespaces. `None` means that the test is skipped.
-pub(crate) fn restricted() -> Option<ClusterGuard> {
+/// Shares the `restricted` cluster, for a test that stays in its own namespaces.
+pub(crate) fn restricted() -> ClusterGuard {
     lock_shared(PodSecurity::Restricted)
 }
 
 /// Like [`restricted`], for the `privileged` cluster.
-pub(crate) fn privileged() -> Option<ClusterGuard> {
+pub(crate) fn privileged() -> ClusterGuard {
     lock_shared(PodSecurity::Privileged)
 }
 
 /// Locks the `restricted` cluster for a test that inspects all namespaces or disturbs other tests.
-pub(crate) fn restricted_exclusive() -> Option<ClusterGuard> {
+pub(crate) fn restricted_exclusive() -> ClusterGuard {
     lock_exclusive(PodSecurity::Restricted)
 }
 
 /// Like [`restricted_exclusive`], for the `privileged` cluster.
-pub(crate) fn privileged_exclusive() -> Option<ClusterGuard> {
+pub(crate) fn privileged_exclusive() -> ClusterGuard {
     lock_exclusive(PodSecurity::Privileged)
 }
 
-fn lock_shared(level: PodSecurity) -> Option<ClusterGuard> {
-    let guard = get_or_start(level)?.read();
-    Some(ClusterGuard::Shared(guard.unwrap_or_else(PoisonError::into_inner)).enter())
+fn lock_shared(level: PodSecurity) -> ClusterGuard {
+    let guard = get_or_start(level).read();
+    ClusterGuard::Shared(guard.unwrap_or_else(PoisonError::into_inner)).enter()
 }
 
-fn lock_exclusive(level: PodSecurity) -> Option<ClusterGuard> {
-    let guard = get_or_start(level)?.write();
-    Some(ClusterGuard::Exclusive(guard.unwrap_or_else(PoisonError::into_inner)).enter())
+fn lock_exclusive(level: PodSecurity) -> ClusterGuard {
+    let guard = get_or_start(level).write();
+    ClusterGuard::Exclusive(guard.unwrap_or_else(PoisonError::into_inner)).enter()
 }
 
-/// Why there is no cluster for a Pod Security level.
-#[derive(Debug)]
-enum Unavailable {
-    /// The machine cannot run the fixture.
-    Unsupported(String),
-    /// The existing cluster has this other default.
-    OtherLevel(PodSecurity),
-    Failed(anyhow::Error),
-}
-
-impl From<anyhow::Error> for Unavailable {
-    fn from(error: anyhow::Error) -> Self {
-        Self::Failed(error)
-    }
-}
-
-fn get_or_start(level: PodSecurity) -> Option<&'static RwLock<Cluster>> {
-    static CLUSTERS: [OnceLock<Result<RwLock<Cluster>, Unavailable>>; 2] =
+fn get_or_start(level: PodSecurity) -> &'static RwLock<Cluster> {
+    static CLUSTERS: [OnceLock<anyhow::Result<RwLock<Cluster>>>; 2] =
         [const { OnceLock::new() }; 2];
-    if is_disabled() {
-        return None;
-    }
+    // Runs on an existing cluster rely on this convention to select their tests.
+    let is_named_privileged = thread::current()
+        .name()
+        .is_some_and(|test| test.ends_with(PRIVILEGED_SUFFIX));
+    assert_eq!(
+        is_named_privileged,
+        level == PodSecurity::Privileged,
+        "a test's name must end with `{PRIVILEGED_SUFFIX}` if and only if it uses the privileged cluster"
+    );
     let cluster = CLUSTERS[level as usize].get_or_init(|| {
         let cluster = match variable(existing::KUBECONFIG_VARIABLE) {
             Some(kubeconfig) => existing::connect(&kubeconfig, level),
@@ -146,34 +128,9 @@ fn get_or_start(level: PodSecurity) -> Option<&'static RwLock<Cluster>> {
         };
         cluster.map(RwLock::new)
     });
-    let reason = match cluster {
-        Ok(cluster) => return Some(cluster),
-        Err(Unavailable::Failed(error)) => {
-            panic!("cannot set up the {} cluster: {error:#}", level.as_str())
-        }
-        Err(Unavailable::Unsupported(reason)) => reason.clone(),
-        Err(Unavailable::OtherLevel(actual)) => format!(
-            "the cluster's Pod Security default is {}, not {}",
-            actual.as_str(),
-            level.as_str()
-        ),
-    };
-    report_skip(&reason);
-    None
-}
-
-/// Reports that the calling test is skipped although `KPERF_TESTS=all` is set, or fails it if skips are not allowed.
-#[track_caller]
-pub(crate) fn report_skip(reason: &str) {
-    assert!(
-        variable(REQUIRE_VARIABLE).is_none(),
-        "{REQUIRE_VARIABLE} is set, but {reason}"
-    );
-    let thread = thread::current();
-    let test = thread.name().unwrap_or("this test");
-    // Bypass eprintln!, because libtest discards the captured output of passing tests.
-    let line = format!("skipped: {test}: {reason}\n");
-    io::stderr().write_all(line.as_bytes()).ok();
+    cluster
+        .as_ref()
+        .unwrap_or_else(|error| panic!("cannot set up the {} cluster: {error:#}", level.as_str()))
 }
 
 /// Reads an environment variable. An empty variable counts as unset.
@@ -241,6 +198,14 @@ impl Cluster {
         self.fixture.is_some()
     }
 
+    #[track_caller]
+    fn require_fixture(&self) {
+        assert!(
+            self.is_fixture(),
+            "this test cannot run on an existing cluster; pass `--skip fixture`"
+        );
+    }
+
     /// The path of the administrator's kubeconfig.
     #[track_caller]
     pub(crate) fn kubeconfig(&self) -> &str {
@@ -264,10 +229,11 @@ impl Cluster {
         );
     }
 
-    /// The API server's audit log, with an event at level `Metadata` or higher for each request. An existing cluster
-    /// may have none; see [`report_skip`].
-    pub(crate) fn audit_log(&self) -> Option<PathBuf> {
-        self.audit_log.clone()
+    /// The API server's audit log, with an event at level `Metadata` or higher for each request.
+    pub(crate) fn audit_log(&self) -> PathBuf {
+        self.audit_log
+            .clone()
+            .unwrap_or_else(|| panic!("this test needs {}", existing::AUDIT_LOG_VARIABLE))
     }
 
     #[track_caller]

@@ -5,7 +5,7 @@ use std::fs;
 use kperf_tests::{
     Kperf, kperf, repo_root,
     report_assertions::{assert_matches_schema, distribution},
-    skip_without,
+    require_programs,
 };
 use serde_json::{Value, json};
 
@@ -63,9 +63,7 @@ fn write_overlays(kperf: &Kperf) {
 
 under_both_policies!(reports_can_be_fetched_as_documented);
 fn reports_can_be_fetched_as_documented(cluster: &Cluster) {
-    if skip_without(&["bash", "jq"]) {
-        return;
-    }
+    require_programs(&["bash", "jq"]);
     let kperf = kperf!();
     write_overlays(&kperf);
     let run = |word: &str, example: &str| {

@@ -201,19 +201,16 @@ fn scenario_and_warmup_run_concurrently(cluster: &Cluster) {
     assert_no_runners(cluster);
     kperf.assert_no_leftovers(cluster.kubeconfig(), Some(&output.run_id()));
     cluster.assert_no_node_pools();
-    let Some(log) = cluster.audit_log() else {
-        return cluster::report_skip("the cluster has no audit log");
-    };
+    let log = cluster.audit_log();
     bench_roles.assert_no_unexpected_denials(&log, &cluster.user_name(bench_kubeconfig));
     warmup_roles.assert_no_unexpected_denials(&log, &cluster.user_name(warmup_kubeconfig));
 }
 
 /// The scenario replaces its Job only after the Job has completed.
 #[test]
-fn scenario_completes_its_job_on_virtual_nodes() {
-    let Some(cluster) = cluster::privileged_exclusive() else {
-        return;
-    };
+#[ignore = "needs a cluster with real nodes"]
+fn scenario_completes_its_job_on_virtual_nodes_under_privileged_default() {
+    let cluster = cluster::privileged_exclusive();
     let kperf = kperf!();
     let args = "bench node10_job1_pod100 --total 3000 --nodes 2 --pods 2 --kubeconfig";
     let args: Vec<&str> = args.split(' ').chain([cluster.kubeconfig()]).collect();
@@ -233,13 +230,10 @@ fn scenario_completes_its_job_on_virtual_nodes() {
 
 /// After Ctrl-C, the runners report partial results and are deleted.
 #[test]
-fn interrupted_scenario_collects_reports_and_deletes_runners() {
-    let Some(cluster) = cluster::privileged_exclusive() else {
-        return;
-    };
-    let Some(audit_log) = cluster.audit_log() else {
-        return cluster::report_skip("the cluster has no audit log");
-    };
+#[ignore = "needs a cluster with real nodes"]
+fn interrupted_scenario_collects_reports_and_deletes_runners_under_privileged_default() {
+    let cluster = cluster::privileged_exclusive();
+    let audit_log = cluster.audit_log();
     let kperf = kperf!();
     let mut running = start_scenario(&kperf, cluster.kubeconfig(), "100000");
     let job = wait_for_runner_job(&cluster, &mut running);
@@ -262,10 +256,9 @@ fn interrupted_scenario_collects_reports_and_deletes_runners() {
 /// SIGKILL prevents any cleanup. `cleanup` finds the runners, the node pool and the namespaces by run ID and deletes
 /// them.
 #[test]
-fn cleanup_deletes_leftovers_of_killed_scenario() {
-    let Some(cluster) = cluster::privileged_exclusive() else {
-        return;
-    };
+#[ignore = "needs a cluster with real nodes"]
+fn cleanup_deletes_leftovers_of_killed_scenario_under_privileged_default() {
+    let cluster = cluster::privileged_exclusive();
     let kperf = kperf!();
     let kubeconfig = cluster.kubeconfig();
     let mut running = start_scenario(&kperf, kubeconfig, "100000");
@@ -324,10 +317,9 @@ fn cleanup_deletes_leftovers_of_killed_scenario() {
 
 /// The load ends before the host would notice the stalled Job, so the scenario itself must check that a pod has run.
 #[test]
+#[ignore = "needs a cluster with real nodes"]
 fn scenario_fails_if_the_pods_of_its_job_are_rejected() {
-    let Some(cluster) = cluster::restricted_exclusive() else {
-        return;
-    };
+    let cluster = cluster::restricted_exclusive();
     let name = cluster.unique_name("deny-job-pods");
     let group = "/apis/admissionregistration.k8s.io/v1";
     let collections = [

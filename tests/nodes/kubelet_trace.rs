@@ -45,13 +45,10 @@ fn first_of_each_operation(mut requests: Vec<Request>) -> Vec<Request> {
 }
 
 #[test]
+#[ignore = "needs a cluster with real nodes"]
 fn live_kubelets_start_as_in_the_trace() {
-    let Some(cluster) = cluster::restricted() else {
-        return;
-    };
-    let Some(audit_log) = cluster.audit_log() else {
-        return cluster::report_skip("the cluster has no audit log");
-    };
+    let cluster = cluster::restricted();
+    let audit_log = cluster.audit_log();
     let recorded = first_of_each_operation(kubelet_trace::recorded());
     let expected = kubelet_trace::operations(&recorded);
     for node in cluster.node_names() {

@@ -1,5 +1,5 @@
 //! Tests of the real binary on clusters with real nodes: kubelets, containers, images and Pod Security admission. They
-//! run with `KPERF_TESTS=all` (see the README). Without it, each test prints a line saying that it was skipped.
+//! are ignored by default, and run with `-- --include-ignored` (see the README).
 #![cfg(target_os = "linux")]
 #![allow(
     clippy::unwrap_used,
@@ -12,6 +12,8 @@ mod benchmarks;
 mod cluster;
 mod data_command;
 mod example_jobs;
+#[path = "../cluster/ignored_tests.rs"]
+mod ignored_tests;
 mod kperf_scenarios;
 mod kubelet_trace;
 mod network_launch;

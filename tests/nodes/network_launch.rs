@@ -182,23 +182,16 @@ fn measures_pod_service_and_host_paths(cluster: &Cluster) {
     });
     assert_eq!(measured, expected.concat());
 
-    match cluster.audit_log() {
-        Some(log) => Roles::for_command(rbac::NET_LAUNCH)
-            .assert_matches_audit_log(&log, &cluster.user_name(&launch.kubeconfig)),
-        None => cluster::report_skip("the cluster has no audit log"),
-    }
+    Roles::for_command(rbac::NET_LAUNCH)
+        .assert_matches_audit_log(&cluster.audit_log(), &cluster.user_name(&launch.kubeconfig));
 }
 
 /// The plugin is in neither image, so the launcher has to deliver it to the orchestrator.
 #[test]
+#[ignore = "needs a cluster with real nodes"]
 fn third_party_tool_plugin_measures_between_pods() {
-    if cluster::is_disabled() {
-        return;
-    }
     let plugin = plugin_build::nuttcp();
-    let Some(cluster) = cluster::restricted() else {
-        return;
-    };
+    let cluster = cluster::restricted();
     let mut launch = Launch::new(&cluster, 2);
     launch.worker_image = images::NUTTCP_WORKER;
     let tool = ["--benchmark", plugin.to_str().unwrap(), "--allow=nuttcp"];
@@ -218,14 +211,10 @@ fn third_party_tool_plugin_measures_between_pods() {
 
 /// The release's worker image has no nuttcp.
 #[test]
+#[ignore = "needs a cluster with real nodes"]
 fn missing_program_ends_run_after_first_task() {
-    if cluster::is_disabled() {
-        return;
-    }
     let plugin = plugin_build::nuttcp();
-    let Some(cluster) = cluster::restricted() else {
-        return;
-    };
+    let cluster = cluster::restricted();
     let launch = Launch::new(&cluster, 2);
     let tool = ["--benchmark", plugin.to_str().unwrap(), "--allow=nuttcp"];
     let output = launch
@@ -249,10 +238,9 @@ fn missing_program_ends_run_after_first_task() {
 }
 
 #[test]
+#[ignore = "needs a cluster with real nodes"]
 fn failed_image_pull_ends_run_before_timeout() {
-    let Some(cluster) = cluster::restricted() else {
-        return;
-    };
+    let cluster = cluster::restricted();
     let mut launch = Launch::new(&cluster, 2);
     launch.worker_image = "localhost/missing:1";
     // A launcher that waited for this timeout would outlast the test's own.

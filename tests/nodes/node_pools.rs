@@ -200,10 +200,9 @@ fn pools_run_pods_and_are_deleted_independently(cluster: &Cluster) {
 
 /// kperf, or anyone else, may have created objects with the names that all pools share.
 #[test]
+#[ignore = "needs a cluster with real nodes"]
 fn pool_leaves_preexisting_namespace_and_priority_level_unchanged() {
-    let Some(cluster) = cluster::restricted_exclusive() else {
-        return;
-    };
+    let cluster = cluster::restricted_exclusive();
     cluster.assert_no_node_pools();
     let levels = "/apis/flowcontrol.apiserver.k8s.io/v1/prioritylevelconfigurations";
     let level = json!({

@@ -8,11 +8,10 @@ use crate::cluster::{self, images};
 /// Nothing assigns IDs here, so the pods run as the user of their image, and their volumes belong to root. Network
 /// benchmarks are the only pods that mount Secrets.
 #[test]
+#[ignore = "needs a cluster with real nodes"]
 fn network_benchmark_runs_without_user_and_group_ids() {
     // Exclusive, because the API group changes the pods of other tests.
-    let Some(cluster) = cluster::restricted_exclusive() else {
-        return;
-    };
+    let cluster = cluster::restricted_exclusive();
     let _group = SecurityGroup::install(cluster.client());
     let namespace = cluster.unique_name("openshift");
     let user = ClusterCli {

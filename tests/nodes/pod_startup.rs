@@ -62,9 +62,7 @@ fn latency_matches_the_audit_log(cluster: &Cluster) {
     kperf.run(&args).assert_exit_code(0);
     let report = kperf.json("report.json");
     assert_eq!(finding(&report, "benchmark/pods-not-starting"), None);
-    let Some(audit_log) = cluster.audit_log() else {
-        return cluster::report_skip("the cluster has no audit log");
-    };
+    let audit_log = cluster.audit_log();
     let tables = report["objects"].as_array().unwrap();
     let table = tables
         .iter()

@@ -24,10 +24,9 @@ loadProfile:
 ";
 
 #[test]
+#[ignore = "needs a cluster with real nodes"]
 fn runner_groups_need_exactly_the_documented_roles() {
-    let Some(cluster) = cluster::restricted() else {
-        return;
-    };
+    let cluster = cluster::restricted();
     let roles = Roles::for_command(RUNNER_GROUPS).only_first();
     let kubeconfig = &cluster.kubeconfig_with_rules("rg", &roles.cluster_rules(), &[]);
     let kperf = &kperf!();
@@ -59,18 +58,14 @@ fn runner_groups_need_exactly_the_documented_roles() {
         let leftovers = cluster.items(&format!("{path}?labelSelector={selector}"));
         assert!(leftovers.is_empty(), "{leftovers:#?}");
     }
-    match cluster.audit_log() {
-        Some(log) => roles.assert_matches_audit_log(&log, &cluster.user_name(kubeconfig)),
-        None => cluster::report_skip("the cluster has no audit log"),
-    }
+    roles.assert_matches_audit_log(&cluster.audit_log(), &cluster.user_name(kubeconfig));
 }
 
 /// The lock is exclusive because `search` always creates its groups in the default namespace for runners.
 #[test]
+#[ignore = "needs a cluster with real nodes"]
 fn search_with_runner_pods_needs_only_the_documented_roles() {
-    let Some(cluster) = cluster::restricted_exclusive() else {
-        return;
-    };
+    let cluster = cluster::restricted_exclusive();
     let roles = Roles::for_command(REQUESTS).with_role(RUNNER_GROUPS);
     let kubeconfig = &cluster.kubeconfig_with_rules("search", &roles.cluster_rules(), &[]);
     let kperf = &kperf!();
@@ -101,8 +96,5 @@ fn search_with_runner_pods_needs_only_the_documented_roles() {
     assert_eq!(overall["failed"], 0, "{}", output.text());
     assert_no_runners(&cluster);
     kperf.assert_no_leftovers(cluster.kubeconfig(), Some(&output.run_id()));
-    match cluster.audit_log() {
-        Some(log) => roles.assert_no_unexpected_denials(&log, &cluster.user_name(kubeconfig)),
-        None => cluster::report_skip("the cluster has no audit log"),
-    }
+    roles.assert_no_unexpected_denials(&cluster.audit_log(), &cluster.user_name(kubeconfig));
 }

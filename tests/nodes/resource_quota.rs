@@ -69,10 +69,9 @@ fn run_group(cluster: &Cluster, namespace: &str, flags: &str) -> Vec<Value> {
 }
 
 #[test]
+#[ignore = "needs a cluster with real nodes"]
 fn runners_are_admitted_with_default_requests() {
-    let Some(cluster) = cluster::restricted() else {
-        return;
-    };
+    let cluster = cluster::restricted();
     // The range supplies a memory limit, but nothing for CPU: only the runners' own request satisfies the quota.
     let limits =
         json!({"type": "Container", "min": {"memory": "32Mi"}, "max": {"memory": "512Mi"}});
@@ -83,10 +82,9 @@ fn runners_are_admitted_with_default_requests() {
 }
 
 #[test]
+#[ignore = "needs a cluster with real nodes"]
 fn runners_without_requests_get_the_defaults_of_the_limit_range() {
-    let Some(cluster) = cluster::restricted() else {
-        return;
-    };
+    let cluster = cluster::restricted();
     // The minimum is above the default requests, and is also the range's default request.
     let min = json!({"cpu": "120m", "memory": "200Mi"});
     let namespace = namespace_with_quota(&cluster, &json!({"type": "Container", "min": min}));

@@ -96,27 +96,21 @@ impl<'a> Groups<'a> {
 }
 
 #[test]
+#[ignore = "needs a cluster with real nodes"]
 fn runs_two_groups_under_restricted_default() {
-    if let Some(cluster) = lock_after_build(plugin_build::hot_configmaps, cluster::restricted) {
-        runs_merges_and_deletes_two_groups(&cluster);
-    }
+    let cluster = lock_after_build(plugin_build::hot_configmaps, cluster::restricted);
+    runs_merges_and_deletes_two_groups(&cluster);
 }
 
 #[test]
+#[ignore = "needs a cluster with real nodes"]
 fn runs_two_groups_under_privileged_default() {
-    if let Some(cluster) = lock_after_build(plugin_build::hot_configmaps, cluster::privileged) {
-        runs_merges_and_deletes_two_groups(&cluster);
-    }
+    let cluster = lock_after_build(plugin_build::hot_configmaps, cluster::privileged);
+    runs_merges_and_deletes_two_groups(&cluster);
 }
 
 /// Builds a plugin first, because cargo cannot download crates from the cluster's network namespace.
-fn lock_after_build(
-    build: fn() -> PathBuf,
-    lock: fn() -> Option<ClusterGuard>,
-) -> Option<ClusterGuard> {
-    if cluster::is_disabled() {
-        return None;
-    }
+fn lock_after_build(build: fn() -> PathBuf, lock: fn() -> ClusterGuard) -> ClusterGuard {
     build();
     lock()
 }
@@ -185,11 +179,10 @@ fn runs_merges_and_deletes_two_groups(cluster: &Cluster) {
 /// A runner group's service account may write the objects that coordinate its runners. A plugin may not, regardless of
 /// its grants.
 #[test]
+#[ignore = "needs a cluster with real nodes"]
 fn plugin_cannot_forge_runner_group_start_signal() {
     let generator = || plugin_build::scripted("generator");
-    let Some(cluster) = lock_after_build(generator, cluster::restricted) else {
-        return;
-    };
+    let cluster = lock_after_build(generator, cluster::restricted);
     let groups = Groups::new(&cluster, cluster.create_namespace("hostile"));
     let start = groups.path("configmaps/forged.start");
     let config = json!({"hide": false, "requests": [{

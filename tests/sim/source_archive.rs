@@ -5,11 +5,12 @@ use std::process::Command;
 use kperf_tests::{ChildProcess, kperf, repo_root};
 
 #[test]
+#[ignore = "needs a git checkout"]
 fn source_archive_has_no_dangling_link() {
-    // A source archive has no history from which to create another archive.
-    if !repo_root().join(".git").exists() {
-        return;
-    }
+    assert!(
+        repo_root().join(".git").exists(),
+        "this test needs a git checkout"
+    );
     let kperf = kperf!();
     let run = |program: &str, arguments: &[&str]| {
         let mut command = Command::new(program);

@@ -36,7 +36,7 @@ use std::{
 pub use cluster_command_runner::ClusterCli;
 pub use kperf_test_support::{
     ChildProcess, Port, ProcessOutput, Pushgateway, dirs::repo_root, eventually, plugin_build,
-    send_signal, skip, skip_without,
+    require_programs, send_signal,
 };
 use serde_json::Value;
 use tempfile::TempDir;

@@ -18,7 +18,7 @@ use kperf_network::{
     Command, NetworkRun, Output, Plan, Reading, TaskState, Tool, ToolError, local_run,
     orchestrator::{OrchestratorOptions, Progress, Variant},
 };
-use kperf_test_support::{Port, send_signal, skip_without};
+use kperf_test_support::{Port, require_programs, send_signal};
 use net_tool::{Exit, Host, Ready};
 use support::options;
 
@@ -114,10 +114,9 @@ fn iperf3(duration_seconds: u32, port: &Port) -> Native<iperf3_tcp::Iperf3Tcp> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs iperf3"]
 async fn iperf3_measures_all_pairs_of_three_workers() {
-    if skip_without(&["iperf3"]) {
-        return;
-    }
+    require_programs(&["iperf3"]);
     let directory = tempfile::tempdir().unwrap();
     let start = Instant::now();
     let port = Port::reserve().unwrap();
@@ -133,10 +132,9 @@ async fn iperf3_measures_all_pairs_of_three_workers() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs iperf3"]
 async fn killing_iperf3_server_is_reported_as_lost_connection() {
-    if skip_without(&["iperf3"]) {
-        return;
-    }
+    require_programs(&["iperf3"]);
     let directory = tempfile::tempdir().unwrap();
     let mut options = options(directory.path(), 2);
     let (sender, mut first_task_started) = tokio::sync::mpsc::unbounded_channel();
@@ -202,10 +200,9 @@ fn find_iperf3_pid(argument: &str, port: &str) -> Option<u32> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs qperf"]
 async fn qperf_reports_bandwidth_and_latency() {
-    if skip_without(&["qperf"]) {
-        return;
-    }
+    require_programs(&["qperf"]);
     let directory = tempfile::tempdir().unwrap();
     let (port, data_port) = (Port::reserve().unwrap(), Port::reserve().unwrap());
     let params = serde_json::json!({

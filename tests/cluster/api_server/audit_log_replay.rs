@@ -45,6 +45,7 @@ fn request_counts(log: &str) -> BTreeMap<String, u64> {
 }
 
 #[test]
+#[ignore = "needs a control plane"]
 fn replays_requests_from_audit_log() {
     let kperf = kperf!();
     let policy = kperf.write("policy.yaml", POLICY);
@@ -57,9 +58,7 @@ fn replays_requests_from_audit_log() {
             pods: 5,
             configmaps: 5,
         });
-    let Some(plane) = ControlPlane::start_or_skip(options).unwrap() else {
-        return;
-    };
+    let plane = ControlPlane::start(options).unwrap();
     let kubeconfig = plane.kubeconfig();
     let target = ["--kubeconfig", path_str(&kubeconfig)];
     let profile = repo_root().join("examples/profiles/nine-kinds.yaml");

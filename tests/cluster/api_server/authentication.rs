@@ -10,10 +10,9 @@ use crate::kwok_cluster;
 const GET_NODE: &str = "stale_get version=v1 resource=nodes name=node-1";
 
 #[test]
+#[ignore = "needs a control plane"]
 fn authenticates_each_credential_type_and_reports_401_and_403() {
-    let Some(plane) = kwok_cluster::lock_shared() else {
-        return;
-    };
+    let plane = kwok_cluster::lock_shared();
     let kperf = kperf!();
     let path = |path: PathBuf| path_str(&path).to_owned();
     let (certificate, token) = (

@@ -27,14 +27,13 @@ fn assert_all_arrivals_counted(report: &Value, arrivals: u64) {
 }
 
 #[test]
+#[ignore = "needs a control plane"]
 fn every_scheduled_request_is_counted_across_api_server_restart() {
     const RATE: u64 = 50;
     const DURATION: Duration = Duration::from_secs(25);
     let kperf = kperf!();
     let options = Options::api_server().dedicated();
-    let Some(mut plane) = ControlPlane::start_or_skip(options).unwrap() else {
-        return;
-    };
+    let mut plane = ControlPlane::start(options).unwrap();
     let kubeconfig = plane.kubeconfig();
     let flags = format!("--rate {RATE} --duration {DURATION:?} --conns 2 --client 8");
     let mut load = kperf.start_load(&run_args(
@@ -69,12 +68,11 @@ fn every_scheduled_request_is_counted_across_api_server_restart() {
 }
 
 #[test]
+#[ignore = "needs a control plane"]
 fn paused_etcd_increases_max_latency() {
     let kperf = kperf!();
     let options = Options::api_server().dedicated();
-    let Some(plane) = ControlPlane::start_or_skip(options).unwrap() else {
-        return;
-    };
+    let plane = ControlPlane::start(options).unwrap();
     let object = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "cm-0"}});
     let configmaps = "/api/v1/namespaces/default/configmaps";
     let client = plane.client().unwrap();

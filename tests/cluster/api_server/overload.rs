@@ -9,12 +9,11 @@ use super::{counter, error_counts, path_str, run};
 const LIST_NAMESPACES: &str = "quorum_list version=v1 resource=namespaces";
 
 #[test]
+#[ignore = "needs a control plane"]
 fn random_goaways_fail_no_requests() {
     let kperf = kperf!();
     let options = Options::api_server().api_server_flag("--goaway-chance=0.02");
-    let Some(plane) = ControlPlane::start_or_skip(options).unwrap() else {
-        return;
-    };
+    let plane = ControlPlane::start(options).unwrap();
     let kubeconfig = plane.kubeconfig();
     let target = ["--kubeconfig", path_str(&kubeconfig)];
     let flags = "--total 2000 --conns 4 --client 16";
@@ -26,15 +25,14 @@ fn random_goaways_fail_no_requests() {
 }
 
 #[test]
+#[ignore = "needs a control plane"]
 fn reports_429_responses_and_retries_them_with_max_retries_flag() {
     let kperf = kperf!();
     let options = Options::api_server()
         .api_server_flag("--enable-priority-and-fairness=false")
         .api_server_flag("--max-requests-inflight=1")
         .api_server_flag("--max-mutating-requests-inflight=1");
-    let Some(plane) = ControlPlane::start_or_skip(options).unwrap() else {
-        return;
-    };
+    let plane = ControlPlane::start(options).unwrap();
     // Members of system:masters are never throttled, so use another user.
     let client = plane.client().unwrap();
     let binding = json!({

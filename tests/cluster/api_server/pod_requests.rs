@@ -31,10 +31,9 @@ fn list_pods(client: &Client, selector: &str) -> Vec<(String, String)> {
 }
 
 #[test]
+#[ignore = "needs a control plane"]
 fn post_del_pods_have_run_label_and_honour_virtual_nodes_setting() {
-    let Some(plane) = kwok_cluster::lock_exclusive() else {
-        return;
-    };
+    let plane = kwok_cluster::lock_exclusive();
     let kperf = kperf!();
     let client = plane.client().unwrap();
     let node = json!({
@@ -91,11 +90,10 @@ pub(super) fn delete_pods(plane: &ControlPlane, namespace: &str) {
 /// The controllers create the pods of a Deployment, the scheduler binds them, and kwok runs them. The generators'
 /// requests must observe the result.
 #[test]
+#[ignore = "needs a control plane"]
 fn watch_list_and_log_requests_see_deployment_pods() {
     const REPLICAS: u64 = 4;
-    let Some(plane) = kwok_cluster::lock_exclusive() else {
-        return;
-    };
+    let plane = kwok_cluster::lock_exclusive();
     let kperf = kperf!();
     let labels = json!({"app": "web"});
     let deployment = json!({

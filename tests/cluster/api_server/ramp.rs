@@ -60,15 +60,14 @@ fn delayed_across(raw: &Value, instant_us: i64) -> usize {
 }
 
 #[test]
+#[ignore = "needs a control plane"]
 fn audit_log_has_the_planned_count_in_each_second_of_a_ramp() {
     let kperf = kperf!();
     let (policy, log) = (kperf.write("policy.yaml", POLICY), kperf.path("audit.log"));
     let options = Options::api_server()
         .api_server_flag(format!("--audit-policy-file={}", path_str(&policy)))
         .api_server_flag(format!("--audit-log-path={}", path_str(&log)));
-    let Some(plane) = ControlPlane::start_or_skip(options).unwrap() else {
-        return;
-    };
+    let plane = ControlPlane::start(options).unwrap();
     kperf.write("ramp.yaml", PROFILE);
     let kubeconfig = plane.kubeconfig();
     let arguments = [

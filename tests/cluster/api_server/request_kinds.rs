@@ -55,10 +55,9 @@ fn assert_no_request_errors(errors: &Value) {
 }
 
 #[test]
+#[ignore = "needs a control plane"]
 fn runner_result_has_same_request_urls_on_simulator_and_real_server() {
-    let Some(plane) = kwok_cluster::lock_exclusive() else {
-        return;
-    };
+    let plane = kwok_cluster::lock_exclusive();
     let kperf = kperf!();
     let kubeconfig = plane.kubeconfig();
     let kubeconfig = ["--kubeconfig", path_str(&kubeconfig)];

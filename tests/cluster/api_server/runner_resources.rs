@@ -11,11 +11,10 @@ use super::path_str;
 const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1";
 
 #[test]
+#[ignore = "needs a control plane"]
 fn runners_omit_only_rejected_default_requests() {
     let options = Options::api_server().with(Component::ControllerManager);
-    let Some(plane) = ControlPlane::start_or_skip(options.dedicated()).unwrap() else {
-        return;
-    };
+    let plane = ControlPlane::start(options.dedicated()).unwrap();
     let (kperf, client) = (kperf!(), plane.client().unwrap());
     let create = |path: &str, name: &str, mut object: Value| {
         object["metadata"] = json!({"name": name});

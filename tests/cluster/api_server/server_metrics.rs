@@ -38,12 +38,11 @@ fn run_with_exit_code(
 }
 
 #[test]
+#[ignore = "needs a control plane"]
 fn server_metrics_match_requests_sent() {
     let kperf = kperf!();
     let options = Options::api_server().dedicated();
-    let Some(mut plane) = ControlPlane::start_or_skip(options).unwrap() else {
-        return;
-    };
+    let mut plane = ControlPlane::start(options).unwrap();
     let kubeconfig = plane.kubeconfig();
     let kubeconfig = path_str(&kubeconfig);
 
@@ -269,12 +268,11 @@ fn check_metrics_forbidden(kperf: &Kperf, kubeconfig: &str) {
 }
 
 #[test]
+#[ignore = "needs a control plane"]
 fn threshold_on_peak_memory_uses_samples_from_during_the_load() {
     let kperf = kperf!();
     let options = Options::api_server().dedicated();
-    let Some(plane) = ControlPlane::start_or_skip(options).unwrap() else {
-        return;
-    };
+    let plane = ControlPlane::start(options).unwrap();
     let client = plane.client().unwrap();
     for _ in 0..20 {
         let object =

@@ -44,10 +44,9 @@ fn sample_counts(distribution: &Value) -> (u64, u64) {
 }
 
 #[test]
+#[ignore = "needs a control plane"]
 fn sigint_cleans_up_and_cleanup_command_deletes_leftovers_after_sigkill() {
-    let Some(plane) = kwok_cluster::lock_exclusive() else {
-        return;
-    };
+    let plane = kwok_cluster::lock_exclusive();
     let kperf = kperf!();
     let kubeconfig = admin_kubeconfig(&plane);
     let arguments = density_args(&kperf, &kubeconfig);
@@ -85,10 +84,9 @@ fn sigint_cleans_up_and_cleanup_command_deletes_leftovers_after_sigkill() {
 }
 
 #[test]
+#[ignore = "needs a control plane"]
 fn latency_measurement_accounts_for_every_object_after_api_server_restart() {
-    let Some(mut plane) = ControlPlane::start_or_skip(kwok_cluster::options()).unwrap() else {
-        return;
-    };
+    let mut plane = ControlPlane::start(kwok_cluster::options()).unwrap();
     let kperf = kperf!();
     let kubeconfig = admin_kubeconfig(&plane);
     let mut run = start(&kperf, &density_args(&kperf, &kubeconfig));
@@ -157,10 +155,9 @@ fn latency_measurement_accounts_for_every_object_after_api_server_restart() {
 /// Restarts the server while requests are in flight, so that their outcome is unknown. Covers both a killed server and
 /// a graceful shutdown.
 #[test]
+#[ignore = "needs a control plane"]
 fn api_server_restart_neither_loses_nor_duplicates_creates() {
-    let Some(mut plane) = ControlPlane::start_or_skip(kwok_cluster::options()).unwrap() else {
-        return;
-    };
+    let mut plane = ControlPlane::start(kwok_cluster::options()).unwrap();
     let kperf = kperf!();
     let component = watch_propagation();
     let kubeconfig = admin_kubeconfig(&plane);

@@ -43,10 +43,9 @@ pub(crate) fn column_values(column: &Value) -> Vec<u64> {
 }
 
 #[test]
+#[ignore = "needs a control plane"]
 fn density_example_measures_every_vmi_phase_and_cleans_up() {
-    let Some(plane) = kwok_cluster::lock_exclusive() else {
-        return;
-    };
+    let plane = kwok_cluster::lock_exclusive();
     let kperf = kperf!();
     let kubeconfig = admin_kubeconfig(&plane);
     let output = run(&kperf, &density_args(&kperf, &kubeconfig));

@@ -131,10 +131,9 @@ fn max_difference_ms(reported_ms: &[f64; 3], computed_ns: [i128; 3]) -> f64 {
 }
 
 #[test]
+#[ignore = "needs a control plane"]
 fn pod_startup_percentiles_match_independent_recording() {
-    let Some(plane) = kwok_cluster::lock_exclusive() else {
-        return;
-    };
+    let plane = kwok_cluster::lock_exclusive();
     let kperf = kperf!();
     let kubeconfig = admin_kubeconfig(&plane);
     let example = repo_root().join("examples/workloads/clusterloader2");

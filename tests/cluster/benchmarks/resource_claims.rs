@@ -8,10 +8,9 @@ use crate::{admin_kubeconfig, kwok_cluster};
 const API: &str = "/apis/resource.k8s.io/v1";
 
 #[test]
+#[ignore = "needs a control plane"]
 fn measures_resource_claim_allocation_latency() {
-    let Some(plane) = kwok_cluster::lock_exclusive() else {
-        return;
-    };
+    let plane = kwok_cluster::lock_exclusive();
     let client = plane.client().unwrap();
     // The objects that a DRA driver would publish for its nodes.
     let expression = "device.driver == \"gpus.example.org\"";

@@ -11,10 +11,9 @@ use serde_json::json;
 use crate::{admin_kubeconfig, kwok_cluster};
 
 #[test]
+#[ignore = "needs a control plane"]
 fn write_grants_do_not_allow_deletion() {
-    let Some(plane) = kwok_cluster::lock_shared() else {
-        return;
-    };
+    let plane = kwok_cluster::lock_shared();
     tenant_isolation_checks::assert_patches_cannot_cause_deletion(
         &kperf!(),
         &admin_kubeconfig(&plane),
@@ -22,16 +21,15 @@ fn write_grants_do_not_allow_deletion() {
 }
 
 #[test]
+#[ignore = "needs a control plane"]
 fn untrusted_plugin_pods_cannot_access_nodes() {
-    let Some(plane) = ControlPlane::start_or_skip(Options::api_server().dedicated()).unwrap()
-    else {
-        return;
-    };
+    let plane = ControlPlane::start(Options::api_server().dedicated()).unwrap();
     tenant_isolation_checks::assert_pods_cannot_access_nodes(&kperf!(), &admin_kubeconfig(&plane));
 }
 
 /// A benchmark cannot relax a cluster's stricter Pod Security default.
 #[test]
+#[ignore = "needs a control plane"]
 fn benchmark_cannot_relax_cluster_pod_security_default() {
     let kperf = kperf!();
     let defaults = kperf.write(
@@ -48,9 +46,7 @@ plugins:
     );
     let flag = format!("--admission-control-config-file={}", defaults.display());
     let options = Options::api_server().api_server_flag(flag);
-    let Some(plane) = ControlPlane::start_or_skip(options).unwrap() else {
-        return;
-    };
+    let plane = ControlPlane::start(options).unwrap();
     let pod = json!({
         "apiVersion": "v1", "kind": "Pod", "metadata": {"namespace": "$RUN", "name": "plain"},
         "spec": {"containers": [{"name": "c", "image": "i"}]},

@@ -1,16 +1,15 @@
 //! Benchmark programs other than iperf3.
 
 use kperf_control_plane::GoModule;
-use kperf_tests::{kperf, plugin_build, repo_root, report_assertions::metrics, skip_without};
+use kperf_tests::{kperf, plugin_build, repo_root, report_assertions::metrics, require_programs};
 
 use super::net_run_with_bin_dir;
 
 /// The real fortio over TCP and HTTP, built from its Go module.
 #[test]
+#[ignore = "needs Go"]
 fn fortio_measures_tcp_and_http() {
-    if skip_without(&["go"]) {
-        return;
-    }
+    require_programs(&["go"]);
     let module = GoModule::from_directory(&repo_root().join("tests/tools/go"), "tools").unwrap();
     let programs = module.programs(&[("fortio", "fortio.org/fortio")]);
     let program = programs.unwrap().remove(0);
@@ -52,10 +51,9 @@ fn fortio_measures_tcp_and_http() {
 /// A third-party tool plugin whose program is not on the built-in allow list. It runs between two workers, with
 /// `--vary`.
 #[test]
+#[ignore = "needs nuttcp"]
 fn third_party_tool_runs_only_with_allow_flag() {
-    if skip_without(&["nuttcp"]) {
-        return;
-    }
+    require_programs(&["nuttcp"]);
     let kperf = kperf!();
     let component = plugin_build::nuttcp();
     let component = component.to_str().unwrap();

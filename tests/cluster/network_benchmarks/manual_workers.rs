@@ -1,13 +1,12 @@
 //! An orchestrator and workers that are started manually, without a cluster.
 
-use kperf_tests::{ChildProcess, Port, kperf, skip_without};
+use kperf_tests::{ChildProcess, Port, kperf, require_programs};
 
 /// The orchestrator is killed during the run and restarted with the same arguments.
 #[test]
+#[ignore = "needs iperf3"]
 fn orchestrator_resumes_from_journal_after_kill() {
-    if skip_without(&["iperf3"]) {
-        return;
-    }
+    require_programs(&["iperf3"]);
     let kperf = kperf!();
     let (orchestrator_port, tool_port) = (Port::reserve().unwrap(), Port::reserve().unwrap());
     let listen = format!("127.0.0.1:{}", orchestrator_port.number());

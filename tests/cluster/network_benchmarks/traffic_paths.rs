@@ -1,16 +1,15 @@
 //! Comparison of traffic paths, and parameter sweeps with `--vary`.
 
-use kperf_tests::{kperf, report_assertions::metrics, skip_without};
+use kperf_tests::{kperf, report_assertions::metrics, require_programs};
 use serde_json::Value;
 
 use super::net_run;
 
 /// Compares two paths. Then evaluates the saved results file again, both unchanged and in the format of other programs.
 #[test]
+#[ignore = "needs iperf3"]
 fn net_run_and_net_report_evaluate_tolerances_between_network_paths() {
-    if skip_without(&["iperf3"]) {
-        return;
-    }
+    require_programs(&["iperf3"]);
     let kperf = kperf!();
     let arguments = [
         "--path",
@@ -146,10 +145,9 @@ fn net_run_and_net_report_evaluate_tolerances_between_network_paths() {
 
 /// Varies the parallel streams and the write size of the real iperf3 for one selected pair.
 #[test]
+#[ignore = "needs iperf3"]
 fn vary_flag_runs_every_parameter_combination() {
-    if skip_without(&["iperf3"]) {
-        return;
-    }
+    require_programs(&["iperf3"]);
     let kperf = kperf!();
     let arguments = [
         "--client-worker",

@@ -6,7 +6,7 @@ use std::{
     path::Path,
 };
 
-use kperf_tests::{Pushgateway, kperf, report_assertions::metrics, skip_without};
+use kperf_tests::{Pushgateway, kperf, report_assertions::metrics, require_programs};
 use serde_json::Value;
 
 use super::{net_run, net_run_with_bin_dir};
@@ -70,14 +70,11 @@ fn pushed_samples(gateway: &Pushgateway) -> Vec<PushedSample> {
 /// Three worker processes measure six pairs with the real iperf3. At most two workers are busy at a time. Checks every
 /// output format.
 #[test]
+#[ignore = "needs iperf3 and prometheus-pushgateway"]
 fn measures_local_pairs_sequentially_and_exports_results() {
-    if skip_without(&["iperf3", "prometheus-pushgateway"]) {
-        return;
-    }
+    require_programs(&["iperf3", "prometheus-pushgateway"]);
     let kperf = kperf!();
-    let Some(gateway) = Pushgateway::start().unwrap() else {
-        return;
-    };
+    let gateway = Pushgateway::start().unwrap();
     let mut arguments = vec![
         "--workers",
         "3",
@@ -193,10 +190,9 @@ fn measures_local_pairs_sequentially_and_exports_results() {
 
 /// One server is unreachable. Its pairs fail with an error class, and the other pairs are still measured.
 #[test]
+#[ignore = "needs iperf3 and prometheus-pushgateway"]
 fn failed_pair_does_not_affect_other_pairs() {
-    if skip_without(&["iperf3", "prometheus-pushgateway"]) {
-        return;
-    }
+    require_programs(&["iperf3", "prometheus-pushgateway"]);
     let kperf = kperf!();
     // This wrapper runs the real client, but redirects connections to the third worker to a closed port.
     let client = kperf.write(
@@ -205,9 +201,7 @@ fn failed_pair_does_not_affect_other_pairs() {
          exec iperf3 \"$@\"\n",
     );
     std::fs::set_permissions(&client, PermissionsExt::from_mode(0o755)).unwrap();
-    let Some(gateway) = Pushgateway::start().unwrap() else {
-        return;
-    };
+    let gateway = Pushgateway::start().unwrap();
     let mut arguments = vec![
         "--workers",
         "3",

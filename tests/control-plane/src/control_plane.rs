@@ -40,15 +40,6 @@ impl ControlPlane {
         }
     }
 
-    /// Starts a control plane for a test. Prints a skip message and returns `None` if such tests are not enabled (see
-    /// [`kperf_test_support::skip`]).
-    pub fn start_or_skip(options: Options) -> anyhow::Result<Option<Self>> {
-        if kperf_test_support::skip("a control plane") {
-            return Ok(None);
-        }
-        Self::start(options).map(Some)
-    }
-
     fn existing(kubeconfig: PathBuf) -> anyhow::Result<Self> {
         let url = Target::read_url(&kubeconfig)?;
         Ok(Self(Kind::Existing { kubeconfig, url }))

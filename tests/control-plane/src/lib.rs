@@ -9,9 +9,7 @@
 //! ```no_run
 //! use kperf_control_plane::{ControlPlane, Options};
 //!
-//! let Some(plane) = ControlPlane::start_or_skip(Options::full().nodes(2))? else {
-//!     return Ok(());
-//! };
+//! let plane = ControlPlane::start(Options::full().nodes(2))?;
 //! println!("kubectl --kubeconfig {} get nodes", plane.kubeconfig().display());
 //! # anyhow::Ok(())
 //! ```

@@ -82,27 +82,26 @@ mod tests {
 
     const DIRECTORY_VARIABLE: &str = "KPERF_TEST_GROUP_DIRECTORY";
 
-    /// The child process that [`group_is_killed_when_parent_is_killed`] kills. Does nothing when run on its own.
-    #[test]
-    fn helper_process_holds_group() {
-        let Some(directory) = std::env::var_os(DIRECTORY_VARIABLE) else {
-            return;
-        };
-        let group = ProcessGroup::start(Path::new(&directory)).unwrap();
+    fn hold_group(directory: &Path) {
+        let group = ProcessGroup::start(directory).unwrap();
         let mut sleeper = group.spawn(Command::new("sleep").arg("60")).unwrap();
         eprintln!("sleeper {}", sleeper.id());
         sleeper.wait().unwrap();
     }
 
+    /// The test runs itself as the process that is killed.
     #[test]
     fn group_is_killed_when_parent_is_killed() {
+        if let Some(directory) = std::env::var_os(DIRECTORY_VARIABLE) {
+            return hold_group(Path::new(&directory));
+        }
         let parent = tempfile::tempdir().unwrap();
         let directory = parent.path().join("directory");
         fs::create_dir(&directory).unwrap();
         let mut holder = Command::new(std::env::current_exe().unwrap())
             .args([
                 "--exact",
-                "process_group::tests::helper_process_holds_group",
+                "process_group::tests::group_is_killed_when_parent_is_killed",
                 "--nocapture",
             ])
             .env(DIRECTORY_VARIABLE, &directory)

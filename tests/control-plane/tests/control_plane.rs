@@ -13,9 +13,8 @@ use kperf_control_plane::{Client, Component, ControlPlane, Options};
 use nix::{errno::Errno, sys::signal::kill, unistd::Pid};
 use serde_json::{Value, json};
 
-/// Starts a dedicated control plane; `None` if the test is skipped.
-fn start_dedicated(options: Options) -> Option<ControlPlane> {
-    ControlPlane::start_or_skip(options.dedicated()).unwrap()
+fn start_dedicated(options: Options) -> ControlPlane {
+    ControlPlane::start(options.dedicated()).unwrap()
 }
 
 fn status(client: &Client, path: &str) -> u16 {
@@ -29,11 +28,10 @@ fn wait_until(description: &str, mut condition: impl FnMut() -> bool) {
 }
 
 #[test]
+#[ignore = "needs a control plane and kubectl"]
 fn api_server_supports_rbac_etcd_pause_and_restart() {
     let options = Options::api_server().api_server_flag("--goaway-chance=0.01");
-    let Some(mut plane) = start_dedicated(options) else {
-        return;
-    };
+    let mut plane = start_dedicated(options);
     let admin = plane.client().unwrap();
     assert_eq!(admin.get("/readyz").unwrap().text, "ok");
     let version = admin.get("/version").unwrap().json();
@@ -175,10 +173,9 @@ fn assert_drop_cleans_up(plane: ControlPlane) {
 }
 
 #[test]
+#[ignore = "needs a control plane"]
 fn virtual_nodes_run_pods() {
-    let Some(plane) = start_dedicated(Options::full().nodes(2)) else {
-        return;
-    };
+    let plane = start_dedicated(Options::full().nodes(2));
     let admin = plane.client().unwrap();
     let nodes = admin.get("/api/v1/nodes").unwrap().json();
     assert_eq!(nodes["items"].as_array().unwrap().len(), 2);
@@ -237,11 +234,10 @@ fn virtual_nodes_run_pods() {
 }
 
 #[test]
+#[ignore = "needs a control plane"]
 fn virtual_machine_instance_runs_and_is_deleted() {
     let options = Options::api_server().kubevirt();
-    let Some(plane) = start_dedicated(options) else {
-        return;
-    };
+    let plane = start_dedicated(options);
     let admin = plane.client().unwrap();
     let instances = "/apis/kubevirt.io/v1/namespaces/default/virtualmachineinstances";
     let object = json!({
@@ -284,11 +280,11 @@ fn pod(name: &str) -> Value {
 }
 
 #[test]
+#[ignore = "needs a control plane"]
 fn startup_error_includes_api_server_log() {
     let options = Options::api_server().api_server_flag("--no-such-flag");
-    match ControlPlane::start_or_skip(options) {
-        Ok(None) => {}
-        Ok(Some(_)) => panic!("the API server started despite an unknown flag"),
+    match ControlPlane::start(options) {
+        Ok(_) => panic!("the API server started despite an unknown flag"),
         Err(error) => assert!(
             format!("{error:#}").contains("unknown flag: --no-such-flag"),
             "{error:#}"

@@ -8,16 +8,7 @@ use std::{
 
 use kperf_tests::{ChildProcess, eventually};
 
-use super::{Cluster, report_skip};
-
-/// Returns false and reports a skip for an existing cluster, whose container runtimes are not accessible.
-#[track_caller]
-pub(crate) fn can_kill(cluster: &Cluster) -> bool {
-    if !cluster.is_fixture() {
-        report_skip("containers can be killed only in the fixture's cluster");
-    }
-    cluster.is_fixture()
-}
+use super::Cluster;
 
 /// The running container of a pod with one container.
 pub(crate) struct Container {
@@ -28,7 +19,8 @@ impl Container {
     /// Waits until the kubelet reports that the container is running.
     #[track_caller]
     pub(crate) fn find(cluster: &Cluster, pod_path: &str) -> Self {
-        assert!(cluster.is_fixture());
+        // The container runtimes of an existing cluster are not accessible.
+        cluster.require_fixture();
         let pod = eventually("the container is running", || {
             let pod = cluster.get(pod_path);
             if pod["status"]["containerStatuses"][0]["state"]["running"].is_object() {

@@ -7,27 +7,29 @@ use kperf_control_plane::{Client, ProcessGroup};
 use kperf_tests::repo_root;
 use serde_json::json;
 
-use super::{Cluster, NODE_SELECTOR, PodSecurity, Unavailable, images, run, variable};
+use super::{Cluster, NODE_SELECTOR, PodSecurity, images, run, variable};
 
 /// The path of an administrator's kubeconfig.
 pub(super) const KUBECONFIG_VARIABLE: &str = "KPERF_TEST_NODES_KUBECONFIG";
 /// A shell command that loads an image archive on every node. The path of the archive is appended.
 const LOAD_VARIABLE: &str = "KPERF_TEST_NODES_LOAD_IMAGES";
-/// The path of the API server's audit log. Optional.
-const AUDIT_LOG_VARIABLE: &str = "KPERF_TEST_NODES_AUDIT_LOG";
+/// The path of the API server's audit log.
+pub(super) const AUDIT_LOG_VARIABLE: &str = "KPERF_TEST_NODES_AUDIT_LOG";
 
 const MIN_NODES: usize = 3;
 
-pub(super) fn connect(kubeconfig: &str, level: PodSecurity) -> Result<Cluster, Unavailable> {
+pub(super) fn connect(kubeconfig: &str, level: PodSecurity) -> anyhow::Result<Cluster> {
     // Detecting the level creates a namespace, which must not happen while tests for the cluster's level run.
     static DETECTED: OnceLock<Result<PodSecurity, String>> = OnceLock::new();
     let cluster = open(kubeconfig, level)?;
     let detected =
         DETECTED.get_or_init(|| detect_level(&cluster).map_err(|error| format!("{error:#}")));
     let detected = detected.clone().map_err(anyhow::Error::msg)?;
-    if detected != level {
-        return Err(Unavailable::OtherLevel(detected));
-    }
+    anyhow::ensure!(
+        detected == level,
+        "the existing cluster's Pod Security default is {}; select its tests by name (see tests/README.md)",
+        detected.as_str()
+    );
     prepare_nodes(&cluster)?;
     Ok(cluster)
 }

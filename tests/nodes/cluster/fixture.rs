@@ -8,12 +8,12 @@ use std::{
     process::{self, Child, Command, Stdio},
 };
 
-use anyhow::{Context as _, anyhow};
+use anyhow::Context as _;
 use kperf_control_plane::{ASSETS_VARIABLE, Client};
 use kperf_tests::repo_root;
 use nix::sched::{CloneFlags, setns};
 
-use super::{Cluster, PodSecurity, Unavailable, images, variable};
+use super::{Cluster, PodSecurity, images, variable};
 
 /// Where the script `install` puts the programs, relative to the repository.
 const DEFAULT_PROGRAMS: &str = "target/kubernetes/bin";
@@ -37,10 +37,10 @@ impl Fixture {
     }
 }
 
-pub(super) fn start(level: PodSecurity) -> Result<Cluster, Unavailable> {
+pub(super) fn start(level: PodSecurity) -> anyhow::Result<Cluster> {
     let launcher = Launcher::new(level)?;
     let supervisor = launcher.spawn(&[&images::archive()?])?;
-    Ok(connect(&launcher, supervisor, level)?)
+    connect(&launcher, supervisor, level)
 }
 
 fn connect(
@@ -85,7 +85,7 @@ struct Launcher {
 }
 
 impl Launcher {
-    fn new(level: PodSecurity) -> Result<Self, Unavailable> {
+    fn new(level: PodSecurity) -> anyhow::Result<Self> {
         // Only reserves a random name. `supervise` owns the directory, so it never exists without being cleaned up.
         let prefix = format!("kperf-{}-{}-", process::id(), level.as_str());
         let reserved = tempfile::Builder::new().prefix(&prefix).tempdir();
@@ -99,15 +99,13 @@ impl Launcher {
         };
         let check = launcher.script("check").output();
         let check = check.context("cannot run the fixture's `check`")?;
-        let reason = String::from_utf8_lossy(&check.stdout).trim().to_owned();
-        if check.status.success() {
-            Ok(launcher)
-        } else if reason.is_empty() {
-            let stderr = String::from_utf8_lossy(&check.stderr);
-            Err(anyhow!("`check` failed: {stderr}").into())
-        } else {
-            Err(Unavailable::Unsupported(reason))
-        }
+        anyhow::ensure!(
+            check.status.success(),
+            "this machine cannot run the fixture: {}{}",
+            String::from_utf8_lossy(&check.stdout),
+            String::from_utf8_lossy(&check.stderr)
+        );
+        Ok(launcher)
     }
 
     fn script(&self, name: &str) -> Command {
@@ -138,19 +136,13 @@ mod tests {
     use kperf_tests::eventually;
 
     use super::*;
-    use crate::cluster::{existing, is_disabled, report_skip, restricted, run};
+    use crate::cluster::{restricted, run};
 
     /// Stops during the start, which is the harder case for `down` and takes only seconds.
     #[test]
+    #[ignore = "needs the real-node fixture"]
     fn fixture_is_removed_when_the_test_process_closes_its_pipe() {
-        if is_disabled() || variable(existing::KUBECONFIG_VARIABLE).is_some() {
-            return;
-        }
-        let launcher = match Launcher::new(PodSecurity::Privileged) {
-            Ok(launcher) => launcher,
-            Err(Unavailable::Unsupported(reason)) => return report_skip(&reason),
-            Err(error) => panic!("{error:?}"),
-        };
+        let launcher = Launcher::new(PodSecurity::Privileged).unwrap();
         let mut supervisor = launcher.spawn(&[]).unwrap();
         eventually("the last node has started containerd", || {
             let socket = fs::metadata(launcher.state.join("node3/containerd.sock"));
@@ -170,11 +162,10 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "needs the real-node fixture"]
     fn fixture_tests_run_in_a_network_namespace_without_a_route_out() {
-        let Some(cluster) = restricted() else { return };
-        if cluster.fixture.is_none() {
-            return;
-        }
+        let cluster = restricted();
+        cluster.require_fixture();
         let mut ip = Command::new("ip");
         let routes = run(ip.args(["route", "show"])).unwrap();
         let destinations: Vec<&str> = routes

@@ -11,8 +11,9 @@ fn cluster_enforces_its_pod_security_default(cluster: &Cluster) {
 }
 
 #[test]
+#[ignore = "needs a cluster with real nodes"]
 fn images_run_with_the_default_kwok_version_and_without_a_shell() {
-    let Some(cluster) = restricted() else { return };
+    let cluster = restricted();
     let namespace = cluster.create_namespace("images");
     let pods = format!("/api/v1/namespaces/{namespace}/pods");
     let commands = [

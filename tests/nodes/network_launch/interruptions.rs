@@ -7,24 +7,18 @@ use kperf_tests::{
 use serde_json::{Value, json};
 
 use super::{CANCELLED, DONE, FAILED, IPERF3, Launch, results_with_status};
-use crate::cluster::{
-    self,
-    containers::{self, Container},
-};
+use crate::cluster::{self, containers::Container};
 
 /// The run has far more samples than the test needs, so it cannot end before the interruption.
 #[test]
-fn run_survives_container_restarts_and_ctrl_c_keeps_partial_results() {
-    let Some(cluster) = cluster::restricted() else {
-        return;
-    };
+#[ignore = "needs the real-node fixture"]
+fn run_survives_container_restarts_and_ctrl_c_keeps_partial_results_on_fixture() {
+    let cluster = cluster::restricted();
     let launch = Launch::new(&cluster, 2);
     let mut launcher = launch.start(&IPERF3, &["--samples=60"]);
     launch.wait_for_orchestrator_log(&mut launcher, "[2/120]");
-    if containers::can_kill(&cluster) {
-        assert_orchestrator_resumes(&launch, &mut launcher);
-        assert_worker_registers_again(&launch, &mut launcher);
-    }
+    assert_orchestrator_resumes(&launch, &mut launcher);
+    assert_worker_registers_again(&launch, &mut launcher);
     launcher.interrupt();
     let output = launcher.wait().assert_exit_code(130);
     launch.assert_cleaned_up();
@@ -97,11 +91,10 @@ fn crash(launch: &Launch<'_>, launcher: &mut ChildProcess, pod: &str) {
 /// The worker has about 25 s to terminate before its last task would start. After that, only the eight tasks between the
 /// other workers take time.
 #[test]
+#[ignore = "needs a cluster with real nodes"]
 fn run_completes_without_deleted_worker() {
     const DELETED: &str = "kperf-worker-2";
-    let Some(cluster) = cluster::restricted() else {
-        return;
-    };
+    let cluster = cluster::restricted();
     let launch = Launch::new(&cluster, 3);
     // The orchestrator waits this long for the lost worker. The timeout also applies to the registration.
     let mut launcher = launch.start(&IPERF3, &["--samples=4", "--timeout=60s"]);

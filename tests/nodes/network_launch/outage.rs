@@ -81,10 +81,9 @@ fn start_proxy(launch: &Launch<'_>) -> TcpProxy {
 
 /// Measures with qperf, which needs two ports, between two workers on one node.
 #[test]
+#[ignore = "needs a cluster with real nodes"]
 fn results_can_be_recovered_after_launcher_loses_api_server() {
-    let Some(cluster) = cluster::restricted() else {
-        return;
-    };
+    let cluster = cluster::restricted();
     let launch = Launch::new(&cluster, 1);
     let proxy = start_proxy(&launch);
     let tool = ["--benchmark=qperf-tcp", r#"--set=tests=["latency"]"#];

@@ -6,10 +6,7 @@ use kperf_tests::{eventually, kperf, report_assertions::finding};
 use serde_json::{Value, json};
 
 use super::Groups;
-use crate::cluster::{
-    self,
-    containers::{self, Container},
-};
+use crate::cluster::{self, containers::Container};
 
 /// Creates a ResourceQuota, and waits until the admission plugin can enforce it.
 fn create_quota(groups: &Groups<'_>, hard: &Value) {
@@ -25,10 +22,9 @@ fn create_quota(groups: &Groups<'_>, hard: &Value) {
 }
 
 #[test]
+#[ignore = "needs a cluster with real nodes"]
 fn rejected_pods_are_reported_and_fail_early() {
-    let Some(cluster) = cluster::restricted() else {
-        return;
-    };
+    let cluster = cluster::restricted();
     let groups = Groups::new(&cluster, cluster.create_namespace("rejected"));
     create_quota(&groups, &json!({"pods": "0"}));
     groups.write_group("rejected", &json!({"count": 2}));
@@ -78,10 +74,9 @@ fn rejected_pods_are_reported_and_fail_early() {
 }
 
 #[test]
+#[ignore = "needs a cluster with real nodes"]
 fn missing_image_fails_early_and_leaves_no_namespace() {
-    let Some(cluster) = cluster::restricted() else {
-        return;
-    };
+    let cluster = cluster::restricted();
     let groups = Groups::new(&cluster, cluster.unique_name("no-image"));
     groups.write_group("missing", &json!({"image": "localhost/missing:1"}));
     groups
@@ -96,11 +91,10 @@ fn missing_image_fails_early_and_leaves_no_namespace() {
 }
 
 #[test]
+#[ignore = "needs a cluster with real nodes"]
 fn benchmark_fails_early_if_its_runners_cannot_start() {
     // Benchmarks share the default namespace of runner groups, and delete it when it is empty.
-    let Some(cluster) = cluster::restricted_exclusive() else {
-        return;
-    };
+    let cluster = cluster::restricted_exclusive();
     let output = kperf!().run(&[
         "search",
         "--plugin=stale_get",
@@ -118,10 +112,9 @@ fn benchmark_fails_early_if_its_runners_cannot_start() {
 }
 
 #[test]
+#[ignore = "needs a cluster with real nodes"]
 fn out_of_memory_group_is_reported_once_and_other_group_is_kept() {
-    let Some(cluster) = cluster::restricted() else {
-        return;
-    };
+    let cluster = cluster::restricted();
     let groups = Groups::new(&cluster, cluster.unique_name("killed"));
     groups.write_group("healthy", &json!({}));
     groups.write_group(
@@ -144,13 +137,9 @@ fn out_of_memory_group_is_reported_once_and_other_group_is_kept() {
 
 /// The load lasts 15 s, and the kill needs no API request after the start time is known.
 #[test]
-fn runner_killed_during_load_is_reported_once_and_other_reports_are_merged() {
-    let Some(cluster) = cluster::restricted() else {
-        return;
-    };
-    if !containers::can_kill(&cluster) {
-        return;
-    }
+#[ignore = "needs the real-node fixture"]
+fn runner_killed_during_load_is_reported_once_and_other_reports_are_merged_on_fixture() {
+    let cluster = cluster::restricted();
     let groups = Groups::new(&cluster, cluster.unique_name("crash"));
     let request = json!({"shares": 1, "staleList": {"version": "v1", "resource": "nodes"}});
     let spec = json!({"rate": 2, "total": 30, "conns": 1, "client": 4, "requests": [request]});
@@ -214,10 +203,9 @@ fn wait_for_load(groups: &Groups<'_>, group: &str) {
 
 /// The quota requires limits, which only the LimitRange supplies. It admits one of the two runners.
 #[test]
+#[ignore = "needs a cluster with real nodes"]
 fn runs_the_runners_that_fit_into_a_quota() {
-    let Some(cluster) = cluster::restricted() else {
-        return;
-    };
+    let cluster = cluster::restricted();
     let groups = Groups::new(&cluster, cluster.create_namespace("quota"));
     let limits = json!([{"type": "Container", "default": {"memory": "512Mi"}}]);
     let limit_range = json!({"metadata": {"name": "defaults"}, "spec": {"limits": limits}});
@@ -239,10 +227,9 @@ fn runs_the_runners_that_fit_into_a_quota() {
 }
 
 #[test]
+#[ignore = "needs a cluster with real nodes"]
 fn unschedulable_runners_are_reported_and_awaited() {
-    let Some(cluster) = cluster::restricted() else {
-        return;
-    };
+    let cluster = cluster::restricted();
     let groups = Groups::new(&cluster, cluster.create_namespace("unschedulable"));
     groups.write_group("waiting", &json!({"nodeAffinity": {"pool": ["none"]}}));
     let _ = groups

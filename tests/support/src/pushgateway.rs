@@ -6,7 +6,7 @@ use std::{
     process::Command,
 };
 
-use crate::{ChildProcess, Port, skip_without};
+use crate::{ChildProcess, Port, require_programs};
 
 /// A real Pushgateway on the loopback interface, which is killed on drop.
 #[derive(Debug)]
@@ -17,12 +17,10 @@ pub struct Pushgateway {
 }
 
 impl Pushgateway {
-    /// Starts a Pushgateway and waits until it is ready. Returns `None` if the test should be skipped.
-    pub fn start() -> io::Result<Option<Self>> {
+    /// Starts a Pushgateway and waits until it is ready.
+    pub fn start() -> io::Result<Self> {
         const PROGRAM: &str = "prometheus-pushgateway";
-        if skip_without(&[PROGRAM]) {
-            return Ok(None);
-        }
+        require_programs(&[PROGRAM]);
         let port = Port::reserve()?;
         let address = format!("127.0.0.1:{}", port.number());
         let mut command = Command::new(PROGRAM);
@@ -34,11 +32,11 @@ impl Pushgateway {
                 other => Err(format!("{other:?}")),
             }
         });
-        Ok(Some(Self {
+        Ok(Self {
             address,
             _process: process,
             _port: port,
-        }))
+        })
     }
 
     /// Host and port.

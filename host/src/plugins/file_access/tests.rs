@@ -188,7 +188,7 @@ fn does_not_block_on_special_files() {
     assert!(status.unwrap().success());
     let files = FileAccess::new(Some(directory.path()), None, false);
     assert_eq!(code(&files, "pipe"), "invalid");
-    if Path::new("/proc/kmsg").exists() {
+    if cfg!(target_os = "linux") {
         let proc = FileAccess::new(Some(Path::new("/proc")), None, false);
         // The file is empty, or the user lacks permission to open it.
         assert!(read(&proc, "kmsg").map_or(true, |text| text.is_empty()));

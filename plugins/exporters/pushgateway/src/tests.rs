@@ -484,10 +484,9 @@ fn push(gateway: &RealGateway, delivery: &Delivery) -> (u16, String) {
 }
 
 #[test]
+#[ignore = "needs prometheus-pushgateway"]
 fn real_pushgateway_accepts_all_config_variants() {
-    let Some(gateway) = RealGateway::start().unwrap() else {
-        return;
-    };
+    let gateway = RealGateway::start().unwrap();
     // Send all pushes to the same Pushgateway, which would reject a metric whose type has changed.
     for config in [
         json!({}),

@@ -808,11 +808,10 @@ fn random_kubeconfigs(seed: u64) -> Vec<String> {
 
 /// The server, user and namespace must be the same as kubectl's.
 #[test]
+#[ignore = "needs kubectl"]
 fn kubeconfig_merging_matches_kubectl() {
     const SEEDS: u64 = 16;
-    if kperf_test_support::skip_without(&["kubectl"]) {
-        return;
-    }
+    kperf_test_support::require_programs(&["kubectl"]);
     let cases: Vec<_> = (0..SEEDS)
         .map(|seed| {
             let mut home = TestHome::new();
