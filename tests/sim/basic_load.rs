@@ -6,7 +6,7 @@ use kperf_tests::{kperf, repo_root, report_assertions::assert_matches_schema};
 use serde_json::Value;
 
 #[test]
-fn readme_quick_start_prints_summary() {
+fn closed_loop_prints_summary() {
     let kperf = kperf!();
     let output = kperf
         .run(&[
