@@ -9,7 +9,7 @@ use kperf_tests::{
 };
 use serde_json::Value;
 
-use crate::cluster::{self, Cluster, under_both_policies};
+use crate::cluster::{Cluster, under_both_policies};
 
 const PODS: usize = 6;
 /// The time within which at least one watch event of each milestone reaches the host, even on a busy machine.
