@@ -13,3 +13,4 @@ mod plugins_page;
 mod profile_schema;
 mod schema_to_markdown;
 mod schema_validation;
+mod shared_rows;

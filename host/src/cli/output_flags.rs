@@ -30,9 +30,9 @@ pub struct OutputArgs {
     /// Export the results, for example to report.html.
     ///
     /// A file name alone selects the exporter by its extension. Otherwise, NAME is a built-in exporter (json, html,
-    /// markdown, csv, junit, kperf-json, perf-data, pushgateway) or the path of an exporter component. DEST is a file,
-    /// a directory (ending in /), an http(s) URL, or - for stdout (the default). In a pod, configmap://NAME/KEY.gz
-    /// stores the output in an existing ConfigMap. Repeatable.
+    /// markdown, csv, junit, kperf-json, kube-burner-json, perf-data, perfscale-audit, pushgateway) or the path of an
+    /// exporter component. DEST is a file, a directory (ending in /), an http(s) URL, or - for stdout (the default). In
+    /// a pod, configmap://NAME/KEY.gz stores the output in an existing ConfigMap. Repeatable.
     #[arg(short, long = "output", value_name = "NAME[=DEST]", value_parser = add_exporter_for_extension)]
     pub outputs: Vec<String>,
     /// Configure an exporter, for example kperf-json.format=flat. Repeatable.

@@ -10,12 +10,15 @@ use kperf_host::{
 use kperf_tests::generated_file_checks::assert_sections_current;
 
 use super::{
-    builtin_plugins::PLUGINS,
+    builtin_plugins::{self, PLUGINS},
     markdown::{code, code_list, escape, heading_link, sentence, table},
+    shared_rows::Tables,
 };
 
 /// The spellings, default and description of a flag.
 type Row = [String; 3];
+
+const HEADER: [&str; 3] = ["flag", "default", "description"];
 
 /// One-word defaults in help texts that are not values of their flags.
 const DESCRIPTIVE_DEFAULTS: [&str; 4] = ["all", "now", "random", "stdout"];
@@ -53,19 +56,47 @@ fn cli_page_is_current() {
         .iter()
         .map(|(exit, meaning)| [(*exit as u8).to_string(), escape(meaning)])
         .collect();
+    let tables = &mut Tables::new(HEADER);
     let sections = [
         ("index", subcommand_table(&cli, "")),
-        ("global", flag_table(&global)),
-        ("commands", render_sections(&commands, &shared)),
-        ("shared", render_groups(&shared)),
+        ("global", table(HEADER, &global)),
+        ("shared", render_groups(&shared, tables)),
+        ("commands", render_sections(&commands, &shared, tables)),
         (
             "scenarios",
-            render_groups(&shared_by_scenarios)
-                + &render_sections(&scenarios, &shared_by_scenarios),
+            render_groups(&shared_by_scenarios, tables)
+                + &render_sections(&scenarios, &shared_by_scenarios, tables),
         ),
         ("exit-codes", table(["code", "meaning"], &exit_codes)),
     ];
     assert_sections_current("docs/reference/cli.md", &sections);
+}
+
+#[test]
+fn output_help_lists_every_builtin_exporter() {
+    let cli = Cli::command();
+    let run = cli.find_subcommand("run").unwrap();
+    let output = run
+        .get_arguments()
+        .find(|arg| arg.get_long() == Some("output"));
+    let help = output.unwrap().get_long_help().unwrap().to_string();
+    let (_, rest) = help.split_once("built-in exporter (").unwrap();
+    let (list, _) = rest.split_once(')').unwrap();
+    let listed: BTreeSet<String> = list.split(", ").map(str::to_owned).collect();
+    let exporters: BTreeSet<String> = builtin_plugins::of_kind("exporter")
+        .map(|plugin| plugin.name.replace('_', "-"))
+        .collect();
+    assert_eq!(listed, exporters);
+}
+
+#[test]
+fn default_excludes_other_annotations() {
+    let arg = Arg::new("pairs")
+        .long("pairs")
+        .num_args(1)
+        .help("Placements [default: all] [possible values: a, b].");
+    let [_, default, description] = row(&arg);
+    assert_eq!([default, description], ["all", "Placements."]);
 }
 
 fn subcommands(parent: &Command) -> impl Iterator<Item = &Command> {
@@ -135,18 +166,24 @@ impl FlagGroup {
     fn title(&self) -> String {
         format!("{} flags", self.heading)
     }
+
+    fn link(&self) -> String {
+        heading_link(&self.title(), "", &self.title())
+    }
 }
 
-fn render_groups(groups: &[FlagGroup]) -> String {
-    let render =
-        |group: &FlagGroup| format!("### {}\n\n{}\n", group.title(), flag_table(&group.rows));
+fn render_groups(groups: &[FlagGroup], tables: &mut Tables<3>) -> String {
+    let render = |group: &FlagGroup| {
+        let flags = tables.render(format!("the {}", group.link()), group.rows.clone());
+        format!("### {}\n\n{flags}\n", group.title())
+    };
     groups.iter().map(render).collect()
 }
 
-fn render_sections(sections: &[Section], shared: &[FlagGroup]) -> String {
+fn render_sections(sections: &[Section], shared: &[FlagGroup], tables: &mut Tables<3>) -> String {
     sections
         .iter()
-        .map(|section| section.render(shared))
+        .map(|section| section.render(shared, tables))
         .collect()
 }
 
@@ -191,7 +228,7 @@ impl Section {
             .filter(|row| !own.contains(row))
             .filter_map(|[spellings, ..]| spellings.split(['`', ' ', '[']).nth(1))
             .collect();
-        let link = heading_link(&group.title(), "", &group.title());
+        let link = group.link();
         match missing.len() {
             0 => Some(link),
             count if count * 2 < group.rows.len() => {
@@ -201,7 +238,7 @@ impl Section {
         }
     }
 
-    fn render(&self, shared: &[FlagGroup]) -> String {
+    fn render(&self, shared: &[FlagGroup], tables: &mut Tables<3>) -> String {
         let command = &self.command;
         let about = command.get_long_about().or(command.get_about()).unwrap();
         let mut text = format!("### `{}`\n\n{}", self.path, sentence(&about.to_string()));
@@ -234,7 +271,8 @@ impl Section {
             .filter(|row| !linked.iter().any(|group| group.rows.contains(row)))
             .collect();
         if !own_rows.is_empty() {
-            text += &format!("{}\n", flag_table(&own_rows));
+            let link = heading_link(&code(&self.path), "", &self.path);
+            text += &format!("{}\n", tables.render(link, own_rows));
         }
         if !links.is_empty() {
             text += &format!("Accepts the {}.\n\n", links.join(", "));
@@ -243,16 +281,13 @@ impl Section {
     }
 }
 
-fn flag_table(rows: &[Row]) -> String {
-    table(["flag", "default", "description"], rows)
-}
-
 fn row(arg: &Arg) -> Row {
     let help = arg.get_long_help().or(arg.get_help());
     let help = help
         .unwrap_or_else(|| panic!("{arg} needs a description"))
         .to_string();
-    let (help, described_default) = split_default(&help);
+    let (help, _) = split_annotation(&help, "possible values");
+    let (help, described_default) = split_annotation(&help, "default");
     let defaults: Vec<_> = arg
         .get_default_values()
         .iter()
@@ -274,15 +309,15 @@ fn row(arg: &Arg) -> Row {
     [spellings(arg), default, description + &possible_values(arg)]
 }
 
-/// Removes `[default: …]` from a help text, and returns its content separately.
-fn split_default(help: &str) -> (String, Option<&str>) {
+/// Removes `[LABEL: …]` from a help text, and returns its content separately.
+fn split_annotation<'a>(help: &'a str, label: &str) -> (String, Option<&'a str>) {
     let parts = help
-        .split_once("[default:")
-        .and_then(|(before, rest)| Some((before, rest.rsplit_once(']')?)));
+        .split_once(&format!("[{label}:"))
+        .and_then(|(before, rest)| Some((before, rest.split_once(']')?)));
     match parts {
-        Some((before, (default, after))) => (
+        Some((before, (content, after))) => (
             format!("{}{after}", before.trim_end()),
-            Some(default.trim()),
+            Some(content.trim()),
         ),
         None => (help.to_owned(), None),
     }

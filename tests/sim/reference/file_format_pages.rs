@@ -16,48 +16,60 @@ use super::{
     builtin_plugins::PLUGINS,
     file_schemas, incident_schema,
     markdown::{code, escape, heading_link},
-    profile_schema,
-    schema_to_markdown::{input_keys, input_keys_in_order, output_fields},
+    plugins_page, profile_schema,
+    schema_to_markdown::{KeyTables, input_keys, output_fields},
 };
 
+/// The order of the pages decides which page describes a shared key.
 #[test]
-fn load_profile_page_is_current() {
+fn pages_with_shared_keys_are_current() {
+    let tables = &mut KeyTables::new();
+    assert_load_profile_page_current(tables);
+    assert_incident_page_current(tables);
+    assert_operator_page_current(tables);
+    plugins_page::assert_current(tables);
+}
+
+fn assert_load_profile_page_current(tables: &mut KeyTables) {
+    let link = |label: &str, heading: &str| heading_link(label, "load-profile.md", heading);
+    let mut sections = Vec::new();
+    for (name, schema, order) in [
+        ("profile", profile_schema::profile(), PROFILE_KEYS),
+        ("spec", profile_schema::spec(), SPEC_KEYS),
+        ("request", profile_schema::request(), &request_keys()[..]),
+        ("single-request", profile_schema::single_request(), &[]),
+        ("step", profile_schema::step(), &[]),
+    ] {
+        let label = format!("a {}", name.replace('-', " "));
+        sections.push((name, tables.render(link(&label, name), &schema, order)));
+    }
     let kinds = REQUEST_KINDS.iter().map(|kind| {
+        let schema = profile_schema::request_kind(kind);
         format!(
             "### `{}`\n\n{} Plugin: {}.\n\n{}\n",
             kind.key,
             escape(PLUGINS[kind.plugin].summary),
             heading_link(&code(kind.plugin), "plugins.md", kind.plugin),
-            input_keys_in_order(&profile_schema::request_kind(kind), &kind.keys()),
+            tables.render(link(&code(kind.key), kind.key), &schema, &kind.keys()),
         )
     });
-    let sections = [
+    sections.push(("kinds", kinds.collect()));
+    for (name, heading) in [
+        ("watch", "hold-watches-plugin-watch"),
         (
-            "profile",
-            input_keys_in_order(&profile_schema::profile(), PROFILE_KEYS),
+            "kubelets",
+            "simulate-the-kubelets-of-many-nodes-plugin-kubelets",
         ),
-        (
-            "spec",
-            input_keys_in_order(&profile_schema::spec(), SPEC_KEYS),
-        ),
-        (
-            "request",
-            input_keys_in_order(&profile_schema::request(), &request_keys()),
-        ),
-        (
-            "single-request",
-            input_keys(&profile_schema::single_request()),
-        ),
-        ("step", input_keys(&profile_schema::step())),
-        ("kinds", kinds.collect()),
-        ("watch", input_keys(&PLUGINS["watch"].schema)),
-        ("kubelets", input_keys(&PLUGINS["kubelets"].schema)),
-    ];
+    ] {
+        let link = link(&format!("`plugin: {name}` in a profile"), heading);
+        sections.push((name, tables.render(link, &PLUGINS[name].schema, &[])));
+    }
     assert_sections_current("docs/reference/load-profile.md", &sections);
 }
 
-#[test]
-fn incident_page_is_current() {
+fn assert_incident_page_current(tables: &mut KeyTables) {
+    let file = heading_link("an incident file", "incident.md", "Top-level keys");
+    let load = heading_link("an incident's load", "incident.md", "Load");
     let definitions = incident_schema::definitions();
     let top_level = [
         "incident",
@@ -70,21 +82,20 @@ fn incident_page_is_current() {
     let sections = [
         (
             "incident",
-            input_keys_in_order(&incident_schema::top_level(), &top_level),
+            tables.render(file, &incident_schema::top_level(), &top_level),
         ),
         (
             "times",
-            input_keys_in_order(&definitions["times"], &["before", "during"]),
+            input_keys(&definitions["times"], &["before", "during"]),
         ),
-        ("objects", input_keys(&definitions["objects"])),
-        ("load", input_keys_in_order(&definitions["load"], SPEC_KEYS)),
-        ("webhook", input_keys(&definitions["webhook"])),
+        ("objects", input_keys(&definitions["objects"], &[])),
+        ("load", tables.render(load, &definitions["load"], SPEC_KEYS)),
+        ("webhook", input_keys(&definitions["webhook"], &[])),
     ];
     assert_sections_current("docs/reference/incident.md", &sections);
 }
 
-#[test]
-fn operator_page_is_current() {
+fn assert_operator_page_current(tables: &mut KeyTables) {
     let order = [
         "operator",
         "manifest",
@@ -98,13 +109,14 @@ fn operator_page_is_current() {
         "metrics",
         "setup",
     ];
-    let keys = input_keys_in_order(&file_schemas::operator(), &order);
+    let link = heading_link("an operator file", "operator.md", "Keys");
+    let keys = tables.render(link, &file_schemas::operator(), &order);
     assert_sections_current("docs/reference/operator.md", &[("keys", keys)]);
 }
 
 #[test]
 fn runner_group_page_is_current() {
-    let keys = input_keys_in_order(&profile_schema::runner_group(), GROUP_KEYS);
+    let keys = input_keys(&profile_schema::runner_group(), GROUP_KEYS);
     assert_sections_current("docs/reference/runner-group.md", &[("keys", keys)]);
 }
 
@@ -118,7 +130,7 @@ fn pages_of_smaller_formats_are_current() {
     ] {
         assert_sections_current(
             &format!("docs/reference/{page}.md"),
-            &[("keys", input_keys(&schema))],
+            &[("keys", input_keys(&schema, &[]))],
         );
     }
 }

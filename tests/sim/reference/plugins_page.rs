@@ -1,27 +1,27 @@
 //! Generates `docs/reference/plugins.md` from the plugins' schemas.
 
 use kperf_tests::generated_file_checks::assert_sections_current;
+use serde_json::json;
 
 use super::{
     builtin_plugins::{self, PLUGINS, Plugin},
     markdown::{code, code_list, escape, heading_link, table},
-    schema_to_markdown::{self, elements},
+    schema_to_markdown::{self, KeyTables, elements},
 };
 
 const KINDS: [&str; 4] = ["generator", "benchmark", "exporter", "tool"];
 
-#[test]
-fn plugins_page_is_current() {
+pub(super) fn assert_current(tables: &mut KeyTables) {
     assert!(
         PLUGINS
             .values()
             .all(|plugin| KINDS.contains(&&*plugin.kind))
     );
-    let sections = KINDS.map(|kind| (kind, kind_section(kind)));
+    let sections = KINDS.map(|kind| (kind, kind_section(kind, tables)));
     assert_sections_current("docs/reference/plugins.md", &sections);
 }
 
-fn kind_section(kind: &str) -> String {
+fn kind_section(kind: &str, tables: &mut KeyTables) -> String {
     let index: Vec<_> = builtin_plugins::of_kind(kind)
         .map(|plugin| {
             [
@@ -30,12 +30,18 @@ fn kind_section(kind: &str) -> String {
             ]
         })
         .collect();
-    let plugins: String = builtin_plugins::of_kind(kind).map(plugin_section).collect();
+    let plugins: String = builtin_plugins::of_kind(kind)
+        .map(|plugin| plugin_section(plugin, tables))
+        .collect();
     table([kind, "description"], &index) + &plugins
 }
 
-fn plugin_section(plugin: &Plugin) -> String {
-    let schema = &plugin.schema;
+fn plugin_section(plugin: &Plugin, tables: &mut KeyTables) -> String {
+    let mut schema = plugin.schema.clone();
+    // The load profile's page has a table for the keys of a step.
+    if plugin.name == "request" {
+        schema["properties"]["steps"]["items"] = json!({"$ref": "#/$defs/step"});
+    }
     let mut text = format!("\n### `{}`\n\n{}", plugin.name, escape(plugin.summary));
     if !plugin.aliases.is_empty() {
         text += &format!(" Also named {}.", code_list(plugin.aliases));
@@ -59,7 +65,8 @@ fn plugin_section(plugin: &Plugin) -> String {
     {
         return text + " It has no configuration.\n";
     }
-    text += &format!("\n\n{}", schema_to_markdown::input_keys(schema));
+    let link = heading_link(&code(plugin.name), "", plugin.name);
+    text += &format!("\n\n{}", tables.render(link, &schema, &[]));
     // A default configuration only matters if it supplies required keys.
     if let (Some(default), Some(_)) = (schema.get("default"), schema.get("required")) {
         text += &format!(

@@ -9,15 +9,31 @@ use serde_json::Value;
 use super::{
     markdown::{code, escape, heading_link, table},
     profile_schema,
+    shared_rows::Tables,
 };
 
-/// Renders the keys of a file or configuration that the user writes.
-pub(super) fn input_keys(schema: &Value) -> String {
-    input_keys_in_order(schema, &[])
+const INPUT_HEADER: [&str; 4] = ["key", "type", "default", "description"];
+
+/// Renders the tables of formats that have keys in common. The first table with a key describes that key.
+pub(super) struct KeyTables(Tables<4>);
+
+impl KeyTables {
+    pub(super) fn new() -> Self {
+        Self(Tables::new(INPUT_HEADER))
+    }
+
+    /// Like [`input_keys`]. Later tables refer to this table with `link`.
+    pub(super) fn render(&mut self, link: String, schema: &Value, order: &[&str]) -> String {
+        self.0.render(link, input_rows(schema, order))
+    }
 }
 
-/// Like [`input_keys`], and starts with the top-level keys in `order`.
-pub(super) fn input_keys_in_order(schema: &Value, order: &[&str]) -> String {
+/// Renders the keys of a file or configuration that the user writes, starting with the top-level keys in `order`.
+pub(super) fn input_keys(schema: &Value, order: &[&str]) -> String {
+    table(INPUT_HEADER, &input_rows(schema, order))
+}
+
+fn input_rows(schema: &Value, order: &[&str]) -> Vec<[String; 4]> {
     let mut keys = keys(schema, "");
     keys.sort_by_key(|key| {
         let top_level = key.path.split(['.', '[']).next();
@@ -26,8 +42,7 @@ pub(super) fn input_keys_in_order(schema: &Value, order: &[&str]) -> String {
             .position(|name| Some(*name) == top_level)
             .unwrap_or(usize::MAX)
     });
-    let rows: Vec<_> = keys
-        .iter()
+    keys.iter()
         .map(|key| {
             let default = match key.is_required {
                 true => "required".to_owned(),
@@ -40,8 +55,7 @@ pub(super) fn input_keys_in_order(schema: &Value, order: &[&str]) -> String {
                 key.description(),
             ]
         })
-        .collect();
-    table(["key", "type", "default", "description"], &rows)
+        .collect()
 }
 
 /// Renders the fields of a document that kperf-host writes.
