@@ -98,6 +98,19 @@ fn capture_does_not_buffer_response_bodies() {
         let kibibytes = line.unwrap().split_whitespace().nth(1).unwrap();
         kibibytes.parse::<u64>().unwrap() >> 10
     }
+    // Other tests raise the peak too, so the test runs itself alone in a child process.
+    const CHILD_VARIABLE: &str = "KPERF_TEST_CHILD";
+    if std::env::var_os(CHILD_VARIABLE).is_none() {
+        let output = std::process::Command::new(std::env::current_exe().unwrap())
+            .args(["--exact", std::thread::current().name().unwrap()])
+            .env(CHILD_VARIABLE, "1")
+            .output()
+            .unwrap();
+        let log = [output.stdout, output.stderr].concat();
+        let log = String::from_utf8_lossy(&log);
+        assert!(log.contains(" 1 passed;"), "{log}");
+        return;
+    }
     let (source, observed) = observing_source(capturing("/list", &["/metadata/continue"]));
     let before = peak_mebibytes();
     let (result, _) = run_with(Options::default(), 4, &closed_loop(600, 300), &source);
