@@ -2,6 +2,7 @@
 //! conventions that pages follow.
 
 mod commands;
+mod conclusion;
 mod links;
 mod page_parser;
 mod shell_session;

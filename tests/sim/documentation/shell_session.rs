@@ -1,6 +1,7 @@
 //! A reader's shell session: a scratch directory with a copy of `examples/`, and a simulator as the current context.
 
 use std::{
+    collections::BTreeSet,
     env, fs, iter,
     os::unix::fs::symlink,
     path::{Path, PathBuf},
@@ -8,10 +9,14 @@ use std::{
     time::Instant,
 };
 
-use kperf_tests::{ChildProcess, Kperf, SimServer, plugin_build, repo_root};
+use anyhow::ensure;
+use kperf_tests::{ChildProcess, Kperf, ProcessOutput, SimServer, plugin_build, repo_root};
 use serde_json::Value;
 
-use super::page_parser::{ShellCommand, Step};
+use super::{
+    conclusion::{self, NOT_PASSED, Outcome},
+    page_parser::{ShellCommand, Step},
+};
 
 /// Programs that this suite cannot rely on, or that would install something.
 const OTHER_PROGRAMS: [&str; 4] = ["cargo", "gh", "jq", "kubectl"];
@@ -31,11 +36,8 @@ const FILE_EXTENSIONS: [&str; 8] = [
     "yml",
 ];
 
-/// The report that is requested from a run, to find the reason for exit code 3.
+/// The report that is requested from a run or a search, to check its conclusion.
 const REPORT: &str = ".last-report.json";
-
-/// The exit code of a failed threshold, a regression or an inconclusive result.
-const NOT_PASSED: i32 = 3;
 
 pub(super) struct Session {
     kperf: Kperf,
@@ -174,7 +176,7 @@ impl Session {
 
     fn run(&mut self, command: &ShellCommand, words: &[&str]) -> Result<(), String> {
         let mut script = format!("{}{}", self.exports, command.script);
-        let is_run = matches!(words, ["kperf-host", "run" | "bench", ..]);
+        let is_run = matches!(words, ["kperf-host", "run" | "bench" | "search", ..]);
         if is_run
             && !words
                 .iter()
@@ -199,35 +201,63 @@ impl Session {
             started.elapsed().as_secs_f64(),
             command.script
         );
-        let is_statistical = matches!(
-            words,
-            ["kperf-host", "search" | "compare", ..] | ["examples/ci/gate", ..]
-        );
-        let is_noise = match (command.exit_code, output.code) {
-            (expected, Some(code)) if expected == code => return Ok(()),
-            (NOT_PASSED, Some(0)) => is_statistical,
-            (0, Some(NOT_PASSED)) => {
-                is_statistical
-                    || (self.kperf.path(REPORT).exists()
-                        && may_be_too_slow(&self.kperf.json(REPORT)))
-            }
-            _ => false,
-        };
-        let mismatch = format!(
+        let codes = format!(
             "expected exit code {}, got {:?}",
             command.exit_code, output.code
         );
-        if is_noise {
-            eprintln!(
-                "tolerated on a busy machine: {}: {mismatch}",
-                command.script
-            );
-            return Ok(());
+        self.check(command.exit_code, words, &output)
+            .map_err(|reason| {
+                format!(
+                    "{codes}: {reason}\n--- stdout\n{}--- stderr\n{}",
+                    output.stdout, output.stderr
+                )
+            })?;
+        if output.code != Some(command.exit_code) {
+            eprintln!("tolerated on a busy machine: {}: {codes}", command.script);
         }
-        Err(format!(
-            "{mismatch}\n--- stdout\n{}--- stderr\n{}",
-            output.stdout, output.stderr
-        ))
+        Ok(())
+    }
+
+    fn check(&self, expected: i32, words: &[&str], output: &ProcessOutput) -> anyhow::Result<()> {
+        let has_conclusion = matches!(
+            (expected, output.code),
+            (0 | NOT_PASSED, Some(0 | NOT_PASSED))
+        );
+        let has_report = has_conclusion && self.kperf.path(REPORT).exists();
+        let outcome = Outcome {
+            should_pass: expected == 0,
+            has_passed: output.code == Some(0),
+        };
+        match words {
+            ["kperf-host", "compare", args @ ..]
+                if has_conclusion
+                    && !outcome.should_pass
+                    && !output.text().contains("RESULT: FAIL") =>
+            {
+                conclusion::check_missed_regression(&self.read_runs(args))
+            }
+            ["kperf-host", "search", ..] if has_report => {
+                conclusion::check_search(outcome, &self.kperf.json(REPORT))
+            }
+            _ if has_report => conclusion::check_run(outcome, &self.kperf.json(REPORT)),
+            _ => {
+                ensure!(output.code == Some(expected), "the exit codes differ");
+                Ok(())
+            }
+        }
+    }
+
+    /// Reads the reports in the directories among `args`. The reports of each directory are sorted by name.
+    fn read_runs(&self, args: &[&str]) -> Vec<Value> {
+        args.iter()
+            .filter_map(|arg| fs::read_dir(self.kperf.path(arg)).ok())
+            .flat_map(|entries| {
+                entries
+                    .map(|entry| entry.unwrap().path())
+                    .collect::<BTreeSet<_>>()
+            })
+            .map(|path| self.kperf.json(path.to_str().unwrap()))
+            .collect()
     }
 
     /// A shell with the isolated environment of every test, and with the binary under test in its `PATH`.
@@ -262,23 +292,6 @@ fn is_exempt(command: &ShellCommand, words: &[&str]) -> bool {
         || (words.contains(&"IMAGE") && !words.contains(&"--dry-run"))
 }
 
-/// Whether a busy machine can explain why a run did not pass. It cannot explain that no request succeeded, that a
-/// threshold has no samples, or that the error ratio is too high while the load generator keeps up.
-fn may_be_too_slow(report: &Value) -> bool {
-    let entries = |key: &str| report[key].as_array().unwrap().iter();
-    if entries("findings").any(|finding| finding["code"] == "self-check/no-success") {
-        return false;
-    }
-    let is_saturated = report["verdict"] == "invalid";
-    let is_incident = entries("metrics").any(|metric| metric["name"] == "incident_begin");
-    let missed_speed = entries("thresholds").any(|threshold| {
-        threshold["passed"] == false
-            && threshold["measured"].is_number()
-            && threshold["unit"] != "ratio"
-    });
-    is_saturated || is_incident || missed_speed
-}
-
 fn copy_directory(source: &Path, destination: &Path) {
     fs::create_dir(destination).unwrap();
     for entry in fs::read_dir(source).unwrap() {
@@ -295,23 +308,81 @@ fn copy_directory(source: &Path, destination: &Path) {
 #[test]
 fn rejects_broken_commands() {
     let mut session = Session::new(kperf_tests::kperf!());
-    for (script, reason) in [
-        ("kperf-host run missing.yaml --sim", "got Some(2)"),
+    let mut enter = |args: &str, exit_code| {
+        session.enter(&ShellCommand {
+            script: format!("kperf-host {args}"),
+            exit_code,
+            has_prerequisite: false,
+        })
+    };
+    let run = "run --plugin stale_get --sim=pods=0 --total 5";
+    let search =
+        "search --grow examples/search/pod.yaml --condition Ready --sim=pods=0 --from 1 --to 2";
+    for (name, latency) in [
+        ("slow/1", 200),
+        ("slow/2", 200),
+        ("fast/1", 1),
+        ("fast/2", 1),
+    ] {
+        enter(
+            &format!("{run} --sim-faults latency={latency}ms --output json={name}.json"),
+            0,
+        )
+        .unwrap();
+    }
+    for (command, flags, exit_code, reason) in [
+        ("run", "missing.yaml --sim", 0, "got Some(2)"),
         (
-            "kperf-host run --plugin stale_get --sim --sim-faults 5xx=1 --total 5",
-            "got Some(3)",
-        ),
-        (
-            "kperf-host rg run --runner-image IMAGE --runnergroup missing.yaml",
+            "rg run",
+            "--runner-image IMAGE --runnergroup missing.yaml",
+            0,
             "missing.yaml is not in",
         ),
+        (
+            run,
+            "--sim-faults respond=500:get:nodes:1000",
+            0,
+            "no request succeeded",
+        ),
+        (
+            run,
+            "--sim-faults respond=500:get:nodes:1000",
+            3,
+            "no request succeeded",
+        ),
+        (
+            run,
+            "--threshold 'response p50 < 1us'",
+            0,
+            "even the fastest request",
+        ),
+        (
+            run,
+            "--rate 20 --threshold 'achieved_rate >= 1000000'",
+            0,
+            "the planned rate",
+        ),
+        (
+            search,
+            "--threshold 'reached p99 < 1m'",
+            0,
+            "every step passed",
+        ),
+        (
+            search,
+            "--threshold 'reached p99 < 1us'",
+            3,
+            "even the fastest request",
+        ),
+        (
+            "compare",
+            "slow/ -- fast/",
+            3,
+            "the later runs are not slower",
+        ),
     ] {
-        let step = Step::Run(ShellCommand {
-            script: script.to_owned(),
-            exit_code: 0,
-            has_prerequisite: false,
-        });
-        let failure = session.perform(&step).unwrap_err();
-        assert!(failure.contains(reason), "{failure}");
+        let failure = enter(&format!("{command} {flags}"), exit_code).expect_err(flags);
+        let first_line = failure.lines().next().unwrap();
+        assert!(first_line.contains(reason), "{flags}: {failure}");
     }
 }
