@@ -14,12 +14,14 @@ mod manifests;
 #[path = "build/project_templates.rs"]
 mod project_templates;
 
+use std::cell::LazyCell;
 use std::collections::BTreeMap;
 use std::error::Error;
 use std::fmt::Write as _;
-use std::io::{Read as _, Write as _};
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+use std::io::Write as _;
 use std::path::{Path, PathBuf};
-use std::process::{Command, ExitCode, Output};
+use std::process::{self, Command, ExitCode, Output};
 use std::{env, fs};
 
 use flate2::Compression;
@@ -66,7 +68,7 @@ fn bundle() -> Result<()> {
     let root = manifest_dir.join("../..").canonicalize()?;
     watch_sources(&root)?;
     let target_dir = target_root(&out_dir).join("plugins");
-    let compiled = compile(&root, &target_dir, &out_dir)?;
+    let compiled = compile(&root, &target_dir)?;
     write_artifacts(&out_dir, &compiled)?;
     write_artifacts(&target_dir.join("compiled"), &compiled)
 }
@@ -92,12 +94,14 @@ fn watch_sources(root: &Path) -> Result<()> {
     Ok(())
 }
 
-fn compile(root: &Path, target_dir: &Path, out_dir: &Path) -> Result<Artifacts> {
+fn compile(root: &Path, target_dir: &Path) -> Result<Artifacts> {
     // Check again, as the target may have been removed since the last build.
     kperf_toolchain::ensure()?;
     let components = discover(root)?;
     build(root, target_dir, &components)?;
 
+    // The file names contain a fingerprint, so an earlier build's file with the same name is up to date.
+    let previous = |file_name: &str| fs::read(target_dir.join("compiled").join(file_name));
     let mut compiled = Artifacts::new();
     let mut statics = String::new();
     let mut bundled = Vec::new();
@@ -106,27 +110,28 @@ fn compile(root: &Path, target_dir: &Path, out_dir: &Path) -> Result<Artifacts> 
             .join(TARGET)
             .join(PROFILE)
             .join(format!("{}.wasm", component.library));
-        let file_name = format!("{}.wasm.z", component.library);
         let static_name = component.library.to_uppercase();
         let wasm = read(&wasm_path)?;
+        let fingerprint = fingerprint(&wasm);
+        let file_name = format!("{}-{fingerprint:x}.wasm.z", component.library);
         writeln!(
             statics,
             "static {static_name}: &[u8] = include_bytes!({file_name:?});"
         )?;
-        let compressed = recompress(&wasm, &out_dir.join(&file_name))?;
+        let compressed = previous(&file_name).or_else(|_| compress(&wasm))?;
         compiled.insert(file_name, compressed);
-        let module = manifests::CoreModule::from_component(&wasm)
-            .map_err(|error| format!("{}: {error}", component.package))?;
+        let module = LazyCell::new(|| manifests::CoreModule::from_component(&wasm));
+        let describe = |name| module.as_ref().map_err(ToString::to_string)?.describe(name);
         for name in &component.plugins {
-            let manifest = module
-                .describe(name)
+            let manifest_file = format!("{name}-{fingerprint:x}.json.z");
+            let manifest = previous(&manifest_file)
+                .or_else(|_| compress(describe(name)?.as_bytes()))
                 .map_err(|error| format!("cannot describe the plugin {name}: {error}"))?;
-            let manifest_file = format!("{name}.json.z");
             bundled.push(format!(
                 "BuiltinPlugin {{ name: {name:?}, summary: {:?}, aliases: &{:?}, deflated_manifest: include_bytes!({manifest_file:?}), deflated_component: {static_name} }},\n",
-                manifest.summary, component.aliases,
+                summary(&manifest)?, component.aliases,
             ));
-            compiled.insert(manifest_file, compress(manifest.json.as_bytes())?);
+            compiled.insert(manifest_file, manifest);
         }
     }
     bundled.sort();
@@ -261,17 +266,17 @@ fn compress(wasm: &[u8]) -> Result<Vec<u8>> {
     Ok(encoder.finish()?)
 }
 
-/// Reuses the output of the previous build for an unchanged component, because decompressing is much faster.
-fn recompress(wasm: &[u8], previous: &Path) -> Result<Vec<u8>> {
-    let previous = fs::read(previous).unwrap_or_default();
-    let mut content = Vec::new();
-    let is_valid = DeflateDecoder::new(&previous[..])
-        .read_to_end(&mut content)
-        .is_ok();
-    if is_valid && content == wasm {
-        return Ok(previous);
-    }
-    compress(wasm)
+/// Covers the code that derives the manifests, because a change to it outdates them too.
+fn fingerprint(wasm: &[u8]) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    (wasm, include_str!("build/manifests.rs")).hash(&mut hasher);
+    hasher.finish()
+}
+
+fn summary(deflated_manifest: &[u8]) -> Result<String> {
+    let json = std::io::read_to_string(DeflateDecoder::new(deflated_manifest))?;
+    let manifest: Value = serde_json::from_str(&json)?;
+    Ok(manifest["summary"].as_str().unwrap_or_default().to_owned())
 }
 
 fn read(path: &Path) -> Result<Vec<u8>> {
@@ -302,7 +307,10 @@ fn write_artifacts(dir: &Path, files: &Artifacts) -> Result<()> {
     for (name, bytes) in files {
         let path = dir.join(name);
         if !fs::read(&path).is_ok_and(|old| old == *bytes) {
-            fs::write(&path, bytes)
+            // An interrupted build must not leave a truncated file, which the next build would reuse.
+            let temporary = dir.with_extension(process::id().to_string());
+            fs::write(&temporary, bytes)
+                .and_then(|()| fs::rename(&temporary, &path))
                 .map_err(|error| format!("cannot write {}: {error}", path.display()))?;
         }
     }

@@ -16,12 +16,6 @@ const CORE_MODULE_SECTION: u8 = 1;
 /// The size of a string or list in the canonical ABI: a pointer and a length.
 const SLICE_BYTES: usize = 8;
 
-pub(crate) struct Manifest {
-    pub(crate) summary: String,
-    /// The content of the manifest section.
-    pub(crate) json: String,
-}
-
 /// The core module with a component's code.
 pub(crate) struct CoreModule(Module);
 
@@ -32,8 +26,8 @@ impl CoreModule {
         Ok(Self(Module::new(&engine, module)?))
     }
 
-    /// Returns the manifest of the plugin that the program name `name` selects.
-    pub(crate) fn describe(&self, name: &str) -> Result<Manifest> {
+    /// Returns the manifest section of the plugin that the program name `name` selects.
+    pub(crate) fn describe(&self, name: &str) -> Result<String> {
         let mut store = Store::new(self.0.engine(), name.to_owned());
         let instance = self.linker()?.instantiate_and_start(&mut store, &self.0)?;
         let describe = self
@@ -51,15 +45,14 @@ impl CoreModule {
             }
         }
         // The schema is inserted as text, which preserves the order of its keys.
-        let json = format!(
+        Ok(format!(
             r#"{{"name":{},"version":{},"summary":{},"world":"{}","wantedGrants":{},"configSchema":{schema}}}"#,
             json!(name),
             json!(version),
             json!(summary),
             self.world(),
             json!(wanted_grants),
-        );
-        Ok(Manifest { summary, json })
+        ))
     }
 
     /// Returns the name of an exported function, such as `kperf:core/identity@0.1.0#describe`.
