@@ -1,6 +1,7 @@
 //! Tests of setup operations, bulk operations and cleanup against the simulator.
 #![allow(
     clippy::unwrap_used,
+    clippy::expect_used,
     clippy::panic,
     reason = "the whole crate is test code, but clippy only exempts functions marked as tests"
 )]
@@ -14,4 +15,5 @@ mod fault_proxy;
 mod harness;
 mod namespace_ownership;
 mod nodepool;
+mod object_tracking;
 mod stall_diagnosis;

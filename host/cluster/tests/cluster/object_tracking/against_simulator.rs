@@ -21,7 +21,7 @@ use tokio::{
     sync::Notify,
 };
 
-use crate::fixtures::{
+use super::fixtures::{
     DELETED, READY, SEEN, configmap_spec, fast_options, start, target, test_deadline,
 };
 

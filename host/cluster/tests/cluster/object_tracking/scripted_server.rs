@@ -14,7 +14,7 @@ use tokio::{
     sync::{mpsc, oneshot},
 };
 
-use crate::fixtures::page;
+use super::fixtures::page;
 
 pub(crate) enum StreamItem {
     Bytes(Vec<u8>),

@@ -25,7 +25,7 @@ fn render(text: &str, data: &Value, functions: &Functions) -> Result<String, Str
 
 #[test]
 fn output_matches_clusterloader2() {
-    let table: Value = serde_json::from_str(include_str!("cluster-loader.json")).unwrap();
+    let table: Value = serde_json::from_str(include_str!("../cluster-loader.json")).unwrap();
     let functions = functions(1);
     let mut mismatches = Vec::new();
     for case in table["cases"].as_array().unwrap() {

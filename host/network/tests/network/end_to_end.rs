@@ -1,15 +1,4 @@
 //! Tests complete runs, with scripts as tools.
-#![allow(
-    missing_docs,
-    clippy::unwrap_used,
-    clippy::expect_used,
-    reason = "tests"
-)]
-
-#[path = "support/harness.rs"]
-mod harness;
-#[path = "support/mod.rs"]
-mod support;
 
 use std::{
     collections::HashSet,
@@ -23,13 +12,13 @@ use std::{
     time::Duration,
 };
 
-use harness::{HELPER_BINARY, error_class, is_process_running, run, states};
+use crate::harness::{self, HELPER_BINARY, error_class, is_process_running, run, states};
+use crate::support::{Scripts, options};
 use kperf_network::{
     JOURNAL_FILE, NetworkError, RESULTS_FILE, ResultsFile, RunEnd, TaskState, local_run,
     orchestrator::{Orchestrator, Progress, Variant},
 };
 use serde_json::Value;
-use support::{Scripts, options};
 
 /// Returns the maximum number of workers that were busy at the same time, according to the journal.
 fn max_busy_workers(journal: &str) -> usize {

@@ -32,7 +32,7 @@ fn render(text: &str, data: &Value) -> Result<String, String> {
 
 #[test]
 fn output_matches_kube_burner() {
-    let table: Value = serde_json::from_str(include_str!("kube-burner.json")).unwrap();
+    let table: Value = serde_json::from_str(include_str!("../kube-burner.json")).unwrap();
     let cases = table["cases"].as_array().unwrap();
     assert!(cases.len() > 100);
     let mut mismatches = Vec::new();
@@ -57,7 +57,7 @@ fn output_matches_kube_burner() {
 fn every_kube_burner_function_is_implemented_or_reported_unsupported() {
     let functions = functions();
     let implemented: Vec<&str> = functions.names().collect();
-    for name in include_str!("kube-burner-functions.txt").lines() {
+    for name in include_str!("../kube-burner-functions.txt").lines() {
         let is_unsupported = render(&format!("{{{{{name}}}}}"), &json!({}))
             .is_err_and(|error| error.contains("is not supported: "));
         assert!(implemented.contains(&name) || is_unsupported, "{name}");

@@ -1,5 +1,4 @@
 //! Checks that the allow list accepts the commands that the built-in tools plan.
-#![allow(clippy::unwrap_used, reason = "tests")]
 
 use fortio::{FortioHttp, FortioTcp};
 use iperf3_tcp::{Direction, Iperf3Tcp};

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use kperf_cluster::object_tracking::{TrackError, TrackOptions, Tracker};
 
-use crate::{
+use super::{
     fixtures::{
         READY, configmap_spec, event, fast_options, object, page, start, status, target,
         test_deadline,

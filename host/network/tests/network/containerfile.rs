@@ -1,10 +1,4 @@
 //! Checks that the Containerfile provides what the orchestrator expects of workers. No image is built.
-#![allow(
-    missing_docs,
-    clippy::unwrap_used,
-    clippy::expect_used,
-    reason = "tests"
-)]
 
 use std::{fs, path::Path};
 

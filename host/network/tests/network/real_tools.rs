@@ -1,26 +1,15 @@
 //! Tests with the real iperf3 and qperf, over loopback.
-#![allow(
-    missing_docs,
-    clippy::unwrap_used,
-    clippy::print_stdout,
-    reason = "tests"
-)]
-
-#[path = "support/harness.rs"]
-mod harness;
-#[path = "support/mod.rs"]
-mod support;
 
 use std::{future::pending, sync::Arc, time::Instant};
 
-use harness::{HELPER_BINARY, error_class, states, wait_until};
+use crate::harness::{HELPER_BINARY, error_class, states, wait_until};
+use crate::support::options;
 use kperf_network::{
     Command, NetworkRun, Output, Plan, Reading, TaskState, Tool, ToolError, local_run,
     orchestrator::{OrchestratorOptions, Progress, Variant},
 };
 use kperf_test_support::{Port, require_programs, send_signal};
 use net_tool::{Exit, Host, Ready};
-use support::options;
 
 /// Runs the code of a tool plugin natively, without WebAssembly.
 struct Native<T: net_tool::Tool>(T::Params);

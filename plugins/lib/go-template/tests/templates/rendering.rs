@@ -237,7 +237,7 @@ impl TestRng {
 
 #[test]
 fn fuzzed_templates_never_panic() {
-    let table: Value = serde_json::from_str(include_str!("go-text-template.json")).unwrap();
+    let table: Value = serde_json::from_str(include_str!("../go-text-template.json")).unwrap();
     let data = &table["data"];
     let templates: Vec<Vec<char>> = table["cases"]
         .as_array()

@@ -1,12 +1,4 @@
 //! Runs the orchestrator and workers in one process, or workers as separate processes.
-#![allow(
-    dead_code,
-    missing_docs,
-    unreachable_pub,
-    clippy::unwrap_used,
-    clippy::expect_used,
-    reason = "shared by several test crates, each of which uses a subset"
-)]
 
 use std::{
     future::{Future, pending},
@@ -25,15 +17,15 @@ use tokio::{task::JoinHandle, time::timeout};
 use super::support::Scripts;
 
 /// Generous, because it only detects hangs.
-pub const HANG_TIMEOUT: Duration = Duration::from_secs(240);
+pub(crate) const HANG_TIMEOUT: Duration = Duration::from_secs(240);
 
-pub const HELPER_BINARY: &str = env!("CARGO_BIN_EXE_kperf-network-node");
+pub(crate) const HELPER_BINARY: &str = env!("CARGO_BIN_EXE_kperf-network-node");
 
-pub fn certificates(directory: &Path) -> RunCertificates {
+pub(crate) fn certificates(directory: &Path) -> RunCertificates {
     RunCertificates::create(&directory.join("tls")).unwrap()
 }
 
-pub fn worker_options(certificates: &RunCertificates, port: u16, number: usize) -> WorkerOptions {
+pub(crate) fn worker_options(certificates: &RunCertificates, port: u16, number: usize) -> WorkerOptions {
     WorkerOptions {
         host: "127.0.0.1".to_owned(),
         port,
@@ -49,7 +41,7 @@ pub fn worker_options(certificates: &RunCertificates, port: u16, number: usize) 
 }
 
 /// Runs all tasks with `options.workers` in-process workers. Returns the results of the run and of each worker.
-pub async fn run(
+pub(crate) async fn run(
     mut options: OrchestratorOptions,
     scripts: Scripts,
     configure_worker: impl Fn(&mut WorkerOptions),
@@ -84,10 +76,10 @@ pub async fn run(
 }
 
 /// A process that is killed at the end of the test.
-pub struct Process(pub Child);
+pub(crate) struct Process(pub Child);
 
 impl Process {
-    pub fn start(arguments: &[&str]) -> Self {
+    pub(crate) fn start(arguments: &[&str]) -> Self {
         Self(
             Command::new(HELPER_BINARY)
                 .args(arguments)
@@ -97,7 +89,7 @@ impl Process {
         )
     }
 
-    pub fn worker(certificates: &RunCertificates, port: u16, number: usize, rejoin: &str) -> Self {
+    pub(crate) fn worker(certificates: &RunCertificates, port: u16, number: usize, rejoin: &str) -> Self {
         let directory = certificates.directory().to_str().unwrap();
         Self::start(&[
             "worker",
@@ -110,7 +102,7 @@ impl Process {
         ])
     }
 
-    pub fn kill(&mut self) {
+    pub(crate) fn kill(&mut self) {
         self.0.kill().unwrap();
         self.0.wait().unwrap();
     }
@@ -123,7 +115,7 @@ impl Drop for Process {
     }
 }
 
-pub fn states(run: &NetworkRun) -> Vec<String> {
+pub(crate) fn states(run: &NetworkRun) -> Vec<String> {
     let mut states: Vec<_> = run
         .tasks
         .iter()
@@ -133,12 +125,12 @@ pub fn states(run: &NetworkRun) -> Vec<String> {
     states
 }
 
-pub fn error_class(task: &TaskRecord) -> &str {
+pub(crate) fn error_class(task: &TaskRecord) -> &str {
     task.error.as_ref().map_or("", |error| &error.class)
 }
 
 /// Returns whether any process has this text in its command line.
-pub fn is_process_running(text: &str) -> bool {
+pub(crate) fn is_process_running(text: &str) -> bool {
     std::fs::read_dir("/proc")
         .unwrap()
         .filter_map(|entry| std::fs::read(entry.ok()?.path().join("cmdline")).ok())
@@ -146,7 +138,7 @@ pub fn is_process_running(text: &str) -> bool {
 }
 
 /// Waits until a condition is true.
-pub async fn wait_until(condition: impl Fn() -> bool) {
+pub(crate) async fn wait_until(condition: impl Fn() -> bool) {
     timeout(HANG_TIMEOUT, async {
         while !condition() {
             tokio::time::sleep(Duration::from_millis(20)).await;

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use kperf_cluster::object_tracking::{TrackOptions, Tracker};
 
-use crate::{
+use super::{
     fixtures::{
         DELETED, READY, SEEN, bookmark, configmap_spec, event, fast_options, object, page, start,
         status, test_deadline,
@@ -245,7 +245,7 @@ async fn idle_timeout_applies_only_to_watches_with_bookmarks() {
     let spec = configmap_spec();
     let start = async |server: &ScriptedServer| {
         server.list(200, page(&[], 1, ""));
-        let target = crate::fixtures::target(&server.url());
+        let target = super::fixtures::target(&server.url());
         let tracker = Tracker::start(target, &spec, &options, Instant::now());
         tracker.await.unwrap()
     };

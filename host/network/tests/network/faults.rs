@@ -1,15 +1,4 @@
 //! Fault injection: each fault gives the task the right state, the run continues, and no process is leaked.
-#![allow(
-    missing_docs,
-    clippy::unwrap_used,
-    clippy::expect_used,
-    reason = "tests"
-)]
-
-#[path = "support/harness.rs"]
-mod harness;
-#[path = "support/mod.rs"]
-mod support;
 
 use std::{
     fs,
@@ -19,9 +8,11 @@ use std::{
     time::Duration,
 };
 
-use harness::{
-    Process, certificates, error_class, is_process_running, run, states, wait_until, worker_options,
+use crate::harness::{
+    self, Process, certificates, error_class, is_process_running, run, states, wait_until,
+    worker_options,
 };
+use crate::support::{Scripts, options};
 use kperf_network::{
     JOURNAL_FILE, NetworkError, NetworkRun, RESULTS_FILE, ResultsFile, RunCertificates, TaskState,
     orchestrator::{Orchestrator, OrchestratorOptions, Progress},
@@ -29,7 +20,6 @@ use kperf_network::{
 };
 use kperf_test_support::{Port, send_signal};
 use serde_json::Value;
-use support::{Scripts, options};
 use tokio::time::timeout;
 
 async fn run_two(directory: &Path, scripts: Scripts) -> NetworkRun {

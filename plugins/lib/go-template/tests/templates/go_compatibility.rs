@@ -9,7 +9,7 @@ const NOT_SUPPORTED: [&str; 2] = ["{{0x1p4}}", "{{1i}}"];
 
 #[test]
 fn output_and_failures_match_go_text_template() {
-    let table: Value = serde_json::from_str(include_str!("go-text-template.json")).unwrap();
+    let table: Value = serde_json::from_str(include_str!("../go-text-template.json")).unwrap();
     let data = &table["data"];
     let mut mismatches = Vec::new();
     let cases = table["cases"].as_array().unwrap();
