@@ -1,6 +1,7 @@
-//! `cargo build`, `cargo test --workspace` and `cargo test -p NAME` share the builds of third-party crates.
+//! `cargo build`, `cargo test --workspace` and `cargo test -p NAME` share the builds of third-party crates, and so do
+//! the plugin projects that the tests build.
 
-use std::{collections::BTreeSet, process::Command};
+use std::{collections::BTreeSet, fs, process::Command};
 
 use kperf_tests::repo_root;
 
@@ -29,6 +30,30 @@ fn package_selection_does_not_change_third_party_features() {
         assert!(
             rebuilt.is_empty(),
             "`{selection}` lacks features of {rebuilt:?}"
+        );
+    }
+}
+
+#[test]
+fn plugin_projects_lock_the_versions_of_the_workspace() {
+    let read_lock_file =
+        |project| fs::read_to_string(repo_root().join(project).join("Cargo.lock")).unwrap();
+    let workspace = read_lock_file(".");
+    for project in [
+        "examples/benchmark-third-party",
+        "examples/exporter-third-party",
+        "examples/plugin-third-party",
+        "examples/tool-third-party",
+        "tests/fixture-plugins",
+        "tests/fixture-plugins/drill",
+    ] {
+        let lock_file = read_lock_file(project);
+        let mut checksums = lock_file
+            .lines()
+            .filter(|line| line.starts_with("checksum"));
+        assert!(
+            checksums.all(|checksum| workspace.contains(checksum)),
+            "copy Cargo.lock to {project}, and run `cargo update --workspace` there"
         );
     }
 }

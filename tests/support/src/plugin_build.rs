@@ -93,15 +93,24 @@ pub fn build(project: &Path, name: &str) -> PathBuf {
 fn cargo_build(project: &Path) -> PathBuf {
     let target = target_dir().join("third-party-plugins");
     let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    let lock_file = project.join("Cargo.lock");
+    let is_new_project = !lock_file.is_file();
+    if is_new_project {
+        // With other versions, the SDK's dependencies would be built again.
+        std::fs::copy(repo_root().join("Cargo.lock"), lock_file)
+            .unwrap_or_else(|error| fail(&format!("cannot copy the lock file: {error}")));
+    }
     command
         .args(["build", "--release", "--target", "wasm32-wasip2"])
-        // A new project has no lock file yet; an existing lock file must not change.
-        .args(project.join("Cargo.lock").is_file().then_some("--locked"))
+        .args((!is_new_project).then_some("--locked"))
         .current_dir(project)
         .env("CARGO_TARGET_DIR", &target)
-        // The projects' release profiles optimise for speed, which makes them slow to build.
-        .env("CARGO_PROFILE_RELEASE_OPT_LEVEL", "1")
+        // One profile for all projects, so that they share their dependencies. It is also quicker to build than theirs.
+        .env("CARGO_PROFILE_RELEASE_OPT_LEVEL", "s")
         .env("CARGO_PROFILE_RELEASE_LTO", "off")
+        .env("CARGO_PROFILE_RELEASE_CODEGEN_UNITS", "1")
+        .env("CARGO_PROFILE_RELEASE_PANIC", "abort")
+        .env("CARGO_PROFILE_RELEASE_STRIP", "true")
         .env_remove("RUSTFLAGS")
         .env_remove("CARGO_ENCODED_RUSTFLAGS")
         .env_remove("CARGO_BUILD_TARGET");

@@ -2,20 +2,14 @@
 
 use std::cell::RefCell;
 
-mod bindings {
-    wit_bindgen::generate!({
-        path: "../../../wit",
-        world: "kperf:plugin/exporter",
-        generate_all,
-    });
-}
-
-use bindings::{
+// The raw bindings, because the SDK's typed layer prevents most of this misbehaviour.
+use kperf_sdk::bindings::{
     exports::kperf::{core::identity, report::exporter},
     kperf::{
         core::vocabulary::{Failure, PluginInfo},
         report::sink,
     },
+    sections,
 };
 
 struct Hostile;
@@ -146,4 +140,8 @@ impl exporter::Guest for Hostile {
     }
 }
 
-bindings::export!(Hostile with_types_in bindings);
+kperf_sdk::__export_kperf_core_identity_0_1_0_cabi!(Hostile with_types_in identity);
+kperf_sdk::__export_kperf_report_exporter_0_1_0_cabi!(Hostile with_types_in exporter);
+
+#[unsafe(link_section = "component-type:kperf:exporter")]
+pub static WORLD: [u8; sections::EXPORTER.len()] = sections::array(sections::EXPORTER);

@@ -7,21 +7,8 @@ use std::{
     hint::black_box,
 };
 
-mod bindings {
-    wit_bindgen::generate!({
-        inline: "
-            package test:hostile;
-            world hostile {
-                include kperf:plugin/reactive-replay-generator@0.1.0;
-            }
-        ",
-        path: "../../../wit",
-        world: "test:hostile/hostile",
-        generate_all,
-    });
-}
-
-use bindings::{
+// The raw bindings, because the SDK's typed layer prevents most of this misbehaviour.
+use kperf_sdk::bindings::{
     exports::kperf::{
         core::identity,
         workload::{arrivals, feedback, generator},
@@ -33,6 +20,7 @@ use bindings::{
         },
         workload::requests::{Batch, Column, OpenContext, Outcomes, Template},
     },
+    sections,
 };
 
 struct Hostile;
@@ -316,4 +304,11 @@ impl arrivals::Guest for Hostile {
     }
 }
 
-bindings::export!(Hostile with_types_in bindings);
+kperf_sdk::__export_kperf_core_identity_0_1_0_cabi!(Hostile with_types_in identity);
+kperf_sdk::__export_kperf_workload_generator_0_1_1_cabi!(Hostile with_types_in generator);
+kperf_sdk::__export_kperf_workload_feedback_0_1_1_cabi!(Hostile with_types_in feedback);
+kperf_sdk::__export_kperf_workload_arrivals_0_1_1_cabi!(Hostile with_types_in arrivals);
+
+#[unsafe(link_section = "component-type:kperf:reactive-replay-generator")]
+pub static WORLD: [u8; sections::REACTIVE_REPLAY_GENERATOR.len()] =
+    sections::array(sections::REACTIVE_REPLAY_GENERATOR);
