@@ -25,7 +25,7 @@ const HOMONYMS: &[(&str, &[&str])] = &[
     ),
     // A synonym of a profile key, and the kind of a request template.
     ("runtime/src/key_synonyms.rs", &["warmup"]),
-    ("runtime/src/template_validation.rs", &["watch-list"]),
+    ("generator/src/template_validation.rs", &["watch-list"]),
     // The pacing of a phase in the report.
     ("src/load_driver/phases.rs", &["replay"]),
     ("results/src/terminal_summary/loads.rs", &["replay"]),

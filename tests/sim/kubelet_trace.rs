@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kperf_engine::request::{ExchangeKind, Outcomes, Template};
 use kperf_formats::go_duration;
+use kperf_generator::Generator;
 use kperf_host::plugins;
-use kperf_runtime::{Generator, OpenContext, Runtime, RuntimeConfig};
+use kperf_runtime::{OpenContext, Runtime, RuntimeConfig};
 use kperf_tests::{
     kperf,
     kubelet_trace::{self, OMITTED, Request},
@@ -34,7 +35,7 @@ fn open_generator() -> Generator {
         shards: 1,
         ..OpenContext::default()
     };
-    plugin.open_generator(context, &config).unwrap()
+    Generator::open(&plugin, context, &config).unwrap()
 }
 
 fn verb(template: &Template) -> &'static str {

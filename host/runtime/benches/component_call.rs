@@ -13,6 +13,7 @@
 use std::{hint::black_box, io::Write, sync::Arc};
 
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
+use kperf_generator::Generator;
 use kperf_runtime::{OpenContext, Plugin, Runtime, RuntimeConfig};
 use serde_json::json;
 
@@ -45,9 +46,8 @@ fn next(c: &mut Criterion) {
     let mut group = c.benchmark_group("next");
     for limit in BATCH_SIZES {
         group.throughput(Throughput::Elements(u64::from(limit.max(1))));
-        let mut generator = plugin
-            .open_generator(OpenContext::default(), &json!({"misbehave": "no"}))
-            .unwrap();
+        let mut generator =
+            Generator::open(&plugin, OpenContext::default(), &json!({"misbehave": "no"})).unwrap();
         group.bench_with_input(BenchmarkId::new("component", limit), &limit, |b, limit| {
             b.iter(|| generator.next(*limit).unwrap());
         });
@@ -84,9 +84,7 @@ fn load(c: &mut Criterion) {
     });
     group.bench_function("open", |b| {
         b.iter(|| {
-            plugin
-                .open_generator(OpenContext::default(), &json!({"misbehave": "no"}))
-                .unwrap()
+            Generator::open(&plugin, OpenContext::default(), &json!({"misbehave": "no"})).unwrap()
         });
     });
 }

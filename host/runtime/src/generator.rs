@@ -1,37 +1,34 @@
-//! A request source backed by a generator plugin, owned by one shard and called on its thread.
+//! An instance of a generator plugin: instantiation, opening sources, and the time limits of calls.
 //!
-//! Calls never block. After a call that trapped, timed out or returned invalid data, every later call returns the same
-//! error.
+//! The calls between requests are `#[inline]`, so that they are compiled in `kperf-generator`, which is optimised for speed.
 
-mod instance;
+use std::{sync::Arc, time::Duration};
 
-use std::{
-    cell::RefCell,
-    fmt,
-    rc::Rc,
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use kperf_request::SourceError;
+use nix::time::{ClockId, clock_gettime};
+use wasmtime::{Store, Trap, UpdateDeadline, component::ResourceAny};
 
-use http::HeaderValue;
-use kperf_request::{
-    Batch, ExpectedStatuses, MalformedBatch, NextStep, Outcomes, Source, SourceError, StepOutcome,
-    Template,
-};
-use serde_json::Value;
-
-use self::instance::{Instance, OpenSource};
 use crate::{
     Label,
-    bindings_v0_1::exports::kperf::workload::workflows,
+    bindings_v0_1::{
+        exports::kperf::workload::{arrivals, feedback, generator, workflows},
+        kperf::workload::requests as wit,
+    },
     data_files::DataFiles,
-    discovery::Discovery,
+    discovery::{self, Discovery},
     error::{Phase, PluginError},
+    host_call_failure::Failure,
+    instance_state::Guest,
     plugin::Plugin,
-    request_batch::{self, check_schedule},
-    template_validation,
+    wasi::Seed,
     wasmtime_engine::to_epochs,
 };
+
+/// The largest integer that is exact in languages that store all numbers as doubles.
+const MAX_SAFE_INTEGER: u64 = (1 << 53) - 1;
+
+/// Maximum number of sources per instance: each source is a handle, and wasmtime limits the handles of an instance.
+const MAX_SOURCES_PER_INSTANCE: u32 = 500;
 
 #[derive(Clone, Debug, Default)]
 pub struct OpenContext {
@@ -52,338 +49,181 @@ pub struct OpenContext {
     pub discovery: Option<Arc<dyn Discovery>>,
 }
 
-pub struct Generator {
-    plugin: Arc<Plugin>,
-    state: State,
-    /// True from [`Generator::warn_about_slow_calls`] until the warning has been logged.
-    warns_slow_call: bool,
-    /// True once the warning about empty batches that are not marked `done` has been logged.
-    warned_empty_batch: bool,
+/// A source that is open in a [`GeneratorInstance`].
+#[derive(Clone, Copy)]
+pub struct SourceHandle(ResourceAny);
+
+/// The results of its calls are not validated.
+pub struct GeneratorInstance {
+    store: Store<Guest>,
+    generator: generator::Guest,
+    feedback: Option<feedback::Guest>,
+    arrivals: Option<arrivals::Guest>,
+    workflows: Option<workflows::Guest>,
+    /// Number of sources opened so far, including those that were dropped.
+    sources: u32,
 }
 
-enum State {
-    Open(Rc<RefCell<Instance>>, OpenSource),
-    Failed(PluginError),
-}
-
-/// A per-thread pool of instances that each hold many sources, for plugins that keep no state outside their sources.
-/// With one instance per source, thousands of sources would take minutes to create and need more memory mappings than a
-/// process may have.
-#[derive(Default)]
-pub struct SharedInstances(Vec<(Arc<Plugin>, Rc<RefCell<Instance>>)>);
-
-impl fmt::Debug for Generator {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Generator")
-            .field("plugin", self.plugin.manifest())
-            .finish_non_exhaustive()
+impl GeneratorInstance {
+    /// True if another source fits. Most of the memory must still be free, because open sources may need more later.
+    pub fn has_capacity(&self) -> bool {
+        let (used, limit) = self.store.data().limiter.memory();
+        self.sources < MAX_SOURCES_PER_INSTANCE && used < limit / 8
     }
-}
 
-impl Plugin {
-    /// Opens a source in a new instance. `config` must come from [`Plugin::resolve_config`].
-    pub fn open_generator(
-        self: &Arc<Self>,
-        context: OpenContext,
-        config: &Value,
-    ) -> Result<Generator, PluginError> {
-        SharedInstances::default().open(self, context, config)
+    pub fn new(plugin: &Plugin, context: &OpenContext) -> Result<Self, PluginError> {
+        let identity = &plugin.identity;
+        let limits = &plugin.limits;
+        if !identity.world.is_generator() {
+            return Err(identity.wrong_world(Phase::Open, "a generator"));
+        }
+        let seed = Seed {
+            run: context.seed,
+            phase: u64::from(context.phase) + 1,
+            shard: context.shard.into(),
+        };
+        let mut guest = Guest::new(identity, limits, Some(seed));
+        guest.data.files.clone_from(&context.files);
+        let mut store = guest.into_store(&plugin.engine, limits.generator_call_bytes);
+        store.set_epoch_deadline(to_epochs(limits.open_timeout));
+        let prepared = &plugin.sync_component;
+        let mut instantiate = || {
+            let instance = prepared.instantiate(&mut store)?;
+            let generator = generator::GuestIndices::new(prepared)?.load(&mut store, &instance)?;
+            let feedback = identity
+                .inspection
+                .feedback
+                .then(|| feedback::GuestIndices::new(prepared)?.load(&mut store, &instance))
+                .transpose()?;
+            let arrivals = identity
+                .inspection
+                .arrivals
+                .then(|| arrivals::GuestIndices::new(prepared)?.load(&mut store, &instance))
+                .transpose()?;
+            let workflows = identity
+                .inspection
+                .workflows
+                .then(|| workflows::GuestIndices::new(prepared)?.load(&mut store, &instance))
+                .transpose()?;
+            Ok((generator, feedback, arrivals, workflows))
+        };
+        let (generator, feedback, arrivals, workflows) =
+            instantiate().map_err(|error: wasmtime::Error| {
+                identity.trap(Phase::Open, &error, store.data(), limits.open_timeout)
+            })?;
+        Ok(Self {
+            store,
+            generator,
+            feedback,
+            arrivals,
+            workflows,
+            sources: 0,
+        })
     }
-}
 
-impl SharedInstances {
-    /// Like [`Plugin::open_generator`], but reuses an existing instance that has spare capacity.
     pub fn open(
         &mut self,
-        plugin: &Arc<Plugin>,
-        context: OpenContext,
-        config: &Value,
-    ) -> Result<Generator, PluginError> {
-        let config = config.to_string();
-        let reusable = self.0.iter().rposition(|(owner, instance)| {
-            Arc::ptr_eq(owner, plugin) && instance.borrow().has_capacity()
-        });
-        let instance = match reusable.and_then(|index| self.0.get(index)) {
-            Some((_, instance)) => Rc::clone(instance),
-            None => {
-                let created = Rc::new(RefCell::new(Instance::new(plugin, &context)?));
-                self.0.push((Arc::clone(plugin), Rc::clone(&created)));
-                created
-            }
+        plugin: &Plugin,
+        context: &OpenContext,
+        config: &str,
+    ) -> Result<(SourceHandle, Vec<wit::Template>), PluginError> {
+        let (identity, limits) = (&plugin.identity, &plugin.limits);
+        let Self {
+            store,
+            generator,
+            sources,
+            ..
+        } = self;
+        *sources += 1;
+        extend_deadline_while_reading(store, identity.name.clone(), to_epochs(limits.open_timeout));
+        let wit_context = wit::OpenContext {
+            seed: context.seed & MAX_SAFE_INTEGER,
+            shard: context.shard,
+            shards: context.shards,
+            deadline_ms: u64::try_from(context.deadline.as_millis())
+                .unwrap_or(MAX_SAFE_INTEGER)
+                .min(MAX_SAFE_INTEGER),
+            labels: context.labels.clone(),
         };
-        let opened = instance.borrow_mut().open(plugin, &context, &config);
-        if opened.is_err() {
-            // The call may have trapped, which makes the instance unusable.
-            self.0.retain(|(_, pooled)| !Rc::ptr_eq(pooled, &instance));
-        }
-        Ok(Generator {
-            plugin: Arc::clone(plugin),
-            state: State::Open(instance, opened?),
-            warns_slow_call: false,
-            warned_empty_batch: false,
-        })
-    }
-}
-
-impl Generator {
-    #[must_use]
-    pub fn plugin(&self) -> &Arc<Plugin> {
-        &self.plugin
+        store.data_mut().discovery.clone_from(&context.discovery);
+        store.data_mut().discovery_calls_left = discovery::MAX_CALLS;
+        let opened = generator.call_open(&mut *store, &wit_context, config);
+        store.data_mut().discovery_calls_left = 0;
+        limit_cpu_time(store, limits.next_timeout);
+        let opened =
+            identity.map_call_result(Phase::Open, opened, store.data(), limits.open_timeout)?;
+        Ok((SourceHandle(opened.requests), opened.templates))
     }
 
-    /// True if any of the generator's templates impersonates another user.
-    #[must_use]
-    pub fn impersonates(&self) -> bool {
-        self.templates().iter().any(|template| {
-            template_validation::ALLOWED_IMPERSONATION_HEADERS
-                .iter()
-                .any(|name| template.headers.contains_key(*name))
-        })
-    }
-
-    /// Makes all requests impersonate `user`.
-    pub fn impersonate(&mut self, user: &HeaderValue) {
-        for template in self.templates_mut() {
-            template.headers.insert("impersonate-user", user.clone());
-        }
-    }
-
-    /// Sets the expected statuses of all templates that have none of their own.
-    pub fn expect(&mut self, statuses: &ExpectedStatuses) {
-        for template in self.templates_mut() {
-            template.expect.get_or_insert_with(|| statuses.clone());
-        }
-    }
-
-    /// Reports the requests under `name`, or under `name/SERIES` if the generator has several series.
-    pub fn rename(&mut self, name: &str) {
-        let templates = self.templates_mut();
-        let is_single = templates
-            .windows(2)
-            .all(|pair| pair[0].series == pair[1].series);
-        for template in templates {
-            template.series = if is_single {
-                name.to_owned()
-            } else {
-                format!("{name}/{}", template.series)
-            };
-        }
-    }
-
-    /// Replaces `text` in the names of all series.
-    pub fn replace_in_series(&mut self, text: &str, replacement: &str) {
-        for template in self.templates_mut() {
-            template.series = template.series.replace(text, replacement);
-        }
-    }
-
-    fn templates_mut(&mut self) -> &mut [Template] {
-        match &mut self.state {
-            State::Open(_, opened) => &mut opened.templates,
-            State::Failed(_) => &mut [],
-        }
-    }
-
-    /// Returns the templates that have the hint `key`, with its value. The value is untrusted text.
-    #[must_use]
-    pub fn templates_with_hint(&self, key: &str) -> Vec<(&Template, &str)> {
-        let State::Open(_, opened) = &self.state else {
-            return Vec::new();
-        };
-        let templates = opened.templates.iter().zip(&opened.hints);
-        templates
-            .filter_map(|(template, hints)| {
-                let hint = hints.iter().find(|hint| hint.key == key)?;
-                Some((template, hint.value.as_str()))
-            })
-            .collect()
-    }
-
-    /// The templates never change while requests are sent. Empty after a call has failed.
-    #[must_use]
-    pub fn templates(&self) -> &[Template] {
-        match &self.state {
-            State::Open(_, opened) => &opened.templates,
-            State::Failed(_) => &[],
-        }
-    }
-
-    #[must_use]
-    pub fn wants_outcomes(&self) -> bool {
-        self.plugin.inspection().feedback
-    }
-
-    #[must_use]
-    pub fn owns_arrivals(&self) -> bool {
-        self.plugin.inspection().arrivals
-    }
-
-    /// Fetches at most `limit` requests, and never more than [`Limits::batch_items`](crate::Limits::batch_items).
-    pub fn next(&mut self, limit: u32) -> Result<Batch, PluginError> {
-        let limit = limit.min(self.plugin.limits.batch_items);
-        let batch = self.call(Phase::Next, |plugin, instance, opened| {
-            let source = instance.generator.source();
-            let batch = source.call_next(&mut instance.store, opened.source, limit);
-            let batch = instance.map_call_result(plugin, Phase::Next, batch)?;
-            request_batch::from_wit(batch, limit, &opened.templates, &plugin.limits).map_err(
-                |MalformedBatch(reason)| {
-                    plugin
-                        .identity
-                        .error(Phase::Next, "malformed-batch", reason)
-                },
-            )
-        })?;
-        // Only a plugin that receives outcomes has a reason to return an empty batch.
-        let is_stalled = batch.count == 0 && !batch.done && !self.wants_outcomes();
-        if limit > 0 && is_stalled && !self.warned_empty_batch {
-            self.warned_empty_batch = true;
-            tracing::warn!(
-                "plugin {} returned an empty batch without setting `done`, so it is polled repeatedly; the plugin may be \
-                 missing a call to `finish` (logged only once)",
-                self.plugin.manifest().name
-            );
-        }
-        Ok(batch)
-    }
-
-    /// Passes outcomes to the plugin, if it wants them.
-    pub fn observe(&mut self, outcomes: Outcomes) -> Result<(), PluginError> {
-        self.call(Phase::Observe, |plugin, instance, opened| {
-            let Some(feedback) = &instance.feedback else {
-                return Ok(());
-            };
-            let outcomes = request_batch::outcomes_to_wit(outcomes);
-            let observed = feedback.call_observe(&mut instance.store, opened.source, &outcomes);
-            instance.map_call_result(plugin, Phase::Observe, observed)
-        })
-    }
-
-    /// Returns the scheduled send times of the next requests, in nanoseconds from the start of the phase, ascending
-    /// across calls. Empty if the plugin does not provide arrival times.
-    pub fn schedule(&mut self, limit: u32) -> Result<Vec<u64>, PluginError> {
-        let limit = limit.min(self.plugin.limits.batch_items);
-        self.call(Phase::Schedule, |plugin, instance, opened| {
-            let Some(arrivals) = &instance.arrivals else {
-                return Ok(Vec::new());
-            };
-            let offsets = arrivals.call_schedule(&mut instance.store, opened.source, limit);
-            let offsets = instance.map_call_result(plugin, Phase::Schedule, offsets)?;
-            check_schedule(&offsets, limit, opened.last_arrival_ns).map_err(|reason| {
-                plugin
-                    .identity
-                    .error(Phase::Schedule, "malformed-schedule", reason)
-            })?;
-            opened.last_arrival_ns = offsets.last().copied().or(opened.last_arrival_ns);
-            Ok(offsets)
-        })
-    }
-
-    /// Passes the outcome of a workflow's step to the plugin, and returns how the iteration continues.
-    pub fn advance(&mut self, outcome: &StepOutcome<'_>) -> Result<NextStep, PluginError> {
-        self.call(Phase::Advance, |plugin, instance, opened| {
-            let Some(workflows) = &instance.workflows else {
-                return Ok(NextStep::Succeed);
-            };
-            let outcome = workflows::StepOutcome {
-                tag: outcome.tag,
-                template: outcome.template,
-                status: outcome.status,
-                error_class: outcome.failure.to_owned(),
-                service_ns: outcome.service_ns,
-                size: outcome.size,
-                captured: outcome.captured.to_vec(),
-            };
-            let action = workflows.call_advance(&mut instance.store, opened.source, &outcome);
-            let action = instance.map_call_result(plugin, Phase::Advance, action)?;
-            request_batch::next_step_from_wit(action, &opened.templates, &plugin.limits).map_err(
-                |MalformedBatch(reason)| {
-                    plugin
-                        .identity
-                        .error(Phase::Advance, "malformed-batch", reason)
-                },
-            )
-        })
-    }
-
-    /// Logs a warning for the next slow call. Slow calls matter only on the thread of a running load.
-    pub fn warn_about_slow_calls(&mut self) {
-        self.warns_slow_call = true;
-    }
-
-    /// Makes a call with the time limit [`Limits::next_timeout`](crate::Limits::next_trap).
-    fn call<T>(
+    #[inline]
+    pub fn next(
         &mut self,
-        phase: Phase,
-        call: impl FnOnce(&Plugin, &mut Instance, &mut OpenSource) -> Result<T, PluginError>,
-    ) -> Result<T, PluginError> {
-        let (instance, opened) = match &mut self.state {
-            State::Open(instance, opened) => (instance, opened),
-            State::Failed(error) => return Err(error.clone()),
+        plugin: &Plugin,
+        source: SourceHandle,
+        limit: u32,
+    ) -> Result<wit::Batch, PluginError> {
+        let store = start_call(&mut self.store, plugin);
+        let batch = self.generator.source().call_next(store, source.0, limit);
+        self.map_call_result(plugin, Phase::Next, batch)
+    }
+
+    #[inline]
+    pub fn observe(
+        &mut self,
+        plugin: &Plugin,
+        source: SourceHandle,
+        outcomes: &wit::Outcomes,
+    ) -> Result<(), PluginError> {
+        let Some(feedback) = &self.feedback else {
+            return Ok(());
         };
-        let mut instance = instance.borrow_mut();
-        let limits = &self.plugin.limits;
-        instance
-            .store
-            .set_epoch_deadline(to_epochs(limits.next_timeout));
-        let guest = instance.store.data_mut();
-        guest.calls += 1;
-        guest.limiter.denied_bytes = None;
-        let started = Instant::now();
-        let result = call(&self.plugin, &mut instance, opened);
-        let elapsed = started.elapsed();
-        drop(instance);
-        if elapsed > limits.slow_call_warning && self.warns_slow_call && result.is_ok() {
-            self.warns_slow_call = false;
-            tracing::warn!(
-                "plugin {} took {} ms in one `{phase}` call; calls longer than {} ms delay the load generator thread \
-                 (logged only once)",
-                self.plugin.manifest().name,
-                elapsed.as_millis(),
-                limits.slow_call_warning.as_millis()
-            );
-        }
-        if let Err(error) = &result {
-            // Dropping the instance frees the plugin's memory, unless other sources share the instance.
-            self.state = State::Failed(error.clone());
-        }
-        result
-    }
-}
-
-impl Source for Generator {
-    fn templates(&self) -> &[Template] {
-        self.templates()
+        let observed =
+            feedback.call_observe(start_call(&mut self.store, plugin), source.0, outcomes);
+        self.map_call_result(plugin, Phase::Observe, observed)
     }
 
-    fn next(&mut self, limit: u32) -> Result<Batch, SourceError> {
-        Ok(self.next(limit)?)
+    #[inline]
+    pub fn schedule(
+        &mut self,
+        plugin: &Plugin,
+        source: SourceHandle,
+        limit: u32,
+    ) -> Result<Vec<u64>, PluginError> {
+        let Some(arrivals) = &self.arrivals else {
+            return Ok(Vec::new());
+        };
+        let offsets = arrivals.call_schedule(start_call(&mut self.store, plugin), source.0, limit);
+        self.map_call_result(plugin, Phase::Schedule, offsets)
     }
 
-    fn wants_outcomes(&self) -> bool {
-        self.wants_outcomes()
+    #[inline]
+    pub fn advance(
+        &mut self,
+        plugin: &Plugin,
+        source: SourceHandle,
+        outcome: &workflows::StepOutcome,
+    ) -> Result<workflows::Action, PluginError> {
+        let Some(workflows) = &self.workflows else {
+            return Ok(workflows::Action::Succeed);
+        };
+        let action = workflows.call_advance(start_call(&mut self.store, plugin), source.0, outcome);
+        self.map_call_result(plugin, Phase::Advance, action)
     }
 
-    fn observe(&mut self, outcomes: Outcomes) -> Result<(), SourceError> {
-        Ok(self.observe(outcomes)?)
+    pub fn take_counters(&mut self) -> Vec<(String, u64)> {
+        self.store.data_mut().counters.take()
     }
 
-    fn owns_arrivals(&self) -> bool {
-        self.owns_arrivals()
-    }
-
-    fn schedule(&mut self, limit: u32) -> Result<Vec<u64>, SourceError> {
-        Ok(self.schedule(limit)?)
-    }
-
-    fn advance(&mut self, outcome: &StepOutcome<'_>) -> Result<NextStep, SourceError> {
-        Ok(self.advance(outcome)?)
-    }
-
-    fn take_counters(&mut self) -> Vec<(String, u64)> {
-        match &self.state {
-            State::Open(instance, _) => instance.borrow_mut().store.data_mut().counters.take(),
-            State::Failed(_) => Vec::new(),
-        }
+    fn map_call_result<T>(
+        &self,
+        plugin: &Plugin,
+        phase: Phase,
+        result: wasmtime::Result<Result<T, Failure>>,
+    ) -> Result<T, PluginError> {
+        let deadline = plugin.limits.next_timeout;
+        plugin
+            .identity
+            .map_call_result(phase, result, self.store.data(), deadline)
     }
 }
 
@@ -394,4 +234,54 @@ impl From<PluginError> for SourceError {
             message: error.to_string(),
         }
     }
+}
+
+/// Applies the time limit [`Limits::next_timeout`](crate::Limits::next_timeout) to the next call.
+#[inline]
+fn start_call<'a>(store: &'a mut Store<Guest>, plugin: &Plugin) -> &'a mut Store<Guest> {
+    store.set_epoch_deadline(to_epochs(plugin.limits.next_timeout));
+    let guest = store.data_mut();
+    guest.calls += 1;
+    guest.limiter.denied_bytes = None;
+    store
+}
+
+/// Limits a call to `epochs`, and renews the limit whenever the plugin has made progress reading a file, because data
+/// files can be arbitrarily large.
+fn extend_deadline_while_reading(store: &mut Store<Guest>, plugin: String, epochs: u64) {
+    let mut previous_bytes = 0;
+    store.set_epoch_deadline(epochs);
+    store.epoch_deadline_callback(move |store| {
+        let read_bytes = store.data().data.progress();
+        if read_bytes <= previous_bytes {
+            return Err(Trap::Interrupt.into());
+        }
+        previous_bytes = read_bytes;
+        tracing::warn!(
+            "plugin {plugin} is still initialising: it has read {} MiB of a large data file so far",
+            read_bytes >> 20
+        );
+        Ok(UpdateDeadline::Continue(epochs))
+    });
+}
+
+/// Limits the CPU time of each later call. Wall-clock time is not enough: on a busy machine a thread waits for a CPU
+/// even though the plugin is well-behaved. CPU time is first sampled once `limit` has elapsed.
+fn limit_cpu_time(store: &mut Store<Guest>, limit: Duration) {
+    let mut baseline = (0, Duration::ZERO);
+    store.epoch_deadline_callback(move |store| {
+        let call = store.data().calls;
+        let used = thread_cpu_time();
+        if baseline.0 != call {
+            baseline = (call, used);
+        } else if used.saturating_sub(baseline.1) >= limit {
+            return Err(Trap::Interrupt.into());
+        }
+        Ok(UpdateDeadline::Continue(to_epochs(limit)))
+    });
+}
+
+fn thread_cpu_time() -> Duration {
+    let time = clock_gettime(ClockId::CLOCK_THREAD_CPUTIME_ID);
+    time.map_or(Duration::ZERO, Duration::from)
 }

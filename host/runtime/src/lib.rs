@@ -4,13 +4,13 @@
 //! 2. [`Runtime::load`] compiles the component or reads it from the compilation cache, links it against its world and a
 //!    WASI without files or sockets, and queries its identity and configuration schema.
 //! 3. [`Plugin::resolve_config`] validates a configuration against the schema.
-//! 4. [`Plugin::open_generator`], [`Plugin::open_exporter`], [`Plugin::run_benchmark`] and [`Plugin::open_tool`] create
+//! 4. [`GeneratorInstance::new`], [`Plugin::open_exporter`], [`Plugin::run_benchmark`] and [`Plugin::open_tool`] create
 //!    an instance that is subject to [`Limits`].
 //!
 //! A plugin can access only its own memory, the log and the capabilities passed to it: [`DataFiles`] and [`Discovery`] for a generator,
 //! [`Sinks`] for an exporter and [`benchmark::BenchmarkHost`] for a benchmark. Every call has a deadline. Any plugin
 //! failure becomes a [`PluginError`] that names the plugin, phase and limit; it never causes a panic. Return values are
-//! validated before use.
+//! validated before use: those of generators in `kperf-generator`, and all others here.
 //!
 //! Generators and tools are called synchronously, also from within a tokio runtime; exporters and benchmarks
 //! asynchronously.
@@ -38,8 +38,6 @@ mod manifest;
 mod plugin;
 mod plugin_loader;
 mod plugin_log;
-mod request_batch;
-mod template_validation;
 mod tool_plugin;
 mod wasi;
 mod wasmtime_engine;
@@ -54,7 +52,7 @@ pub use error::{Phase, PluginError, PluginErrorDetails};
 pub use exporter::{BeginContext, Exporter};
 pub use exporter_data::Reports;
 pub use exporter_sink::{BoxFuture, Delivery, OpenFile, Receipt, Sinks};
-pub use generator::{Generator, OpenContext, SharedInstances};
+pub use generator::{GeneratorInstance, OpenContext, SourceHandle};
 pub use host_call_failure::{Failure, failure};
 pub use inspect::{
     Inspection, InterfaceUse, SUPPORTED_PACKAGES, World, inspect, inspect_with_limits,
@@ -70,6 +68,14 @@ pub use tool_plugin::{
 };
 pub use wasmtime_engine::Compiler;
 pub use wasmtime_wasi::async_trait;
+
+/// The types that a generator exchanges with the host.
+pub mod wit {
+    pub use crate::bindings_v0_1::{
+        exports::kperf::workload::workflows::{Action, StepOutcome},
+        kperf::workload::requests::{Batch, Column, Outcomes, Template},
+    };
+}
 
 impl From<Label> for (String, String) {
     fn from(label: Label) -> Self {

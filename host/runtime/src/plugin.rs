@@ -61,6 +61,17 @@ impl Plugin {
         self.identity.world
     }
 
+    #[must_use]
+    pub fn limits(&self) -> &Limits {
+        &self.limits
+    }
+
+    /// Creates an error that names this plugin.
+    #[must_use]
+    pub fn error(&self, phase: Phase, code: &'static str, message: String) -> PluginError {
+        self.identity.error(phase, code, message)
+    }
+
     /// The default from the schema, or an empty object. Required values may be missing.
     #[must_use]
     pub fn default_config(&self) -> Value {

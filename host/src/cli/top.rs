@@ -12,6 +12,7 @@ use std::{
 
 use anyhow::{Context as _, anyhow};
 use clap::{Args, ValueEnum};
+use kperf_generator::Generator;
 use kperf_results::{
     terminal_summary::render_traffic,
     traffic_summary::{Ranking, TrafficSummary},
@@ -106,9 +107,7 @@ fn summarise(args: &TopArgs) -> Result<TrafficSummary, ExitError> {
         files: Some(Arc::new(ConcatenatedFiles(args.logs.clone()))),
         ..OpenContext::default()
     };
-    let generator = plugin
-        .open_generator(context, &config.into())
-        .map_err(to_exit_error)?;
+    let generator = Generator::open(&plugin, context, &config.into()).map_err(to_exit_error)?;
     let body = generator
         .templates()
         .first()

@@ -12,7 +12,8 @@ use kperf_engine::{
     },
     weighted_mix::Mix,
 };
-use kperf_runtime::{DataFiles, Generator, OpenContext, Plugin, PluginError, SharedInstances};
+use kperf_generator::{Generator, SharedInstances};
+use kperf_runtime::{DataFiles, OpenContext, Plugin, PluginError};
 
 use crate::{
     input::profile::RunScope,
@@ -93,7 +94,7 @@ impl WeightedGenerator {
         let mut generator = if self.is_builtin {
             instances.open(&self.plugin, context, &self.config)?
         } else {
-            self.plugin.open_generator(context, &self.config)?
+            Generator::open(&self.plugin, context, &self.config)?
         };
         // A series must have the same name in every run, for thresholds and comparisons.
         generator.replace_in_series(&self.scope.default_namespace(), "$namespace");

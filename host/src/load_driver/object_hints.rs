@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use http::Method;
-use kperf_runtime::Generator;
+use kperf_generator::Generator;
 use parking_lot::Mutex;
 
 use super::{phases::PreparedPhase, run_labelling::may_create};

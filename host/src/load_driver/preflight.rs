@@ -15,7 +15,8 @@ use kperf_cluster::{
     },
 };
 use kperf_engine::StopSignal;
-use kperf_runtime::{OpenContext, SharedInstances};
+use kperf_generator::SharedInstances;
+use kperf_runtime::OpenContext;
 
 use crate::{
     load_driver::{

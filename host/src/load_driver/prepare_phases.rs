@@ -5,7 +5,8 @@ use std::sync::Arc;
 use anyhow::{Context as _, anyhow};
 use http::HeaderValue;
 use kperf_engine::{config::Growth, request::ExpectedStatuses};
-use kperf_runtime::{DataFiles, Generator, OpenContext, SharedInstances, World};
+use kperf_generator::{Generator, SharedInstances};
+use kperf_runtime::{DataFiles, OpenContext, World};
 use tracing::subscriber::NoSubscriber;
 
 use crate::{

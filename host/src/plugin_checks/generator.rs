@@ -7,7 +7,8 @@ use std::{
 
 use bytes::Bytes;
 use kperf_engine::request::parse_path;
-use kperf_runtime::{Generator, Limits, OpenContext, PluginError, SharedInstances};
+use kperf_generator::{Generator, SharedInstances};
+use kperf_runtime::{Limits, OpenContext, PluginError};
 
 use super::{
     Checks,

@@ -150,9 +150,9 @@ impl ChildProcess {
     /// Waits for the process to exit and returns its output.
     #[track_caller]
     pub fn wait(&mut self) -> ProcessOutput {
-        let deadline = Instant::now() + WAIT_TIMEOUT;
+        let started = Instant::now();
         while !self.has_exited() {
-            if Instant::now() >= deadline {
+            if started.elapsed() >= WAIT_TIMEOUT {
                 self.kill();
                 self.stdout.finish();
                 self.stderr.finish();
@@ -161,8 +161,8 @@ impl ChildProcess {
                     self.describe()
                 ));
             }
-            // Poll more often here: tests run many processes, and most exit quickly.
-            thread::sleep(POLL_INTERVAL / 4);
+            // Most processes exit quickly. For the others, frequent polling would waste CPU time.
+            thread::sleep((started.elapsed() / 16).clamp(POLL_INTERVAL / 4, POLL_INTERVAL * 4));
         }
         ProcessOutput {
             code: self.status.and_then(|status| status.code()),

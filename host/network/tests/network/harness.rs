@@ -25,7 +25,11 @@ pub(crate) fn certificates(directory: &Path) -> RunCertificates {
     RunCertificates::create(&directory.join("tls")).unwrap()
 }
 
-pub(crate) fn worker_options(certificates: &RunCertificates, port: u16, number: usize) -> WorkerOptions {
+pub(crate) fn worker_options(
+    certificates: &RunCertificates,
+    port: u16,
+    number: usize,
+) -> WorkerOptions {
     WorkerOptions {
         host: "127.0.0.1".to_owned(),
         port,
@@ -89,7 +93,12 @@ impl Process {
         )
     }
 
-    pub(crate) fn worker(certificates: &RunCertificates, port: u16, number: usize, rejoin: &str) -> Self {
+    pub(crate) fn worker(
+        certificates: &RunCertificates,
+        port: u16,
+        number: usize,
+        rejoin: &str,
+    ) -> Self {
         let directory = certificates.directory().to_str().unwrap();
         Self::start(&[
             "worker",

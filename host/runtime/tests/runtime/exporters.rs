@@ -4,6 +4,7 @@ use std::{
     time::Duration,
 };
 
+use kperf_generator::Generator;
 use kperf_report::{Interval, Report, Series};
 use kperf_runtime::{
     BeginContext, BoxFuture, Delivery, Exporter, Failure, Limits, OpenFile, Phase, PluginError,
@@ -305,8 +306,8 @@ async fn dropping_exporter_drops_open_outputs() {
 
 #[tokio::test]
 async fn exporter_cannot_be_opened_as_generator() {
-    let error = load("exporter", limits())
-        .open_generator(kperf_runtime::OpenContext::default(), &json!({}))
-        .unwrap_err();
+    let plugin = load("exporter", limits());
+    let error =
+        Generator::open(&plugin, kperf_runtime::OpenContext::default(), &json!({})).unwrap_err();
     assert_error(&error, Phase::Open, "wrong-world", &["not a generator"]);
 }

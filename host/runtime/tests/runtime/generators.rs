@@ -1,7 +1,8 @@
 use std::{sync::Arc, time::Duration};
 
+use kperf_generator::Generator;
 use kperf_request::{Batch, Outcomes};
-use kperf_runtime::{Generator, Limits, OpenContext, Phase, Plugin, PluginError};
+use kperf_runtime::{Limits, OpenContext, Phase, Plugin, PluginError};
 use serde_json::json;
 
 use crate::plugin_fixtures::{limits, load};
@@ -16,7 +17,7 @@ fn open_with(plugin: &Arc<Plugin>, misbehave: &str, seed: u64) -> Result<Generat
         deadline: Duration::from_secs(60),
         ..OpenContext::default()
     };
-    plugin.open_generator(context, &config)
+    Generator::open(plugin, context, &config)
 }
 
 /// Plugins try to connect to this server.

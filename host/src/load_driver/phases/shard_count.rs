@@ -4,7 +4,8 @@ use std::{fs, num::NonZero};
 
 use anyhow::anyhow;
 use kperf_engine::config::{Growth, Pacing};
-use kperf_runtime::{OpenContext, Plugin, SharedInstances};
+use kperf_generator::SharedInstances;
+use kperf_runtime::{OpenContext, Plugin};
 use tracing::subscriber::NoSubscriber;
 
 use super::PreparedPhase;

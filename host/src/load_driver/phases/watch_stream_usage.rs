@@ -13,7 +13,8 @@ use kperf_engine::{
     request::{ExchangeKind, Source},
     weighted_mix::Mix,
 };
-use kperf_runtime::{OpenContext, SharedInstances};
+use kperf_generator::SharedInstances;
+use kperf_runtime::OpenContext;
 use tracing::subscriber::NoSubscriber;
 
 use super::PreparedPhase;

@@ -4,9 +4,8 @@ use std::time::Duration;
 
 use http::{HeaderName, HeaderValue, Method, uri::PathAndQuery};
 use kperf_request::{ExchangeKind, ExpectedStatuses, HEADER_PREFIX, Template, redaction};
+use kperf_runtime::{Label, Limits, wit};
 use kperf_text::one_line;
-
-use crate::{Label, bindings_v0_1::kperf::workload::requests as wit, limits::Limits};
 
 /// Headers that only the host may set: connection management, body length and encoding, and credentials.
 const FORBIDDEN_HEADERS: [&str; 14] = [

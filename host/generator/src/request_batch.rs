@@ -7,16 +7,13 @@ use http::{HeaderName, HeaderValue};
 use kperf_request::{
     Batch, HEADER_PREFIX, HeaderColumn, MalformedBatch, NextStep, Outcomes, Template, redaction,
 };
+use kperf_runtime::{
+    Limits,
+    wit::{self, Action, Column},
+};
 use kperf_text::one_line;
 
-use crate::{
-    bindings_v0_1::{
-        exports::kperf::workload::workflows::Action,
-        kperf::workload::requests::{self as wit, Column},
-    },
-    limits::Limits,
-    template_validation::is_reserved_header,
-};
+use crate::template_validation::is_reserved_header;
 
 /// Converts and validates a batch. Columns are moved, not copied.
 pub(crate) fn from_wit(

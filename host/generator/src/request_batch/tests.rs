@@ -12,7 +12,7 @@ fn templates() -> Vec<Template> {
         capture: Vec::new(),
         hints: Vec::new(),
     };
-    let template_header = crate::Label {
+    let template_header = kperf_runtime::Label {
         key: "x-known".to_owned(),
         value: "1".to_owned(),
     };
