@@ -1,5 +1,5 @@
 //! Enables the linker options that make the binary smaller, where the platform supports them, and passes the
-//! optimisation level to the code.
+//! optimisation level and the profile to the code.
 
 use std::{env, fs, path::PathBuf, process::Command};
 
@@ -10,8 +10,10 @@ const MIN_GLIBC_VERSION: (u32, u32) = (2, 36);
 
 fn main() {
     println!("cargo::rerun-if-changed=build.rs");
-    let opt_level = env::var("OPT_LEVEL").unwrap_or_default();
-    println!("cargo::rustc-env=OPT_LEVEL={opt_level}");
+    for name in ["OPT_LEVEL", "PROFILE"] {
+        let value = env::var(name).unwrap_or_default();
+        println!("cargo::rustc-env={name}={value}");
+    }
     let target = env::var("TARGET").unwrap_or_default();
     let is_native_build = env::var("HOST").is_ok_and(|host| host == target);
     if !is_native_build || !target.ends_with("-linux-gnu") {

@@ -25,6 +25,7 @@ jobs:
         include:
           - name: lints
             run: cargo fmt --all --check && .ci/lints --locked
+          # `.ci/run` tests the quick profile.
           - name: release-tests
             run: cargo test --locked --release --workspace
           # With overflow checks and debug assertions.

@@ -36,7 +36,7 @@ jobs:
           sudo apt-get update
           sudo DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends iperf3 qperf nuttcp
       - name: Build the tests
-        run: cargo test --release --workspace --test nodes --no-run
+        run: cargo test --profile quick --workspace --test nodes --no-run
       - name: Create the cluster
         run: |
           mkdir -p target/kind
@@ -47,7 +47,7 @@ jobs:
           kind create cluster --config tests/nodes/kind.yaml --kubeconfig target/kind.kubeconfig
           kubectl --kubeconfig target/kind.kubeconfig wait nodes --all --for condition=Ready --timeout 5m
       - name: Run the tests
-        run: cargo test --release --workspace --test nodes -- --ignored --skip fixture ${{ matrix.filter }}
+        run: cargo test --profile quick --workspace --test nodes -- --ignored --skip fixture ${{ matrix.filter }}
         env:
           KPERF_TEST_NODES_KUBECONFIG: target/kind.kubeconfig
           KPERF_TEST_NODES_LOAD_IMAGES: kind load image-archive

@@ -19,7 +19,7 @@ jobs:
           go-version: stable
           cache: false
       - name: Build kperf-host
-        run: cargo build --release
+        run: cargo build --profile quick
       - name: Build and run every template
         run: .ci/languages
         env:

@@ -161,7 +161,7 @@
 - title: kperf scenarios
   reported_in: "`bench NAME`"
   example: job_completion max <= 5m
-  by: [kperf]
+  by: [kperf-scenarios]
   notes: These metrics describe the background workload. The load itself has the metrics of a load test.
   metrics:
     - {name: job_completion, in: [distributions], meaning: "Time from the creation of a background Job to its completion."}

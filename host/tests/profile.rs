@@ -1,6 +1,6 @@
 //! Golden file tests: next to each `profiles/<case>.yaml` is its expected normal form (`.norm`) or its expected errors
 //! (`.err`).
-//! `UPDATE_PROFILES=1 cargo test --release --workspace --test profile` rewrites them; review the diff before committing
+//! `UPDATE_PROFILES=1 cargo test -p kperf-host --test profile` rewrites them; review the diff before committing
 //! it.
 #![allow(
     clippy::unwrap_used,

@@ -7,6 +7,6 @@ fn kperf_tests_variable_requires_include_ignored() {
     let expects_all = env::var_os("KPERF_TESTS").is_some_and(|value| !value.is_empty());
     assert!(
         !expects_all || env::args().any(|arg| arg == "--include-ignored"),
-        "KPERF_TESTS does not select the ignored tests; run `cargo test --release --workspace -- --include-ignored`"
+        "KPERF_TESTS does not select the ignored tests; run `cargo test --profile quick --workspace -- --include-ignored`"
     );
 }

@@ -654,7 +654,7 @@ fn documented_attack_table_is_up_to_date() {
     }
     assert!(
         text == expected,
-        "the table in attacks.md does not match tests/sim/attacks.rs; regenerate it with KPERF_WRITE=1 cargo test --release -p kperf-tests --test sim attacks"
+        "the table in attacks.md does not match tests/sim/attacks.rs; regenerate it with KPERF_WRITE=1 cargo test -p kperf-tests --test sim attacks"
     );
 }
 

@@ -242,4 +242,9 @@ fn summary_marks_only_unoptimised_builds() {
         cfg!(debug_assertions),
         "{summary}"
     );
+    assert_eq!(
+        summary.contains("only the engine is optimised"),
+        env!("CARGO_BIN_EXE_kperf-host-under-test").ends_with("quick/kperf-host-under-test"),
+        "{summary}"
+    );
 }

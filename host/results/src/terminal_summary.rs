@@ -35,15 +35,20 @@ pub use self::{
 /// Describes the target of any measurements of a simulated server.
 pub const SIMULATOR_NOTICE: &str = "simulator (not representative of a real cluster)";
 
-/// The entry of a report's `environment` that marks a build without optimisation.
+/// The entry of a report's `environment` that marks a build without optimisation. Its value is `true` or
+/// [`EXCEPT_ENGINE`].
 pub const UNOPTIMISED_KEY: &str = "unoptimisedBuild";
+pub const EXCEPT_ENGINE: &str = "exceptEngine";
 
 /// Renders the summary of a report, without the result line.
 pub fn render_report(report: &Report, style: Style) -> String {
     let mut out = Layout::new(style);
     let mut setup = Vec::from_iter(target_field(report, style.verbose));
-    if report.environment.contains_key(UNOPTIMISED_KEY) {
-        let notice = "unoptimised (build with --release for measurements)";
+    if let Some(extent) = report.environment.get(UNOPTIMISED_KEY) {
+        let notice = match extent.as_str() {
+            EXCEPT_ENGINE => "only the engine is optimised (use --release for real clusters)",
+            _ => "unoptimised (build with --release for measurements)",
+        };
         setup.push(Field::new("Build", notice));
     }
     setup.extend(loads::setup_fields(report, style.verbose));

@@ -3,7 +3,10 @@
 use std::{num::NonZero, time::SystemTime};
 
 use kperf_report as report;
-use kperf_results::{report_builder::RunMetadata, terminal_summary::UNOPTIMISED_KEY};
+use kperf_results::{
+    report_builder::RunMetadata,
+    terminal_summary::{EXCEPT_ENGINE, UNOPTIMISED_KEY},
+};
 use kperf_runtime::Plugin;
 
 use crate::{
@@ -74,8 +77,13 @@ impl Run {
             .target
             .is_simulator
             .then(|| (report::SIMULATOR_KEY.to_owned(), true.to_string()));
-        let unoptimised =
-            (env!("OPT_LEVEL") == "0").then(|| (UNOPTIMISED_KEY.to_owned(), true.to_string()));
+        // Profiles that inherit from `release` optimise the engine, whatever the level of this crate.
+        let unoptimised = match (env!("OPT_LEVEL"), env!("PROFILE")) {
+            ("0", "release") => Some(EXCEPT_ENGINE),
+            ("0", _) => Some("true"),
+            _ => None,
+        }
+        .map(|extent| (UNOPTIMISED_KEY.to_owned(), extent.to_owned()));
         RunMetadata {
             run_id: self.id.clone(),
             description: self.job.description.clone(),

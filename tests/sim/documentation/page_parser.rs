@@ -154,7 +154,7 @@ fn parse_commands(block: &str) -> Vec<ShellCommand> {
         }
         let (script, comment) = line.split_once(" # ").unwrap_or((line, ""));
         let mut script = script.trim_start_matches("$ ").trim_end().to_owned();
-        if let Some(args) = script.strip_prefix("cargo run --release -- ") {
+        if let Some(args) = script.strip_prefix("cargo run --profile quick -- ") {
             script = format!("kperf-host {args}");
         } else if script.starts_with("for ") {
             for line in lines.by_ref().take_while(|line| *line != "done") {

@@ -92,7 +92,7 @@ impl<'s> Site<'s> {
         values.into_iter().flat_map(with_endings).collect()
     }
 
-    /// Finds the value of a constant. Prefers the file whose path is closest to this one.
+    /// Finds the value of a constant. Prefers the file whose path is closest to this one, and then a shared library.
     fn constant(self, name: &str) -> Option<&'s [&'s str]> {
         let definitions = self
             .constants
@@ -100,7 +100,8 @@ impl<'s> Site<'s> {
             .filter(|constant| constant.name == name);
         let closest = definitions.max_by_key(|constant| {
             let bytes = constant.path.bytes().zip(self.file.path.bytes());
-            bytes.take_while(|(a, b)| a == b).count()
+            let common_prefix = bytes.take_while(|(a, b)| a == b).count();
+            (common_prefix, constant.path.starts_with("lib/"))
         });
         closest.map(|constant| constant.value)
     }
