@@ -266,10 +266,15 @@ fn compress(wasm: &[u8]) -> Result<Vec<u8>> {
     Ok(encoder.finish()?)
 }
 
-/// Covers the code that derives the manifests, because a change to it outdates them too.
+/// Covers this script too, because a change to it outdates its output.
 fn fingerprint(wasm: &[u8]) -> u64 {
     let mut hasher = DefaultHasher::new();
-    (wasm, include_str!("build/manifests.rs")).hash(&mut hasher);
+    (
+        wasm,
+        include_str!("build.rs"),
+        include_str!("build/manifests.rs"),
+    )
+        .hash(&mut hasher);
     hasher.finish()
 }
 
