@@ -66,6 +66,9 @@ fn host_names_builtin_plugins_only_in_its_tables() {
         let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
         for name in &names {
             let literal = format!("\"{name}\"");
+            if !code.contains(&literal) {
+                continue;
+            }
             let is_homonym = HOMONYMS
                 .iter()
                 .any(|(prefix, words)| path.starts_with(prefix) && words.contains(&name.as_str()));

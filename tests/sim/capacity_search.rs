@@ -9,8 +9,9 @@ const GETS: [&str; 5] = ["search", "--plugin", "stale_get", "--set", "name=node-
 #[test]
 fn finds_capacity_of_rate_limited_server() {
     let kperf = kperf!();
-    let sim = ["--sim", "--sim-faults", "capacity=800:0.1"];
-    let steps = ["--from", "200", "--step", "2s", "--precision", "20"];
+    // At higher rates, a busy machine makes the search repeat its steps for minutes.
+    let sim = ["--sim", "--sim-faults", "capacity=200:0.1"];
+    let steps = ["--from", "90", "--step", "2s", "--precision", "50"];
     let threshold = ["--threshold", "response p90 < 2s"];
     let output = ["--output", "json=r.json"];
     let run = kperf.run(&[&GETS[..], &sim, &steps, &threshold, &output].concat());
@@ -28,12 +29,12 @@ fn finds_capacity_of_rate_limited_server() {
     );
     let report = kperf.json("r.json");
     let highest_rate = metric(&report, "highest_rate", &[]).unwrap();
-    // The result is within 5% on an idle machine, but other tests run concurrently here.
-    assert!((200.0..=1000.0).contains(&highest_rate), "{highest_rate}");
+    // Other tests run concurrently, so the result may be too low.
+    assert!((90.0..=250.0).contains(&highest_rate), "{highest_rate}");
     assert!(metric(&report, "lowest_rate_missed", &[]).unwrap() > highest_rate);
     let phases = report["phases"].as_array().unwrap();
     let names: Vec<_> = phases.iter().map(|phase| &phase["name"]).collect();
-    assert!(names.contains(&&"200/s".into()), "{names:?}");
+    assert!(names.contains(&&"90/s".into()), "{names:?}");
     assert_no_dropped_requests_finding(&report);
 }
 

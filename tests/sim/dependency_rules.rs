@@ -79,7 +79,13 @@ fn dependencies_are_confined_to_their_layers() {
     ] {
         let manifest =
             fs::read_to_string(host_directory().join(crate_directory).join("Cargo.toml")).unwrap();
-        for dependency in ["kube", "kperf-cluster", "kperf-runtime", "clap"] {
+        for dependency in [
+            "kube",
+            "kperf-cluster",
+            "kperf-generator",
+            "kperf-runtime",
+            "clap",
+        ] {
             let declares_dependency = |line: &str| line.starts_with(dependency);
             assert!(
                 !manifest.lines().any(declares_dependency),

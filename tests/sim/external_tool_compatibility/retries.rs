@@ -55,6 +55,7 @@ impl Case {
         let config = SimConfig {
             tls: false,
             open: true,
+            seed_objects: "pods=0".parse().unwrap(),
             ..SimConfig::default()
         };
         let sim = Sim::start(config).unwrap();

@@ -235,31 +235,3 @@ async fn kubevirt_is_disabled_by_default() {
     let (_server, mut client) = start_and_connect(fast_config(1)).await;
     assert_eq!(client.get(VMIS).await.code, 404);
 }
-
-/// Not a test but a measurement: `cargo test --release --workspace --test sim density -- --ignored --nocapture`.
-#[tokio::test]
-#[ignore = "prints figures; run it by name"]
-#[allow(clippy::print_stdout, reason = "the measurement prints its results")]
-async fn measure_vmi_density() {
-    for count in [500usize, 1000, 2000] {
-        let mut config = fast_config(100);
-        config.seed_objects.kubevirt = true;
-        let (_server, mut client) = start_and_connect(config).await;
-        let started = std::time::Instant::now();
-        for i in 0..count {
-            create(&mut client, VMIS, &instance(&format!("vmi-{i}"))).await;
-        }
-        let created_in = started.elapsed();
-        // Poll for a single unscheduled instance first, so that the responses stay small.
-        let unscheduled = format!("{VMIS}?limit=1&labelSelector=load%3D1,!kubevirt.io/nodeName");
-        poll_until(&mut client, &unscheduled, |list| items(list).is_empty()).await;
-        poll_until(&mut client, VMIS, |list| {
-            items(list).len() == count && items(list).iter().all(is_running)
-        })
-        .await;
-        println!(
-            "{count} instances: created in {created_in:?}, all running after {:?}",
-            started.elapsed()
-        );
-    }
-}

@@ -16,7 +16,7 @@ const SUBSYSTEMS: [(&str, &[&str]); 6] = [
     ("histograms", &["hdrhistogram"]),
     ("TLS", &["tokio_rustls", "rustls", "ring"]),
     ("tokio", &["tokio", "mio"]),
-    (PLUGIN, &["kperf_runtime", "wasmtime"]),
+    (PLUGIN, &["kperf_generator", "kperf_runtime", "wasmtime"]),
     ("allocator", &["mi"]),
 ];
 const PLUGIN: &str = "plugin and its runtime";
