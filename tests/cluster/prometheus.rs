@@ -208,13 +208,13 @@ fn assert_query_thresholds(
             queries,
         ])
     };
-    // On a busy machine, Prometheus' scrapes may time out for a whole run. Such a run is repeated.
+    // On a busy machine, Prometheus' scrapes may time out for most of a run. Such a run is repeated.
     let run_until_scraped = |queries: &str, names: &[&str]| -> ProcessOutput {
         for _ in 0..5 {
             let output = run(queries);
             let report = kperf.json("r.json");
             let is_scraped = |name: &&str| metric(&report, name, &[]).is_some();
-            if names.iter().all(is_scraped) {
+            if names.iter().all(is_scraped) && metric(&report, "lists", &[]) >= Some(20.0) {
                 return output;
             }
         }
