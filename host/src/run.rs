@@ -24,7 +24,7 @@ pub use self::{
     applied_setup::{AppliedSetup, apply_setup},
     dry_run::{preview_load, validate_load},
     finish::{FinishedRun, conclude_and_export, print_and_export},
-    load_test::{GroupMember, run_load, run_load_with},
+    load_test::{GroupMember, Role, run_load, run_load_with},
     remaining_objects::REMAINING_OBJECTS,
     start::{Run, describe_plugins, environment},
     threshold_evaluation::evaluate_thresholds,

@@ -68,7 +68,13 @@ pub(super) struct PreparedLoad {
 impl PreparedLoad {
     pub(super) fn run(self) -> Result<FinishedRun, ExitError> {
         let stop = signals::new_stop();
-        run::run_load_with(self.job, &self.phases, LiveView::silent(), &stop, None)
+        run::run_load_with(
+            self.job,
+            &self.phases,
+            LiveView::silent(),
+            &stop,
+            run::Role::Standalone,
+        )
     }
 }
 

@@ -36,7 +36,7 @@ use crate::{
 /// Returns an error only if nothing was measured.
 pub fn run_load(job: Job, phases: &[PreparedPhase], live: LiveView) -> Result<Exit, ExitError> {
     let stop = signals::new_stop();
-    run_load_with(job, phases, live, &stop, None).map(|finished| finished.exit)
+    run_load_with(job, phases, live, &stop, Role::Standalone).map(|finished| finished.exit)
 }
 
 /// A server may close connections that have been idle for this long, so they are reopened before the start.
@@ -55,21 +55,35 @@ pub struct GroupMember<'a> {
     pub ready: &'a mut dyn FnMut() -> Result<SystemTime, ExitError>,
 }
 
-/// Like [`run_load`], with a given `stop` and optional membership in a runner group.
+/// Whether this process sends the whole load or a part of it.
+pub enum Role<'a> {
+    /// The process is responsible for the whole run.
+    Standalone,
+    /// The group's launcher checks the grants, asks for confirmation and evaluates the results of all runners.
+    Runner(GroupMember<'a>),
+}
+
+impl Role<'_> {
+    fn is_standalone(&self) -> bool {
+        matches!(self, Self::Standalone)
+    }
+}
+
+/// Like [`run_load`], with a given `stop` and `role`.
 pub fn run_load_with(
     mut job: Job,
     phases: &[PreparedPhase],
     mut live: LiveView,
     stop: &StopSignal,
-    member: Option<GroupMember<'_>>,
+    mut role: Role<'_>,
 ) -> Result<FinishedRun, ExitError> {
-    let (mut ready, environment, run_id) = match member {
-        Some(member) => (Some(member.ready), member.environment, Some(member.run_id)),
-        None => (None, Vec::new(), None),
+    let (run_id, environment) = match &role {
+        Role::Standalone => (None, Vec::new()),
+        Role::Runner(member) => (Some(member.run_id.clone()), member.environment.clone()),
     };
     let setup = signals::SetupGuard::start();
     let mut phases = phases.to_vec();
-    let target = resolve_target(&mut job, &mut phases, ready.is_some(), stop)?;
+    let target = resolve_target(&mut job, &mut phases, &role, stop)?;
     let phases = &phases[..];
     let gate = build_gate(&job);
     let mut run = Run::start(job, target, run_id, &live)?;
@@ -82,7 +96,7 @@ pub fn run_load_with(
         &live,
     )?;
     // Skip the preflight in runner groups: every runner would repeat the same requests.
-    if ready.is_none() {
+    if role.is_standalone() {
         let check = || preflight::check(phases, &run.target, stop, &live);
         run.target.without_scripted_responses(check)?;
     }
@@ -109,17 +123,19 @@ pub fn run_load_with(
             observer.exclude_earlier_requests();
         }
     }
-    let connected = Instant::now();
-    let common_start = ready.as_mut().map(|ready| ready()).transpose()?;
-    if common_start.is_some() && connected.elapsed() > MAX_IDLE_TIME {
-        runner = connect(&run, phases, &gate, stop)?;
+    if let Role::Runner(member) = &mut role {
+        let connected = Instant::now();
+        run.start = (member.ready)()?;
+        if connected.elapsed() > MAX_IDLE_TIME {
+            runner = connect(&run, phases, &gate, stop)?;
+        }
+        runner = runner.starting_at(Some(run.start));
     }
     let classes = Arc::new(SeriesClasses::default());
     let mut thresholds = LiveThresholds::new(&run.job, Arc::clone(&classes), stop);
     if observer.is_some() || thresholds.needs_classes() {
         runner = runner.with_classes(Arc::clone(&classes));
     }
-    let mut runner = runner.starting_at(common_start);
     let mut listener = ProgressListener {
         live: &mut live,
         intervals: run.exporters.interval_sender(),
@@ -148,12 +164,11 @@ pub fn run_load_with(
             server_metrics::results(observations, &sent)
         });
     // The launcher of a runner group breaks down the latency of all runners together.
-    if common_start.is_none() {
+    if role.is_standalone() {
         let phases = measured_phases.iter().map(|phase| &phase.report);
         server.add_latency_breakdown(observations.as_ref(), phases, &classes);
     }
 
-    run.start = common_start.unwrap_or(run.start);
     let plugins = phases.iter().flat_map(|spec| &spec.generators);
     let facts = run.facts(plugins.map(|entry| &*entry.plugin), environment);
     let access_finding = required_grants::simulator_access_finding(&gate.missing_grants());
@@ -166,10 +181,10 @@ pub fn run_load_with(
     );
     thresholds.add_to_report(&mut report);
     // A runner only measures for the thresholds of its group.
-    run.job.thresholds.retain(|_| common_start.is_none());
+    run.job.thresholds.retain(|_| role.is_standalone());
     let cleanup = applied.finish(&run, &mut report, &live);
     let objects = gate.load_objects().clone();
-    if ready.is_none() {
+    if role.is_standalone() {
         run.report_load_objects(&objects, &cleanup, &mut report);
     } else if let Some(entry) = phases.iter().flat_map(|phase| &phase.generators).next() {
         run.report_runner_objects(&objects, entry.scope.run(), &mut report);
@@ -189,17 +204,17 @@ pub fn run_load_with(
 fn resolve_target(
     job: &mut Job,
     phases: &mut [PreparedPhase],
-    is_member: bool,
+    role: &Role<'_>,
     stop: &StopSignal,
 ) -> Result<RunTarget, ExitError> {
     job.access.targets_simulator |= matches!(job.target, TargetChoice::Sim(_));
-    check_grants(job, phases, is_member)?;
+    check_grants(job, phases, role)?;
     let target = target::resolve(&job.target)?;
     let defined = job.setup.defined_kinds();
     kind_discovery::connect(phases, &target.server, defined, UnknownKind::Reject)?;
     if kind_discovery::is_used(phases) {
         // The grants of these generators could not be checked while their paths were guesses.
-        check_grants(job, phases, is_member)?;
+        check_grants(job, phases, role)?;
     }
     let generators: Vec<_> = phases
         .iter_mut()
@@ -209,22 +224,22 @@ fn resolve_target(
         || generators
             .iter()
             .any(|generator| generator.object_hints.may_create);
-    if may_create && !is_member && !target.in_process_server() {
+    if may_create && role.is_standalone() && !target.in_process_server() {
         let id = job.assign_run_id(&target)?;
         for generator in generators {
             generator.set_run_id(&id);
         }
     }
-    if !is_member && countdown::is_required(&job.target) {
+    if role.is_standalone() && countdown::is_required(&job.target) {
         job.setup.print_plan();
         countdown::confirm_load(&target, phases, stop)?;
     }
     Ok(target)
 }
 
-fn check_grants(job: &Job, phases: &[PreparedPhase], is_member: bool) -> Result<(), ExitError> {
+fn check_grants(job: &Job, phases: &[PreparedPhase], role: &Role<'_>) -> Result<(), ExitError> {
     // The grants of a runner group are checked before its runners start.
-    if is_member || job.access.targets_simulator {
+    if !role.is_standalone() || job.access.targets_simulator {
         return Ok(());
     }
     required_grants::check_grants(phases, &job.access)

@@ -32,7 +32,7 @@ use crate::{
         exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     },
     run::{
-        self, GroupMember,
+        self, GroupMember, Role,
         prepared_run::{self, Job},
         signals,
     },
@@ -207,7 +207,7 @@ fn measure(
         ],
         ready: &mut ready,
     };
-    run::run_load_with(job, &phases, live, stop, Some(member)).map(|finished| finished.exit)
+    run::run_load_with(job, &phases, live, stop, Role::Runner(member)).map(|finished| finished.exit)
 }
 
 /// Returns `None` for a closed loop that only ends after a number of requests.
