@@ -24,6 +24,7 @@ pub mod benchmark_flags;
 pub mod capacity_search;
 pub mod cleanup;
 pub mod cluster_connection;
+pub mod common_flags;
 pub mod compare;
 pub mod completions_and_man;
 pub mod data_command;

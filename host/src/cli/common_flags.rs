@@ -1,0 +1,120 @@
+//! The flags that every kind of run has.
+
+use std::{path::PathBuf, time::Duration};
+
+use anyhow::Context as _;
+use clap::Args;
+use kperf_results::threshold::ThresholdSpec;
+use kperf_text::flag;
+
+use crate::{
+    input::overrides::{Overrides, Parameters},
+    process::exit_code::{Exit, ExitError, OrExit as _},
+    run::cleanup::CleanupOptions,
+};
+
+#[derive(Clone, Debug, Default, Args)]
+pub struct ParameterArgs {
+    /// Set a variable, or a key of the plugin's configuration.
+    ///
+    /// VALUE is parsed as JSON if possible, unless the variable or key is declared as a string. Overrides the file, or
+    /// else the plugin's default configuration (see `plugin inspect`). Repeatable.
+    #[arg(long = "set", value_name = "KEY=VALUE", help_heading = "Input")]
+    pub sets: Vec<String>,
+    /// File with values of variables, like ClusterLoader2's --testoverrides and kube-burner's --user-data. Later files
+    /// override earlier ones, and --set overrides all. Repeatable.
+    #[arg(long, value_name = "FILE", aliases = ["testoverrides", "user-data"], help_heading = "Input", hide_short_help = true)]
+    pub variables: Vec<PathBuf>,
+}
+
+impl ParameterArgs {
+    pub fn parse(&self) -> Result<Parameters, ExitError> {
+        Ok(Parameters {
+            sets: Overrides::parse(&self.sets).or_exit(Exit::Usage)?,
+            variable_files: self.variables.clone(),
+        })
+    }
+}
+
+#[derive(Clone, Debug, Default, Args)]
+pub struct ThresholdArgs {
+    /// Pass/fail threshold, such as 'response p99 < 1s'.
+    ///
+    /// Thresholds determine the exit code. The syntax is METRIC [QUANTILE] OP LIMIT, for example `errors ratio < 1%` or
+    /// `pod_startup p99 <= 5s`. The suffix `over 30s` evaluates every sliding window of that length, and `abort` or
+    /// `abort after 1m` ends the run when the threshold fails. `kubernetes-api-slos` sets the Kubernetes API call latency
+    /// SLOs. Applies in addition to the file's thresholds. Repeatable.
+    #[arg(
+        long = "threshold",
+        value_name = "EXPRESSION",
+        help_heading = "Results"
+    )]
+    pub thresholds: Vec<String>,
+}
+
+impl ThresholdArgs {
+    pub fn parse(&self) -> Result<Vec<ThresholdSpec>, ExitError> {
+        parse_each(&self.thresholds, |text| {
+            ThresholdSpec::parse_for_load(text).with_context(|| flag("--threshold", text))
+        })
+    }
+}
+
+#[derive(Clone, Debug, Default, Args)]
+pub struct LabelArgs {
+    /// Label to record in the report. Repeatable.
+    #[arg(long = "label", value_name = "KEY=VALUE", help_heading = "Results")]
+    pub labels: Vec<String>,
+}
+
+impl LabelArgs {
+    pub fn parse(&self) -> Result<Vec<(String, String)>, ExitError> {
+        parse_each(&self.labels, |text| {
+            let (key, value) = text
+                .split_once('=')
+                .with_context(|| format!("{}: expected KEY=VALUE", flag("--label", text)))?;
+            Ok((key.to_owned(), value.to_owned()))
+        })
+    }
+}
+
+#[derive(Clone, Debug, Args)]
+pub struct CleanupArgs {
+    /// Keep the objects that the run created.
+    ///
+    /// Delete the objects later with `cleanup --run ID`.
+    #[arg(long, help_heading = "Run")]
+    pub keep: bool,
+    /// Delete the objects that the load created at the end of the run.
+    ///
+    /// Without this flag, objects outside the run's own namespace remain, and the summary has the command that deletes
+    /// them. In a load profile, set `cleanup: true`.
+    #[arg(
+        long,
+        conflicts_with = "keep",
+        help_heading = "Run",
+        hide_short_help = true
+    )]
+    pub cleanup: bool,
+    /// Maximum time for deleting the objects that the run created.
+    #[arg(long, value_name = "TIME", default_value = "5m", value_parser = super::parse_seconds_or_duration, help_heading = "Run", hide_short_help = true)]
+    pub cleanup_timeout: Duration,
+}
+
+impl CleanupArgs {
+    pub fn options(&self) -> CleanupOptions {
+        CleanupOptions {
+            keep: self.keep,
+            timeout: self.cleanup_timeout,
+        }
+    }
+}
+
+/// Parses each value of a flag. A failure is a usage error.
+pub fn parse_each<T>(
+    texts: &[String],
+    parse: impl Fn(&str) -> anyhow::Result<T>,
+) -> Result<Vec<T>, ExitError> {
+    let results = texts.iter().map(|text| parse(text));
+    results.collect::<anyhow::Result<_>>().or_exit(Exit::Usage)
+}

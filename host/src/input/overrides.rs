@@ -1,0 +1,286 @@
+//! Values that override those of a file: `--set`, `--variables`, and the flags that stand for a key.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, bail, ensure};
+use kperf_text::{
+    file::{self, Kind},
+    flag,
+};
+use serde_json::{Map, Value};
+use yaml::{Node, Rules};
+
+use super::{
+    duration::parse_duration,
+    profile::ClientCount,
+    units::{parse_percent, parse_rate},
+};
+
+/// The number of `$ref`s that one lookup follows, because a schema may refer to itself.
+const MAX_SCHEMA_REFERENCES: usize = 32;
+
+/// `--set` and `--variables` as written. The format of the run's file determines how the variable files are parsed.
+#[derive(Clone, Debug, Default)]
+pub struct Parameters {
+    pub sets: Overrides,
+    pub variable_files: Vec<PathBuf>,
+}
+
+impl Parameters {
+    /// Returns the overrides for a file with the common key `variables`.
+    pub fn to_overrides(&self) -> anyhow::Result<Overrides> {
+        let variables = Overrides::read(&self.variable_files, Rules::Core)?
+            .0
+            .into_iter()
+            .map(|item| item.below("variables"));
+        Ok(Overrides(
+            variables.chain(self.sets.0.iter().cloned()).collect(),
+        ))
+    }
+}
+
+/// Later overrides take precedence.
+#[derive(Clone, Debug, Default)]
+pub struct Overrides(pub Vec<Override>);
+
+#[derive(Clone, Debug)]
+pub struct Override {
+    /// Never empty.
+    pub path: Vec<String>,
+    value: OverrideValue,
+    /// The flag that the override comes from, for error messages.
+    pub origin: String,
+}
+
+#[derive(Clone, Debug)]
+enum OverrideValue {
+    /// As typed. The type depends on the declaration of the key.
+    Text(String),
+    Json(Value),
+    /// Items or entries to add to a list or mapping.
+    Addition(Value),
+}
+
+impl Override {
+    /// Parses `a.b=VALUE`, the value of `--set`.
+    pub fn parse(setting: &str) -> anyhow::Result<Self> {
+        let (path, text) = setting.split_once('=').context("expected KEY=VALUE")?;
+        ensure!(
+            !path.split('.').any(str::is_empty),
+            "the setting has an empty key"
+        );
+        Ok(Self {
+            value: OverrideValue::Text(text.to_owned()),
+            ..Self::new(path, Value::Null, flag("--set", setting))
+        })
+    }
+
+    /// Dots separate the keys of `path`.
+    pub fn new(path: &str, value: impl Into<Value>, origin: impl Into<String>) -> Self {
+        Self {
+            path: path.split('.').map(str::to_owned).collect(),
+            value: OverrideValue::Json(value.into()),
+            origin: origin.into(),
+        }
+    }
+
+    /// Extends a list or mapping instead of replacing it.
+    pub fn addition(path: &str, value: impl Into<Value>, origin: &str) -> Self {
+        Self {
+            value: OverrideValue::Addition(value.into()),
+            ..Self::new(path, Value::Null, origin)
+        }
+    }
+
+    /// The top-level key.
+    pub fn key(&self) -> &str {
+        self.path.first().map_or("", String::as_str)
+    }
+
+    /// Moves the override below the key path `prefix`.
+    #[must_use]
+    pub fn below(mut self, prefix: &str) -> Self {
+        self.path.splice(..0, prefix.split('.').map(str::to_owned));
+        self
+    }
+
+    /// Splits a `--set` with several assignments, as kube-burner accepts: `global.gc=false,jobs.0.qps=5`.
+    pub fn split_assignments(self) -> Vec<Self> {
+        let OverrideValue::Text(text) = &self.value else {
+            return vec![self];
+        };
+        let is_plain = |key: &String| {
+            key.chars()
+                .all(|c| c.is_ascii_alphanumeric() || "_-".contains(c))
+        };
+        let is_nested = |part: &Self| part.path.len() > 1 && part.path.iter().all(is_plain);
+        let parts: Option<Vec<Self>> = format!("{}={text}", self.path.join("."))
+            .split(',')
+            .map(|part| Self::parse(part).ok().filter(is_nested))
+            .collect();
+        parts.unwrap_or_else(|| vec![self])
+    }
+
+    /// Returns the value for a configuration. Typed text is JSON if possible, unless the key is declared as a string: by
+    /// `schema`, or else by its value in `config`.
+    pub fn value(&self, config: &Value, schema: &Value) -> Value {
+        let text = match &self.value {
+            OverrideValue::Text(text) => text.as_str(),
+            OverrideValue::Json(value) | OverrideValue::Addition(value) => return value.clone(),
+        };
+        let types = declared_types(schema, schema, &self.path, &mut 0);
+        let requires_string = types.contains(&"string")
+            && types.iter().all(|name| matches!(*name, "string" | "null"));
+        let current = self
+            .path
+            .iter()
+            .try_fold(config, |value, key| value.get(key));
+        let replaces_text =
+            types.is_empty() && current.and_then(Value::as_str).is_some_and(is_plain_text);
+        match serde_json::from_str(text) {
+            Ok(Value::Number(_)) if requires_string || replaces_text => text.into(),
+            Ok(Value::Bool(_)) if requires_string => text.into(),
+            parsed => parsed.unwrap_or_else(|_| text.into()),
+        }
+    }
+
+    fn assign(&self, config: &mut Value, value: Value) -> anyhow::Result<()> {
+        let mut current = config;
+        let mut parent = "the configuration".to_owned();
+        for key in &self.path {
+            if current.is_null() {
+                *current = Map::new().into();
+            }
+            let Value::Object(entries) = current else {
+                bail!(
+                    "cannot set `{}`: {parent} is not a mapping",
+                    self.path.join(".")
+                );
+            };
+            current = entries.entry(key).or_insert(Value::Null);
+            parent = format!("`{key}`");
+        }
+        let is_addition = matches!(self.value, OverrideValue::Addition(_)) && !current.is_null();
+        match (current, value) {
+            (current, value) if !is_addition => *current = value,
+            (Value::Array(items), Value::Array(added)) => items.extend(added),
+            (Value::Object(entries), Value::Object(added)) => entries.extend(added),
+            // Validation reports the configured value, which has the wrong type.
+            _ => {}
+        }
+        Ok(())
+    }
+}
+
+impl Overrides {
+    /// Parses the values of `--set`.
+    pub fn parse(settings: &[String]) -> anyhow::Result<Self> {
+        let parse =
+            |setting: &String| Override::parse(setting).with_context(|| flag("--set", setting));
+        settings
+            .iter()
+            .map(parse)
+            .collect::<Result<_, _>>()
+            .map(Self)
+    }
+
+    /// Reads the files of `--variables`.
+    pub fn read(files: &[PathBuf], rules: Rules) -> anyhow::Result<Self> {
+        let mut overrides = Vec::new();
+        for path in files {
+            let origin = flag("--variables", path.display());
+            let mut document = read_yaml(path, rules)?;
+            if rules == Rules::Kubernetes {
+                yaml::numbers_to_floats(&mut document);
+            }
+            let variables = match document {
+                Value::Null => continue,
+                Value::Object(variables) => variables,
+                _ => bail!("{origin}: expected a mapping of `NAME: value` entries"),
+            };
+            overrides.extend(
+                variables
+                    .into_iter()
+                    .map(|(name, value)| Override::new(&name, value, &origin)),
+            );
+        }
+        Ok(Self(overrides))
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Applies the overrides to a mapping. `schema` is null if there is none.
+    pub fn apply(&self, mut config: Value, schema: &Value) -> anyhow::Result<Value> {
+        // An empty file is an empty configuration.
+        if config.is_null() {
+            config = Map::new().into();
+        }
+        // An earlier override does not declare a type.
+        let values: Vec<Value> = self
+            .0
+            .iter()
+            .map(|item| item.value(&config, schema))
+            .collect();
+        for (item, value) in self.0.iter().zip(values) {
+            item.assign(&mut config, value)
+                .with_context(|| item.origin.clone())?;
+        }
+        Ok(config)
+    }
+}
+
+/// Returns false for a string that stands for a number: `20s`, `600/m`, `5%`, `auto` or `$rate`.
+fn is_plain_text(text: &str) -> bool {
+    let is_amount =
+        parse_duration(text).is_ok() || parse_rate(text).is_ok() || parse_percent(text).is_ok();
+    let has_unit = is_amount && text.parse::<f64>().is_err();
+    !has_unit && text != ClientCount::AUTO && !text.starts_with('$')
+}
+
+/// Returns the JSON types that a schema allows at `path`.
+fn declared_types<'a>(
+    root: &'a Value,
+    schema: &'a Value,
+    path: &[String],
+    references: &mut usize,
+) -> Vec<&'a str> {
+    let items = |key: &str| schema[key].as_array().into_iter().flatten();
+    let mut types: Vec<&str> = match path.split_first() {
+        None => items("type")
+            .chain([&schema["type"]])
+            .filter_map(Value::as_str)
+            .collect(),
+        Some((key, rest)) => schema["properties"]
+            .get(key)
+            .or_else(|| schema.get("additionalProperties"))
+            .map_or_else(Vec::new, |child| {
+                declared_types(root, child, rest, references)
+            }),
+    };
+    for variant in items("anyOf").chain(items("oneOf")) {
+        types.extend(declared_types(root, variant, path, references));
+    }
+    let target = schema["$ref"]
+        .as_str()
+        .and_then(|reference| root.pointer(reference.strip_prefix('#')?));
+    if let Some(target) = target.filter(|_| *references < MAX_SCHEMA_REFERENCES) {
+        *references += 1;
+        types.extend(declared_types(root, target, path, references));
+    }
+    types
+}
+
+/// Reads the first YAML document of a file, using the parsing rules of the tool that the file was written for.
+pub fn read_yaml(path: &Path, rules: Rules) -> anyhow::Result<Value> {
+    let text = file::read(path, Kind::CONFIGURATION)?;
+    let result = match yaml::find_duplicate_key(&text) {
+        Some(duplicate) => Err(duplicate),
+        None => Node::parse_first(&text, rules).and_then(|document| document.to_json()),
+    };
+    result.with_context(|| path.display().to_string())
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,76 @@
+use serde_json::json;
+
+use super::*;
+
+fn apply(config: Value, schema: &Value, settings: &[&str]) -> anyhow::Result<Value> {
+    let settings: Vec<String> = settings
+        .iter()
+        .map(|setting| (*setting).to_owned())
+        .collect();
+    Overrides::parse(&settings)?.apply(config, schema)
+}
+
+#[test]
+fn undeclared_values_parse_as_json_or_fall_back_to_strings() {
+    let settings = [
+        "limit=500",
+        "virtualNodes=true",
+        "grouping.zone=a/b",
+        "selector=app=sim",
+        "name=\"7\"",
+    ];
+    assert_eq!(
+        apply(Value::Null, &Value::Null, &settings).unwrap(),
+        json!({"limit": 500, "virtualNodes": true, "grouping": {"zone": "a/b"}, "selector": "app=sim", "name": "7"})
+    );
+}
+
+#[test]
+fn string_in_the_file_keeps_typed_digits_unless_it_stands_for_a_number() {
+    for (declared, expected) in [
+        (json!("1.29"), json!("1.30")),
+        (json!("latest"), json!("1.30")),
+        (json!(1.29), json!(1.3)),
+        (json!("20s"), json!(1.3)),
+        (json!("600/m"), json!(1.3)),
+        (json!("$rate"), json!(1.3)),
+    ] {
+        let config = apply(json!({"key": declared}), &Value::Null, &["key=1.30"]).unwrap();
+        assert_eq!(config["key"], expected, "{declared}");
+    }
+}
+
+#[test]
+fn string_in_the_schema_keeps_typed_text() {
+    let schema = json!({
+        "properties": {
+            "labels": {"anyOf": [{"$ref": "#/$defs/labels"}, {"type": "null"}]},
+            "port": {"type": ["string", "integer"]},
+            "cycle": {"$ref": "#/properties/cycle"},
+        },
+        "$defs": {"labels": {"additionalProperties": {"type": "string"}}},
+    });
+    let settings = [
+        "labels.build=4711",
+        "labels.canary=true",
+        "port=80",
+        "cycle=1",
+    ];
+    assert_eq!(
+        apply(json!({"port": "http"}), &schema, &settings).unwrap(),
+        json!({"labels": {"build": "4711", "canary": "true"}, "port": 80, "cycle": 1})
+    );
+}
+
+#[test]
+fn rejects_malformed_settings() {
+    for (setting, expected) in [
+        ("limit", "KEY=VALUE"),
+        ("=1", "empty key"),
+        ("a..b=1", "empty key"),
+        ("a.b=1", "`a` is not a mapping"),
+    ] {
+        let error = apply(json!({"a": 1}), &Value::Null, &[setting]).unwrap_err();
+        assert!(format!("{error:#}").contains(expected), "{error:#}");
+    }
+}
