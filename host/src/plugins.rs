@@ -24,7 +24,6 @@ pub mod lockfile;
 pub(crate) mod oci_registry;
 mod path_suggestions;
 pub mod plugin_index;
-pub mod role;
 pub mod shorthands;
 mod unknown_plugin;
 

@@ -3,12 +3,15 @@
 //! The section is a snapshot of what the plugin's `describe` and `wanted-grants` return, as JSON. Those functions remain
 //! the source: a component does not need the section, and loading fails if the two disagree.
 
+mod declarations;
+
 use std::ops::Range;
 
 use kperf_text::one_line;
 use serde_json::{Value, json};
 use wasmparser::BinaryReader;
 
+pub use self::declarations::{Declarations, QueryFiles, Role};
 use crate::{
     bindings_v0_1::kperf::core::vocabulary::PluginInfo,
     config_schema::Schema,
@@ -34,8 +37,9 @@ pub struct PluginManifest {
     pub version: String,
     pub summary: String,
     pub world: World,
-    /// JSON Schema. Its root keywords that start with `x-` are the plugin's declarations, such as file types and grants.
+    /// JSON Schema.
     pub config_schema: Value,
+    pub declarations: Declarations,
     /// The grants that a benchmark requests, unparsed.
     pub wanted_grants: Vec<String>,
 }
@@ -44,6 +48,19 @@ pub struct PluginManifest {
 type Invalid = (&'static str, String);
 
 impl PluginManifest {
+    /// Returns a manifest without name, version and summary.
+    pub fn from_schema(config_schema: Value, world: World) -> Self {
+        Self {
+            name: String::new(),
+            version: String::new(),
+            summary: String::new(),
+            world,
+            declarations: Declarations::parse(&config_schema, world),
+            config_schema,
+            wanted_grants: Vec::new(),
+        }
+    }
+
     /// Validates what a plugin's `describe` returned.
     pub(crate) fn from_description(
         info: PluginInfo,
@@ -66,9 +83,7 @@ impl PluginManifest {
             name: info.name,
             version: info.version,
             summary: info.summary,
-            world,
-            config_schema: schema.document().clone(),
-            wanted_grants: Vec::new(),
+            ..Self::from_schema(schema.document().clone(), world)
         }
         .validated()
     }
@@ -109,16 +124,15 @@ impl PluginManifest {
                 .ok_or_else(|| malformed(format!("lacks the string `{key}`")))
         };
         let world = text("world")?;
+        let world = World::from_name(&world).ok_or_else(|| {
+            malformed(format!("has the unknown world `{}`", one_line(&world, 80)))
+        })?;
         let wanted_grants = document["wantedGrants"].as_array().into_iter().flatten();
         Self {
             name: text("name")?,
             version: text("version")?,
             summary: text("summary")?,
-            world: World::from_name(&world).ok_or_else(|| {
-                malformed(format!("has the unknown world `{}`", one_line(&world, 80)))
-            })?,
-            config_schema,
-            wanted_grants: Vec::new(),
+            ..Self::from_schema(config_schema, world)
         }
         .with_wanted_grants(wanted_grants.filter_map(Value::as_str))
         .validated()

@@ -42,7 +42,7 @@ pub(super) fn check(job: &Job, benchmark: &Benchmark, live: &LiveView) -> Result
     let manifest = benchmark.plugin.manifest();
     let name = &manifest.name;
     let namespace = job.setup.existing_namespace();
-    let declared = declared_grants::resolve(&manifest.config_schema, &benchmark.config, namespace)
+    let declared = declared_grants::resolve(manifest, &benchmark.config, namespace)
         .with_context(|| name.clone())
         .or_exit(Exit::Usage)?
         .unwrap_or_default();

@@ -9,7 +9,7 @@ use crate::terminal::did_you_mean::closest_match;
 
 /// Fails if the plugin declares its results, and a threshold names neither one of them nor a result of the host.
 pub(super) fn check(plugin: &Plugin, thresholds: &[ThresholdSpec]) -> anyhow::Result<()> {
-    let results = declared_results(plugin);
+    let results = &plugin.manifest().declarations.results;
     if results.is_empty() {
         return Ok(());
     }
@@ -37,10 +37,4 @@ pub(super) fn check(plugin: &Plugin, thresholds: &[ThresholdSpec]) -> anyhow::Re
         );
     }
     Ok(())
-}
-
-/// The keyword `x-results`: the names of all metrics and distributions that the plugin reports. Empty if undeclared.
-fn declared_results(plugin: &Plugin) -> Vec<String> {
-    let declaration = plugin.manifest().config_schema.get("x-results").cloned();
-    serde_json::from_value(declaration.unwrap_or_default()).unwrap_or_default()
 }

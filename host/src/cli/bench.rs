@@ -16,7 +16,7 @@ use kperf_cluster::provisioning::nodepool::KWOK_IMAGE;
 use kperf_runtime::{Plugin, World};
 
 pub use self::{args::BenchArgs, schema_flags::command};
-pub use crate::plugins::role::scenarios;
+pub use crate::plugins::catalog::scenarios;
 use crate::{
     benchmark::{self, Benchmark, KperfResult, PoolPlacement},
     cli::{

@@ -6,9 +6,6 @@ use kperf_runtime::{PluginManifest, World};
 use regex::bytes::{Regex, RegexBuilder};
 use serde::{Deserialize, de::IgnoredAny};
 
-const KEYWORD: &str = "x-file-types";
-/// The keyword of earlier releases.
-const LEGACY_KEYWORD: &str = "recognises";
 /// Maximum size of the keyword's value as JSON.
 const MAX_DECLARATION_BYTES: usize = 8 << 10;
 const MAX_NAME_BYTES: usize = 80;
@@ -99,13 +96,12 @@ pub struct Environment {
 /// # Errors
 /// A printable description of the problem, if the declaration is malformed.
 pub fn file_types(manifest: &PluginManifest) -> Result<Vec<FileType>, String> {
-    let schema = &manifest.config_schema;
-    let Some(declaration) = schema.get(KEYWORD).or_else(|| schema.get(LEGACY_KEYWORD)) else {
+    let Some(declaration) = &manifest.declarations.file_types else {
         return Ok(Vec::new());
     };
     let malformed = |reason: &str| {
         let reason = kperf_text::one_line(reason, 300);
-        format!("malformed `{KEYWORD}`: {reason}")
+        format!("malformed `x-file-types`: {reason}")
     };
     if !manifest.world.is_generator() && manifest.world != World::Benchmark {
         return Err(malformed("only generators and benchmarks run files"));

@@ -53,12 +53,10 @@ fn find_declaration(
     has_item_key: impl Fn(&str) -> bool,
 ) -> Option<&'static CatalogEntry> {
     catalog().iter().find(|entry| {
-        let declared = |list: &str| {
-            let keys = entry.manifest.config_schema["x-query-files"][list].as_array();
-            keys.into_iter().flatten().filter_map(Value::as_str)
-        };
+        let declared = &entry.manifest.declarations.query_files;
         entry.manifest.world == World::Exporter
-            && (declared("anyKey").any(&has_key) || declared("anyItemKey").any(&has_item_key))
+            && (declared.any_key.iter().any(|key| has_key(key))
+                || declared.any_item_key.iter().any(|key| has_item_key(key)))
     })
 }
 

@@ -5,48 +5,23 @@
 
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use kperf_cluster::access::grant::Grant;
+use kperf_runtime::{Declarations, PluginManifest};
 use serde_json::Value;
-
-const KEYWORD: &str = "x-grants";
-const MAX_PATTERNS: usize = 64;
-/// Applies to a pattern, and to the result of its substitution.
-const MAX_BYTES: usize = 1024;
-
-/// Returns the patterns in a configuration schema, or `None` if the plugin has no declaration.
-pub fn patterns(schema: &Value) -> Result<Option<Vec<&str>>> {
-    let Some(declaration) = schema.get(KEYWORD) else {
-        return Ok(None);
-    };
-    let items = declaration.as_array();
-    let patterns = items
-        .filter(|items| items.len() <= MAX_PATTERNS)
-        .and_then(|items| {
-            let texts = items.iter().map(Value::as_str);
-            texts
-                .map(|text| text.filter(|text| text.len() <= MAX_BYTES))
-                .collect::<Option<Vec<_>>>()
-        });
-    patterns.map(Some).with_context(|| {
-        format!(
-            "the plugin's `{KEYWORD}` must be a list of at most {MAX_PATTERNS} strings of at most {MAX_BYTES} bytes"
-        )
-    })
-}
 
 /// Returns the grants that a plugin declares for a resolved configuration, or `None` if it has no declaration. If the
 /// plugin is given a `namespace` to work in, that namespace replaces the scope `_run`.
 pub fn resolve(
-    schema: &Value,
+    manifest: &PluginManifest,
     config: &Value,
     namespace: Option<&str>,
 ) -> Result<Option<Vec<Grant>>> {
-    let Some(patterns) = patterns(schema)? else {
+    let Some(patterns) = &manifest.declarations.grants else {
         return Ok(None);
     };
     let mut grants = Vec::new();
-    for pattern in patterns {
-        let grant = resolve_pattern(pattern, schema, config)
-            .map_err(|error| anyhow!("{error} (from {pattern:?} in the plugin's `{KEYWORD}`)"))?;
+    for pattern in patterns.as_ref().map_err(|reason| anyhow!("{reason}"))? {
+        let grant = resolve_pattern(pattern, &manifest.config_schema, config)
+            .map_err(|error| anyhow!("{error} (from {pattern:?} in the plugin's `x-grants`)"))?;
         grants.extend(grant.map(|grant| match namespace {
             Some(namespace) => grant.with_run_namespace(namespace),
             None => grant,
@@ -101,7 +76,10 @@ fn substitute(pattern: &str, schema: &Value, config: &Value) -> Result<String> {
                 "the configuration schema has no key {key:?}"
             ),
         }
-        ensure!(text.len() <= MAX_BYTES, "the value of {key:?} is too long");
+        ensure!(
+            text.len() <= Declarations::MAX_GRANT_BYTES,
+            "the value of {key:?} is too long"
+        );
         rest = after;
     }
     Ok(text + rest)
@@ -115,8 +93,9 @@ mod tests {
 
     fn resolve_one(pattern: &str, config: &Value) -> Result<Option<Grant>> {
         let properties = json!({"resource": {}, "group": {}, "namespace": {}, "name": {}});
-        let schema = json!({"properties": properties, KEYWORD: [pattern]});
-        Ok(resolve(&schema, config, None)?.unwrap().pop())
+        let schema = json!({"properties": properties, "x-grants": [pattern]});
+        let manifest = PluginManifest::from_schema(schema, kperf_runtime::World::Benchmark);
+        Ok(resolve(&manifest, config, None)?.unwrap().pop())
     }
 
     #[test]
@@ -162,9 +141,6 @@ mod tests {
         ] {
             let error = format!("{:#}", resolve_one(pattern, &config).unwrap_err());
             assert!(error.contains(expected), "{error}");
-        }
-        for declaration in [json!("get:pods"), json!([1]), json!(vec!["get:pods"; 65])] {
-            patterns(&json!({KEYWORD: declaration})).unwrap_err();
         }
     }
 }

@@ -104,8 +104,8 @@ pub fn warn_about_pod_access(phases: &[PreparedPhase], access: &Access) {
 /// # Errors
 /// Fails if the declaration is invalid, or if the configuration has an invalid resource or namespace name.
 pub fn declared_by(entry: &WeightedGenerator) -> Result<Option<Vec<Grant>>, ExitError> {
-    let schema = &entry.plugin.manifest().config_schema;
-    declared_grants::resolve(schema, &entry.config, entry.scope.namespace.as_deref())
+    let manifest = entry.plugin.manifest();
+    declared_grants::resolve(manifest, &entry.config, entry.scope.namespace.as_deref())
         .with_context(|| entry.location.clone())
         .or_exit(Exit::Usage)
 }

@@ -11,12 +11,11 @@ use anyhow::{Context as _, anyhow};
 use kperf_engine::phase_result::Interval;
 use kperf_report as report;
 use kperf_results::report_builder;
-use kperf_runtime::Plugin;
+use kperf_runtime::{Plugin, Role};
 use tokio::sync::mpsc;
 
 use crate::{
     output::sink::{Destination, is_job_summary},
-    plugins::role::Role,
     process::{
         atomic_file,
         exit_code::{Exit, ExitError, OrExit as _},
@@ -40,7 +39,7 @@ pub struct ExportTarget {
 
 impl ExportTarget {
     pub fn writes_whole_report(&self) -> bool {
-        Role::from_manifest(self.plugin.manifest()) == Some(Role::ReportExporter)
+        self.plugin.manifest().declarations.role == Some(Role::ReportExporter)
     }
 
     /// Returns whether the exporter can run twice without side effects, with the second result replacing the first.

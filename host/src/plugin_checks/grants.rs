@@ -16,7 +16,7 @@ pub(super) fn check(
     config: &Value,
     run_namespace: &str,
 ) -> Outcome {
-    let declared = match declared_grants::resolve(&manifest.config_schema, config, None) {
+    let declared = match declared_grants::resolve(manifest, config, None) {
         Ok(declared) => declared.unwrap_or_default(),
         Err(error) => return Outcome::Failed(format!("{error:#}")),
     };

@@ -3,7 +3,7 @@
 use std::sync::{Arc, LazyLock};
 
 use kperf_plugins::BuiltinPlugin;
-use kperf_runtime::PluginManifest;
+use kperf_runtime::{PluginManifest, Role};
 
 #[derive(Clone, Debug)]
 pub struct CatalogEntry {
@@ -25,6 +25,20 @@ pub fn catalog() -> &'static [CatalogEntry] {
         builtin.chain(installed).collect()
     });
     &CATALOG
+}
+
+/// Returns the names of the built-in scenarios, followed by the installed ones. Each group is sorted by `x-order`, then
+/// by name.
+pub fn scenarios() -> Vec<&'static str> {
+    let mut entries: Vec<&'static CatalogEntry> = catalog()
+        .iter()
+        .filter(|entry| entry.manifest.declarations.role == Some(Role::Scenario))
+        .collect();
+    entries.sort_by_key(|&entry| {
+        let order = entry.manifest.declarations.order.unwrap_or(u64::MAX);
+        (!entry.is_builtin, order, &entry.name)
+    });
+    entries.into_iter().map(|entry| &*entry.name).collect()
 }
 
 /// Returns the manifest of the built-in plugin with this name or alias, without reading the whole catalog.

@@ -5,9 +5,8 @@ fn manifest(name: &str) -> PluginManifest {
         name: name.to_owned(),
         version: "1.2.3".to_owned(),
         summary: "A summary.".to_owned(),
-        world: World::ReactiveGenerator,
-        config_schema: json!({"type": "object", "x-grants": ["get:pods"]}),
         wanted_grants: vec!["list:nodes".to_owned()],
+        ..PluginManifest::from_schema(json!({"x-grants": ["get:pods"]}), World::ReactiveGenerator)
     }
 }
 
@@ -100,5 +99,25 @@ fn validates_plugin_names() {
         &"a".repeat(65),
     ] {
         assert!(!is_plugin_name(bad), "{bad}");
+    }
+}
+
+#[test]
+fn malformed_keywords_are_ignored_except_grants() {
+    let parse = |schema: Value| Declarations::parse(&schema, World::Benchmark);
+    let malformed = json!({
+        "x-role": "report-exporter", "x-order": -1, "x-results": ["a", 1], "x-shares-schedule": "true", "x-query-files": [],
+    });
+    assert_eq!(parse(malformed), parse(json!({})));
+    for grants in [
+        json!(null),
+        json!("get:pods"),
+        json!([1]),
+        json!(vec!["get:pods"; 65]),
+    ] {
+        parse(json!({"x-grants": grants}))
+            .grants
+            .unwrap()
+            .unwrap_err();
     }
 }

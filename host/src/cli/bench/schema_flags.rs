@@ -5,17 +5,14 @@
 //! itself.
 
 use clap::{Arg, ArgAction, ArgMatches, Args as _, Command, builder::Str, parser::ValueSource};
-use kperf_runtime::Plugin;
+use kperf_runtime::{Plugin, Role};
 use kperf_text as text;
 use serde_json::{Map, Value};
 
 use super::BenchFlags;
-use crate::{
-    cli::{
-        help::{self, CommandExt as _},
-        plugin::inspect::default_suffix,
-    },
-    plugins::role::Role,
+use crate::cli::{
+    help::{self, CommandExt as _},
+    plugin::inspect::default_suffix,
 };
 
 /// Builds the `bench NAME` command from the common flags and the scenario's configuration schema.

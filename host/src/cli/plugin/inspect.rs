@@ -7,7 +7,7 @@ use std::{path::PathBuf, sync::Arc};
 use anyhow::{Context as _, anyhow};
 use clap::Args;
 use kperf_cluster::{access::grant::Grant, api::chunked_payload::sha256};
-use kperf_runtime::Plugin;
+use kperf_runtime::{Plugin, Role};
 use serde_json::{Value, json};
 
 use self::required_grants::{RequiredGrants, given_config};
@@ -16,7 +16,6 @@ use crate::{
     input::file_types::file_type_names,
     plugins::{
         self, Plugins, ResolvedComponent, interfaces, lockfile, plugin_index::PublishedPlugin,
-        role::Role,
     },
     process::exit_code::{Exit, ExitError, OrExit as _},
     terminal,
@@ -122,7 +121,7 @@ fn describe_json(
         "version": info.version,
         "summary": info.summary,
         "world": plugin.world().to_string(),
-        "role": Role::from_manifest(info).map(Role::as_str),
+        "role": info.declarations.role.map(Role::as_str),
         "bundled": component.is_builtin,
         "reference": component.reference,
         "sha256": plugin.sha256(),
@@ -169,7 +168,7 @@ fn describe_text(
         None => "a file",
     };
     let requirements = describe_requirements(plugin, required);
-    let role = Role::from_manifest(info).map_or_else(String::new, |role| {
+    let role = info.declarations.role.map_or_else(String::new, |role| {
         format!("role       {}\n", role.as_str())
     });
     format!(

@@ -9,11 +9,7 @@ use crate::input::file_types::file_type_names;
 fn manifest(types: Value) -> PluginManifest {
     PluginManifest {
         name: "theirs".to_owned(),
-        version: "1.0.0".to_owned(),
-        summary: String::new(),
-        world: World::Benchmark,
-        config_schema: json!({"x-file-types": types}),
-        wanted_grants: Vec::new(),
+        ..PluginManifest::from_schema(json!({"x-file-types": types}), World::Benchmark)
     }
 }
 
@@ -162,10 +158,8 @@ fn rejects_malformed_declarations() {
 
 #[test]
 fn accepts_keyword_of_earlier_releases() {
-    let manifest = PluginManifest {
-        config_schema: json!({"recognises": [{"name": "a", "keys": ["b"], "results": ["c"]}]}),
-        ..manifest(Value::Null)
-    };
+    let schema = json!({"recognises": [{"name": "a", "keys": ["b"], "results": ["c"]}]});
+    let manifest = PluginManifest::from_schema(schema, World::Benchmark);
     assert_eq!(file_type_names(&manifest).unwrap(), ["a"]);
 }
 

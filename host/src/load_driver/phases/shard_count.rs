@@ -80,7 +80,7 @@ pub fn choose_shards(
 /// schedule and its schema does not declare that it splits the schedule across shards.
 #[must_use]
 pub fn supports_sharding(plugin: &Plugin) -> bool {
-    !plugin.inspection().arrivals || plugin.manifest().config_schema["x-shares-schedule"] == true
+    !plugin.inspection().arrivals || plugin.manifest().declarations.shares_schedule
 }
 
 /// Memory maps per plugin instance: its memory, guard pages and initial data.

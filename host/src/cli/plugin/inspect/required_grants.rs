@@ -58,10 +58,9 @@ impl RequiredGrants {
         config: Option<Value>,
     ) -> Self {
         let manifest = plugin.manifest();
-        let schema = &manifest.config_schema;
         let config = config.or_else(|| plugin.resolve_config(None).ok());
         let mut malformed = Vec::new();
-        let patterns = declared_grants::patterns(schema).unwrap_or_default();
+        let patterns = manifest.declarations.grants.clone().and_then(Result::ok);
         let needs_config = config.is_none()
             && patterns
                 .iter()
@@ -69,7 +68,8 @@ impl RequiredGrants {
                 .any(|pattern| pattern.contains('{'));
         let mut declared = Vec::new();
         if !needs_config {
-            match declared_grants::resolve(schema, config.as_ref().unwrap_or(&Value::Null), None) {
+            match declared_grants::resolve(manifest, config.as_ref().unwrap_or(&Value::Null), None)
+            {
                 Ok(grants) => declared = grants.unwrap_or_default(),
                 Err(error) => malformed.push(error.to_string()),
             }

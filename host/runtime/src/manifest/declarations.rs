@@ -1,0 +1,112 @@
+//! The `x-` keywords at the root of a plugin's configuration schema.
+
+use serde_json::Value;
+
+use crate::inspect::World;
+
+const MAX_GRANT_PATTERNS: usize = 64;
+
+/// A plugin's declarations. They are untrusted, and their text is not safe to print.
+///
+/// A malformed keyword never makes the manifest invalid. It is ignored, unless its field says otherwise.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Declarations {
+    /// `x-role`. An unknown role, which a later release may define, and a role of another world are ignored.
+    pub role: Option<Role>,
+    /// `x-order`: the position among the plugins of the same role.
+    pub order: Option<u64>,
+    /// `x-grants`: grant patterns over the configuration, or the reason why the keyword is malformed.
+    pub grants: Option<Result<Vec<String>, String>>,
+    /// `x-results`: the names of all metrics and distributions that a benchmark reports. Empty if undeclared.
+    pub results: Vec<String>,
+    /// `x-shares-schedule`: each instance of a generator returns only its own part of the arrival times.
+    pub shares_schedule: bool,
+    /// `x-query-files`.
+    pub query_files: QueryFiles,
+    /// `x-file-types`, which earlier releases called `recognises`. Format detection validates the value on demand,
+    /// because that compiles regular expressions.
+    pub file_types: Option<Value>,
+}
+
+/// The place that a plugin requests in the host's commands.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Role {
+    /// A benchmark that `bench` lists.
+    Scenario,
+    /// An exporter that writes the whole report.
+    ReportExporter,
+}
+
+/// The files of another tool that an exporter converts to a queries file.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct QueryFiles {
+    /// Selects a mapping with one of these keys.
+    pub any_key: Vec<String>,
+    /// Selects a list whose items have one of these keys.
+    pub any_item_key: Vec<String>,
+}
+
+impl Declarations {
+    /// Applies to a grant pattern, and to the result of its substitution.
+    pub const MAX_GRANT_BYTES: usize = 1024;
+
+    pub(super) fn parse(schema: &Value, world: World) -> Self {
+        let query_keys = |list: &str| {
+            let keys = schema["x-query-files"][list]
+                .as_array()
+                .into_iter()
+                .flatten();
+            keys.filter_map(Value::as_str).map(str::to_owned).collect()
+        };
+        let file_types = schema.get("x-file-types").or(schema.get("recognises"));
+        Self {
+            role: Role::from_schema(schema).filter(|role| role.world() == world),
+            order: schema["x-order"].as_u64(),
+            grants: schema.get("x-grants").map(grant_patterns),
+            results: strings(&schema["x-results"]).unwrap_or_default(),
+            shares_schedule: schema["x-shares-schedule"] == true,
+            query_files: QueryFiles {
+                any_key: query_keys("anyKey"),
+                any_item_key: query_keys("anyItemKey"),
+            },
+            file_types: file_types.cloned(),
+        }
+    }
+}
+
+/// Returns `None` unless the value is a list of strings.
+fn strings(list: &Value) -> Option<Vec<String>> {
+    serde_json::from_value(list.clone()).ok()
+}
+
+fn grant_patterns(list: &Value) -> Result<Vec<String>, String> {
+    let max_bytes = Declarations::MAX_GRANT_BYTES;
+    strings(list)
+        .filter(|patterns| patterns.len() <= MAX_GRANT_PATTERNS)
+        .filter(|patterns| patterns.iter().all(|pattern| pattern.len() <= max_bytes))
+        .ok_or_else(|| format!(
+            "the plugin's `x-grants` must be a list of at most {MAX_GRANT_PATTERNS} strings of at most {max_bytes} bytes"
+        ))
+}
+
+impl Role {
+    pub fn from_schema(schema: &Value) -> Option<Self> {
+        [Self::Scenario, Self::ReportExporter]
+            .into_iter()
+            .find(|role| schema["x-role"] == role.as_str())
+    }
+
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Scenario => "scenario",
+            Self::ReportExporter => "report-exporter",
+        }
+    }
+
+    fn world(self) -> World {
+        match self {
+            Self::Scenario => World::Benchmark,
+            Self::ReportExporter => World::Exporter,
+        }
+    }
+}
