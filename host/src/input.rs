@@ -3,6 +3,7 @@
 pub mod duration;
 pub mod file_types;
 pub mod format_detection;
+pub mod keys;
 pub mod overrides;
 pub mod profile;
 pub mod query_formats;

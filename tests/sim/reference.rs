@@ -7,6 +7,7 @@ mod environment_variables;
 mod file_format_pages;
 mod file_schemas;
 mod incident_schema;
+mod key_schema;
 mod markdown;
 mod metrics_and_findings;
 mod plugins_page;

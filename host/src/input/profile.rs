@@ -38,17 +38,13 @@ use kperf_cluster::access::grant::Grant;
 use kperf_engine::config::{ArrivalProcess, Stage};
 use kperf_formats::status_pattern::StatusPattern;
 use kperf_text::file::{self, Kind};
-pub use parse::{PROFILE_KEYS, SPEC_KEYS};
-pub use request_entry::{WORKFLOW_KEYS, request_keys};
+pub use parse::{COMMON_KEYS, PROFILE_KEYS, SPEC_KEYS};
+pub use request_entry::{PLUGIN_KEYS, WORKFLOW_KEYS, request_keys};
 pub use request_kind::{REQUEST_KINDS, RequestKind};
 pub use run_scope::RunScope;
-pub use runner_group_spec::{
-    GROUP_KEYS, GroupFile, MAX_REPORT_PARTS, MAX_RUNNERS, parse_group, read_group,
-};
+pub use runner_group_spec::{GROUP_KEYS, GroupFile, MAX_RUNNERS, parse_group, read_group};
 use serde_json::Value;
-pub use setup_entry::{
-    MAX_SETUP_COUNT, MAX_SETUP_PAYLOAD_BYTES, ManifestSource, SETUP_KEYS, SetupEntry, SetupObjects,
-};
+pub use setup_entry::{ManifestSource, SETUP_KEYS, SetupEntry, SetupObjects};
 pub use stages::{MAX_STAGES, STAGE_KEYS, arrivals_name};
 pub use thresholds::THRESHOLD_KEYS;
 use yaml_document::Document;
@@ -74,16 +70,12 @@ impl ContentType {
         Self::Yaml,
         Self::Table,
     ];
+    /// In the order of the variants.
+    const NAMES: [&str; 5] = ["json", "protobuf", "cbor", "yaml", "table"];
 
     /// The value of `contentType` in a profile.
     pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Json => "json",
-            Self::Protobuf => "protobuf",
-            Self::Cbor => "cbor",
-            Self::Yaml => "yaml",
-            Self::Table => "table",
-        }
+        Self::NAMES[self as usize]
     }
 
     /// The `accept` header.

@@ -3,6 +3,7 @@
 use std::fs;
 
 use kperf_host::{
+    input::keys::key_names,
     input::profile::{GROUP_KEYS, PROFILE_KEYS, REQUEST_KINDS, SPEC_KEYS, request_keys},
     network_benchmark::Measurement,
     plugins::{lockfile::LockEntry, plugin_index::PublishedPlugin},
@@ -41,7 +42,10 @@ fn assert_load_profile_page_current(tables: &mut KeyTables) {
         ("step", profile_schema::step(), &[]),
     ] {
         let label = format!("a {}", name.replace('-', " "));
-        sections.push((name, tables.render(link(&label, name), &schema, order)));
+        sections.push((
+            name,
+            tables.render(link(&label, name), &schema, &key_names(order)),
+        ));
     }
     let kinds = REQUEST_KINDS.iter().map(|kind| {
         let schema = profile_schema::request_kind(kind);
@@ -89,7 +93,10 @@ fn assert_incident_page_current(tables: &mut KeyTables) {
             input_keys(&definitions["times"], &["before", "during"]),
         ),
         ("objects", input_keys(&definitions["objects"], &[])),
-        ("load", tables.render(load, &definitions["load"], SPEC_KEYS)),
+        (
+            "load",
+            tables.render(load, &definitions["load"], &key_names(SPEC_KEYS)),
+        ),
         ("webhook", input_keys(&definitions["webhook"], &[])),
     ];
     assert_sections_current("docs/reference/incident.md", &sections);
@@ -116,7 +123,7 @@ fn assert_operator_page_current(tables: &mut KeyTables) {
 
 #[test]
 fn runner_group_page_is_current() {
-    let keys = input_keys(&profile_schema::runner_group(), GROUP_KEYS);
+    let keys = input_keys(&profile_schema::runner_group(), &key_names(GROUP_KEYS));
     assert_sections_current("docs/reference/runner-group.md", &[("keys", keys)]);
 }
 

@@ -70,12 +70,7 @@ pub(super) fn operator() -> Value {
     let mut schema = PLUGINS["operator"].schema.clone();
     let keywords = schema.as_object_mut().unwrap();
     keywords.retain(|keyword, _| !keyword.starts_with("x-"));
-    let properties = &mut schema["properties"];
-    properties["thresholds"] = profile_schema::strings(
-        "Thresholds, like `--threshold`. A search applies them to each step.",
-    );
-    properties["grants"] = profile_schema::grants();
-    schema
+    profile_schema::with_common_keys(schema)
 }
 
 /// Removes the line breaks of doc comments, which editors would display.

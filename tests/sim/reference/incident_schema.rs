@@ -2,10 +2,7 @@
 
 use serde_json::{Map, Value, json};
 
-use super::{
-    builtin_plugins::PLUGINS,
-    profile_schema::{self, reference, strings},
-};
+use super::{builtin_plugins::PLUGINS, key_schema::reference, profile_schema};
 
 /// Returns the top-level keys, including those that the host reads from any benchmark's configuration.
 pub(super) fn top_level() -> Value {
@@ -20,15 +17,13 @@ pub(super) fn top_level() -> Value {
     }
     properties["times"]["anyOf"] = json!([reference("times")]);
     properties["disposable"]["type"] = json!("boolean");
-    properties["thresholds"] = strings("Thresholds on the whole run, like `--threshold`.");
-    properties["grants"] = profile_schema::grants();
-    json!({
+    profile_schema::with_common_keys(json!({
         "description": plugin["description"],
         "type": "object",
         "additionalProperties": false,
         "required": plugin["required"],
         "properties": properties,
-    })
+    }))
 }
 
 /// Returns the definitions that only incidents have.
@@ -66,6 +61,10 @@ pub(super) fn definitions() -> Map<String, Value> {
         json!({"anyOf": disruptions.map(with_name)}),
     );
     definitions
+}
+
+fn strings(description: &str) -> Value {
+    json!({"type": "array", "items": {"type": "string"}, "description": description})
 }
 
 fn single_key(key: &str, schema: Value) -> Value {

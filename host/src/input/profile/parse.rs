@@ -7,40 +7,72 @@ use jiff::SignedDuration;
 use serde_yaml::{Mapping, Value as Yaml};
 
 use super::{
-    ClientCount, ContentType, LoadSpec, ParsedProfile, Profile, RunScope,
+    ClientCount, ContentType, LoadSpec, MAX_CLIENTS, MAX_CONNS, ParsedProfile, Profile, RunScope,
+    STAGE_KEYS,
     diagnostic::ProfileError,
     source_map,
     yaml_document::Document,
     yaml_fields::{FieldReader, get_non_null},
 };
+use crate::input::keys::{Key, keys};
 
-/// The top-level keys of a profile.
-pub const PROFILE_KEYS: &[&str] = &[
-    "version",
-    "description",
-    "thresholds",
-    "grants",
-    "warmUp",
-    "setup",
-    "cleanup",
-    "specs",
-    "spec",
-];
-pub const SPEC_KEYS: &[&str] = &[
-    "name",
-    "as",
-    "rate",
-    "stages",
-    "arrivals",
-    "total",
-    "duration",
-    "conns",
-    "client",
-    "contentType",
-    "disableHTTP2",
-    "maxRetries",
-    "requests",
-];
+/// The top-level keys that all input files have.
+pub const COMMON_KEYS: &[Key] = keys! {
+    /// Objects that are created in order before the measurement, and deleted after it.
+    "setup": List(&Mapping(super::SETUP_KEYS));
+    /// Pass/fail thresholds: expressions such as `response p99 < 1s`, or mappings with options.
+    "thresholds": List(&AnyOf(&[String, Mapping(super::THRESHOLD_KEYS)]));
+    /// API requests that third-party plugins may send, as `VERBS:RESOURCE[.GROUP][@NAMESPACE]`, such as `list:pods`.
+    "grants": NonEmptyList(&String);
+};
+
+/// The top-level keys of a profile, apart from the common keys.
+pub const PROFILE_KEYS: &[Key] = keys! {
+    /// The version of the format.
+    "version": Version(1), required();
+    /// Free text, which is copied to the report.
+    "description": String;
+    /// How long to send the first spec before the measurement starts, in seconds or with a unit (`30s`).
+    "warmUp": Duration, default("0");
+    /// Deletes the objects that the load created, also outside the run's namespace, at the end of the run.
+    "cleanup": Boolean, default("false");
+    /// The phases, which run in order.
+    "specs": NonEmptyList(&Named("spec")), one_of();
+    /// Legacy form of `specs`, with a single spec.
+    "spec": Named("spec"), one_of(), deprecated();
+};
+
+pub const SPEC_KEYS: &[Key] = keys! {
+    /// Name of the phase. Must be unique. Defaults to `load`, or to `load-1`, `load-2`, … with several specs.
+    "name": String;
+    /// User to impersonate, as with `kubectl --as`.
+    "as": String;
+    /// Requests per second (QPS), from 1e-9 to 1e15, or a rate with a unit (`100/s`, `600/m`). 0 is a closed loop: each
+    /// client sends as fast as it can. With `stages`, the rate at the start.
+    "rate": Rate, default("0");
+    /// Up to 1000 linear ramps of an open loop, each from the previous rate. Excludes `total` and `duration`.
+    "stages": NonEmptyList(&Mapping(STAGE_KEYS));
+    /// How an open loop spaces its requests: evenly, or with random, exponentially distributed gaps.
+    "arrivals": Enum(&["uniform", "poisson"]), default("uniform");
+    /// Number of requests. Defaults to 1000 if there is no `duration`.
+    "total": Count(None);
+    /// How long to send, in seconds or with a unit (`90s`, `1m30s`).
+    "duration": Duration;
+    /// Number of connections. 0 selects the default. If clients are added on demand, so are connections by default.
+    "conns": Count(Some(MAX_CONNS)), default("1");
+    /// Number of concurrent clients, each with one request in flight. 0 selects the default. `auto` adds up to 10000
+    /// clients on demand in an open loop, and is the default of an open loop with `stages`, `arrivals`, `request` or
+    /// `steps`.
+    "client": AnyOf(&[Count(Some(MAX_CLIENTS)), Enum(&[ClientCount::AUTO])]), default("1");
+    /// Response format. `table` is the format that `kubectl get` requests.
+    "contentType": Enum(&ContentType::NAMES), default("json");
+    /// Use HTTP/1.1, with one socket per client.
+    "disableHTTP2": Boolean, default("false");
+    /// Maximum number of retries after a 429 or 5xx response with `Retry-After`.
+    "maxRetries": Integer, default("0");
+    /// The request mix.
+    "requests": NonEmptyList(&Named("request")), required();
+};
 
 pub(super) fn from_document(
     document: Document,
@@ -102,7 +134,7 @@ impl FieldReader<'_> {
                 return Default::default();
             }
         };
-        self.check_keys("", top, PROFILE_KEYS);
+        self.check_keys("", top, &[PROFILE_KEYS, COMMON_KEYS].concat());
         let problems_before = self.problems.len();
         let version = self.integer("", top, "version").unwrap_or(0);
         if version != 1 && self.problems.len() == problems_before {
@@ -207,7 +239,7 @@ impl FieldReader<'_> {
         let known = ContentType::ALL;
         let found = known.into_iter().find(|known| known.as_str() == text);
         if found.is_none() && !text.is_empty() {
-            let known = known.map(ContentType::as_str).join(", ");
+            let known = ContentType::NAMES.join(", ");
             self.add_problem(
                 &source_map::key_path(path, "contentType"),
                 format!("unsupported content type {text}; expected one of: {known}"),

@@ -12,22 +12,48 @@ use super::{
     source_map,
     yaml_fields::{FieldReader, get_non_null},
 };
-use crate::plugins::{self, shorthands};
+use crate::{
+    input::keys::{Key, Type, keys},
+    plugins::{self, shorthands},
+};
 
 /// Maximum length of an entry's `name`, which labels its metrics.
 const MAX_NAME_BYTES: usize = 200;
 
+/// The keys of an entry of `requests` that the host defines.
+const ENTRY_KEYS: &[Key] = keys! {
+    /// Relative weight in the mix. Defaults to 1 with `request` or `steps`, and otherwise to 0. An entry with 0 shares is
+    /// never sent.
+    "shares": Count(None);
+    /// Name of the series, or of the workflow, in the report and in thresholds. A generator with several series reports
+    /// them as `NAME/SERIES`.
+    "name": String;
+    /// The HTTP statuses that count as successes, such as `404` or `[2xx, 409]`. Defaults to `2xx`. With `steps`, it
+    /// applies to the steps that have no `expect`.
+    "expect": AnyOf(&[Status, NonEmptyList(&Status)]);
+    /// Any request: a method and a path, or a verb and a manifest.
+    "request": Named("single-request"), one_of();
+    /// A workflow: requests that one client sends in order. Rate and `total` count whole workflows.
+    "steps": NonEmptyList(&Named("step")), one_of();
+    /// A generator: a built-in name, a path relative to the profile (`./mine.wasm`), or an `oci://` reference.
+    "plugin": String, one_of();
+    /// Expected digest of the file that `plugin` names.
+    "sha256": String;
+    /// Configuration of `plugin`. `kperf-host plugin inspect NAME` lists its keys.
+    "config": Map(&Any);
+};
 /// The keys that are only valid next to `plugin`.
-const PLUGIN_KEYS: [&str; 2] = ["sha256", "config"];
+pub const PLUGIN_KEYS: [&str; 2] = ["sha256", "config"];
 /// The keys that are only valid next to `steps`. They are part of the workflow's configuration.
 pub const WORKFLOW_KEYS: [&str; 2] = ["variables", "payload"];
 
-/// Returns the keys of an entry of `requests`.
-pub fn request_keys() -> Vec<&'static str> {
-    let mut keys = vec!["shares", "name", "expect"];
-    keys.extend(entry_forms().map(EntryForm::key));
-    keys.extend(PLUGIN_KEYS);
-    keys.extend(WORKFLOW_KEYS);
+/// Returns all keys of an entry of `requests`. Plugins provide the missing descriptions.
+pub fn request_keys() -> Vec<Key> {
+    let mut keys = ENTRY_KEYS.to_vec();
+    keys.extend(WORKFLOW_KEYS.map(|name| Key::new(name, Type::Any, "")));
+    for kind in REQUEST_KINDS {
+        keys.push(Key::new(kind.key, Type::Named(kind.key), "").one_of());
+    }
     keys
 }
 
@@ -322,7 +348,7 @@ impl FieldReader<'_> {
             return None;
         };
         let known = kind.keys();
-        self.check_keys(&config_path, fields, &known);
+        self.check_key_names(&config_path, fields, &known);
         let mut config = Map::new();
         let mut legacy_keys = Vec::new();
         for &key in &known {

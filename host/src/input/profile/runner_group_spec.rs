@@ -14,27 +14,43 @@ use super::{
     yaml_document::Document,
     yaml_fields::{FieldReader, get_non_null, to_string_list},
 };
+use crate::input::keys::{Key, keys};
 
 /// The top-level keys of a runner group file.
-pub const GROUP_KEYS: &[&str] = &[
-    "count",
-    "loadProfile",
-    "nodeAffinity",
-    "serviceAccount",
-    "ownerReference",
-    "name",
-    "image",
-    "imagePullPolicy",
-    "tolerations",
-    "resources",
-    "labels",
-    "grants",
-    "readyTimeout",
-    "reportParts",
-];
+pub const GROUP_KEYS: &[Key] = keys! {
+    /// Number of runners.
+    "count": Range(1, MAX_RUNNERS), required();
+    /// The load profile. Each runner sends its full rate.
+    "loadProfile": Named("profile"), required();
+    /// Labels that a node must have to run a runner, each with its allowed values.
+    "nodeAffinity": Map(&NonEmptyList(&String));
+    /// An existing service account for the runners. By default, the group gets its own.
+    "serviceAccount": String;
+    /// Owner of the group's objects, as `apiVersion:kind:name:uid`.
+    "ownerReference": String;
+    /// Name of the group. By default, it is derived from the file name.
+    "name": String;
+    /// The runners' image, which must contain kperf-host. `--runner-image` overrides it.
+    "image": String;
+    /// Pull policy of the image.
+    "imagePullPolicy": Enum(PULL_POLICIES);
+    /// Tolerations of the runners, as in a pod spec.
+    "tolerations": List(&Map(&Any));
+    /// The `requests` and `limits` of each runner, as in a pod spec. A resource with neither gets its default request:
+    /// `{cpu: 100m, memory: 128Mi}`. `--runner-requests` and `--runner-limits` override them.
+    "resources": Map(&Any);
+    /// Labels of the Job and its pods.
+    "labels": Map(&String);
+    /// API requests that third-party plugins may send.
+    "grants": NonEmptyList(&String);
+    /// How long ready runners wait for the others, in seconds or with a unit. `--ready-timeout` overrides it.
+    "readyTimeout": Duration, default("60");
+    /// Maximum number of 700 KiB parts per report. Defaults to 1, or to 16 with `--raw-data`.
+    "reportParts": Range(1, 64);
+};
+const PULL_POLICIES: &[&str] = &["Always", "IfNotPresent", "Never"];
 /// The largest Job for which Kubernetes counts failures per index.
 pub const MAX_RUNNERS: i64 = 100_000;
-pub const MAX_REPORT_PARTS: i64 = 64;
 
 /// A runner group spec file, as written. The fields from `name` onwards are not part of kperf's format.
 #[derive(Clone, Debug)]
@@ -129,14 +145,17 @@ impl FieldReader<'_> {
         if get_non_null(top, "loadProfile").is_none() {
             self.add_problem("loadProfile", "a runner group needs a load profile");
         }
-        let count = self.integer("", top, "count");
-        let count = self.check_range("count", count.unwrap_or(0), 1, MAX_RUNNERS);
+        if get_non_null(top, "count").is_none() {
+            self.add_problem(
+                "count",
+                format!("is required, and must be between 1 and {MAX_RUNNERS}"),
+            );
+        }
+        let count = self.bounded_integer("", top, "count").unwrap_or(1);
         let ready_timeout = self.duration("", top, "readyTimeout");
-        let report_parts = self
-            .integer("", top, "reportParts")
-            .map(|parts| self.check_range("reportParts", parts, 1, MAX_REPORT_PARTS));
+        let report_parts = self.bounded_integer("", top, "reportParts");
         let image_pull_policy = self.string("", top, "imagePullPolicy").unwrap_or_default();
-        if !["", "Always", "IfNotPresent", "Never"].contains(&image_pull_policy.as_str()) {
+        if !image_pull_policy.is_empty() && !PULL_POLICIES.contains(&image_pull_policy.as_str()) {
             self.add_problem("imagePullPolicy", "must be Always, IfNotPresent or Never");
         }
         Some(GroupFile {
@@ -174,13 +193,6 @@ impl FieldReader<'_> {
             warnings: Vec::new(),
             document: document.clone(),
         })
-    }
-
-    fn check_range(&mut self, key: &str, value: i64, min: i64, max: i64) -> u32 {
-        if !(min..=max).contains(&value) {
-            self.add_problem(key, format!("must be between {min} and {max}, not {value}"));
-        }
-        u32::try_from(value.clamp(min, max)).unwrap_or(1)
     }
 
     fn json_field(&mut self, top: &Mapping, key: &str) -> Option<Value> {

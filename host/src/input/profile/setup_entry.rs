@@ -9,12 +9,25 @@ use super::{
     source_map,
     yaml_fields::{FieldReader, get_non_null},
 };
+use crate::input::keys::{Key, keys};
 
 /// The keys of an entry of `setup`.
-pub const SETUP_KEYS: &[&str] = &["file", "manifest", "count", "payload", "rate", "wait"];
-pub const MAX_SETUP_COUNT: u64 = 1_000_000;
+pub const SETUP_KEYS: &[Key] = keys! {
+    /// A YAML or JSON file with one or more manifests, relative to the profile.
+    "file": String, one_of();
+    /// A manifest. Without `metadata.namespace`, a namespaced object is created in the run's namespace.
+    "manifest": Map(&Any), one_of();
+    /// Number of copies of each manifest. Use `$index` to give each copy its own name.
+    "count": Range(0, 1_000_000), default("1");
+    /// Length in bytes of the text that replaces `$payload`.
+    "payload": Range(0, MAX_PAYLOAD_BYTES), default("0");
+    /// Objects created per second. 0 means no rate limit.
+    "rate": Rate, default("0");
+    /// Instead of `file` or `manifest`: how long to wait, for example until an admission policy takes effect.
+    "wait": Duration, one_of();
+};
 /// The request size limit of API servers.
-pub const MAX_SETUP_PAYLOAD_BYTES: u64 = 3 << 20;
+const MAX_PAYLOAD_BYTES: i64 = 3 << 20;
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum SetupEntry {
@@ -103,8 +116,8 @@ impl FieldReader<'_> {
                 return None;
             }
         };
-        let count = self.integer_up_to(path, map, "count", MAX_SETUP_COUNT);
-        let payload = self.integer_up_to(path, map, "payload", MAX_SETUP_PAYLOAD_BYTES);
+        let count = self.bounded_integer(path, map, "count");
+        let payload = self.bounded_integer(path, map, "payload");
         let rate_per_sec = self.rate(path, map, "rate").unwrap_or(0.0);
         if rate_per_sec != 0.0 && rate_per_sec < 0.001 {
             let message = "must be at least 0.001 objects per second, or 0 for no rate limit";
@@ -127,15 +140,5 @@ impl FieldReader<'_> {
             }
         }
         self.duration(path, map, "wait").map(SetupEntry::Wait)
-    }
-
-    fn integer_up_to(&mut self, path: &str, map: &Mapping, key: &str, max: u64) -> Option<u64> {
-        let value = self.integer(path, map, key)?;
-        let in_range = u64::try_from(value).ok().filter(|value| *value <= max);
-        if in_range.is_none() {
-            let message = format!("must be between 0 and {max}, not {value}");
-            self.add_problem(&source_map::key_path(path, key), message);
-        }
-        in_range
     }
 }

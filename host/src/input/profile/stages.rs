@@ -12,9 +12,14 @@ use super::{
     source_map::{item_path, key_path},
     yaml_fields::{FieldReader, get_non_null},
 };
+use crate::input::keys::{Key, keys};
 
-/// The keys of an element of `stages`.
-pub const STAGE_KEYS: &[&str] = &["duration", "rate"];
+pub const STAGE_KEYS: &[Key] = keys! {
+    /// Length of the stage, in seconds or with a unit (`30s`). 0 jumps to the rate.
+    "duration": Duration, required();
+    /// The rate at the end of the stage. Nothing is sent while the rate is 0.
+    "rate": Rate, required();
+};
 /// Limited because the report lists all stages.
 pub const MAX_STAGES: usize = 1000;
 
@@ -71,6 +76,7 @@ impl FieldReader<'_> {
         if self.check_keys(path, map, STAGE_KEYS) || self.lenient {
             for key in STAGE_KEYS
                 .iter()
+                .map(|key| key.name)
                 .filter(|key| get_non_null(map, key).is_none())
             {
                 let message = format!(

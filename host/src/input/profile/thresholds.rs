@@ -8,15 +8,22 @@ use super::{
     source_map::{item_path, key_path},
     yaml_fields::{FieldReader, get_non_null},
 };
+use crate::input::keys::{Key, keys};
 
 /// The keys of an item of `thresholds`.
-pub const THRESHOLD_KEYS: &[&str] = &[
-    "expression",
-    "preset",
-    "window",
-    "abortOnFail",
-    "delayAbortEval",
-];
+pub const THRESHOLD_KEYS: &[Key] = keys! {
+    /// The threshold, such as `errors ratio < 1%`.
+    "expression": String, one_of();
+    /// Instead of `expression`: the Kubernetes API call latency SLOs, with one threshold for each kind of call that the
+    /// load makes.
+    "preset": Enum(&[API_SLOS_PRESET]), one_of();
+    /// The threshold must hold in every sliding window of this length, in seconds or with a unit (`30s`).
+    "window": Duration;
+    /// Ends the run when the threshold fails, with its report and exit code 3.
+    "abortOnFail": Boolean, default("false");
+    /// With `abortOnFail`, how long the load runs before it can be aborted.
+    "delayAbortEval": Duration, default("0");
+};
 
 impl FieldReader<'_> {
     /// Returns one expression for each item.

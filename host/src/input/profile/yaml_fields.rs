@@ -15,6 +15,7 @@ use super::{
 use crate::{
     input::{
         duration::{parse_duration, parse_seconds_or_duration},
+        keys::{Key, Type, key_names},
         units::parse_rate,
     },
     terminal::did_you_mean::closest_match,
@@ -48,8 +49,22 @@ impl<'a> FieldReader<'a> {
         self.problems.push(self.document.problem(path, message));
     }
 
+    /// Reports unknown keys, and integers outside their range. Returns whether all keys are known.
+    pub(super) fn check_keys(&mut self, path: &str, map: &Mapping, keys: &[Key]) -> bool {
+        for key in keys {
+            if let Type::Range(min, max) = key.value_type
+                && let Some(value) = map.get(key.name).and_then(to_integer)
+                && !(min..=max).contains(&value)
+            {
+                let message = format!("must be between {min} and {max}, not {value}");
+                self.add_problem(&source_map::key_path(path, key.name), message);
+            }
+        }
+        self.check_key_names(path, map, &key_names(keys))
+    }
+
     /// Reports unknown keys. Returns whether all keys are known.
-    pub(super) fn check_keys(&mut self, path: &str, map: &Mapping, known: &[&str]) -> bool {
+    pub(super) fn check_key_names(&mut self, path: &str, map: &Mapping, known: &[&str]) -> bool {
         let mut all_known = true;
         for key in map.keys() {
             let name = match key {
@@ -109,15 +124,7 @@ impl<'a> FieldReader<'a> {
     pub(super) fn integer(&mut self, path: &str, map: &Mapping, key: &str) -> Option<i64> {
         let value = get_non_null(map, key)?;
         let path = source_map::key_path(path, key);
-        let integer = match value {
-            Yaml::Number(number) => number.as_i64().or_else(|| {
-                // 1e3 is an integer too. Floats are not exact beyond 2^53.
-                let float = number.as_f64()?;
-                (float.fract() == 0.0 && float.abs() < 9_007_199_254_740_992.0)
-                    .then_some(float as i64)
-            }),
-            _ => None,
-        };
+        let integer = to_integer(value);
         if integer.is_none() {
             self.add_problem(
                 &path,
@@ -125,6 +132,16 @@ impl<'a> FieldReader<'a> {
             );
         }
         integer
+    }
+
+    /// Reads a key of type [`Type::Range`]. [`Self::check_keys`] reports a value outside the range.
+    pub(super) fn bounded_integer<T: TryFrom<i64>>(
+        &mut self,
+        path: &str,
+        map: &Mapping,
+        key: &str,
+    ) -> Option<T> {
+        self.integer(path, map, key)?.try_into().ok()
     }
 
     /// Reads a number per second, or a rate with a unit such as `600/m`.
@@ -200,6 +217,17 @@ pub(super) fn to_string_list(value: &Yaml) -> Option<Vec<String>> {
         .iter()
         .map(|item| item.as_str().map(str::to_owned))
         .collect()
+}
+
+fn to_integer(value: &Yaml) -> Option<i64> {
+    let Yaml::Number(number) = value else {
+        return None;
+    };
+    number.as_i64().or_else(|| {
+        // 1e3 is an integer too. Floats are not exact beyond 2^53.
+        let float = number.as_f64()?;
+        (float.fract() == 0.0 && float.abs() < 9_007_199_254_740_992.0).then_some(float as i64)
+    })
 }
 
 fn describe_value(value: &Yaml) -> String {
