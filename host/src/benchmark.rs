@@ -161,6 +161,14 @@ pub fn run(
     let cleanup_guard = (!run.target.in_process_server()).then(|| CleanupGuard::for_run(&run.id));
     let has_leftover_groups = host.finish_loads(&runtime, live);
     let elapsed = epoch.elapsed();
+    let thresholds = &host.loads.thresholds;
+    // An abort applies only to the benchmark. The final scrape and the Prometheus queries run in full.
+    let stop = if thresholds.has_aborted() && !shutdown::is_requested() {
+        live.print_message("a threshold failed: aborting the run");
+        signals::new_stop()
+    } else {
+        stop
+    };
     // Scrape before the cleanup, whose requests are not part of the benchmark.
     let server = observer.map_or_else(Default::default, |observer| {
         crate::server_metrics::results(&observer.finish(&stop), &ClientRequests::default())
@@ -177,6 +185,8 @@ pub fn run(
     results.findings.extend(access_findings);
     let facts = run_facts(&run, &host, &run_info);
     let mut report = report_builder::build(&facts, &phases, results);
+    thresholds.add_to_report(&mut report, &phases);
+    run.job.thresholds = thresholds.run_specs();
     if benchmark
         .kperf
         .as_ref()

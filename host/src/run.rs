@@ -24,6 +24,7 @@ pub use self::{
     applied_setup::{AppliedSetup, apply_setup},
     dry_run::{preview_load, validate_load},
     finish::{FinishedRun, conclude_and_export, print_and_export},
+    live_thresholds::{LiveThresholds, LoadFeed},
     load_test::{GroupMember, Role, run_load, run_load_with},
     remaining_objects::REMAINING_OBJECTS,
     start::{Run, describe_plugins, environment},

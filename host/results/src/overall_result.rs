@@ -106,9 +106,10 @@ fn is_generator_bottleneck(report: &Report) -> bool {
 
 /// True if a saturated load generator may have changed the result of the threshold.
 fn depends_on_generator(threshold: &Threshold, report: &Report) -> bool {
-    let Ok(spec) = ThresholdSpec::parse_for_load(&threshold.expression) else {
+    let Ok(spec) = ThresholdSpec::parse(&threshold.expression) else {
         return false;
     };
+    let report = &*spec.scope(report);
     let options = spec.options();
     // A threshold that failed during the load always has a reason, which says when.
     let has_other_cause = if options.is_empty() {
@@ -238,7 +239,7 @@ pub(crate) fn unfinished_workflow(report: &Report) -> Option<(Outcome, String)> 
     let specs: Vec<ThresholdSpec> = report
         .thresholds
         .iter()
-        .filter_map(|threshold| ThresholdSpec::parse_for_load(&threshold.expression).ok())
+        .filter_map(|threshold| ThresholdSpec::parse(&threshold.expression).ok())
         .collect();
     // A benchmark may overload the server on purpose, and `--drain` requests that iterations are cut short.
     let is_intended = finding_message(report, BENCHMARK_PASSED).is_some()
@@ -250,8 +251,15 @@ pub(crate) fn unfinished_workflow(report: &Report) -> Option<(Outcome, String)> 
     let workflow = workflow_results::in_completed_phases(&report.phases)
         .into_iter()
         .find(|workflow| {
-            let is_accepted =
-                is_intended || specs.iter().any(|spec| spec.counts_unfinished(workflow));
+            let counts_all = |spec: &ThresholdSpec| {
+                spec.counts_unfinished(workflow)
+                    && workflow_results::in_completed_phases(&spec.scope(report).phases)
+                        .iter()
+                        .any(|own| {
+                            own.name == workflow.name && own.unfinished() == workflow.unfinished()
+                        })
+            };
+            let is_accepted = is_intended || specs.iter().any(counts_all);
             workflow.unfinished() > 0 && (workflow.succeeded == 0 || !is_accepted)
         })?;
     let message = format!(

@@ -158,6 +158,20 @@ pub fn build(
     }
 }
 
+/// Builds a report of a part of a run, without metadata, on which thresholds can be evaluated.
+pub fn build_part(phases: &[MeasuredPhase], results: ExtraResults) -> report::Report {
+    let metadata = RunMetadata {
+        run_id: String::new(),
+        description: String::new(),
+        labels: Vec::new(),
+        server: String::new(),
+        environment: Vec::new(),
+        plugins: Vec::new(),
+        start: UNIX_EPOCH,
+    };
+    build(&metadata, phases, results)
+}
+
 /// The latency from a write to its watch events, for loads that both write and watch a resource.
 fn watch_delivery(phases: &[MeasuredPhase]) -> Option<report::Distribution> {
     let mut times = TimeHistogram::default();

@@ -17,7 +17,8 @@
 //!           | ratio | count                                        of errors
 //! OPERATOR  = <= | < | >= | > | ==
 //! UNIT      = ns | us | ms | s | m | h | %
-//! OPTIONS   = [over DURATION] [abort [after DURATION]]             evaluated during the load, by a `Monitor`
+//! OPTIONS   = [over DURATION] [abort [after DURATION]]             evaluated during the run, by a `Monitor`
+//!             [in "NAME"]                                          only for the load (phase) of this name
 //! ```
 //!
 //! If several distributions, series or metrics match, the worst value is used.
@@ -28,7 +29,7 @@ use run_result::workflow;
 use self::{
     load_metric_names::status_of,
     missing_samples::{Failures, never_sent_ratio},
-    parse::Grammar,
+    parse::Limit,
     selector::{Selector, names_match},
     unit::Unit,
 };
@@ -38,6 +39,7 @@ pub(crate) mod advice;
 mod api_slos;
 mod errors_under_saturation;
 mod load_metric_names;
+mod load_scope;
 mod missing_samples;
 mod monitor;
 mod options;
@@ -53,8 +55,9 @@ pub use api_slos::{API_CALL_LATENCY, API_SLOS_PRESET, ApiCall, Scope, SeriesKind
 pub use load_metric_names::{
     LOAD_DISTRIBUTIONS, LOAD_METRICS, is_series_counter, is_workflow_result,
 };
+pub use load_scope::add_load_distributions;
 pub(crate) use monitor::evaluate_stored_intervals;
-pub use monitor::{ABORTED, Monitor};
+pub use monitor::{ABORTED, LoadId, Monitor, ObjectProgress};
 pub use options::Options;
 pub use parse::ParseError;
 pub use server_metric_names::{SERVER_LABELS, SERVER_METRICS};
@@ -70,6 +73,8 @@ pub struct ThresholdSpec {
     limit: f64,
     unit: Unit,
     options: Options,
+    /// The name of the only phase that the threshold applies to.
+    load: Option<String>,
     /// True for [`API_SLOS_PRESET`], which stands for one threshold per kind of API call.
     is_preset: bool,
     /// The file, line and key of the threshold, for error messages.
@@ -135,20 +140,20 @@ impl Measurement {
 }
 
 impl ThresholdSpec {
-    /// Parses a threshold on a whole run. Options and presets are errors.
+    /// Parses a threshold. The caller must reject the options that its kind of run cannot evaluate.
     pub fn parse(expression: &str) -> Result<Self, ParseError> {
-        parse::parse_expression(expression, Grammar::WholeRun)
+        parse::parse_expression(expression, Limit::Required)
     }
 
-    /// Parses a threshold of a load test, which may have [`Options`] or be a preset.
+    /// The same as [`Self::parse`].
     pub fn parse_for_load(expression: &str) -> Result<Self, ParseError> {
-        parse::parse_expression(expression, Grammar::Load)
+        Self::parse(expression)
     }
 
     /// Parses a threshold, or an expression without a comparison, such as `response p99`. Every value passes such an
     /// expression, and the largest of several matching values is used.
     pub fn parse_with_optional_limit(expression: &str) -> Result<Self, ParseError> {
-        parse::parse_expression(expression, Grammar::OptionalLimit)
+        parse::parse_expression(expression, Limit::Optional)
     }
 
     /// The expression as the user wrote it.
@@ -283,6 +288,8 @@ impl ThresholdSpec {
     /// All values that the threshold applies to.
     fn measurements(&self, report: &Report) -> Vec<Measurement> {
         match &self.subject {
+            // A load that never ran has no counts, rather than counts of 0.
+            _ if self.load.is_some() && report.phases.is_empty() => Vec::new(),
             Subject::Latency(selector, kind) => selector
                 .series(report)
                 .into_iter()
@@ -362,13 +369,14 @@ pub fn evaluate(report: &Report, specs: &[ThresholdSpec]) -> Vec<Threshold> {
     let all: Vec<ThresholdSpec> = report
         .thresholds
         .iter()
-        .filter_map(|threshold| ThresholdSpec::parse_for_load(&threshold.expression).ok())
+        .filter_map(|threshold| ThresholdSpec::parse(&threshold.expression).ok())
         .chain(specs.iter().cloned())
         .collect();
     specs
         .iter()
         .flat_map(|spec| spec.expand(report))
         .map(|spec| {
+            let report = &*spec.scope(report);
             let threshold = spec.evaluate_with(report, spec.failures_among(&all, report));
             spec.check_lower_bound(threshold, report)
         })

@@ -52,7 +52,7 @@ use crate::{
     output::{live_progress::LiveView, run_exporters::IntervalSender},
     plugins::Plugins,
     process::{blocking_runtime::BlockingRuntime, exit_code::Exit},
-    run::Run,
+    run::{LiveThresholds, LoadFeed, Run},
     server_metrics::request_labels::SeriesClasses,
 };
 
@@ -64,6 +64,7 @@ pub(super) struct BackgroundLoads {
     plugins: Arc<Mutex<Plugins>>,
     limits: LoadLimits,
     pub(super) classes: Arc<SeriesClasses>,
+    pub(super) thresholds: LiveThresholds,
     pub(super) request_log: Arc<RequestLog>,
     /// The number of loads started so far.
     started: AtomicU32,
@@ -197,6 +198,7 @@ impl Host {
             session: Arc::clone(&self.session),
             recorder: Arc::clone(&self.recorder),
             classes: Arc::clone(&loads.classes),
+            thresholds: loads.thresholds.clone(),
             request_log: Arc::clone(&loads.request_log),
             epoch: self.epoch,
         };
@@ -235,7 +237,8 @@ impl Host {
 }
 
 impl BackgroundLoads {
-    pub(super) fn new(run: &Run, plugins: Plugins) -> Self {
+    pub(super) fn new(run: &Run, plugins: Plugins, stop: &StopSignal) -> Self {
+        let classes = Arc::default();
         Self {
             engine: EngineSettings {
                 target: run.target.server.clone(),
@@ -247,7 +250,13 @@ impl BackgroundLoads {
             },
             plugins: Arc::new(Mutex::new(plugins)),
             limits: LoadLimits::default(),
-            classes: Arc::default(),
+            thresholds: LiveThresholds::new(
+                &run.job.thresholds,
+                run.job.load.interval,
+                Arc::clone(&classes),
+                stop,
+            ),
+            classes,
             request_log: Arc::default(),
             started: AtomicU32::new(0),
             threads: Mutex::default(),
@@ -362,6 +371,7 @@ struct InProcessLoad {
     session: Arc<Session>,
     recorder: Arc<Recorder>,
     classes: Arc<SeriesClasses>,
+    thresholds: LiveThresholds,
     request_log: Arc<RequestLog>,
     /// The start of the run.
     epoch: Instant,
@@ -377,6 +387,7 @@ impl InProcessLoad {
             session,
             recorder,
             classes,
+            thresholds,
             request_log,
             epoch,
         } = self;
@@ -405,6 +416,7 @@ impl InProcessLoad {
         let mut listener = IntervalListener {
             stop: stop.clone(),
             feed: engine.feed,
+            thresholds: thresholds.feed(&stop),
             started_tx: Some(started_tx),
             phase: Arc::default(),
             epoch,
@@ -419,6 +431,7 @@ impl InProcessLoad {
 struct IntervalListener {
     stop: StopSignal,
     feed: IntervalSender,
+    thresholds: LoadFeed,
     started_tx: Option<oneshot::Sender<()>>,
     phase: Arc<str>,
     /// The start of the run.
@@ -437,6 +450,7 @@ impl PhaseListener for IntervalListener {
 
     fn on_interval(&mut self, _: &PhaseConfig, interval: Interval) {
         self.feed.send(&interval);
+        self.thresholds.observe(&interval);
         self.request_log.add(&interval);
         self.recorder
             .add_second(&self.phase, to_second(&interval, self.epoch));

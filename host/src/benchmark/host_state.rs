@@ -130,7 +130,7 @@ impl Host {
             webhook_limits: WebhookLimits::default(),
             declared: Arc::default(),
             call_limits: CallLimits::default(),
-            loads: BackgroundLoads::new(run, plugins),
+            loads: BackgroundLoads::new(run, plugins, stop),
             pools: AddedPools::default(),
             programs,
             servers: Arc::new(servers),

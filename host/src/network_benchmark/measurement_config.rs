@@ -97,7 +97,13 @@ impl PassCriteria {
     pub fn new(thresholds: &[String], tolerances: Vec<Tolerance>) -> anyhow::Result<Self> {
         let thresholds = thresholds
             .iter()
-            .map(|text| ThresholdSpec::parse(text).with_context(|| flag("--threshold", text)))
+            .map(|text| {
+                let spec = ThresholdSpec::parse(text).with_context(|| flag("--threshold", text))?;
+                if let Some(problem) = spec.no_load_problem() {
+                    anyhow::bail!("{}: {problem}", flag("--threshold", text));
+                }
+                Ok(spec)
+            })
             .collect::<anyhow::Result<_>>()?;
         Ok(Self {
             thresholds,

@@ -1,56 +1,227 @@
-//! Connects the thresholds that are evaluated during a load to the load: its intervals, its stop signal and its report.
+//! Connects the thresholds that are evaluated during a run to its loads, its stop signal and its report.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use kperf_engine::{StopSignal, phase_result::Interval};
-use kperf_report::Report;
-use kperf_results::threshold::{self, Monitor, ThresholdSpec};
+use kperf_report::{EndState, Report};
+use kperf_results::{
+    report_builder::MeasuredPhase,
+    threshold::{self, LoadId, Monitor, ObjectProgress, ThresholdSpec},
+};
+use parking_lot::Mutex;
 
-use super::prepared_run::Job;
 use crate::server_metrics::request_labels::SeriesClasses;
 
-pub(super) struct LiveThresholds {
-    monitor: Monitor,
-    needs_api_calls: bool,
+/// The thresholds of a run. Its clones share their state.
+#[derive(Clone, Debug)]
+pub struct LiveThresholds {
+    state: Arc<Mutex<State>>,
+    interval: Duration,
     classes: Arc<SeriesClasses>,
     stop: StopSignal,
 }
 
+#[derive(Debug)]
+struct State {
+    specs: Vec<ThresholdSpec>,
+    monitor: Monitor,
+    /// The parts of a benchmark, such as the steps of a search, whose thresholds do not affect the rest of the run.
+    parts: BTreeMap<String, Monitor>,
+    part_specs: Vec<ThresholdSpec>,
+}
+
 impl LiveThresholds {
-    pub(super) fn new(job: &Job, classes: Arc<SeriesClasses>, stop: &StopSignal) -> Self {
+    /// `stop` ends the run.
+    #[must_use]
+    pub fn new(
+        specs: &[ThresholdSpec],
+        interval: Duration,
+        classes: Arc<SeriesClasses>,
+        stop: &StopSignal,
+    ) -> Self {
+        let state = State {
+            specs: specs.to_vec(),
+            monitor: Monitor::new(specs, interval),
+            parts: BTreeMap::new(),
+            part_specs: Vec::new(),
+        };
         Self {
-            monitor: Monitor::new(&job.thresholds, job.load.interval),
-            needs_api_calls: job.thresholds.iter().any(ThresholdSpec::needs_api_calls),
+            state: Arc::new(Mutex::new(state)),
+            interval,
             classes,
             stop: stop.clone(),
         }
     }
 
-    /// True if the requests of the load must be classified.
-    pub(super) fn needs_classes(&self) -> bool {
-        self.needs_api_calls || !self.monitor.is_empty()
+    /// Adds a threshold to the run, unless the run already has it.
+    pub fn add(&self, spec: ThresholdSpec) {
+        let mut state = self.state.lock();
+        if state
+            .specs
+            .iter()
+            .all(|known| known.expression() != spec.expression())
+        {
+            state.monitor.add(&spec);
+            state.specs.push(spec);
+        }
     }
 
-    /// Evaluates an interval. Returns true if a threshold has just aborted the load.
-    pub(super) fn observe(&mut self, interval: &Interval) -> bool {
-        let kind_of = |series: &str| self.classes.kind(series);
-        let aborts = self
-            .monitor
-            .observe(interval, &kind_of, !self.stop.is_stopped());
-        if aborts {
+    /// Monitors a part of the run. An abort ends only that part.
+    pub fn add_part(&self, part: String, specs: Vec<ThresholdSpec>) {
+        let mut state = self.state.lock();
+        state
+            .parts
+            .insert(part, Monitor::new(&specs, self.interval));
+        state.part_specs.extend(specs);
+    }
+
+    /// The thresholds that decide the result of the run.
+    #[must_use]
+    pub fn run_specs(&self) -> Vec<ThresholdSpec> {
+        self.state.lock().specs.clone()
+    }
+
+    /// The thresholds of the run and of its parts.
+    #[must_use]
+    pub fn specs(&self) -> Vec<ThresholdSpec> {
+        let state = self.state.lock();
+        [&state.specs[..], &state.part_specs].concat()
+    }
+
+    /// True if a threshold needs the intervals of the loads.
+    #[must_use]
+    pub fn is_live(&self) -> bool {
+        self.specs().iter().any(|spec| !spec.options().is_empty())
+    }
+
+    /// True if the requests of the loads must be classified.
+    #[must_use]
+    pub fn needs_classes(&self) -> bool {
+        self.is_live() || self.specs().iter().any(ThresholdSpec::needs_api_calls)
+    }
+
+    /// Announces a load that starts to send. `stop` ends that load.
+    #[must_use]
+    pub fn feed(&self, stop: &StopSignal) -> LoadFeed {
+        LoadFeed {
+            id: self.state.lock().monitor.start_load(),
+            thresholds: self.clone(),
+            stop: stop.clone(),
+        }
+    }
+
+    /// True if a threshold of the run or of the part needs [`Self::observe_objects`] for this distribution.
+    #[must_use]
+    pub fn monitors(&self, distribution: &str, part: Option<&str>) -> bool {
+        let state = self.state.lock();
+        let part = part.and_then(|part| state.parts.get(part));
+        part.into_iter()
+            .chain([&state.monitor])
+            .any(|monitor| monitor.monitors(distribution))
+    }
+
+    /// Evaluates an incomplete distribution. Returns true if a threshold has just aborted the part.
+    #[must_use]
+    pub fn observe_objects(
+        &self,
+        progress: &ObjectProgress<'_>,
+        part: Option<&str>,
+        elapsed: Duration,
+    ) -> bool {
+        let mut state = self.state.lock();
+        if !self.stop.is_stopped() && state.monitor.observe_objects(progress, elapsed) {
             self.stop.stop();
         }
-        aborts
+        part.and_then(|part| state.parts.get_mut(part))
+            .is_some_and(|monitor| monitor.observe_objects(progress, elapsed))
     }
 
-    pub(super) fn has_aborted(&self) -> bool {
-        self.monitor.has_aborted()
+    /// True if a threshold has aborted the run.
+    #[must_use]
+    pub fn has_aborted(&self) -> bool {
+        self.state.lock().monitor.has_aborted()
     }
 
-    pub(super) fn add_to_report(self, report: &mut Report) {
-        if self.needs_api_calls {
-            threshold::add_api_calls(report, &|series| self.classes.kind(series));
+    /// Adds the distributions that the thresholds need, and then the results. `phases` are those of the report.
+    pub fn add_to_report(&self, report: &mut Report, phases: &[MeasuredPhase]) {
+        self.add_distributions(report, phases, &self.run_specs());
+        self.add_results(report);
+    }
+
+    /// Adds the results from during the run. Every [`LoadFeed`] must have been dropped.
+    pub fn add_results(&self, report: &mut Report) {
+        self.state.lock().monitor.clone().finish(report);
+    }
+
+    /// Adds the distributions that `specs` need.
+    pub fn add_distributions(
+        &self,
+        report: &mut Report,
+        phases: &[MeasuredPhase],
+        specs: &[ThresholdSpec],
+    ) {
+        let kind_of = |series: &str| self.classes.kind(series);
+        if specs.iter().any(ThresholdSpec::needs_api_calls) {
+            threshold::add_api_calls(report, &kind_of);
         }
-        self.monitor.finish(report);
+        threshold::add_load_distributions(report, phases, specs, &kind_of);
+    }
+
+    /// Adds the results from during a part to a report of that part. Returns false if the part is not monitored.
+    pub fn add_part_results(&self, part: &str, report: &mut Report) -> bool {
+        let Some(monitor) = self.state.lock().parts.get(part).cloned() else {
+            return false;
+        };
+        if monitor.has_aborted() {
+            report.ended = EndState::Interrupted.to_string();
+        }
+        monitor.finish(report);
+        true
+    }
+}
+
+/// Passes the intervals of one load to the thresholds. Drop it when the load ends.
+#[derive(Debug)]
+pub struct LoadFeed {
+    thresholds: LiveThresholds,
+    id: LoadId,
+    stop: StopSignal,
+}
+
+impl LoadFeed {
+    /// Evaluates an interval. Returns true if a threshold has just aborted the run or this load.
+    pub fn observe(&self, interval: &Interval) -> bool {
+        let run = &self.thresholds;
+        let kind_of = |series: &str| run.classes.kind(series);
+        let mut state = run.state.lock();
+        let aborts_run =
+            state
+                .monitor
+                .observe_load(self.id, interval, &kind_of, !run.stop.is_stopped());
+        if aborts_run {
+            run.stop.stop();
+        }
+        let part = state.parts.get_mut(&interval.phase);
+        let aborts_part = part
+            .is_some_and(|monitor| monitor.observe(interval, &kind_of, !self.stop.is_stopped()));
+        if aborts_part {
+            self.stop.stop();
+        }
+        aborts_run || aborts_part
+    }
+}
+
+impl Drop for LoadFeed {
+    fn drop(&mut self) {
+        let run = &self.thresholds;
+        let kind_of = |series: &str| run.classes.kind(series);
+        if run
+            .state
+            .lock()
+            .monitor
+            .end_load(self.id, &kind_of, !run.stop.is_stopped())
+        {
+            run.stop.stop();
+        }
     }
 }

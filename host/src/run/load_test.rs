@@ -1,6 +1,7 @@
 //! Runs a load test: opens the connections, then runs the phases sequentially.
 
 use std::{
+    collections::BTreeMap,
     sync::{
         Arc,
         mpsc::{self, RecvTimeoutError},
@@ -16,7 +17,7 @@ use kperf_results::{
     report_builder::{self, ExtraResults, MeasuredPhase, RunMetadata},
 };
 
-use super::{AppliedSetup, FinishedRun, Run, live_thresholds::LiveThresholds};
+use super::{AppliedSetup, FinishedRun, LiveThresholds, LoadFeed, Run};
 use crate::{
     load_driver::{
         dry_run_preview::countdown,
@@ -132,7 +133,12 @@ pub fn run_load_with(
         runner = runner.starting_at(Some(run.start));
     }
     let classes = Arc::new(SeriesClasses::default());
-    let mut thresholds = LiveThresholds::new(&run.job, Arc::clone(&classes), stop);
+    let thresholds = LiveThresholds::new(
+        &run.job.thresholds,
+        run.job.load.interval,
+        Arc::clone(&classes),
+        stop,
+    );
     if observer.is_some() || thresholds.needs_classes() {
         runner = runner.with_classes(Arc::clone(&classes));
     }
@@ -140,12 +146,15 @@ pub fn run_load_with(
         live: &mut live,
         intervals: run.exporters.interval_sender(),
         observer: observer.as_ref(),
-        thresholds: &mut thresholds,
+        thresholds: &thresholds,
+        feeds: BTreeMap::new(),
+        stop,
     };
     let start = SystemTime::now();
     let (measured_phases, timed_out_after) = run_with_timeout(run.job.timeout, stop, || {
         runner.run(phases, stop, &mut listener)
     });
+    drop(listener);
     let end = SystemTime::now();
     // A timeout or an abort applies only to the load. The final scrape and the Prometheus queries run in full.
     let fresh_stop = StopSignal::new();
@@ -179,7 +188,7 @@ pub fn run_load_with(
         access_finding,
         timed_out_after,
     );
-    thresholds.add_to_report(&mut report);
+    thresholds.add_to_report(&mut report, &measured_phases);
     // A runner only measures for the thresholds of its group.
     run.job.thresholds.retain(|_| role.is_standalone());
     let cleanup = applied.finish(&run, &mut report, &live);
@@ -340,12 +349,17 @@ struct ProgressListener<'a> {
     live: &'a mut LiveView,
     intervals: IntervalSender,
     observer: Option<&'a Observer>,
-    thresholds: &'a mut LiveThresholds,
+    thresholds: &'a LiveThresholds,
+    /// One for each running phase.
+    feeds: BTreeMap<String, LoadFeed>,
+    stop: &'a StopSignal,
 }
 
 impl PhaseListener for ProgressListener<'_> {
     fn on_start(&mut self, phase: &PhaseConfig) {
         self.live.start_phase(phase);
+        self.feeds
+            .insert(phase.name.clone(), self.thresholds.feed(self.stop));
     }
 
     fn on_interval(&mut self, phase: &PhaseConfig, interval: Interval) {
@@ -358,7 +372,11 @@ impl PhaseListener for ProgressListener<'_> {
             self.live.show_server_metrics(&point);
         }
         self.intervals.send(&interval);
-        if self.thresholds.observe(&interval) {
+        if self
+            .feeds
+            .get(&phase.name)
+            .is_some_and(|feed| feed.observe(&interval))
+        {
             self.live
                 .print_message("a threshold failed: aborting the run");
         }
@@ -368,7 +386,8 @@ impl PhaseListener for ProgressListener<'_> {
         self.live.warn(text);
     }
 
-    fn on_end(&mut self, _: &MeasuredPhase) {
+    fn on_end(&mut self, phase: &MeasuredPhase) {
+        self.feeds.remove(&phase.report.name);
         self.live.end_phase();
     }
 }

@@ -1,9 +1,6 @@
 //! Classifies the client's requests by the labels of the server's metrics: verb, group, resource and subresource.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use http::Method;
 use kperf_cluster::server_metrics::RequestKey;
@@ -28,7 +25,8 @@ pub struct SeriesClasses {
     classes: Mutex<BTreeMap<String, SeriesClass>>,
     /// The widest scope among the inspected requests of each series.
     scopes: Mutex<BTreeMap<String, Scope>>,
-    held_watches: Mutex<BTreeSet<String>>,
+    /// The kinds that do not follow from the class: those of held watches, and of the series of runners.
+    kinds: Mutex<BTreeMap<String, SeriesKind>>,
 }
 
 impl SeriesClasses {
@@ -52,13 +50,18 @@ impl SeriesClasses {
         self.classes.lock().get(series).cloned()
     }
 
+    pub(crate) fn set_kind(&self, series: &str, kind: SeriesKind) {
+        self.kinds.lock().insert(series.to_owned(), kind);
+    }
+
     /// Classifies a series for thresholds.
     pub(crate) fn kind(&self, series: &str) -> SeriesKind {
-        if self.held_watches.lock().contains(series) {
-            return SeriesKind::Watch { is_held: true };
+        if let Some(kind) = self.kinds.lock().get(series) {
+            return kind.clone();
         }
-        let scope = self.scopes.lock().get(series).copied();
-        let (Some(SeriesClass::Uniform(key)), Some(scope)) = (self.get(series), scope) else {
+        let inspected = self.scopes.lock().get(series).copied();
+        let scope = inspected.or_else(|| Some(scope(series.split_once(' ')?.1)));
+        let (Some(key), Some(scope)) = (self.key(series), scope) else {
             return SeriesKind::Other;
         };
         let scope = match key.verb.as_str() {
@@ -95,10 +98,9 @@ pub fn with_classification(inner: SourceFactory, classes: Arc<SeriesClasses>) ->
         let templates = source.templates().iter();
         let watches =
             templates.filter(|template| matches!(template.kind, ExchangeKind::Watch { .. }));
-        classes
-            .held_watches
-            .lock()
-            .extend(watches.map(|template| template.series.clone()));
+        for watch in watches {
+            classes.set_kind(&watch.series, SeriesKind::Watch { is_held: true });
+        }
         let keys: Vec<_> = source.templates().iter().map(|_| None).collect();
         Ok(Box::new(ClassifyingSource {
             source,

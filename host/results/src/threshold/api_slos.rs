@@ -9,7 +9,7 @@ use kperf_engine::histogram::TimeHistogram;
 use kperf_report::{Distribution, Finding, Histogram, Labels, Report, Series};
 use run_result::expected_statuses;
 
-use super::{Operator, Options, Selector, Statistic, Subject, ThresholdSpec, Unit};
+use super::{Operator, Options, Selector, Statistic, Subject, ThresholdSpec, Unit, parse::quote};
 use crate::{histogram, series_aggregation::SeriesSum};
 
 pub const API_SLOS_PRESET: &str = "kubernetes-api-slos";
@@ -144,6 +144,7 @@ impl ThresholdSpec {
             limit: SINGLE_OBJECT_SECONDS,
             unit: Unit::Seconds,
             options: Options::default(),
+            load: None,
             is_preset: true,
             location: None,
         }
@@ -151,12 +152,13 @@ impl ThresholdSpec {
 
     /// True if the run must classify its requests, and call [`add_api_calls`].
     pub fn needs_api_calls(&self) -> bool {
-        self.is_on(API_CALL_LATENCY)
+        self.is_on(API_CALL_LATENCY) && self.has_statistic()
     }
 
     /// Replaces a preset with one threshold for each kind of call in the report. Without any call the preset remains,
     /// and has no samples.
     pub(crate) fn expand(&self, report: &Report) -> Vec<Self> {
+        let report = &*self.scope(report);
         let calls = self
             .selector()
             .distributions(report)
@@ -187,18 +189,14 @@ impl ThresholdSpec {
         let labels: Vec<(String, String)> = keys.map(|key| (key.to_owned(), value(key))).collect();
         let matchers: Vec<String> = labels
             .iter()
-            .map(|(key, value)| {
-                format!(
-                    "{key}=\"{}\"",
-                    value.replace('\\', "\\\\").replace('"', "\\\"")
-                )
-            })
+            .map(|(key, value)| format!("{key}={}", quote(value)))
             .collect();
         Self {
             expression: format!(
-                "{API_CALL_LATENCY}{{{}}} p99 <= {limit}s{}",
+                "{API_CALL_LATENCY}{{{}}} p99 <= {limit}s{}{}",
                 matchers.join(","),
-                self.options
+                self.options,
+                self.load_suffix()
             ),
             subject: Subject::Named(Selector {
                 name: Some(API_CALL_LATENCY.to_owned()),

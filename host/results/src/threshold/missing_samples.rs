@@ -127,7 +127,12 @@ impl<'a> Population<'a> {
 impl ThresholdSpec {
     /// Decides whether one of the run's thresholds limits the failures of this threshold's requests or iterations.
     pub(super) fn failures_among(&self, specs: &[Self], report: &Report) -> Failures {
-        let limits: Vec<&Self> = specs.iter().filter(|spec| spec.limits_failures()).collect();
+        let limits: Vec<&Self> = specs
+            .iter()
+            .filter(|spec| {
+                spec.limits_failures() && (spec.load.is_none() || spec.load == self.load)
+            })
+            .collect();
         let (limited, unlimited): (Vec<Workflow>, Vec<Workflow>) =
             Workflow::from_metrics(&report.metrics)
                 .into_iter()

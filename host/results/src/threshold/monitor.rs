@@ -1,7 +1,8 @@
 //! Evaluates thresholds with [`Options`](super::Options) on the intervals of a load, as they arrive.
 //!
 //! ```text
-//! interval → timeline (times, pauses) → one tracker per threshold and target → a report of the window → `evaluate`
+//! interval → timeline (times, pauses) → sum of the concurrent loads
+//!          → one tracker per threshold and target → a report of the window → `evaluate`
 //! ```
 //!
 //! A window is evaluated as a small report, so the rules for whole runs apply to it. Memory does not grow with the
@@ -13,13 +14,17 @@ use kperf_engine::phase_result::{Interval, Series};
 use kperf_report::{Finding, Report, Threshold};
 
 use self::{
+    concurrent_loads::ConcurrentLoads,
     target::Target,
-    timeline::Timeline,
+    timeline::{Step, Timeline},
     tracker::{Evaluation, Tracker},
 };
+pub use self::{concurrent_loads::LoadId, objects::ObjectProgress};
 use super::{Failures, SeriesKind, ThresholdSpec};
 
+mod concurrent_loads;
 mod in_flight;
+mod objects;
 mod stored_intervals;
 mod target;
 mod timeline;
@@ -34,22 +39,72 @@ pub const ABORTED: &str = "threshold/aborted";
 /// Code of the finding that names the window of a threshold's value, unless the threshold's `reason` does.
 const WINDOW: &str = "threshold/window";
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Monitor {
+    interval: Duration,
+    loads: ConcurrentLoads,
+    thresholds: Vec<MonitoredThreshold>,
+    /// The first failure that aborts the load, and its time.
+    abort: Option<(Threshold, Duration)>,
+}
+
+#[derive(Clone, Debug)]
+struct MonitoredThreshold {
+    spec: ThresholdSpec,
+    /// Used if the threshold applies to one load, whose time starts with that load.
     timeline: Timeline,
-    thresholds: Vec<(ThresholdSpec, BTreeMap<Target, Tracker>)>,
-    /// The first failure that aborts the load.
-    abort: Option<Evaluation>,
+    trackers: BTreeMap<Target, Tracker>,
+}
+
+impl MonitoredThreshold {
+    /// Returns the failure if it should abort the load.
+    fn observe(
+        &mut self,
+        interval: &Interval,
+        step: &Step,
+        kind_of: &dyn Fn(&str) -> SeriesKind,
+    ) -> Option<Evaluation> {
+        let kinds: Vec<SeriesKind> = interval
+            .series
+            .iter()
+            .map(|series| kind_of(&series.name))
+            .collect();
+        let requests: Vec<(&Series, &SeriesKind)> = interval.series.iter().zip(&kinds).collect();
+        for target in Target::all(&self.spec, interval, &kinds) {
+            self.trackers
+                .entry(target)
+                .or_insert_with_key(|target| Tracker::new(&self.spec, target));
+        }
+        let mut failure = None;
+        for (target, tracker) in &mut self.trackers {
+            let measured = target.measure(&self.spec, interval, &requests);
+            failure = failure.or(tracker.observe(interval, measured, step));
+        }
+        failure
+    }
 }
 
 impl Monitor {
     /// Monitors the thresholds that have options. `interval` is the planned length of an interval.
     pub fn new(specs: &[ThresholdSpec], interval: Duration) -> Self {
-        let specs = specs.iter().filter(|spec| !spec.options.is_empty());
-        Self {
-            timeline: Timeline::new(interval),
-            thresholds: specs.map(|spec| (spec.clone(), BTreeMap::new())).collect(),
+        let mut monitor = Self {
+            interval,
+            loads: ConcurrentLoads::new(interval),
+            thresholds: Vec::new(),
             abort: None,
+        };
+        specs.iter().for_each(|spec| monitor.add(spec));
+        monitor
+    }
+
+    /// Monitors one more threshold, if it has options.
+    pub fn add(&mut self, spec: &ThresholdSpec) {
+        if !spec.options.is_empty() {
+            self.thresholds.push(MonitoredThreshold {
+                spec: spec.clone(),
+                timeline: Timeline::new(self.interval),
+                trackers: BTreeMap::new(),
+            });
         }
     }
 
@@ -57,10 +112,39 @@ impl Monitor {
         self.thresholds.is_empty()
     }
 
-    /// Evaluates the next interval. Returns true, at most once, if the load must be aborted. `can_abort` is false if the
-    /// load is already stopping.
+    /// Announces a load that may run concurrently with others. Until [`Monitor::end_load`], thresholds on the whole run
+    /// wait for its intervals.
+    pub fn start_load(&mut self) -> LoadId {
+        self.loads.start()
+    }
+
+    /// Evaluates the intervals that waited for this load. Returns the same as [`Monitor::observe`].
+    pub fn end_load(
+        &mut self,
+        load: LoadId,
+        kind_of: &dyn Fn(&str) -> SeriesKind,
+        can_abort: bool,
+    ) -> bool {
+        self.loads.end(load);
+        let failure = self.observe_sums(kind_of);
+        can_abort && self.abort_on(failure.map(Evaluation::into_abort))
+    }
+
+    /// Evaluates the next interval of a run without concurrent loads. Returns true, at most once, if the load must be
+    /// aborted. `can_abort` is false if the load is already stopping.
     pub fn observe(
         &mut self,
+        interval: &Interval,
+        kind_of: &dyn Fn(&str) -> SeriesKind,
+        can_abort: bool,
+    ) -> bool {
+        self.observe_load(LoadId::default(), interval, kind_of, can_abort)
+    }
+
+    /// Like [`Monitor::observe`], for one of several loads.
+    pub fn observe_load(
+        &mut self,
+        load: LoadId,
         interval: &Interval,
         kind_of: &dyn Fn(&str) -> SeriesKind,
         can_abort: bool,
@@ -68,29 +152,56 @@ impl Monitor {
         if self.is_empty() {
             return false;
         }
-        let step = self.timeline.advance(interval);
-        let kinds: Vec<SeriesKind> = interval
-            .series
-            .iter()
-            .map(|series| kind_of(&series.name))
-            .collect();
-        let requests: Vec<(&Series, &SeriesKind)> = interval.series.iter().zip(&kinds).collect();
-        let mut abort = None;
-        for (spec, trackers) in &mut self.thresholds {
-            for target in Target::all(spec, interval, &kinds) {
-                trackers
-                    .entry(target)
-                    .or_insert_with_key(|target| Tracker::new(spec, target));
-            }
-            for (target, tracker) in trackers {
-                let measured = target.measure(spec, interval, &requests);
-                let failure = tracker.observe(interval, measured, &step);
-                abort = abort.or(failure);
+        self.loads.push(load, interval);
+        let mut failure = self.observe_sums(kind_of);
+        for threshold in &mut self.thresholds {
+            if threshold.spec.load() == Some(&interval.phase) {
+                let step = threshold.timeline.advance(interval);
+                failure = failure.or(threshold.observe(interval, &step, kind_of));
             }
         }
-        let aborts = can_abort && self.abort.is_none() && abort.is_some();
+        can_abort && self.abort_on(failure.map(Evaluation::into_abort))
+    }
+
+    fn observe_sums(&mut self, kind_of: &dyn Fn(&str) -> SeriesKind) -> Option<Evaluation> {
+        let mut failure = None;
+        while let Some((sum, step)) = self.loads.pop() {
+            for threshold in &mut self.thresholds {
+                if threshold.spec.load.is_none() && !threshold.spec.is_on_objects() {
+                    failure = failure.or(threshold.observe(&sum, &step, kind_of));
+                }
+            }
+        }
+        failure
+    }
+
+    /// True if a threshold needs [`Monitor::observe_objects`] for this distribution.
+    pub fn monitors(&self, distribution: &str) -> bool {
+        self.thresholds
+            .iter()
+            .any(|threshold| threshold.spec.is_on(distribution))
+    }
+
+    /// Evaluates a distribution that a benchmark has measured for `elapsed`. Returns the same as [`Monitor::observe`].
+    pub fn observe_objects(&mut self, progress: &ObjectProgress<'_>, elapsed: Duration) -> bool {
+        let failure = self
+            .thresholds
+            .iter()
+            .map(|threshold| &threshold.spec)
+            .filter(|spec| spec.is_on_objects() && spec.is_on(progress.name))
+            .filter(|spec| {
+                spec.options
+                    .abort_after
+                    .is_some_and(|delay| elapsed >= delay)
+            })
+            .find_map(|spec| spec.early_failure(progress));
+        self.abort_on(failure.map(|failure| (failure, elapsed)))
+    }
+
+    fn abort_on(&mut self, failure: Option<(Threshold, Duration)>) -> bool {
+        let aborts = self.abort.is_none() && failure.is_some();
         if aborts {
-            self.abort = abort;
+            self.abort = failure;
         }
         aborts
     }
@@ -102,23 +213,28 @@ impl Monitor {
 
     /// Adds the results and their findings to the report. A threshold without a result here is evaluated on the whole
     /// run: it has no window, or the run was shorter than its window.
+    ///
+    /// All loads of [`Monitor::start_load`] must have ended.
     pub fn finish(self, report: &mut Report) {
         // A failure in the last moments of the load has not cut it short.
         let abort = self.abort.filter(|_| !report.is_completed());
         let mut results: Vec<Threshold> = Vec::new();
-        if let Some(abort) = abort {
+        if let Some((failure, time)) = abort {
             let message = format!(
                 "threshold `{}` aborted the run after {}",
-                abort.threshold.expression,
-                kperf_text::seconds(abort.end.as_secs_f64())
+                failure.expression,
+                kperf_text::seconds(time.as_secs_f64())
             );
             report
                 .findings
                 .retain(|finding| finding.code != "self-check/interrupted");
             report.findings.push(Finding::error(ABORTED, message));
-            results.push(abort.into_result().0);
+            results.push(failure);
         }
-        for (spec, mut trackers) in self.thresholds {
+        for MonitoredThreshold {
+            spec, mut trackers, ..
+        } in self.thresholds
+        {
             trackers.values_mut().for_each(Tracker::flush);
             if spec.options.window.is_some() && !trackers.values().any(Tracker::has_full_window) {
                 let message = format!(
@@ -147,8 +263,8 @@ impl Monitor {
                 // An iteration that never finished is in no window.
                 if result.passed
                     && spec.is_on_workflows()
-                    && let Some(reason) =
-                        spec.missing_samples_reason(report, Failures::EvaluatedElsewhere)
+                    && let Some(reason) = spec
+                        .missing_samples_reason(&spec.scope(report), Failures::EvaluatedElsewhere)
                 {
                     (result.passed, result.reason) = (false, reason);
                 }

@@ -71,10 +71,30 @@ impl ThresholdSpec {
         self.options
     }
 
+    /// True if the threshold is on a distribution that only a benchmark can have, such as `create_to_ready`.
+    pub fn is_on_objects(&self) -> bool {
+        self.has_statistic() && self.unknown_load_metric().is_some()
+    }
+
+    /// Returns the reason why the threshold cannot be evaluated on results that come from no load.
+    pub fn no_load_problem(&self) -> Option<&'static str> {
+        (self.is_preset || self.load.is_some() || !self.options.is_empty()).then_some(
+            "presets, `over`, `abort` and `in` need a load on an API server; remove them",
+        )
+    }
+
     /// Returns the reason why the threshold does not support its options.
     pub(super) fn options_problem(&self) -> Option<&'static str> {
         if self.options.is_empty() {
             return None;
+        }
+        if self.is_on_objects() {
+            let can_abort =
+                self.is_latency() && self.is_upper_bound() && self.statistic != Statistic::Min;
+            return (self.options.window.is_some() || !can_abort).then_some(
+                "loads do not have this metric, and the distributions of a benchmark support no window; they support \
+                 an abort only for an upper limit on a percentile, `mean` or `max`",
+            );
         }
         let is_in_intervals = match self.metric_name() {
             None => true,
@@ -146,7 +166,7 @@ impl ThresholdSpec {
         matches!(self.subject, Subject::Errors(_)) || self.is_on("failed")
     }
 
-    pub(super) fn is_upper_bound(&self) -> bool {
+    pub fn is_upper_bound(&self) -> bool {
         matches!(self.operator, Operator::AtMost | Operator::Below)
             || (self.operator == Operator::Equal && self.limit == 0.0)
     }

@@ -26,20 +26,18 @@ const STATISTICS: &str = "p50 (or any other percentile), min, max, mean, count o
 
 const OVER: &str = "over";
 const ABORT: &str = "abort";
+const IN: &str = "in";
 
-/// The forms of expressions that a caller can evaluate.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Grammar {
-    WholeRun,
+pub(super) enum Limit {
+    Required,
     /// The operator and the limit may be omitted; every value then passes.
-    OptionalLimit,
-    /// With options and presets.
-    Load,
+    Optional,
 }
 
 pub(super) fn parse_expression(
     expression: &str,
-    grammar: Grammar,
+    limit: Limit,
 ) -> Result<ThresholdSpec, ParseError> {
     let mut parser = Parser {
         text: expression,
@@ -54,22 +52,18 @@ pub(super) fn parse_expression(
     let mut spec = if parser.keyword(API_SLOS_PRESET) {
         ThresholdSpec::api_slos(expression)
     } else {
-        parser.comparison(grammar)?
+        parser.comparison(limit)?
     };
     parser.skip_spaces();
     let options_start = parser.position;
+    // The keys of a file append their options to an expression, so the load may precede or follow the options.
+    spec.load = parser.load()?;
     spec.options = parser.options()?;
-    let problem = match grammar {
-        Grammar::Load => spec.options_problem(),
-        _ if spec.is_preset => {
-            let message = "the API call latency SLOs apply only to load tests and runner groups; set thresholds on `response` instead";
-            return Err(parser.error(0, message));
-        }
-        _ if spec.options.is_empty() => None,
-        _ => Some(
-            "windows (`over`) and `abort` apply only to load tests, not to searches, benchmarks or queries; remove them",
-        ),
-    };
+    if spec.load.is_none() {
+        spec.load = parser.load()?;
+    }
+    parser.end()?;
+    let problem = spec.options_problem().or(spec.load_problem());
     problem.map_or(
         Ok(spec),
         |problem| Err(parser.error(options_start, problem)),
@@ -148,10 +142,10 @@ impl<'a> Parser<'a> {
         found
     }
 
-    fn comparison(&mut self, grammar: Grammar) -> Result<ThresholdSpec, ParseError> {
+    fn comparison(&mut self, limit: Limit) -> Result<ThresholdSpec, ParseError> {
         let subject = self.subject()?;
         let statistic = self.statistic(&subject)?;
-        let has_no_limit = grammar == Grammar::OptionalLimit && self.rest().trim().is_empty();
+        let has_no_limit = limit == Limit::Optional && self.rest().trim().is_empty();
         let (operator, (limit, unit)) = if has_no_limit {
             (Operator::AtMost, (f64::INFINITY, Unit::Plain))
         } else {
@@ -165,12 +159,26 @@ impl<'a> Parser<'a> {
             limit,
             unit,
             options: Options::default(),
+            load: None,
             is_preset: false,
             location: None,
         })
     }
 
-    /// Parses the options, which end the expression.
+    fn load(&mut self) -> Result<Option<String>, ParseError> {
+        if !self.keyword(IN) {
+            return Ok(None);
+        }
+        self.skip_spaces();
+        if !self.rest().starts_with('"') {
+            return Err(self.unexpected(
+                self.position,
+                "expected the name of a load in double quotes",
+            ));
+        }
+        self.quoted().map(Some)
+    }
+
     fn options(&mut self) -> Result<Options, ParseError> {
         let mut options = Options::default();
         if self.keyword(OVER) {
@@ -180,9 +188,13 @@ impl<'a> Parser<'a> {
             let delay = self.keyword("after").then(|| self.duration()).transpose()?;
             options.abort_after = Some(delay.unwrap_or_default());
         }
+        Ok(options)
+    }
+
+    fn end(&mut self) -> Result<(), ParseError> {
         self.skip_spaces();
         if self.rest().is_empty() {
-            return Ok(options);
+            return Ok(());
         }
         let expected = "expected the end of the expression, or options in this order: `over 30s abort after 1m`";
         Err(self.unexpected(self.position, expected))
@@ -351,7 +363,7 @@ impl<'a> Parser<'a> {
         self.skip_spaces();
         let unit_start = self.position;
         let mut unit = self.take_while(|c| !c.is_whitespace());
-        if [OVER, ABORT].contains(&unit) {
+        if [OVER, ABORT, IN].contains(&unit) {
             (unit, self.position) = ("", unit_start);
         }
         // Divide by a power of ten, so that `100ms` is exactly equal to a measured 100 000 000 ns.
@@ -395,6 +407,11 @@ impl<'a> Parser<'a> {
         };
         Err(self.error(position, message))
     }
+}
+
+/// Writes `text` as a quoted string of an expression.
+pub(super) fn quote(text: &str) -> String {
+    format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""))
 }
 
 /// Translates a statistic in k6's syntax. Empty for any other token.

@@ -351,6 +351,9 @@ impl Query {
     pub(super) fn parse_threshold(&self, text: &str) -> Result<ThresholdSpec, String> {
         let threshold = ThresholdSpec::parse(&format!("\"{}\" {}", self.name, text.trim()))
             .map_err(|error| format!("thresholds: {error}"))?;
+        if let Some(problem) = threshold.no_load_problem() {
+            return Err(format!("thresholds: `{text}`: {problem}"));
+        }
         match (threshold.unit_mismatch(&self.unit), &*self.unit) {
             (None, _) => Ok(threshold),
             (Some(needed), "") => Err(format!(

@@ -12,7 +12,7 @@ pub(super) struct Flow {
 
 /// Numbers of requests, each with the instant since which they have been in flight at least. Each entry has at least one
 /// request, so there are no more entries than clients.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct InFlight(Vec<(Duration, u64)>);
 
 impl InFlight {

@@ -39,7 +39,7 @@ pub(crate) fn evaluate_stored_intervals(report: &mut Report, spec: &ThresholdSpe
             measured: None,
             passed: false,
             reason: problem.to_owned(),
-            ..spec.evaluate(report)
+            ..spec.evaluate(&spec.scope(report))
         };
     }
     // Requests that were in flight for a whole window, yet have a shorter latency, are held watches.
@@ -60,7 +60,7 @@ pub(crate) fn evaluate_stored_intervals(report: &mut Report, spec: &ThresholdSpe
     let earlier = report.thresholds.len();
     monitor.finish(report);
     let result = report.thresholds.split_off(earlier).pop();
-    result.unwrap_or_else(|| spec.evaluate(report))
+    result.unwrap_or_else(|| spec.evaluate(&spec.scope(report)))
 }
 
 fn interval(stored: &report::Interval) -> Interval {

@@ -90,12 +90,9 @@ impl Target {
                 count(series);
             }
         }
-        if let Self::Workflow(name) = self
-            && let Some(workflow) = interval
-                .workflows
-                .iter()
-                .find(|workflow| workflow.name == *name)
-        {
+        let is_selected =
+            |workflow: &&Series| matches!(self, Self::Workflow(name) if *name == workflow.name);
+        for workflow in interval.workflows.iter().filter(is_selected) {
             sum.merge(workflow);
             if spec.is_latency() {
                 count(workflow);

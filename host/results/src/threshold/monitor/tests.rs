@@ -82,10 +82,7 @@ fn kind_of(name: &str) -> SeriesKind {
 
 /// Returns the report, and the second after which the load was aborted.
 fn run(expression: &str, parts: &[Vec<Interval>]) -> (Report, Option<usize>) {
-    let mut monitor = Monitor::new(
-        &[ThresholdSpec::parse_for_load(expression).unwrap()],
-        SECOND,
-    );
+    let mut monitor = Monitor::new(&[ThresholdSpec::parse(expression).unwrap()], SECOND);
     let mut intervals = parts.iter().flatten();
     let aborted = intervals.position(|interval| monitor.observe(interval, &kind_of, true));
     let ended = aborted.map_or(EndState::Completed, |_| EndState::Interrupted);
@@ -396,7 +393,7 @@ fn windows_do_not_pass_if_most_iterations_did_not_finish() {
         workflows,
         ..interval(vec![series("rmw/read", 10, 0, 10)])
     };
-    let spec = ThresholdSpec::parse_for_load("workflow_failed == 0 over 1s").unwrap();
+    let spec = ThresholdSpec::parse("workflow_failed == 0 over 1s").unwrap();
     let mut monitor = Monitor::new(&[spec], SECOND);
     monitor.observe(&started, &kind_of, true);
     monitor.finish(&mut report);
@@ -443,11 +440,7 @@ fn stored_intervals_have_windows_for_counts() {
         ..Report::default()
     };
     let mut evaluate = |expression| {
-        evaluate_stored_intervals(
-            &mut report,
-            &ThresholdSpec::parse_for_load(expression).unwrap(),
-        )
-        .measured
+        evaluate_stored_intervals(&mut report, &ThresholdSpec::parse(expression).unwrap()).measured
     };
     assert_eq!(evaluate("errors ratio < 1% over 2s"), Some(0.25));
     assert_eq!(evaluate("status_500 < 1 over 2s"), Some(50.0));
@@ -488,17 +481,126 @@ fn options_round_trip_through_the_expression() {
     ] {
         for subject in ["dropped == 0", "errors ratio < 1%", "kubernetes-api-slos"] {
             let expression = format!("{subject}{suffix}");
-            let spec = ThresholdSpec::parse_for_load(&expression).unwrap();
+            let spec = ThresholdSpec::parse(&expression).unwrap();
             assert_eq!(spec.options().to_string(), suffix);
-            assert!(ThresholdSpec::parse(&expression).is_err());
+            let own = spec.in_load("a \"b\"").unwrap();
+            assert_eq!(own.load(), Some("a \"b\""));
+            assert_eq!(own.without_load(), spec);
         }
     }
     for invalid in [
         "server_cpu < 1 over 5s",
         "sent > 5 abort",
+        "create_to_ready p99 < 1s over 5s",
+        "create_to_ready p99 > 1s abort",
+        "watch_delivery p99 < 1s abort",
+        r#"server_cpu < 1 in "reads""#,
         "dropped == 0 over 0s",
         "dropped == 0 abort over 5s",
     ] {
-        assert!(ThresholdSpec::parse_for_load(invalid).is_err(), "{invalid}");
+        assert!(ThresholdSpec::parse(invalid).is_err(), "{invalid}");
+    }
+}
+
+/// Runs loads, each with its name and its start in milliseconds, and delivers their intervals in the order of their ends.
+fn run_concurrently(expression: &str, loads: &[(&str, u64, Vec<Interval>)]) -> Threshold {
+    let mut monitor = Monitor::new(&[ThresholdSpec::parse(expression).unwrap()], SECOND);
+    let mut events = Vec::new();
+    for (name, start_ms, intervals) in loads {
+        let id = monitor.start_load();
+        let mut start = UNIX_EPOCH + Duration::from_millis(*start_ms);
+        for (index, interval) in intervals.iter().enumerate() {
+            let jitter = Duration::from_millis(index as u64 % 2 * *start_ms / 100);
+            let interval = Interval {
+                phase: (*name).to_owned(),
+                start: start + jitter,
+                ..interval.clone()
+            };
+            start += interval.length;
+            events.push((start, id, Some(interval)));
+        }
+        events.push((start, id, None));
+    }
+    events.sort_by_key(|(time, ..)| *time);
+    for (_, id, interval) in events {
+        match interval {
+            Some(interval) => monitor.observe_load(id, &interval, &kind_of, false),
+            None => monitor.end_load(id, &kind_of, false),
+        };
+    }
+    let mut report = Report::default();
+    monitor.finish(&mut report);
+    report.thresholds.remove(0)
+}
+
+#[test]
+fn rates_of_unaligned_loads_add_up_in_every_window() {
+    let fragment = Interval {
+        length: SECOND / 100,
+        ..interval(Vec::new())
+    };
+    let two_phases = [healthy(5), vec![fragment], healthy(5)].concat();
+    for start_ms in [0, 200, 499] {
+        let loads = [("a", 0, two_phases.clone()), ("b", start_ms, healthy(10))];
+        for expression in [
+            "achieved_rate >= 200 over 1s",
+            "achieved_rate <= 200 over 1s",
+        ] {
+            assert_eq!(
+                run_concurrently(expression, &loads).measured,
+                Some(200.0),
+                "{start_ms}"
+            );
+        }
+    }
+}
+
+#[test]
+fn window_covers_all_loads_unless_it_names_one() {
+    let loads = [("a", 0, healthy(30)), ("b", 20_300, seconds(3, 0, 100, 10))];
+    for (suffix, ratio) in [("", 0.5), (r#" in "a""#, 0.0), (r#" in "b""#, 1.0)] {
+        let result = run_concurrently(&format!("errors ratio < 1% over 2s{suffix}"), &loads);
+        assert_eq!(result.measured, Some(ratio), "{suffix}");
+    }
+}
+
+#[test]
+fn silent_load_delays_an_abort_only_for_a_while() {
+    let mut monitor = Monitor::new(
+        &[ThresholdSpec::parse("failed == 0 abort").unwrap()],
+        SECOND,
+    );
+    let (_silent, failing) = (monitor.start_load(), monitor.start_load());
+    let aborted = seconds(60, 0, 1, 10)
+        .iter()
+        .position(|interval| monitor.observe_load(failing, interval, &kind_of, true));
+    assert_eq!(aborted, Some(11));
+}
+
+#[test]
+fn objects_abort_once_the_failure_is_certain_or_significant() {
+    for (expression, slow, fast, planned, aborts) in [
+        ("ready p99 < 1s abort", 1, 0, 99, true),
+        ("ready p99 < 1s abort", 1, 0, 100, false),
+        ("ready p99 < 1s abort", 10, 10, 100_000, true),
+        ("ready p99 < 1s abort after 1m", 10, 0, 10, false),
+        ("ready p50 < 1s abort", 10, 11, 21, false),
+        ("ready max < 1s abort", 1, 50, 1000, true),
+        ("ready mean < 1s abort", 4, 0, 10, false),
+        ("ready mean < 1s abort", 6, 0, 10, true),
+        ("gone max < 1s abort", 1, 0, 1, false),
+    ] {
+        let mut monitor = Monitor::new(&[ThresholdSpec::parse(expression).unwrap()], SECOND);
+        let values_ns = [vec![2_000_000_000; slow], vec![1_000_000; fast]].concat();
+        let progress = ObjectProgress {
+            name: "ready",
+            values_ns,
+            planned,
+        };
+        assert_eq!(
+            monitor.observe_objects(&progress, SECOND),
+            aborts,
+            "{expression}: {progress:?}"
+        );
     }
 }

@@ -24,14 +24,14 @@ pub(super) struct Step {
     pub(super) starts_phase: bool,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Timeline {
     interval: Duration,
     elapsed: Duration,
     phase: PhaseState,
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct PhaseState {
     name: Option<String>,
     /// Arrivals per second in the last interval before the phase stopped sending.

@@ -24,7 +24,7 @@ pub(super) struct Evaluation {
     pub(super) threshold: Threshold,
     status: ThresholdStatus,
     start: Duration,
-    pub(super) end: Duration,
+    end: Duration,
     /// The number of requests that count although they have no response yet.
     stalled: u64,
     /// True if another window has a different value.
@@ -39,6 +39,12 @@ impl Evaluation {
             }
             _ => self.status < other.status,
         }
+    }
+
+    /// Returns the result for the report, and the time of the failure.
+    pub(super) fn into_abort(self) -> (Threshold, Duration) {
+        let end = self.end;
+        (self.into_result().0, end)
     }
 
     /// Returns the result for the report. The window is in the result's `reason`, or else in the returned note.
@@ -81,7 +87,7 @@ impl Evaluation {
     }
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Tracker {
     spec: ThresholdSpec,
     target: Target,

@@ -9,7 +9,7 @@ use super::{target::finished, timeline::MIN_PAUSE, window::Slice};
 use crate::threshold::{LatencyKind, Operator, Statistic, Subject, ThresholdSpec};
 
 /// A mean, or another statistic without a test of significance, needs this many samples to abort a run.
-const MIN_SAMPLES: u64 = 100;
+pub(super) const MIN_SAMPLES: u64 = 100;
 /// The rate since the start of the run aborts the run only after this time.
 const MIN_RATE_PERIOD: Duration = Duration::from_secs(10);
 
@@ -78,7 +78,7 @@ impl ThresholdSpec {
 
 /// True if `count` of `total` is more than three standard deviations above the allowed `ratio`. Five more are required,
 /// because the normal approximation does not hold for small counts.
-fn exceeds_significantly(count: f64, total: f64, ratio: f64) -> bool {
+pub(super) fn exceeds_significantly(count: f64, total: f64, ratio: f64) -> bool {
     let allowed = total * ratio;
     count >= allowed + 3.0 * (allowed * (1.0 - ratio)).sqrt() + 5.0
 }

@@ -41,7 +41,7 @@ pub(super) enum Rounding {
     Up,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Window {
     /// `None` for a window that holds the whole run.
     length: Option<Duration>,

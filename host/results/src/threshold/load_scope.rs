@@ -1,0 +1,126 @@
+//! Thresholds that apply to one load of a run (`in "NAME"`). They are evaluated on a report of that load's phase alone.
+
+use std::borrow::Cow;
+
+use kperf_formats::latency_component::ADDED_LATENCY;
+use kperf_report::{Distribution, Phase, Report};
+use run_result::rates::Rates;
+
+use super::{ParseError, SeriesKind, ThresholdSpec, add_api_calls, parse::quote};
+use crate::{
+    report_builder::{self, ExtraResults, MeasuredPhase},
+    series_aggregation::{SeriesSum, sum_by_name},
+    user_results::is_user_result,
+    workflow_results,
+};
+
+/// A report's phases have no distributions. The distribution of one load has this prefix, and the label [`LOAD_LABEL`].
+const DISTRIBUTION_PREFIX: &str = "load_";
+const LOAD_LABEL: &str = "load";
+
+impl ThresholdSpec {
+    /// The name of the only phase that the threshold applies to.
+    pub fn load(&self) -> Option<&str> {
+        self.load.as_deref()
+    }
+
+    /// Restricts the threshold to the phase `name`.
+    pub fn in_load(&self, name: &str) -> Result<Self, ParseError> {
+        let expression = format!("{} in {}", self.expression.trim_end(), quote(name));
+        Ok(Self {
+            location: self.location.clone(),
+            ..Self::parse(&expression)?
+        })
+    }
+
+    /// Undoes [`Self::in_load`].
+    #[must_use]
+    pub fn without_load(&self) -> Self {
+        Self {
+            expression: self.expression.replace(&self.load_suffix(), ""),
+            load: None,
+            ..self.clone()
+        }
+    }
+
+    pub(super) fn load_suffix(&self) -> String {
+        self.load()
+            .map_or_else(String::new, |name| format!(" in {}", quote(name)))
+    }
+
+    /// Returns the reason why the threshold cannot be restricted to its load.
+    pub(super) fn load_problem(&self) -> Option<&'static str> {
+        let name = self.load().and(self.metric_name())?.replace('-', "_");
+        let is_user_count = is_user_result(&name) && !self.has_statistic();
+        (self.is_server_threshold() || self.is_on(ADDED_LATENCY) || is_user_count).then_some(
+            "this metric describes the whole run, not one load; move the threshold to the top-level `thresholds`",
+        )
+    }
+
+    /// Returns the part of the report that the threshold applies to.
+    pub(crate) fn scope<'a>(&self, report: &'a Report) -> Cow<'a, Report> {
+        let Some(load) = self.load() else {
+            return Cow::Borrowed(report);
+        };
+        let phases: Vec<&Phase> = report
+            .phases
+            .iter()
+            .filter(|phase| phase.name == load)
+            .collect();
+        let series = sum_by_name(phases.iter().flat_map(|phase| &phase.series));
+        let mut metrics = workflow_results::run_metrics(&phases);
+        metrics.extend(report_builder::rate_metrics(Rates::from_phases(&phases)));
+        let distributions = report.distributions.iter().filter_map(|stored| {
+            let name = stored.name.strip_prefix(DISTRIBUTION_PREFIX)?.to_owned();
+            (stored.label(LOAD_LABEL) == Some(load)).then(|| Distribution {
+                name,
+                ..stored.clone()
+            })
+        });
+        Cow::Owned(Report {
+            overall: SeriesSum::total("overall", &series),
+            series,
+            metrics,
+            distributions: distributions.collect(),
+            phases: phases.into_iter().cloned().collect(),
+            ended: report.ended.clone(),
+            ..Report::default()
+        })
+    }
+}
+
+/// Adds the distributions of single loads that the thresholds need. `phases` are those of the report.
+pub fn add_load_distributions(
+    report: &mut Report,
+    phases: &[MeasuredPhase],
+    specs: &[ThresholdSpec],
+    kind_of: &dyn Fn(&str) -> SeriesKind,
+) {
+    for phase in phases {
+        let load = &phase.report.name;
+        let specs: Vec<&ThresholdSpec> = specs
+            .iter()
+            .filter(|spec| spec.load() == Some(load))
+            .collect();
+        if specs.is_empty() {
+            continue;
+        }
+        let mut part =
+            report_builder::build_part(std::slice::from_ref(phase), ExtraResults::default());
+        add_api_calls(&mut part, kind_of);
+        for mut distribution in part.distributions {
+            // The latency of a workflow also shows how many of its iterations may be in progress.
+            let is_workflow = distribution.name == run_result::workflow::LATENCY;
+            if specs
+                .iter()
+                .any(|spec| spec.is_on(&distribution.name) || is_workflow && spec.is_on_workflows())
+            {
+                distribution.name.insert_str(0, DISTRIBUTION_PREFIX);
+                distribution
+                    .labels
+                    .insert(LOAD_LABEL.to_owned(), load.clone());
+                report.distributions.push(distribution);
+            }
+        }
+    }
+}
