@@ -15,6 +15,7 @@ mod format_object_count;
 pub mod json_accessors;
 pub(crate) mod label_selector;
 mod manifest;
+mod object_watch;
 mod pagination;
 mod request;
 mod resource_path;

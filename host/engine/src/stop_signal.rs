@@ -64,6 +64,11 @@ impl StopSignal {
         self.wait_for(StopState::Ended).await;
     }
 
+    /// Waits for [`StopSignal::stop`] or [`StopSignal::abort`].
+    pub async fn interrupted(&self) {
+        self.wait_for(StopState::Stopped).await;
+    }
+
     /// Waits for [`StopSignal::abort`].
     pub async fn aborted(&self) {
         self.wait_for(StopState::Aborted).await;

@@ -24,4 +24,4 @@ pub use manifest_fragments::discover_pod_user;
 pub use report_store::{
     ClusterStore, DeliverError, DirectoryStore, ParseStoreError, Store, StoreError, StoreLocation,
 };
-pub use status_messages::{AgreedStart, PodState, StatusMessage};
+pub use status_messages::{AgreedStart, Command, PodState, StatusMessage};

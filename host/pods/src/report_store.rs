@@ -3,7 +3,13 @@
 mod config_maps;
 mod directory;
 
-use std::{collections::BTreeSet, fmt, path::PathBuf, str::FromStr, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    path::PathBuf,
+    str::FromStr,
+    time::Duration,
+};
 
 pub use config_maps::ClusterStore;
 pub use directory::DirectoryStore;
@@ -13,9 +19,10 @@ use kperf_cluster::api::{
     is_retryable,
 };
 
-use crate::status_messages::{AgreedStart, StatusMessage};
+use crate::status_messages::{AgreedStart, Command, StatusMessage};
 pub(crate) use config_maps::{
-    STATE_LABEL, parse_job_indexes, parse_pod_index, report_config_map_name, start_config_map_name,
+    STATE_LABEL, parse_job_indexes, parse_pod_index, queue_config_map_name, report_config_map_name,
+    start_config_map_name,
 };
 
 /// Maximum number of attempts to store a report, and the delay between them.
@@ -186,6 +193,49 @@ impl Store {
         match self {
             Self::Cluster(store) => store.propose_start(start, timeout).await,
             Self::Directory(store) => store.propose_start(start),
+        }
+    }
+
+    pub async fn send_command(&self, command: Command) -> Result<(), StoreError> {
+        match self {
+            Self::Cluster(store) => store.send_command(command).await,
+            Self::Directory(store) => store.send_command(command),
+        }
+    }
+
+    /// Passes the current command and all later ones to `on_command`, possibly more than once. Never returns.
+    pub async fn watch_commands(&self, count: u32, on_command: &(dyn Fn(Command) + Sync)) {
+        loop {
+            match self {
+                Self::Cluster(store) => store.watch_commands(on_command).await,
+                Self::Directory(store) => store.read_command().into_iter().for_each(on_command),
+            }
+            tokio::time::sleep(self.poll_interval(count)).await;
+        }
+    }
+
+    /// Appends a numbered message to the queue from a runner to the launcher.
+    pub async fn enqueue(
+        &self,
+        runner: u32,
+        number: u64,
+        message: &[u8],
+    ) -> Result<(), StoreError> {
+        match self {
+            Self::Cluster(store) => store.enqueue(runner, number, message).await,
+            Self::Directory(store) => store.enqueue(runner, number, message),
+        }
+    }
+
+    /// Removes the `acknowledged` messages from a runner's queue, and returns the others by number.
+    pub async fn read_queue(
+        &self,
+        runner: u32,
+        acknowledged: &[u64],
+    ) -> Result<BTreeMap<u64, Vec<u8>>, StoreError> {
+        match self {
+            Self::Cluster(store) => store.read_queue(runner, acknowledged).await,
+            Self::Directory(store) => Ok(store.read_queue(runner, acknowledged)),
         }
     }
 

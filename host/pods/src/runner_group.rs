@@ -11,6 +11,7 @@
 mod collect_results;
 mod create_list_delete;
 mod diagnosis;
+mod engine_settings;
 mod job_creation;
 mod manifests;
 mod permissions;
@@ -27,6 +28,7 @@ pub use create_list_delete::{
     GroupRef, create, delete, delete_namespace, list_groups, namespace_exists,
 };
 pub use diagnosis::{MissingRunner, StartProblems, diagnose_missing_runners, diagnose_start};
+pub use engine_settings::EngineSettings;
 pub use manifests::{GROUP_DIR, GROUP_LABEL, NAMESPACE, objects};
 pub use permissions::{check_permissions, required_permissions};
 pub use plan_file::{PackedComponent, Plan};

@@ -1,5 +1,5 @@
-//! Messages that pods write to the store: the status of a runner or a network orchestrator, and a group's agreed start
-//! time.
+//! Messages in the store: the status of a runner or a network orchestrator, a group's agreed start time, and the
+//! launcher's commands.
 
 use serde::{Deserialize, Serialize};
 
@@ -81,4 +81,16 @@ pub struct AgreedStart {
     pub missing: Vec<u32>,
     #[serde(rename = "by")]
     pub leader: u32,
+}
+
+/// A command of the launcher to all runners. It replaces the previous command.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Command {
+    /// Starts the load of runners on standby.
+    Start,
+    /// Ends the load, and waits for all responses.
+    End,
+    /// Ends the load, and waits a few seconds for responses.
+    Stop,
 }

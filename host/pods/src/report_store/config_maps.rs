@@ -5,11 +5,16 @@
 //! | --- | --- |
 //! | `STORE.report-N` | the latest status of pod N (key `mail`), and the first part of its report (key `gz`) |
 //! | `STORE.report-N.P` | the remaining parts of its report |
-//! | `STORE.start` | the start time that the runners agreed on |
+//! | `STORE.start` | the start time that the runners agreed on, and the launcher's latest command |
+//! | `STORE.queue-N` | the messages of runner N that the launcher has not acknowledged, by number |
 //!
 //! Store names contain no dot, so the ConfigMaps of two stores never have the same name.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kperf_cluster::api::{
@@ -19,13 +24,15 @@ use kperf_engine::StopSignal;
 use serde_json::{Value, json};
 
 use super::{ProposalOutcome, StoreError, to_json};
-use crate::status_messages::{AgreedStart, StatusMessage};
+use crate::status_messages::{AgreedStart, Command, StatusMessage};
 
 /// Label with the state from a pod's latest status; set on the pod's first ConfigMap.
 pub(crate) const STATE_LABEL: &str = "kperf-host.io/state";
 
 /// The clocks are only compared if the response arrives within this time; otherwise the offset would be too inaccurate.
 const CLOCK_CHECK_TIMEOUT: Duration = Duration::from_secs(2);
+
+const WATCH_RETRY_DELAY: Duration = Duration::from_secs(2);
 
 /// Name of the ConfigMap for one part of a pod's report.
 pub(crate) fn report_config_map_name(store: &str, pod_index: u32, part: usize) -> String {
@@ -39,6 +46,10 @@ pub(crate) fn report_config_map_name(store: &str, pod_index: u32, part: usize) -
 pub(crate) fn parse_pod_index(store: &str, name: &str) -> Option<u32> {
     let rest = name.strip_prefix(store)?;
     rest.strip_prefix(".report-")?.parse().ok()
+}
+
+pub(crate) fn queue_config_map_name(store: &str, runner: u32) -> String {
+    format!("{store}.queue-{runner}")
 }
 
 pub(crate) fn start_config_map_name(store: &str) -> String {
@@ -99,7 +110,7 @@ impl ClusterStore {
         self.get_object("v1", "ConfigMap", name).await
     }
 
-    async fn patch(&self, name: &str, patch: &Value) -> Result<(), StoreError> {
+    async fn patch(&self, name: &str, patch: &Value) -> Result<Value, StoreError> {
         let write_error = || StoreError::api(format!("cannot write ConfigMap {name}"));
         let config_maps = self.kind("v1", "ConfigMap").await.map_err(write_error())?;
         let (cluster, namespace) = (&self.cluster, &self.namespace);
@@ -107,7 +118,7 @@ impl ClusterStore {
             let patch = patch.to_string();
             cluster.patch(&config_maps, namespace, name, "", PatchType::Merge, patch)
         });
-        patched.await.map(drop).map_err(write_error())
+        patched.await.map_err(write_error())
     }
 
     pub(super) async fn post_status(
@@ -124,7 +135,7 @@ impl ClusterStore {
         if let Some(part) = first_part {
             patch["binaryData"] = json!({"gz": STANDARD.encode(part)});
         }
-        self.patch(&name, &patch).await
+        self.patch(&name, &patch).await.map(drop)
     }
 
     pub(super) async fn read_status(
@@ -190,6 +201,62 @@ impl ClusterStore {
                 failure,
             )),
         }
+    }
+
+    pub(super) async fn send_command(&self, command: Command) -> Result<(), StoreError> {
+        let patch = json!({"data": {"command": to_json(&command)}});
+        self.patch(&start_config_map_name(&self.group), &patch)
+            .await
+            .map(drop)
+    }
+
+    /// Returns when the watch ends.
+    pub(super) async fn watch_commands(&self, on_command: &(dyn Fn(Command) + Sync)) {
+        let name = start_config_map_name(&self.group);
+        let path = format!("/api/v1/namespaces/{}/configmaps", self.namespace);
+        let on_change = |object: &Value| {
+            if let Ok(Some(command)) = parse_json_value(&name, &object["data"]["command"]) {
+                on_command(command);
+            }
+        };
+        if let Err(error) = self.cluster.watch_object(&path, &name, &on_change).await {
+            tracing::warn!("cannot watch ConfigMap {name}: {error}");
+            tokio::time::sleep(WATCH_RETRY_DELAY).await;
+        }
+    }
+
+    pub(super) async fn enqueue(
+        &self,
+        runner: u32,
+        number: u64,
+        message: &[u8],
+    ) -> Result<(), StoreError> {
+        let name = queue_config_map_name(&self.group, runner);
+        let patch = json!({"binaryData": {number.to_string(): STANDARD.encode(message)}});
+        self.patch(&name, &patch).await.map(drop)
+    }
+
+    /// Needs one request, because the response to a patch contains the object.
+    pub(super) async fn read_queue(
+        &self,
+        runner: u32,
+        acknowledged: &[u64],
+    ) -> Result<BTreeMap<u64, Vec<u8>>, StoreError> {
+        let name = queue_config_map_name(&self.group, runner);
+        let removals: Value = acknowledged
+            .iter()
+            .map(|number| (number.to_string(), Value::Null))
+            .collect();
+        let object = match acknowledged {
+            [] => self.get(&name).await?,
+            _ => self.patch(&name, &json!({"binaryData": removals})).await?,
+        };
+        let messages = object["binaryData"].as_object().into_iter().flatten();
+        Ok(messages
+            .filter_map(|(key, text)| {
+                Some((key.parse().ok()?, STANDARD.decode(text.as_str()?).ok()?))
+            })
+            .collect())
     }
 
     pub(super) async fn dead_runners(&self) -> Result<BTreeSet<u32>, StoreError> {

@@ -2,7 +2,7 @@
 //! file.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     fs,
     io::{ErrorKind, Write as _},
     path::{Path, PathBuf},
@@ -11,9 +11,10 @@ use std::{
 use serde::de::DeserializeOwned;
 
 use super::{ProposalOutcome, StoreError, to_json};
-use crate::status_messages::{AgreedStart, StatusMessage};
+use crate::status_messages::{AgreedStart, Command, StatusMessage};
 
 const START_FILE: &str = "start.json";
+const COMMAND_FILE: &str = "command.json";
 
 #[derive(Clone, Debug)]
 pub struct DirectoryStore {
@@ -96,6 +97,42 @@ impl DirectoryStore {
         }
     }
 
+    pub(super) fn send_command(&self, command: Command) -> Result<(), StoreError> {
+        self.write(COMMAND_FILE, to_json(&command).as_bytes())
+    }
+
+    pub(super) fn read_command(&self) -> Option<Command> {
+        self.read(COMMAND_FILE).ok()?
+    }
+
+    pub(super) fn enqueue(
+        &self,
+        runner: u32,
+        number: u64,
+        message: &[u8],
+    ) -> Result<(), StoreError> {
+        let queue = queue_directory(runner);
+        // The write reports a missing directory.
+        fs::create_dir(self.path(&queue)).ok();
+        self.write(&format!("{queue}/{number}"), message)
+    }
+
+    pub(super) fn read_queue(&self, runner: u32, acknowledged: &[u64]) -> BTreeMap<u64, Vec<u8>> {
+        let queue = self.path(&queue_directory(runner));
+        for number in acknowledged {
+            fs::remove_file(queue.join(number.to_string())).ok();
+        }
+        let files = fs::read_dir(queue).into_iter().flatten().flatten();
+        files
+            .filter_map(|file| {
+                Some((
+                    file.file_name().to_str()?.parse().ok()?,
+                    fs::read(file.path()).ok()?,
+                ))
+            })
+            .collect()
+    }
+
     pub(super) fn dead_runners(&self) -> Result<BTreeSet<u32>, StoreError> {
         let read_error =
             |error| StoreError::new(format!("cannot read {}", self.directory.display()), error);
@@ -143,6 +180,10 @@ fn status_file(runner: u32) -> String {
 
 fn report_file(runner: u32, part: usize) -> String {
     format!("runner-{runner}.report.gz.{part}")
+}
+
+fn queue_directory(runner: u32) -> String {
+    format!("queue-{runner}")
 }
 
 fn dead_marker_file(runner: u32) -> String {

@@ -18,7 +18,7 @@ use kperf_engine::StopSignal;
 use super::{
     job_creation::create_job,
     manifests::{self, GROUP_LABEL, NAMESPACE_LABEL, PART_LABEL, PLAN_PART},
-    permissions::check_load_namespaces,
+    permissions::{check_load_namespaces, check_watch},
     plan_file::{PermissionScope, Plan},
     runner_files::PLAN_FILE,
     spec::GroupSpec,
@@ -85,6 +85,11 @@ pub async fn create(
     )
     .await
     .map_err(without_cleanup)?;
+    if spec.bundle.plan.accepts_commands() {
+        check_watch(cluster, &spec.namespace)
+            .await
+            .map_err(without_cleanup)?;
+    }
     ensure_namespace(cluster, &spec.namespace, stop)
         .await
         .map_err(without_cleanup)?;

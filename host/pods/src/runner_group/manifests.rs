@@ -4,7 +4,7 @@
 //! | --- | --- |
 //! | ConfigMap of the group | plan and profile; created first, so that it reserves the name |
 //! | ConfigMaps of components | plugin components that are not built in, compressed and split into parts |
-//! | ConfigMap for the start time, and one per runner | created up front, so that runners need no `create` permission |
+//! | ConfigMap for the start time, and one or more per runner | created up front, so that runners need no `create` permission |
 //! | ServiceAccount | for this group only, unless the user names an existing service account |
 //! | Role and RoleBinding | allow runners to get and patch these ConfigMaps by name, and to get the Job |
 //! | further Roles or a ClusterRole, with bindings | permissions for the requests of the load, and nothing else |
@@ -49,7 +49,9 @@ use crate::{
     manifest_fragments::{
         APP_LABEL, MountedVolume, POD_SECURITY_LABEL, PodSettings, run_labels, set_tolerations,
     },
-    report_store::{STATE_LABEL, report_config_map_name, start_config_map_name},
+    report_store::{
+        STATE_LABEL, queue_config_map_name, report_config_map_name, start_config_map_name,
+    },
 };
 
 /// Default namespace of runner groups, as in kperf.
@@ -78,6 +80,9 @@ pub fn objects(spec: &GroupSpec, user: PodUser) -> Vec<Value> {
     let start_name = start_config_map_name(&spec.name);
     objects.push(config_map(spec, &start_name, &[(PART_LABEL, "start")]).into_json());
     objects.extend(report_config_maps(spec));
+    objects.extend(
+        queue_names(spec).map(|name| config_map(spec, &name, &[(PART_LABEL, "queue")]).into_json()),
+    );
     if spec.service_account.is_none() {
         let account = ServiceAccount {
             metadata: metadata(spec, &spec.name, labels(spec)),
@@ -179,6 +184,13 @@ fn report_config_maps(spec: &GroupSpec) -> impl Iterator<Item = Value> {
     })
 }
 
+fn queue_names(spec: &GroupSpec) -> impl Iterator<Item = String> {
+    let plan = &spec.bundle.plan;
+    (0..plan.count)
+        .filter(|_| plan.streams_intervals)
+        .map(|runner| queue_config_map_name(&spec.name, runner))
+}
+
 /// Permissions for the runners' own status messages and reports. RBAC cannot restrict `create` and `list` to certain
 /// names, so runners get neither.
 fn store_role(spec: &GroupSpec) -> [Value; 2] {
@@ -187,8 +199,9 @@ fn store_role(spec: &GroupSpec) -> [Value; 2] {
             report_slots(spec)
                 .map(|(runner, part)| report_config_map_name(&spec.name, runner, part)),
         )
+        .chain(queue_names(spec))
         .collect();
-    let rules = vec![
+    let mut rules = vec![
         PolicyRule {
             resource_names: Some(config_maps),
             ..policy_rule("", "configmaps", &["get", "patch"])
@@ -198,6 +211,12 @@ fn store_role(spec: &GroupSpec) -> [Value; 2] {
             ..policy_rule("batch", "jobs", &["get"])
         },
     ];
+    if spec.bundle.plan.accepts_commands() {
+        rules.push(PolicyRule {
+            resource_names: Some(vec![start_config_map_name(&spec.name)]),
+            ..policy_rule("", "configmaps", &["watch"])
+        });
+    }
     let metadata = || metadata(spec, &spec.name, labels(spec));
     role_and_binding(
         &metadata,

@@ -59,6 +59,12 @@ pub(crate) async fn check_load_namespaces(
     permissions::check(cluster, PURPOSE, &required).await
 }
 
+/// Checks that the user can let the runners watch for commands.
+pub(crate) async fn check_watch(cluster: &Cluster, namespace: &str) -> Result<(), LaunchError> {
+    let required = [Permission::new(&["watch"], "", "configmaps", true)];
+    permissions::check(cluster, PURPOSE, &[(&required, namespace)]).await
+}
+
 pub async fn check_permissions(
     cluster: &Cluster,
     namespace: &str,

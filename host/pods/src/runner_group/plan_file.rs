@@ -9,8 +9,12 @@ use kperf_cluster::access::{authorization_gate::Access, grant::Grant, load_objec
 use kperf_splitmix::{GOLDEN_GAMMA, mix64};
 use serde::{Deserialize, Serialize};
 
+use super::engine_settings::EngineSettings;
+
 /// Name and version of the file's format.
 pub(crate) const SCHEMA: &str = "kperf-host/runner-group/v3";
+/// The version of a plan with fields that a runner must not ignore: it would send a multiple of the load, or never abort.
+pub(crate) const EXTENDED_SCHEMA: &str = "kperf-host/runner-group/v4";
 
 /// Everything that runners, and readers of their results, need to know in addition to the profile.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,6 +28,26 @@ pub struct Plan {
     pub description: String,
     /// Thresholds for the merged result, as written by the user.
     pub thresholds: Vec<String>,
+    /// Labels of the merged report.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub labels: Vec<(String, String)>,
+    /// The runners together send this multiple of the profile's load. With `None`, each runner sends the whole load.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub total_load: Option<u32>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub engine: Option<EngineSettings>,
+    /// Whether the runners send their intervals to the launcher during the load.
+    #[serde(default)]
+    pub streams_intervals: bool,
+    /// The thresholds that can abort the load.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub abort_thresholds: Vec<String>,
+    /// The name of each phase in the launcher's report, to which thresholds refer, if the profile has another name.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub phase_names: BTreeMap<String, String>,
+    /// Whether the runners wait for [`Command::Start`](crate::Command::Start) once they are all ready.
+    #[serde(default)]
+    pub is_on_standby: bool,
     /// Whether reports include raw per-request data.
     pub raw_data: bool,
     /// Maximum number of parts of a runner's report.
@@ -92,6 +116,13 @@ impl Plan {
             seed,
             description: String::new(),
             thresholds: Vec::new(),
+            labels: Vec::new(),
+            total_load: None,
+            engine: None,
+            streams_intervals: false,
+            abort_thresholds: Vec::new(),
+            phase_names: BTreeMap::new(),
+            is_on_standby: false,
             raw_data: false,
             report_parts: 1,
             access: Access::default(),
@@ -106,9 +137,18 @@ impl Plan {
         }
     }
 
+    /// Returns whether the runners watch for commands of the launcher.
+    pub fn accepts_commands(&self) -> bool {
+        self.is_on_standby || !self.abort_thresholds.is_empty()
+    }
+
     pub fn to_json(&self) -> String {
+        let mut plan = self.clone();
+        if self.total_load.is_some() || self.accepts_commands() {
+            EXTENDED_SCHEMA.clone_into(&mut plan.schema);
+        }
         // This cannot fail, because all fields are strings, numbers or lists.
-        serde_json::to_string_pretty(self).unwrap_or_default()
+        serde_json::to_string_pretty(&plan).unwrap_or_default()
     }
 
     pub fn ready_timeout(&self) -> Duration {
