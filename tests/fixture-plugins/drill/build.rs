@@ -4,10 +4,10 @@ use std::{env, fs, io, path::Path};
 
 const SOURCES: &str = "../../../plugins/benchmarks/incident/src";
 
-/// The changes to `config.rs`. Each replaces the first occurrence.
+/// The changes to `config.rs`. Each replaces all occurrences.
 const EDITS: [(&str, &str); 3] = [
     (r#""name": "incident""#, r#""name": "drill""#),
-    (r#"["incident", "quiet"]"#, r#"["drill", "quiet"]"#),
+    (r#"["incident", "#, r#"["drill", "#),
     (
         "incident: String,",
         r#"#[serde(rename = "drill")] incident: String,"#,
@@ -33,7 +33,7 @@ fn copy_sources(from: &Path, to: &Path) -> io::Result<()> {
         let mut source = fs::read_to_string(from)?.replace("//!", "//");
         for (old, new) in EDITS.iter().filter(|_| name == "config.rs") {
             assert!(source.contains(old), "config.rs does not contain {old}");
-            source = source.replacen(old, new, 1);
+            source = source.replace(old, new);
         }
         fs::write(to, source)?;
     }

@@ -6,6 +6,7 @@ use kperf_variables::Variables;
 use serde_json::Map;
 
 use crate::{
+    key_aliases::{self, WrittenKeys},
     load_variables::substitute_entry,
     objects_config::{ObjectFields, Objects},
     slow_webhooks::WebhookConfig,
@@ -23,6 +24,7 @@ const MAX_SAFE_BYTES: u64 = 256 << 20;
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(extend("x-file-types" = [
+    {"name": "incident", "keys": ["incident", "loads"], "variables": "variables"},
     {"name": "incident", "keys": ["incident", "quiet"], "variables": "variables"},
 ], "$defs" = nested_schemas()))]
 pub(crate) struct Config {
@@ -33,20 +35,28 @@ pub(crate) struct Config {
     variables: Map<String, Value>,
     /// How long to measure before, during and after the incident, such as `{before: 15s, during: 20s, after: 30s}`.
     #[serde(default)]
-    times: Option<Value>,
+    periods: Option<Value>,
     /// Objects to create before the measurement starts. Each entry has a `manifest` and a `count`.
     #[serde(default)]
     objects: Vec<Value>,
-    /// Loads that run before, during and after the incident to measure its impact. Each has a `name`, thresholds
-    /// (`limits`), and the keys of a load profile's spec.
-    quiet: Vec<Value>,
+    /// Loads that run before, during and after the incident to measure its impact. Each has a `name`, optional
+    /// `thresholds`, and the keys of a load profile's spec.
+    loads: Option<Vec<Value>>,
     /// The parts of the incident. Each is a load, objects that are created at a `rate`, a `webhook` that becomes slow,
     /// or a `command`.
-    #[serde(default)]
-    happens: Vec<Value>,
+    disruptions: Option<Vec<Value>>,
     /// Confirms that the cluster is not needed after the run. Required if the objects may fill its database.
     #[serde(default)]
     disposable: Value,
+    /// Deprecated alias of `periods`.
+    #[schemars(extend("deprecated" = true, "x-alias-of" = "periods"))]
+    times: Option<Value>,
+    /// Deprecated alias of `loads`.
+    #[schemars(extend("deprecated" = true, "x-alias-of" = "loads"))]
+    quiet: Option<Vec<Value>>,
+    /// Deprecated alias of `disruptions`.
+    #[schemars(extend("deprecated" = true, "x-alias-of" = "disruptions"))]
+    happens: Option<Vec<Value>>,
 }
 
 /// Describes nested values for the reference and for editors. [`Config`] does not refer to these schemas, because a value
@@ -67,7 +77,7 @@ fn nested_schemas() -> Value {
     json!({
         "objects": schema::<ObjectFields>(None),
         "webhook": schema::<WebhookConfig>(None),
-        "times": {
+        "periods": {
             "type": "object",
             "additionalProperties": false,
             "properties": {
@@ -84,6 +94,9 @@ impl Config {
     fn check_variables(&self) -> Result<(), Failure> {
         let contents = json!([
             self.incident,
+            self.periods,
+            self.loads,
+            self.disruptions,
             self.times,
             self.objects,
             self.quiet,
@@ -120,7 +133,8 @@ pub(crate) struct Incident {
     /// False for the namespace of `--namespace`, which may contain the user's objects.
     pub(crate) is_new_namespace: bool,
     pub(crate) objects: Vec<Objects>,
-    pub(crate) quiet: Vec<QuietLoad>,
+    pub(crate) keys: WrittenKeys,
+    pub(crate) loads: Vec<MeasuredLoad>,
     pub(crate) disruptions: Vec<Disruption>,
     /// `None` if the file does not set `disposable`.
     pub(crate) disposable: Option<bool>,
@@ -136,9 +150,11 @@ pub(crate) struct Periods {
 
 /// A load that runs throughout, on which the impact of the incident is measured.
 #[derive(Clone, Debug)]
-pub(crate) struct QuietLoad {
+pub(crate) struct MeasuredLoad {
     pub(crate) name: String,
     pub(crate) thresholds: Vec<String>,
+    /// The path of the thresholds in the file.
+    pub(crate) thresholds_key: String,
     pub(crate) spec: Map<String, Value>,
 }
 
@@ -179,13 +195,29 @@ impl Incident {
             });
             values.collect::<Result<Vec<_>, _>>()
         };
-        let periods = match &config.times {
-            Some(periods) => Periods::from_value(&substitute("times", periods)?)?,
+        let (periods_key, periods) = key_aliases::select(
+            "",
+            ("periods", config.periods.as_ref()),
+            ("times", config.times.as_ref()),
+        )?;
+        let (loads_key, loads) = key_aliases::select(
+            "",
+            ("loads", config.loads.as_deref()),
+            ("quiet", config.quiet.as_deref()),
+        )?;
+        let (disruptions_key, templates) = key_aliases::select(
+            "",
+            ("disruptions", config.disruptions.as_deref()),
+            ("happens", config.happens.as_deref()),
+        )?;
+        let templates = templates.unwrap_or_default();
+        let periods = match periods {
+            Some(periods) => Periods::from_value(periods_key, &substitute(periods_key, periods)?)?,
             None => Periods::DEFAULT,
         };
         let objects = substitute_all("objects", &config.objects)?;
-        let quiet = substitute_all("quiet", &config.quiet)?;
-        let disruptions = substitute_all("happens", &config.happens)?;
+        let loads = substitute_all(loads_key, loads.unwrap_or_default())?;
+        let disruptions = substitute_all(disruptions_key, templates)?;
         let incident = Self {
             title: kperf_variables::to_text(substitute(
                 "incident",
@@ -199,13 +231,17 @@ impl Incident {
                 .zip(&config.objects)
                 .map(|((key, value), template)| Objects::new(&key, value, template, &variables))
                 .collect::<Result<_, _>>()?,
-            quiet: quiet
+            keys: WrittenKeys {
+                loads: loads_key,
+                disruptions: disruptions_key,
+            },
+            loads: loads
                 .into_iter()
-                .map(|(key, value)| QuietLoad::from_value(&key, value))
+                .map(|(key, value)| MeasuredLoad::from_value(&key, value))
                 .collect::<Result<_, _>>()?,
             disruptions: disruptions
                 .into_iter()
-                .zip(&config.happens)
+                .zip(templates)
                 .map(|((key, value), template)| {
                     Disruption::from_value(&key, value, template, &variables)
                 })
@@ -242,13 +278,13 @@ impl Incident {
     }
 
     fn validate(&self) -> Result<(), Failure> {
-        if self.quiet.is_empty() {
+        if self.loads.is_empty() {
             let message =
                 "must contain at least one load on which to measure the impact of the incident";
-            return Err(Failure::invalid_config("quiet", message));
+            return Err(Failure::invalid_config(self.keys.loads, message));
         }
         let names: Vec<&String> = self
-            .quiet
+            .loads
             .iter()
             .map(|load| &load.name)
             .chain(self.disruptions.iter().map(|disruption| &disruption.name))
@@ -256,9 +292,9 @@ impl Incident {
         for (index, name) in names.iter().enumerate() {
             if names.iter().take(index).any(|other| other == name) {
                 let message = format!(
-                    "duplicate name `{name}`: names in `quiet` and `happens` must be unique"
+                    "duplicate name `{name}`: names in `loads` and `disruptions` must be unique"
                 );
-                return Err(Failure::invalid_config("quiet", message));
+                return Err(Failure::invalid_config(self.keys.loads, message));
             }
         }
         let creates_crd = |crd_name: &str| {
@@ -277,7 +313,7 @@ impl Incident {
                     "{}: `converts` must name a CRD that is created by an entry in `objects`, because a conversion webhook would leave the existing CRD {name} unusable after the run",
                     disruption.name
                 );
-                return Err(Failure::invalid_config("happens", message));
+                return Err(Failure::invalid_config(self.keys.disruptions, message));
             }
         }
         let create_seconds: f64 = self
@@ -293,10 +329,10 @@ impl Incident {
             .sum();
         if create_seconds > self.periods.during as f64 {
             let message = format!(
-                "creating the objects of all `happens` entries in sequence takes {create_seconds:.0} s, which is longer than the incident: \
-                 raise `times.during` or the `rate` of these entries"
+                "creating the objects of all `disruptions` entries in sequence takes {create_seconds:.0} s, which is longer than the incident: \
+                 raise `periods.during` or the `rate` of these entries"
             );
-            return Err(Failure::invalid_config("happens", message));
+            return Err(Failure::invalid_config(self.keys.disruptions, message));
         }
         Ok(())
     }
@@ -313,20 +349,20 @@ impl Periods {
         after: 30,
     };
 
-    fn from_value(times: &Value) -> Result<Self, Failure> {
-        let Value::Object(times) = times else {
+    fn from_value(path: &str, value: &Value) -> Result<Self, Failure> {
+        let Value::Object(durations) = value else {
             let message = "expected a map such as {before: 15s, during: 20s, after: 30s}";
-            return Err(Failure::invalid_config("times", message));
+            return Err(Failure::invalid_config(path, message));
         };
         let mut periods = Self::DEFAULT;
-        for (key, value) in times {
+        for (key, value) in durations {
             let period = match key.as_str() {
                 "before" => &mut periods.before,
                 "during" => &mut periods.during,
                 "after" => &mut periods.after,
                 _ => {
                     let message = "unknown key; expected `before`, `during` or `after`";
-                    return Err(Failure::invalid_config(format!("times.{key}"), message));
+                    return Err(Failure::invalid_config(format!("{path}.{key}"), message));
                 }
             };
             let seconds = match value {
@@ -339,27 +375,33 @@ impl Periods {
             };
             if seconds > Some(MAX_SECONDS) {
                 let message = "must be at most 8760h (one year)";
-                return Err(Failure::invalid_config(format!("times.{key}"), message));
+                return Err(Failure::invalid_config(format!("{path}.{key}"), message));
             }
             *period = seconds.filter(|seconds| *seconds >= MIN_SECONDS).ok_or_else(|| {
                 let message = format!(
                     "must be a duration of at least {MIN_SECONDS}s, such as 20s; shorter periods cannot distinguish a change from noise"
                 );
-                Failure::invalid_config(format!("times.{key}"), message)
+                Failure::invalid_config(format!("{path}.{key}"), message)
             })?;
         }
         Ok(periods)
     }
 }
 
-impl QuietLoad {
+impl MeasuredLoad {
     fn from_value(key: &str, value: Value) -> Result<Self, Failure> {
         let (name, mut spec) = take_name(key, value)?;
-        let thresholds = spec.remove("limits").unwrap_or_else(|| json!([]));
-        reject_length_keys(key, &spec)?;
+        let (written, thresholds) = key_aliases::select(
+            &format!("{key}."),
+            ("thresholds", spec.remove("thresholds")),
+            ("limits", spec.remove("limits")),
+        )?;
+        let thresholds_key = format!("{key}.{written}");
+        reject_length_keys(key, &spec, &["duration", "total", "stages"])?;
         Ok(Self {
             name,
-            thresholds: deserialize_at(&format!("{key}.limits"), thresholds)?,
+            thresholds: deserialize_at(&thresholds_key, thresholds.unwrap_or_else(|| json!([])))?,
+            thresholds_key,
             spec,
         })
     }
@@ -375,7 +417,7 @@ impl Disruption {
     ) -> Result<Self, Failure> {
         let (name, mut fields) = take_name(key, value)?;
         let kind = if fields.contains_key("requests") {
-            reject_length_keys(key, &fields)?;
+            reject_length_keys(key, &fields, &["duration", "total"])?;
             DisruptionKind::Load(fields)
         } else if fields.contains_key("manifest") {
             DisruptionKind::Objects(Objects::new(key, fields.into(), template, variables)?)
@@ -411,15 +453,16 @@ fn take_name(key: &str, value: Value) -> Result<(String, Map<String, Value>), Fa
     Err(Failure::invalid_config(key, "missing `name`"))
 }
 
-/// Rejects `duration`, `total` and `stages`. The host's load profile parser validates all other keys.
-fn reject_length_keys(key: &str, spec: &Map<String, Value>) -> Result<(), Failure> {
-    match ["duration", "total", "stages"]
-        .iter()
-        .find(|key| spec.contains_key(**key))
-    {
+/// Rejects `length_keys`. The host's load profile parser validates all other keys.
+fn reject_length_keys(
+    key: &str,
+    spec: &Map<String, Value>,
+    length_keys: &[&str],
+) -> Result<(), Failure> {
+    match length_keys.iter().find(|key| spec.contains_key(**key)) {
         Some(length_key) => Err(Failure::invalid_config(
             format!("{key}.{length_key}"),
-            "not allowed here: the duration of all loads is set by `times.before`, `times.during` and `times.after`",
+            "not allowed here: the duration of all loads is set by `periods.before`, `periods.during` and `periods.after`",
         )),
         None => Ok(()),
     }

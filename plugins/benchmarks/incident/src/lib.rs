@@ -1,11 +1,11 @@
 //! The `incident` benchmark: measures the impact of an incident on other clients of an API server, and finds the cause.
 //!
 //! ```text
-//! config (keys and variables) → preflight → provision_objects → timeline (quiet loads throughout, the incident in the middle)
+//! config (keys and variables) → preflight → provision_objects → timeline (measured loads throughout, the incident in the middle)
 //! → load_result (impact, recovery and diagnosis of each load) → run_result (the conclusion)
 //! ```
 //!
-//! The input is a [`Config`]. The output is three phases for each quiet load, one phase for each load of the incident,
+//! The input is a [`Config`]. The output is three phases for each measured load, one phase for each load of the incident,
 //! and the following metrics. Per-load metrics have a `load` label.
 //!
 //! | metric | unit | meaning |
@@ -16,10 +16,11 @@
 //! | `added_latency`, `baseline_latency`, `latency_cause` | | the breakdown; see `run.report-diagnosis` |
 //! | `incident_slowdown` | times | median latency during the incident, as a multiple of the baseline |
 //! | `incident_recovery` | seconds | time from the end of the incident until the load returned to its baseline |
-//! | `latency_threshold` | seconds | the limit of a quiet load's latency threshold; labels `load` and `expression` |
+//! | `latency_threshold` | seconds | the limit of a measured load's latency threshold; labels `load` and `expression` |
 
 mod config;
 mod dry_run_preview;
+mod key_aliases;
 mod load_kinds;
 mod load_result;
 mod load_variables;
@@ -101,9 +102,9 @@ fn describe_plan(incident: &Incident) -> Vec<String> {
             kind(&objects.manifest)
         ));
     }
-    for load in &incident.quiet {
+    for load in &incident.loads {
         lines.push(format!(
-            "{}: a measured load (`quiet`), sent for {} s before, {} s during and {} s after the incident",
+            "{}: a measured load, sent for {} s before, {} s during and {} s after the incident",
             load.name, periods.before, periods.during, periods.after
         ));
     }
@@ -111,7 +112,7 @@ fn describe_plan(incident: &Incident) -> Vec<String> {
         lines.push(match &disruption.kind {
             DisruptionKind::Load(_) => {
                 format!(
-                    "{}: a disruptive load, sent for {} s",
+                    "{}: a disruptive load, sent for up to {} s",
                     disruption.name, periods.during
                 )
             }

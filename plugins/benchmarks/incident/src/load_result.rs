@@ -1,4 +1,4 @@
-//! Measures and reports the effect of the incident on one quiet load.
+//! Measures and reports the effect of the incident on one measured load.
 
 use kperf_sdk::benchmark::{
     prelude::*,
@@ -7,7 +7,7 @@ use kperf_sdk::benchmark::{
 use kperf_text::{line, seconds};
 use thresholds::{evaluate, report_latency_thresholds};
 
-use crate::{config::QuietLoad, recovery::recovery_seconds, timeline::phase_names};
+use crate::{config::MeasuredLoad, recovery::recovery_seconds, timeline::phase_names};
 
 /// A load that takes longer to recover is degraded if the period after the incident is significantly worse.
 const MAX_RECOVERY_SECONDS: f64 = 3.0;
@@ -35,7 +35,7 @@ pub(crate) struct LoadResult {
 
 impl LoadResult {
     /// Evaluates a finished load, and adds its metrics to the report. The incident was over at `end_ns`.
-    pub(crate) fn evaluate(load: &QuietLoad, end_ns: u64) -> Result<Self, Failure> {
+    pub(crate) fn evaluate(load: &MeasuredLoad, end_ns: u64) -> Result<Self, Failure> {
         let name = &load.name;
         let [before, during, after] = phase_names(load);
         let (impact_during, impact_after) = (

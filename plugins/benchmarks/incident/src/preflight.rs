@@ -21,20 +21,20 @@ pub(crate) fn check(incident: &Incident, is_dry_run: bool) -> Result<(), Failure
         Err(Failure::invalid_config(key, message))
     };
     let periods = incident.periods;
-    for (index, quiet) in incident.quiet.iter().enumerate() {
-        let key = format!("quiet[{index}]");
-        run::judge("", &quiet.thresholds, None).map_err(at_key(&format!("{key}.limits")))?;
-        let profile = timeline::quiet_profile(quiet, periods).to_string();
-        load::validate(&quiet.name, &profile, 1).map_err(at_key(&key))?;
+    for (index, load) in incident.loads.iter().enumerate() {
+        let key = format!("{}[{index}]", incident.keys.loads);
+        run::judge("", &load.thresholds, None).map_err(at_key(&load.thresholds_key))?;
+        let profile = timeline::measured_profile(load, periods).to_string();
+        load::validate(&load.name, &profile, 1).map_err(at_key(&key))?;
     }
     for (index, objects) in incident.objects.iter().enumerate() {
         check_names(&format!("objects[{index}]"), objects, 0)?;
     }
     for (index, disruption) in incident.disruptions.iter().enumerate() {
-        let key = format!("happens[{index}]");
+        let key = format!("{}[{index}]", incident.keys.disruptions);
         match &disruption.kind {
             DisruptionKind::Load(spec) => {
-                let profile = timeline::incident_profile(spec, periods).to_string();
+                let profile = timeline::disruption_profile(spec, periods).to_string();
                 load::validate(&disruption.name, &profile, 1).map_err(at_key(&key))?;
             }
             DisruptionKind::Objects(objects) => check_names(&key, objects, periods.during)?,
@@ -121,7 +121,9 @@ fn find_unknown_kind(incident: &Incident) -> Option<(String, String)> {
         .iter()
         .enumerate()
         .filter_map(|(index, disruption)| match &disruption.kind {
-            DisruptionKind::Objects(objects) => Some((format!("happens[{index}]"), objects)),
+            DisruptionKind::Objects(objects) => {
+                Some((format!("{}[{index}]", incident.keys.disruptions), objects))
+            }
             _ => None,
         });
     let has_command = incident
@@ -134,17 +136,13 @@ fn find_unknown_kind(incident: &Incident) -> Option<(String, String)> {
         .iter()
         .map(|(key, objects)| (format!("{key}.manifest"), objects.manifest.clone()))
         .collect();
-    for (index, quiet) in incident.quiet.iter().enumerate() {
-        let key = format!("quiet[{index}]");
-        manifests.extend(load_kinds::manifests(
-            &key,
-            &quiet.spec,
-            &incident.namespace,
-        ));
+    for (index, load) in incident.loads.iter().enumerate() {
+        let key = format!("{}[{index}]", incident.keys.loads);
+        manifests.extend(load_kinds::manifests(&key, &load.spec, &incident.namespace));
     }
     for (index, disruption) in incident.disruptions.iter().enumerate() {
         if !has_command && let DisruptionKind::Load(spec) = &disruption.kind {
-            let key = format!("happens[{index}]");
+            let key = format!("{}[{index}]", incident.keys.disruptions);
             manifests.extend(load_kinds::manifests(&key, spec, &incident.namespace));
         }
     }

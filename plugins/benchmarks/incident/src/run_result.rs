@@ -17,7 +17,7 @@ pub(crate) fn conclude(incident: &Incident, timeline: &Timeline) -> Result<Verdi
     ] {
         run::report_metric(name, at_ns as f64 / 1e9, "seconds", &[]);
     }
-    let loads = incident.quiet.iter();
+    let loads = incident.loads.iter();
     let results = loads.map(|load| LoadResult::evaluate(load, timeline.end_ns));
     let mut results: Vec<LoadResult> = results.collect::<Result<_, _>>()?;
     // The most degraded load comes first.
@@ -41,7 +41,7 @@ pub(crate) fn conclude(incident: &Incident, timeline: &Timeline) -> Result<Verdi
     let Some(worst) = results.first() else {
         return Ok(inconclusive("no load was measured"));
     };
-    // The loads of the incident may saturate the load generator, so the result is based on a quiet load only.
+    // The loads of the incident may saturate the load generator, so the result is based on a measured load only.
     run::conclude_from(&worst.phase);
     if !worst.is_degraded() && !timeline.incomplete.is_empty() {
         let reasons = timeline.incomplete.join(". ");

@@ -1,18 +1,18 @@
-//! Runs the timeline: the quiet loads run throughout, and the incident happens in the middle.
+//! Runs the timeline: the measured loads run throughout, and the incident happens in the middle.
 
 use kperf_sdk::benchmark::prelude::*;
 use kperf_sdk::report::EndState;
 use serde_json::Map;
 
 use crate::{
-    config::{Disruption, DisruptionKind, Incident, Periods, QuietLoad},
+    config::{Disruption, DisruptionKind, Incident, MeasuredLoad, Periods},
     provision_objects,
     slow_webhooks::ActiveWebhook,
 };
 
 const SECOND_NS: u64 = 1_000_000_000;
 
-/// The phase names of a quiet load, as they appear in the report.
+/// The phase names of a measured load, as they appear in the report.
 const PERIOD_NAMES: [&str; 3] = ["before", "during", "after"];
 /// How long the first and the last scrape may take.
 const SCRAPE_TIMEOUT_MS: u64 = 15_000;
@@ -22,7 +22,7 @@ const BASELINE_SCRAPE_LEAD: u64 = 2;
 const MAX_BASELINE_DRAIN_SECONDS: u64 = 2;
 const POLL_INTERVAL_MS: u64 = 10;
 
-pub(crate) fn phase_names(load: &QuietLoad) -> [String; 3] {
+pub(crate) fn phase_names(load: &MeasuredLoad) -> [String; 3] {
     PERIOD_NAMES.map(|period| format!("{} {period}", load.name))
 }
 
@@ -51,11 +51,11 @@ pub(crate) fn run(
     webhooks: &[ActiveWebhook<'_>],
 ) -> Result<Timeline, Failure> {
     let periods = incident.periods;
-    let start = |load: &QuietLoad| {
-        load::Phase::start(&load.name, &quiet_profile(load, periods).to_string(), 1)
+    let start = |load: &MeasuredLoad| {
+        load::Phase::start(&load.name, &measured_profile(load, periods).to_string(), 1)
     };
     servers::checkpoint(SCRAPE_TIMEOUT_MS)?;
-    let quiet: Vec<load::Phase> = incident.quiet.iter().map(start).collect::<Result<_, _>>()?;
+    let loads: Vec<load::Phase> = incident.loads.iter().map(start).collect::<Result<_, _>>()?;
     let run_start_ns = run::now_ns();
     wait_until(
         "before the incident",
@@ -66,7 +66,7 @@ pub(crate) fn run(
     wait_until("before the incident", run_start_ns, periods.before)?;
     // Otherwise the incident could delay requests of the baseline.
     wait_for_phases(incident, |[before, ..]| before, MAX_BASELINE_DRAIN_SECONDS)?;
-    incident.quiet.iter().try_for_each(check_baseline)?;
+    incident.loads.iter().try_for_each(check_baseline)?;
 
     let incident_start_ns = run::now_ns();
     let calls: Vec<u64> = webhooks.iter().map(ActiveWebhook::enable_delay).collect();
@@ -89,17 +89,17 @@ pub(crate) fn run(
     servers::checkpoint(0)?;
     let total_seconds = periods.before + periods.during + periods.after;
     if end_ns > run_start_ns + total_seconds * SECOND_NS {
-        let message = "the incident outlasted the `quiet` loads, so the recovery time is unknown: lower the counts and rates of \
-                       the incident, or raise `times.after`";
+        let message = "the incident outlasted the measured loads, so the recovery time is unknown: lower the counts and rates of \
+                       the incident, or raise `periods.after`";
         findings::warning("late-end", message);
     }
 
     wait_until("after the incident", end_ns, periods.after)?;
-    for load in quiet {
+    for load in loads {
         let outcome = load.wait()?;
         if !outcome.is_completed() {
             let message = format!(
-                "a measured load (`quiet`) ended early ({}): {}",
+                "a measured load ended early ({}): {}",
                 outcome.ended, outcome.reason
             );
             return Err(Failure::new("load", message));
@@ -114,14 +114,14 @@ pub(crate) fn run(
     })
 }
 
-/// Waits up to `seconds` until one phase of each quiet load has ended.
+/// Waits up to `seconds` until one phase of each measured load has ended.
 fn wait_for_phases(
     incident: &Incident,
     select: fn([String; 3]) -> String,
     seconds: u64,
 ) -> Result<(), Failure> {
     let deadline_ns = run::now_ns() + seconds * SECOND_NS;
-    for phase in incident.quiet.iter().map(phase_names).map(select) {
+    for phase in incident.loads.iter().map(phase_names).map(select) {
         // Only a finished phase has an impact.
         while run::impact(&phase, &phase).is_err() && run::now_ns() < deadline_ns {
             run::sleep(POLL_INTERVAL_MS)?;
@@ -130,8 +130,8 @@ fn wait_for_phases(
     Ok(())
 }
 
-/// Fails if a quiet load has no usable baseline, because the impact of the incident could not be measured.
-fn check_baseline(load: &QuietLoad) -> Result<(), Failure> {
+/// Fails if a measured load has no usable baseline, because the impact of the incident could not be measured.
+fn check_baseline(load: &MeasuredLoad) -> Result<(), Failure> {
     let name = &load.name;
     let [before, ..] = phase_names(load);
     let intervals = run::seconds(&before);
@@ -173,11 +173,11 @@ fn start_incident<'a>(
         let name = &disruption.name;
         match &disruption.kind {
             DisruptionKind::Load(spec) => {
-                let profile = incident_profile(spec, incident.periods);
+                let profile = disruption_profile(spec, incident.periods);
                 let load = load::Phase::start(name, &profile.to_string(), 1)?;
                 running.push(ActiveDisruption::Load(name, load));
             }
-            // Webhooks are registered before the quiet loads start.
+            // Webhooks are registered before the measured loads start.
             DisruptionKind::Webhook(_) => {}
             DisruptionKind::Command(command) => {
                 running.push(ActiveDisruption::Command(run::Program::start(
@@ -228,11 +228,11 @@ fn stop_incident(
                 if exit.exit_code > 0 {
                     let code = exit.exit_code;
                     incomplete.push(format!(
-                        "a command in `happens` exited with code {code}: {last_line}"
+                        "a command in `disruptions` exited with code {code}: {last_line}"
                     ));
                 } else if exit.exit_code < 0 {
                     let message = format!(
-                        "a command in `happens` was still running at the end of the incident and was terminated; last output: {last_line}"
+                        "a command in `disruptions` was still running at the end of the incident and was terminated; last output: {last_line}"
                     );
                     findings::warning("command-ended", &message);
                 }
@@ -247,8 +247,8 @@ fn stop_incident(
     Ok(())
 }
 
-/// Builds the profile of a quiet load. Its three phases share the same connections.
-pub(crate) fn quiet_profile(load: &QuietLoad, periods: Periods) -> Value {
+/// Builds the profile of a measured load. Its three phases share the same connections.
+pub(crate) fn measured_profile(load: &MeasuredLoad, periods: Periods) -> Value {
     let seconds = [periods.before, periods.during, periods.after];
     let specs = PERIOD_NAMES
         .iter()
@@ -258,17 +258,18 @@ pub(crate) fn quiet_profile(load: &QuietLoad, periods: Periods) -> Value {
 }
 
 /// Builds the profile of a load that is part of the incident.
-pub(crate) fn incident_profile(spec: &Map<String, Value>, periods: Periods) -> Value {
+pub(crate) fn disruption_profile(spec: &Map<String, Value>, periods: Periods) -> Value {
     json!({"version": 1, "specs": [phase_spec(spec, None, periods.during)]})
 }
 
-/// Only the first spec of a profile has defaults, unless the spec has `client: auto`, `arrivals`, `request` or `steps`. Such a spec
-/// adds clients and connections on demand, which explicit numbers would prevent.
+/// Only the first spec of a profile has defaults, unless the spec has `client: auto`, `stages`, `arrivals`, `request` or `steps`.
+/// Such a spec adds clients and connections on demand, which explicit numbers would prevent.
 fn has_defaults_in_every_phase(spec: &Map<String, Value>) -> bool {
     let entries = spec.get("requests").and_then(Value::as_array);
     let is_iteration = |entry: &Value| !entry["request"].is_null() || !entry["steps"].is_null();
-    spec.get("arrivals")
-        .is_some_and(|arrivals| !arrivals.is_null())
+    let has = |key: &str| spec.get(key).is_some_and(|value| !value.is_null());
+    has("stages")
+        || has("arrivals")
         || spec.get("client").is_some_and(|count| count == "auto")
         || entries.into_iter().flatten().any(is_iteration)
 }
@@ -287,7 +288,9 @@ fn phase_spec(spec: &Map<String, Value>, name: Option<&str>, seconds: u64) -> Va
     if let Some(name) = name {
         spec.insert("name".to_owned(), name.into());
     }
-    spec.insert("duration".to_owned(), seconds.into());
+    if spec.get("stages").is_none_or(Value::is_null) {
+        spec.insert("duration".to_owned(), seconds.into());
+    }
     spec.into()
 }
 

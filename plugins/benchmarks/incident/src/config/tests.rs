@@ -16,13 +16,13 @@ fn substitution_preserves_variable_types() {
     let incident = parse_incident(json!({
         "incident": "i",
         "variables": {"clients": 50, "kind": "pods"},
-        "times": {"before": "10s", "after": 40},
+        "periods": {"before": "10s", "after": 40},
         "objects": [{"manifest": {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a-$index", "namespace": "$namespace"}}, "count": "$clients"}],
-        "quiet": [{"name": "reads", "client": "$clients", "requests": [{"staleList": {"resource": "$kind"}}]}],
-        "happens": [{"name": "storm of $kind: $$5", "requests": []}],
+        "loads": [{"name": "reads", "client": "$clients", "requests": [{"staleList": {"resource": "$kind"}}]}],
+        "disruptions": [{"name": "storm of $kind: $$5", "requests": []}],
     }))
     .unwrap();
-    assert_eq!(incident.quiet[0].spec["client"], 50);
+    assert_eq!(incident.loads[0].spec["client"], 50);
     assert_eq!(incident.disruptions[0].name, "storm of pods: $5");
     assert_eq!(incident.objects[0].count(1), 50);
     let manifest = incident.objects[0].render(7);
@@ -51,15 +51,15 @@ fn loads_pass_per_request_variables_to_the_generator() {
     let incident = parse_incident(json!({
         "incident": "i",
         "variables": {"n": 5},
-        "quiet": [{"name": "reads", "rate": "$n", "requests": [
+        "loads": [{"name": "reads", "rate": "$n", "requests": [
             {"shares": "$n", "request": {"path": "/$namespace/$index/$$"}},
             {"name": "w", "steps": steps("/$random($n)", json!("$n"))},
         ]}],
     }))
     .unwrap();
-    assert_eq!(incident.quiet[0].spec["rate"], 5);
+    assert_eq!(incident.loads[0].spec["rate"], 5);
     assert_eq!(
-        incident.quiet[0].spec["requests"],
+        incident.loads[0].spec["requests"],
         json!([
             {"shares": 5, "request": {"path": "/incident-r1/$index/$$"}},
             {"name": "w", "steps": steps("/${random(0,4)}", json!(5))},
@@ -73,9 +73,9 @@ fn large_payloads_require_cluster_marked_as_disposable() {
         let large = json!({"name": "b", "count": 3000, "payload": 900_000, "manifest": {
             "apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "c-$index"}, "data": "$payload",
         }});
-        let quiet = json!([{"name": "a", "requests": []}]);
+        let loads = json!([{"name": "a", "requests": []}]);
         parse_incident(
-            json!({"incident": "i", "quiet": quiet, "happens": [large], "disposable": disposable}),
+            json!({"incident": "i", "loads": loads, "disruptions": [large], "disposable": disposable}),
         )
     };
     let failure = file(Value::Null).unwrap().check_size().unwrap_err();
@@ -85,45 +85,45 @@ fn large_payloads_require_cluster_marked_as_disposable() {
 
 #[test]
 fn config_errors_name_the_invalid_key() {
-    let quiet = json!([{"name": "a", "requests": []}]);
+    let loads = json!([{"name": "a", "requests": []}]);
     for (config, key) in [
-        (json!({"incident": "i", "quiet": []}), "quiet"),
+        (json!({"incident": "i", "loads": []}), "loads"),
         (
-            json!({"incident": "i", "quiet": [{"requests": []}]}),
-            "quiet[0]",
+            json!({"incident": "i", "loads": [{"requests": []}]}),
+            "loads[0]",
         ),
         (
-            json!({"incident": "i", "variables": {"client": 9}, "quiet": quiet}),
+            json!({"incident": "i", "variables": {"client": 9}, "loads": loads}),
             "variables.client",
         ),
         (
-            json!({"incident": "i", "quiet": [{"name": "$no"}]}),
-            "quiet[0]",
+            json!({"incident": "i", "loads": [{"name": "$no"}]}),
+            "loads[0]",
         ),
         (
-            json!({"incident": "i", "quiet": [{"name": "a", "total": 5}]}),
-            "quiet[0].total",
+            json!({"incident": "i", "loads": [{"name": "a", "total": 5}]}),
+            "loads[0].total",
         ),
         (
-            json!({"incident": "i", "quiet": quiet, "times": {"before": "1s"}}),
-            "times.before",
+            json!({"incident": "i", "loads": loads, "periods": {"before": "1s"}}),
+            "periods.before",
         ),
         (
-            json!({"incident": "i", "quiet": quiet, "happens": [{"name": "b"}]}),
-            "happens[0]",
+            json!({"incident": "i", "loads": loads, "disruptions": [{"name": "b"}]}),
+            "disruptions[0]",
         ),
         (
-            json!({"incident": "i", "quiet": quiet, "happens": [{"name": "b", "webhook": {"delay": "50ms"}}]}),
-            "happens[0].webhook",
+            json!({"incident": "i", "loads": loads, "disruptions": [{"name": "b", "webhook": {"delay": "50ms"}}]}),
+            "disruptions[0].webhook",
         ),
         (
-            json!({"incident": "i", "quiet": quiet,
-                "happens": [{"name": "b", "webhook": {"delay": "1m", "resources": ["pods"]}}]}),
-            "happens[0].webhook",
+            json!({"incident": "i", "loads": loads,
+                "disruptions": [{"name": "b", "webhook": {"delay": "1m", "resources": ["pods"]}}]}),
+            "disruptions[0].webhook",
         ),
         (
-            json!({"incident": "i", "quiet": quiet, "happens": [{"name": "a", "command": ["x"]}]}),
-            "quiet",
+            json!({"incident": "i", "loads": loads, "disruptions": [{"name": "a", "command": ["x"]}]}),
+            "loads",
         ),
     ] {
         let failure = parse_incident(config).unwrap_err();

@@ -2,9 +2,10 @@ use super::*;
 
 #[test]
 fn background_load_has_before_during_and_after_phases() {
-    let load = QuietLoad {
+    let load = MeasuredLoad {
         name: "reads".to_owned(),
         thresholds: Vec::new(),
+        thresholds_key: String::new(),
         spec: Map::from_iter([
             ("rate".to_owned(), json!(20)),
             ("client".to_owned(), json!(5)),
@@ -15,7 +16,7 @@ fn background_load_has_before_during_and_after_phases() {
         during: 20,
         after: 30,
     };
-    let profile = quiet_profile(&load, periods);
+    let profile = measured_profile(&load, periods);
     assert_eq!(
         profile["specs"][1],
         json!({"name": "during", "duration": 20, "rate": 20, "client": 5, "conns": 1, "contentType": "json"})
