@@ -11,13 +11,14 @@ use std::{sync::Arc, time::Duration};
 use kperf_cluster::{
     Operation, OperationType, RawRequest,
     access::grant::Verb,
-    api::{ApiFailure, Command, PatchType, Scope as ApiScope},
+    api::{ApiFailure, Code, Command, PatchType, Scope as ApiScope},
     session::stall_diagnosis::Selection,
 };
 use kperf_runtime::{
     Failure, Label, async_trait,
     benchmark::{
-        BulkHandle, BulkOptions, CallTimes, ClusterHost, Kind, OpenCall, Scope, WebhookHandle,
+        BulkHandle, BulkOptions, CallTimes, ClusterHost, DiscoveredResource, Kind, OpenCall, Scope,
+        WebhookHandle,
     },
 };
 use serde_json::Value;
@@ -53,6 +54,23 @@ fn parse_patch_type(text: &str) -> Result<PatchType, Failure> {
 
 #[async_trait]
 impl ClusterHost for Host {
+    async fn discover(&self, gvk: Kind) -> Result<DiscoveredResource, Failure> {
+        let defined = self.setup.defined_kinds().iter().find(|resource| {
+            resource.api_version() == gvk.api_version
+                && (resource.kind == gvk.kind || resource.plural == gvk.kind)
+        });
+        let served = self.session.resource(&gvk.api_version, &gvk.kind).await;
+        let resource = match (&served, defined) {
+            (Ok(resource), _) => &**resource,
+            (Err(failure), Some(resource)) if failure.code == Code::NoSuchKind => resource,
+            (Err(failure), _) => return Err(to_plugin_failure(failure.clone())),
+        };
+        Ok(DiscoveredResource {
+            plural: resource.plural.clone(),
+            namespaced: resource.namespaced,
+        })
+    }
+
     async fn create_namespace(&self, name: String, labels: Vec<Label>) -> Result<(), Failure> {
         if self.is_existing_namespace(&name) {
             return Ok(());

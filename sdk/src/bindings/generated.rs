@@ -58,6 +58,19 @@ pub mod kperf {
           f.debug_struct("Scope").field("namespace", &self.namespace).field("label-selector", &self.label_selector).field("field-selector", &self.field_selector).finish()
         }
       }
+      /// A resource, as API discovery describes it. Since 0.1.6.
+      #[derive(Clone, PartialEq)]
+      pub struct DiscoveredResource {
+        /// The name in paths and grants, for example `deployments`.
+        pub plural: _rt::String,
+        /// False if the objects are cluster-scoped.
+        pub namespaced: bool,
+      }
+      impl ::core::fmt::Debug for DiscoveredResource {
+        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+          f.debug_struct("DiscoveredResource").field("plural", &self.plural).field("namespaced", &self.namespaced).finish()
+        }
+      }
       /// A request for a single object.
       #[derive(Clone, PartialEq)]
       pub struct Operation {
@@ -177,7 +190,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.5")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]bulk"]
             fn drop(_: i32, );
@@ -225,7 +238,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.5")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]webhook"]
             fn drop(_: i32, );
@@ -302,7 +315,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.5")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]call"]
             fn drop(_: i32, );
@@ -315,6 +328,109 @@ pub mod kperf {
         }
       }
       
+      #[allow(unused_unsafe, clippy::all)]
+      /// Resolves a kind through API discovery. Needs no grant, and works in a dry run. Also resolves the kinds that the CRDs of the
+      /// user's `setup` define, even before they are created. Fails with `no-such-kind`, which is not cached. Since 0.1.6.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// let widgets = cluster::discover(&Kind::new("example.com/v1", "Widget"))?;
+      /// let within = if widgets.namespaced { Scope::namespace(&namespace) } else { Scope::everywhere() };
+      /// # Ok(()) }
+      /// ```
+      #[allow(async_fn_in_trait)]
+      pub fn discover(of: &Kind,) -> ::core::result::Result<DiscoveredResource,Failure>{
+        unsafe {
+
+          #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+          #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+          struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
+          let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
+          let Kind{ api_version:api_version0, kind:kind0, } = of;
+          let vec1 = api_version0;
+          let ptr1 = vec1.as_ptr().cast::<u8>();
+          let len1 = vec1.len();
+          let vec2 = kind0;
+          let ptr2 = vec2.as_ptr().cast::<u8>();
+          let len2 = vec2.len();
+          let ptr3 = ret_area.0.as_mut_ptr().cast::<u8>();
+          #[cfg(target_arch = "wasm32")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
+          unsafe extern "C" {
+            #[link_name = "discover"]
+            fn wit_import4(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
+          }
+
+          #[cfg(not(target_arch = "wasm32"))]
+          unsafe extern "C" fn wit_import4(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
+          wit_import4(ptr1.cast_mut(), len1, ptr2.cast_mut(), len2, ptr3);
+          let l5 = i32::from(*ptr3.add(0).cast::<u8>());
+          let result25 = match l5 {
+            0 => {
+              let e = {
+                let l6 = *ptr3.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l7 = *ptr3.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let len8 = l7;
+                let bytes8 = _rt::Vec::from_raw_parts(l6.cast(), len8, len8);
+                let l9 = i32::from(*ptr3.add(3*::core::mem::size_of::<*const u8>()).cast::<u8>());
+
+                DiscoveredResource{
+                  plural: _rt::string_lift(bytes8),
+                  namespaced: _rt::bool_lift(l9 as u8),
+                }
+              };
+              Ok(e)
+            }
+            1 => {
+              let e = {
+                let l10 = *ptr3.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l11 = *ptr3.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let len12 = l11;
+                let bytes12 = _rt::Vec::from_raw_parts(l10.cast(), len12, len12);
+                let l13 = *ptr3.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l14 = *ptr3.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let len15 = l14;
+                let bytes15 = _rt::Vec::from_raw_parts(l13.cast(), len15, len15);
+                let l16 = *ptr3.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l17 = *ptr3.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let base24 = l16;
+                let len24 = l17;
+                let mut result24 = _rt::Vec::with_capacity(len24);
+                for i in 0..len24 {
+                  let base = base24.add(i * (4*::core::mem::size_of::<*const u8>()));
+                  let e24 = {
+                    let l18 = *base.add(0).cast::<*mut u8>();
+                    let l19 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len20 = l19;
+                    let bytes20 = _rt::Vec::from_raw_parts(l18.cast(), len20, len20);
+                    let l21 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l22 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len23 = l22;
+                    let bytes23 = _rt::Vec::from_raw_parts(l21.cast(), len23, len23);
+
+                    super::super::super::kperf::core::vocabulary::Label{
+                      key: _rt::string_lift(bytes20),
+                      value: _rt::string_lift(bytes23),
+                    }
+                  };
+                  result24.push(e24);
+                }
+                _rt::cabi_dealloc(base24, len24 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                super::super::super::kperf::core::vocabulary::Failure{
+                  code: _rt::string_lift(bytes12),
+                  message: _rt::string_lift(bytes15),
+                  hints: result24,
+                }
+              };
+              Err(e)
+            }
+            _ => _rt::invalid_enum_discriminant(),
+          };
+          result25
+        }
+      }
       #[allow(unused_unsafe, clippy::all)]
       /// Creates a namespace owned by the run. Fails with `already-exists` if the namespace exists and the run does not own it, and
       /// with `conflict` while it is terminating. Its Pod Security level is `baseline`, or `restricted` if the labels request it. Any
@@ -359,7 +475,7 @@ pub mod kperf {
           }
           let ptr5 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.5")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
           unsafe extern "C" {
             #[link_name = "create-namespace"]
             fn wit_import6(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -446,7 +562,7 @@ pub mod kperf {
           let len0 = vec0.len();
           let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.5")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
           unsafe extern "C" {
             #[link_name = "delete-namespace"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -545,7 +661,7 @@ pub mod kperf {
           }
           let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.5")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
           unsafe extern "C" {
             #[link_name = "wait-namespaces-gone"]
             fn wit_import3(_: *mut u8, _: usize, _: i64, _: *mut u8, );
@@ -636,7 +752,7 @@ pub mod kperf {
           let len0 = vec0.len();
           let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.5")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
           unsafe extern "C" {
             #[link_name = "create"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -734,7 +850,7 @@ pub mod kperf {
           let len0 = vec0.len();
           let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.5")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
           unsafe extern "C" {
             #[link_name = "apply"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -841,7 +957,7 @@ pub mod kperf {
           let len4 = vec4.len();
           let ptr5 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.5")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
           unsafe extern "C" {
             #[link_name = "get"]
             fn wit_import6(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -951,7 +1067,7 @@ pub mod kperf {
           let len6 = vec6.len();
           let ptr7 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.5")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
           unsafe extern "C" {
             #[link_name = "list"]
             fn wit_import8(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -1079,7 +1195,7 @@ pub mod kperf {
           let len7 = vec7.len();
           let ptr8 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.5")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
           unsafe extern "C" {
             #[link_name = "patch"]
             fn wit_import9(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -1182,7 +1298,7 @@ pub mod kperf {
           let len4 = vec4.len();
           let ptr5 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.5")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
           unsafe extern "C" {
             #[link_name = "delete"]
             fn wit_import6(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -1282,7 +1398,7 @@ pub mod kperf {
           let len6 = vec6.len();
           let ptr7 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.5")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
           unsafe extern "C" {
             #[link_name = "delete-all"]
             fn wit_import8(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -1365,7 +1481,7 @@ pub mod kperf {
             let len1 = vec1.len();
 
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.5")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
             unsafe extern "C" {
               #[link_name = "[constructor]bulk"]
               fn wit_import2(_: *mut u8, _: usize, _: f64, _: i32, _: i32, _: i32, _: i32, ) -> i32;
@@ -1470,7 +1586,7 @@ pub mod kperf {
             }
             let ptr13 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.5")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
             unsafe extern "C" {
               #[link_name = "[method]bulk.push"]
               fn wit_import14(_: i32, _: *mut u8, _: usize, _: *mut u8, );
@@ -1558,7 +1674,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 56+4*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.5")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
             unsafe extern "C" {
               #[link_name = "[method]bulk.finish"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -1710,7 +1826,7 @@ pub mod kperf {
             let len0 = vec0.len();
             let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.5")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
             unsafe extern "C" {
               #[link_name = "[static]webhook.start"]
               fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -1815,7 +1931,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 2*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.5")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
             unsafe extern "C" {
               #[link_name = "[method]webhook.client-config"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -1851,7 +1967,7 @@ pub mod kperf {
           unsafe {
 
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.5")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
             unsafe extern "C" {
               #[link_name = "[method]webhook.delay"]
               fn wit_import0(_: i32, _: i64, );
@@ -1880,7 +1996,7 @@ pub mod kperf {
           unsafe {
 
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.5")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
             unsafe extern "C" {
               #[link_name = "[method]webhook.calls"]
               fn wit_import0(_: i32, ) -> i64;
@@ -1919,7 +2035,7 @@ pub mod kperf {
             let CallTimes{ after_ms:after_ms1, every_ms:every_ms1, } = times;
             let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.5")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
             unsafe extern "C" {
               #[link_name = "[static]call.fetch"]
               fn wit_import3(_: *mut u8, _: usize, _: i64, _: i64, _: *mut u8, );
@@ -2015,7 +2131,7 @@ pub mod kperf {
             let CallTimes{ after_ms:after_ms1, every_ms:every_ms1, } = times;
             let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.5")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
             unsafe extern "C" {
               #[link_name = "[static]call.fetch-url"]
               fn wit_import3(_: *mut u8, _: usize, _: i64, _: i64, _: *mut u8, );
@@ -2129,7 +2245,7 @@ pub mod kperf {
             let CallTimes{ after_ms:after_ms5, every_ms:every_ms5, } = times;
             let ptr6 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.5")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
             unsafe extern "C" {
               #[link_name = "[static]call.exec"]
               fn wit_import7(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: i64, _: i64, _: *mut u8, );
@@ -2219,7 +2335,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 24+4*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.5")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
             unsafe extern "C" {
               #[link_name = "[method]call.next"]
               fn wit_import1(_: i32, _: i64, _: *mut u8, );
@@ -2515,7 +2631,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.5")]
+          #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.6")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]tracker"]
             fn drop(_: i32, );
@@ -2663,7 +2779,7 @@ pub mod kperf {
             }
             let ptr20 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.5")]
+            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.6")]
             unsafe extern "C" {
               #[link_name = "[static]tracker.start"]
               fn wit_import21(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -2754,7 +2870,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 40+2*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.5")]
+            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.6")]
             unsafe extern "C" {
               #[link_name = "[method]tracker.counts"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -2827,7 +2943,7 @@ pub mod kperf {
             let len0 = vec0.len();
             let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.5")]
+            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.6")]
             unsafe extern "C" {
               #[link_name = "[method]tracker.wait"]
               fn wit_import2(_: i32, _: *mut u8, _: usize, _: i64, _: i64, _: *mut u8, );
@@ -2922,7 +3038,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 2*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.5")]
+            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.6")]
             unsafe extern "C" {
               #[link_name = "[method]tracker.objects"]
               fn wit_import1(_: i32, _: i64, _: *mut u8, );
@@ -3036,7 +3152,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 2*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.5")]
+            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.6")]
             unsafe extern "C" {
               #[link_name = "[method]tracker.writes"]
               fn wit_import1(_: i32, _: i64, _: *mut u8, );
@@ -3105,6 +3221,113 @@ pub mod kperf {
       }
       impl Tracker {
         #[allow(unused_unsafe, clippy::all)]
+        /// Lets thresholds with an abort evaluate the distribution `name` before it is reported. Its latencies run from each object's
+        /// `request` (`create`, `update` or `delete`) to the milestone. `planned` is the final number of objects. Failure code:
+        /// `invalid`. Since 0.1.6.
+        ///
+        /// ```no_run
+        /// # use kperf_sdk::benchmark::prelude::*;
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// tracker.monitor_latency("startup", None, "create", "running", 100)?;
+        /// # Ok(()) }
+        /// ```
+        #[allow(async_fn_in_trait)]
+        pub fn monitor_latency(&self,name: &str,part: ::core::option::Option<&str>,request: &str,milestone: &str,planned: u64,) -> ::core::result::Result<(),Failure>{
+          unsafe {
+
+            #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+            #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+            struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
+            let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
+            let vec0 = name;
+            let ptr0 = vec0.as_ptr().cast::<u8>();
+            let len0 = vec0.len();
+            let (result2_0,result2_1,result2_2,) = match part {
+              Some(e) => {
+                let vec1 = e;
+                let ptr1 = vec1.as_ptr().cast::<u8>();
+                let len1 = vec1.len();
+
+                (1i32, ptr1.cast_mut(), len1)
+              },
+              None => {
+                (0i32, ::core::ptr::null_mut(), 0usize)
+              },
+            };let vec3 = request;
+            let ptr3 = vec3.as_ptr().cast::<u8>();
+            let len3 = vec3.len();
+            let vec4 = milestone;
+            let ptr4 = vec4.as_ptr().cast::<u8>();
+            let len4 = vec4.len();
+            let ptr5 = ret_area.0.as_mut_ptr().cast::<u8>();
+            #[cfg(target_arch = "wasm32")]
+            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.6")]
+            unsafe extern "C" {
+              #[link_name = "[method]tracker.monitor-latency"]
+              fn wit_import6(_: i32, _: *mut u8, _: usize, _: i32, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: i64, _: *mut u8, );
+            }
+
+            #[cfg(not(target_arch = "wasm32"))]
+            unsafe extern "C" fn wit_import6(_: i32, _: *mut u8, _: usize, _: i32, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: i64, _: *mut u8, ) { unreachable!() }
+            wit_import6((self).handle() as i32, ptr0.cast_mut(), len0, result2_0, result2_1, result2_2, ptr3.cast_mut(), len3, ptr4.cast_mut(), len4, _rt::as_i64(&planned), ptr5);
+            let l7 = i32::from(*ptr5.add(0).cast::<u8>());
+            let result23 = match l7 {
+              0 => {
+                let e = ();
+                Ok(e)
+              }
+              1 => {
+                let e = {
+                  let l8 = *ptr5.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                  let l9 = *ptr5.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                  let len10 = l9;
+                  let bytes10 = _rt::Vec::from_raw_parts(l8.cast(), len10, len10);
+                  let l11 = *ptr5.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                  let l12 = *ptr5.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                  let len13 = l12;
+                  let bytes13 = _rt::Vec::from_raw_parts(l11.cast(), len13, len13);
+                  let l14 = *ptr5.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                  let l15 = *ptr5.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                  let base22 = l14;
+                  let len22 = l15;
+                  let mut result22 = _rt::Vec::with_capacity(len22);
+                  for i in 0..len22 {
+                    let base = base22.add(i * (4*::core::mem::size_of::<*const u8>()));
+                    let e22 = {
+                      let l16 = *base.add(0).cast::<*mut u8>();
+                      let l17 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len18 = l17;
+                      let bytes18 = _rt::Vec::from_raw_parts(l16.cast(), len18, len18);
+                      let l19 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l20 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len21 = l20;
+                      let bytes21 = _rt::Vec::from_raw_parts(l19.cast(), len21, len21);
+
+                      super::super::super::kperf::core::vocabulary::Label{
+                        key: _rt::string_lift(bytes18),
+                        value: _rt::string_lift(bytes21),
+                      }
+                    };
+                    result22.push(e22);
+                  }
+                  _rt::cabi_dealloc(base22, len22 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                  super::super::super::kperf::core::vocabulary::Failure{
+                    code: _rt::string_lift(bytes10),
+                    message: _rt::string_lift(bytes13),
+                    hints: result22,
+                  }
+                };
+                Err(e)
+              }
+              _ => _rt::invalid_enum_discriminant(),
+            };
+            result23
+          }
+        }
+      }
+      impl Tracker {
+        #[allow(unused_unsafe, clippy::all)]
         /// Adds the latency between two milestones to the report as the distribution `name`, and returns its summary. Only objects
         /// that reached both milestones count. `from` and `to` are milestones; `from` may also be `sent` or `answered`. `clock` is
         /// `received` or `api`. A negative latency counts as 0, or as missing if `from` is `sent`.
@@ -3157,7 +3380,7 @@ pub mod kperf {
             let len7 = vec7.len();
             let ptr8 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.5")]
+            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.6")]
             unsafe extern "C" {
               #[link_name = "[method]tracker.report-latency"]
               fn wit_import9(_: i32, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -3260,7 +3483,7 @@ pub mod kperf {
           unsafe {
 
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.5")]
+            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.6")]
             unsafe extern "C" {
               #[link_name = "[method]tracker.report-objects"]
               fn wit_import0(_: i32, );
@@ -3288,7 +3511,7 @@ pub mod kperf {
           unsafe {
 
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.5")]
+            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.6")]
             unsafe extern "C" {
               #[link_name = "[method]tracker.stop"]
               fn wit_import0(_: i32, );
@@ -3375,7 +3598,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/load@0.1.5")]
+          #[link(wasm_import_module = "kperf:benchmark/load@0.1.6")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]phase"]
             fn drop(_: i32, );
@@ -3419,7 +3642,7 @@ pub mod kperf {
           let len1 = vec1.len();
           let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/load@0.1.5")]
+          #[link(wasm_import_module = "kperf:benchmark/load@0.1.6")]
           unsafe extern "C" {
             #[link_name = "validate"]
             fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: i32, _: *mut u8, );
@@ -3520,7 +3743,7 @@ pub mod kperf {
             let len1 = vec1.len();
             let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/load@0.1.5")]
+            #[link(wasm_import_module = "kperf:benchmark/load@0.1.6")]
             unsafe extern "C" {
               #[link_name = "[static]phase.start"]
               fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: i32, _: *mut u8, );
@@ -3612,7 +3835,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/load@0.1.5")]
+            #[link(wasm_import_module = "kperf:benchmark/load@0.1.6")]
             unsafe extern "C" {
               #[link_name = "[method]phase.ended-within"]
               fn wit_import1(_: i32, _: i64, _: *mut u8, );
@@ -3703,7 +3926,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 64+4*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/load@0.1.5")]
+            #[link(wasm_import_module = "kperf:benchmark/load@0.1.6")]
             unsafe extern "C" {
               #[link_name = "[method]phase.wait"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -3817,7 +4040,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 64+4*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/load@0.1.5")]
+            #[link(wasm_import_module = "kperf:benchmark/load@0.1.6")]
             unsafe extern "C" {
               #[link_name = "[method]phase.stop"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -3998,7 +4221,7 @@ pub mod kperf {
           }
           let ptr6 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/nodes@0.1.5")]
+          #[link(wasm_import_module = "kperf:benchmark/nodes@0.1.6")]
           unsafe extern "C" {
             #[link_name = "add-pool"]
             fn wit_import7(_: *mut u8, _: usize, _: i32, _: i32, _: i32, _: i32, _: *mut u8, _: usize, _: *mut u8, );
@@ -4084,7 +4307,7 @@ pub mod kperf {
           let len0 = vec0.len();
           let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/nodes@0.1.5")]
+          #[link(wasm_import_module = "kperf:benchmark/nodes@0.1.6")]
           unsafe extern "C" {
             #[link_name = "delete-pool"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -4249,7 +4472,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/servers@0.1.5")]
+          #[link(wasm_import_module = "kperf:benchmark/servers@0.1.6")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]reading"]
             fn drop(_: i32, );
@@ -4311,7 +4534,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/servers@0.1.5")]
+          #[link(wasm_import_module = "kperf:benchmark/servers@0.1.6")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]probe"]
             fn drop(_: i32, );
@@ -4344,7 +4567,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.5")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.6")]
             unsafe extern "C" {
               #[link_name = "[static]reading.start"]
               fn wit_import1(_: *mut u8, );
@@ -4436,7 +4659,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.5")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.6")]
             unsafe extern "C" {
               #[link_name = "[method]reading.answered"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -4570,7 +4793,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.5")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.6")]
             unsafe extern "C" {
               #[link_name = "[method]reading.measures"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -4713,7 +4936,7 @@ pub mod kperf {
           let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
           let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/servers@0.1.5")]
+          #[link(wasm_import_module = "kperf:benchmark/servers@0.1.6")]
           unsafe extern "C" {
             #[link_name = "checkpoint"]
             fn wit_import1(_: i64, _: *mut u8, );
@@ -4797,7 +5020,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.5")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.6")]
             unsafe extern "C" {
               #[link_name = "[static]probe.start"]
               fn wit_import1(_: i64, _: *mut u8, );
@@ -4884,7 +5107,7 @@ pub mod kperf {
           unsafe {
 
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.5")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.6")]
             unsafe extern "C" {
               #[link_name = "[method]probe.pause"]
               fn wit_import0(_: i32, _: i32, );
@@ -4916,7 +5139,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 24]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.5")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.6")]
             unsafe extern "C" {
               #[link_name = "[method]probe.found"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -4989,7 +5212,7 @@ pub mod kperf {
           let len0 = vec0.len();
           let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/prometheus@0.1.5")]
+          #[link(wasm_import_module = "kperf:benchmark/prometheus@0.1.6")]
           unsafe extern "C" {
             #[link_name = "query"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -5114,6 +5337,19 @@ pub mod kperf {
       #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Failure;
       #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Label;
       #[doc(hidden)] pub use super::super::super::kperf::benchmark::servers::Reading;
+      /// A summary of the user's `setup`. Since 0.1.6.
+      #[derive(Clone, PartialEq)]
+      pub struct SetupSummary {
+        /// The approximate size of all objects, as JSON.
+        pub total_bytes: u64,
+        /// The names of the CustomResourceDefinitions, including any that already exist.
+        pub crds: _rt::Vec::<_rt::String>,
+      }
+      impl ::core::fmt::Debug for SetupSummary {
+        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+          f.debug_struct("SetupSummary").field("total-bytes", &self.total_bytes).field("crds", &self.crds).finish()
+        }
+      }
       /// A program's exit status and output.
       #[derive(Clone, PartialEq)]
       pub struct ProgramEnd {
@@ -5160,7 +5396,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.5")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.6")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]program"]
             fn drop(_: i32, );
@@ -5329,7 +5565,7 @@ pub mod kperf {
           let len0 = vec0.len();
           let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.5")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.6")]
           unsafe extern "C" {
             #[link_name = "read-file"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -5401,6 +5637,146 @@ pub mod kperf {
         }
       }
       #[allow(unused_unsafe, clippy::all)]
+      /// Summarises the user's `setup`, whether or not it has been applied. Since 0.1.6.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// if run::describe_setup().crds.is_empty() {
+      ///     return Err(Failure::invalid_config("setup", "must contain a CRD"));
+      /// }
+      /// # Ok(()) }
+      /// ```
+      #[allow(async_fn_in_trait)]
+      pub fn describe_setup() -> SetupSummary{
+        unsafe {
+
+          #[repr(align(8))]
+          struct RetArea([::core::mem::MaybeUninit::<u8>; 8+2*::core::mem::size_of::<*const u8>()]);
+          let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 8+2*::core::mem::size_of::<*const u8>()]);
+          let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
+          #[cfg(target_arch = "wasm32")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.6")]
+          unsafe extern "C" {
+            #[link_name = "describe-setup"]
+            fn wit_import1(_: *mut u8, );
+          }
+
+          #[cfg(not(target_arch = "wasm32"))]
+          unsafe extern "C" fn wit_import1(_: *mut u8, ) { unreachable!() }
+          wit_import1(ptr0);
+          let l2 = *ptr0.add(0).cast::<i64>();
+          let l3 = *ptr0.add(8).cast::<*mut u8>();
+          let l4 = *ptr0.add(8+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
+          let base8 = l3;
+          let len8 = l4;
+          let mut result8 = _rt::Vec::with_capacity(len8);
+          for i in 0..len8 {
+            let base = base8.add(i * (2*::core::mem::size_of::<*const u8>()));
+            let e8 = {
+              let l5 = *base.add(0).cast::<*mut u8>();
+              let l6 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+              let len7 = l6;
+              let bytes7 = _rt::Vec::from_raw_parts(l5.cast(), len7, len7);
+
+              _rt::string_lift(bytes7)
+            };
+            result8.push(e8);
+          }
+          _rt::cabi_dealloc(base8, len8 * (2*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+          let result9 = SetupSummary{
+            total_bytes: l2 as u64,
+            crds: result8,
+          };
+          result9
+        }
+      }
+      #[allow(unused_unsafe, clippy::all)]
+      /// Creates the run's namespace and the objects of the user's `setup`, unless the host has already done so. A benchmark whose
+      /// schema has `"x-setup": {"deferred": true}` calls this function after validating its configuration. Does nothing in a dry run.
+      /// Failure codes: `setup`, `interrupted`. Since 0.1.6.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// run::apply_setup()?;
+      /// # Ok(()) }
+      /// ```
+      #[allow(async_fn_in_trait)]
+      pub fn apply_setup() -> ::core::result::Result<(),Failure>{
+        unsafe {
+
+          #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+          #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+          struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
+          let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
+          let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
+          #[cfg(target_arch = "wasm32")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.6")]
+          unsafe extern "C" {
+            #[link_name = "apply-setup"]
+            fn wit_import1(_: *mut u8, );
+          }
+
+          #[cfg(not(target_arch = "wasm32"))]
+          unsafe extern "C" fn wit_import1(_: *mut u8, ) { unreachable!() }
+          wit_import1(ptr0);
+          let l2 = i32::from(*ptr0.add(0).cast::<u8>());
+          let result18 = match l2 {
+            0 => {
+              let e = ();
+              Ok(e)
+            }
+            1 => {
+              let e = {
+                let l3 = *ptr0.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l4 = *ptr0.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let len5 = l4;
+                let bytes5 = _rt::Vec::from_raw_parts(l3.cast(), len5, len5);
+                let l6 = *ptr0.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l7 = *ptr0.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let len8 = l7;
+                let bytes8 = _rt::Vec::from_raw_parts(l6.cast(), len8, len8);
+                let l9 = *ptr0.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l10 = *ptr0.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let base17 = l9;
+                let len17 = l10;
+                let mut result17 = _rt::Vec::with_capacity(len17);
+                for i in 0..len17 {
+                  let base = base17.add(i * (4*::core::mem::size_of::<*const u8>()));
+                  let e17 = {
+                    let l11 = *base.add(0).cast::<*mut u8>();
+                    let l12 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len13 = l12;
+                    let bytes13 = _rt::Vec::from_raw_parts(l11.cast(), len13, len13);
+                    let l14 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l15 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len16 = l15;
+                    let bytes16 = _rt::Vec::from_raw_parts(l14.cast(), len16, len16);
+
+                    super::super::super::kperf::core::vocabulary::Label{
+                      key: _rt::string_lift(bytes13),
+                      value: _rt::string_lift(bytes16),
+                    }
+                  };
+                  result17.push(e17);
+                }
+                _rt::cabi_dealloc(base17, len17 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                super::super::super::kperf::core::vocabulary::Failure{
+                  code: _rt::string_lift(bytes5),
+                  message: _rt::string_lift(bytes8),
+                  hints: result17,
+                }
+              };
+              Err(e)
+            }
+            _ => _rt::invalid_enum_discriminant(),
+          };
+          result18
+        }
+      }
+      #[allow(unused_unsafe, clippy::all)]
       /// Checks that `program.start` may run the command and would find its program, without running it. Also works in a dry
       /// run. Failure codes: `denied`, `not-found`, `invalid`.
       ///
@@ -5433,7 +5809,7 @@ pub mod kperf {
           }
           let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.5")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.6")]
           unsafe extern "C" {
             #[link_name = "validate-command"]
             fn wit_import3(_: *mut u8, _: usize, _: i32, _: *mut u8, );
@@ -5533,7 +5909,7 @@ pub mod kperf {
             }
             let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/run@0.1.5")]
+            #[link(wasm_import_module = "kperf:benchmark/run@0.1.6")]
             unsafe extern "C" {
               #[link_name = "[static]program.start"]
               fn wit_import3(_: *mut u8, _: usize, _: i32, _: *mut u8, );
@@ -5625,7 +6001,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/run@0.1.5")]
+            #[link(wasm_import_module = "kperf:benchmark/run@0.1.6")]
             unsafe extern "C" {
               #[link_name = "[method]program.wait"]
               fn wit_import1(_: i32, _: i64, _: *mut u8, );
@@ -5717,7 +6093,7 @@ pub mod kperf {
         unsafe {
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.5")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.6")]
           unsafe extern "C" {
             #[link_name = "now-ns"]
             fn wit_import0() -> i64;
@@ -5749,7 +6125,7 @@ pub mod kperf {
           let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
           let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.5")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.6")]
           unsafe extern "C" {
             #[link_name = "sleep"]
             fn wit_import1(_: i64, _: *mut u8, );
@@ -5834,7 +6210,7 @@ pub mod kperf {
           let len0 = vec0.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.5")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.6")]
           unsafe extern "C" {
             #[link_name = "progress"]
             fn wit_import1(_: *mut u8, _: usize, _: i64, _: i64, );
@@ -5862,7 +6238,7 @@ pub mod kperf {
           let len0 = vec0.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.5")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.6")]
           unsafe extern "C" {
             #[link_name = "describe"]
             fn wit_import1(_: *mut u8, _: usize, );
@@ -5893,7 +6269,7 @@ pub mod kperf {
           let len1 = vec1.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.5")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.6")]
           unsafe extern "C" {
             #[link_name = "report-fact"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, _: usize, );
@@ -5944,7 +6320,7 @@ pub mod kperf {
           }
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.5")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.6")]
           unsafe extern "C" {
             #[link_name = "report-metric"]
             fn wit_import6(_: *mut u8, _: usize, _: f64, _: *mut u8, _: usize, _: *mut u8, _: usize, );
@@ -5995,7 +6371,7 @@ pub mod kperf {
           let len5 = vec5.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.5")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.6")]
           unsafe extern "C" {
             #[link_name = "report-distribution"]
             fn wit_import6(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, );
@@ -6051,7 +6427,7 @@ pub mod kperf {
             },
           };let ptr4 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.5")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.6")]
           unsafe extern "C" {
             #[link_name = "judge"]
             fn wit_import5(_: *mut u8, _: usize, _: *mut u8, _: usize, _: i32, _: i32, _: *mut u8, );
@@ -6154,6 +6530,107 @@ pub mod kperf {
         }
       }
       #[allow(unused_unsafe, clippy::all)]
+      /// Evaluates the thresholds with a window or an abort while a part of the run is in progress. Call it before the part starts. An
+      /// abort ends only that part: its load ends as interrupted, and a wait of its monitored tracker fails with the code `aborted`.
+      /// `judge` then returns the results. Failure code: `invalid`. Since 0.1.6.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// run::monitor("step 1", &["response p99 < 1s".into()])?;
+      /// # Ok(()) }
+      /// ```
+      #[allow(async_fn_in_trait)]
+      pub fn monitor(part: &str,thresholds: &[_rt::String],) -> ::core::result::Result<(),Failure>{
+        unsafe {
+
+          #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+          #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+          struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
+          let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
+          let vec0 = part;
+          let ptr0 = vec0.as_ptr().cast::<u8>();
+          let len0 = vec0.len();
+          let vec2 = thresholds;
+          let len2 = vec2.len();
+          let layout2 = _rt::alloc::Layout::from_size_align(vec2.len() * (2*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
+          let (result2, _cleanup2) = wit_bindgen::rt::Cleanup::new(layout2);for (i, e) in vec2.into_iter().enumerate() {
+            let base = result2.add(i * (2*::core::mem::size_of::<*const u8>()));
+            {
+              let vec1 = e;
+              let ptr1 = vec1.as_ptr().cast::<u8>();
+              let len1 = vec1.len();
+              *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len1;
+              *base.add(0).cast::<*mut u8>() = ptr1.cast_mut();
+            }
+          }
+          let ptr3 = ret_area.0.as_mut_ptr().cast::<u8>();
+          #[cfg(target_arch = "wasm32")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.6")]
+          unsafe extern "C" {
+            #[link_name = "monitor"]
+            fn wit_import4(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
+          }
+
+          #[cfg(not(target_arch = "wasm32"))]
+          unsafe extern "C" fn wit_import4(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
+          wit_import4(ptr0.cast_mut(), len0, result2, len2, ptr3);
+          let l5 = i32::from(*ptr3.add(0).cast::<u8>());
+          let result21 = match l5 {
+            0 => {
+              let e = ();
+              Ok(e)
+            }
+            1 => {
+              let e = {
+                let l6 = *ptr3.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l7 = *ptr3.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let len8 = l7;
+                let bytes8 = _rt::Vec::from_raw_parts(l6.cast(), len8, len8);
+                let l9 = *ptr3.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l10 = *ptr3.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let len11 = l10;
+                let bytes11 = _rt::Vec::from_raw_parts(l9.cast(), len11, len11);
+                let l12 = *ptr3.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l13 = *ptr3.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let base20 = l12;
+                let len20 = l13;
+                let mut result20 = _rt::Vec::with_capacity(len20);
+                for i in 0..len20 {
+                  let base = base20.add(i * (4*::core::mem::size_of::<*const u8>()));
+                  let e20 = {
+                    let l14 = *base.add(0).cast::<*mut u8>();
+                    let l15 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len16 = l15;
+                    let bytes16 = _rt::Vec::from_raw_parts(l14.cast(), len16, len16);
+                    let l17 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l18 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len19 = l18;
+                    let bytes19 = _rt::Vec::from_raw_parts(l17.cast(), len19, len19);
+
+                    super::super::super::kperf::core::vocabulary::Label{
+                      key: _rt::string_lift(bytes16),
+                      value: _rt::string_lift(bytes19),
+                    }
+                  };
+                  result20.push(e20);
+                }
+                _rt::cabi_dealloc(base20, len20 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                super::super::super::kperf::core::vocabulary::Failure{
+                  code: _rt::string_lift(bytes8),
+                  message: _rt::string_lift(bytes11),
+                  hints: result20,
+                }
+              };
+              Err(e)
+            }
+            _ => _rt::invalid_enum_discriminant(),
+          };
+          result21
+        }
+      }
+      #[allow(unused_unsafe, clippy::all)]
       /// Returns the intervals so far of the loads with this name, in order. Empty for loads sent by a runner group. Since 0.1.1.
       ///
       /// ```no_run
@@ -6177,7 +6654,7 @@ pub mod kperf {
           let len0 = vec0.len();
           let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.5")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.6")]
           unsafe extern "C" {
             #[link_name = "seconds"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -6222,7 +6699,7 @@ pub mod kperf {
           let len1 = vec1.len();
           let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.5")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.6")]
           unsafe extern "C" {
             #[link_name = "impact"]
             fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -6446,7 +6923,7 @@ pub mod kperf {
             },
           };let ptr3 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.5")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.6")]
           unsafe extern "C" {
             #[link_name = "diagnose"]
             fn wit_import4(_: *mut u8, _: usize, _: i32, _: *mut u8, _: usize, _: *mut u8, );
@@ -6745,7 +7222,7 @@ pub mod kperf {
           *ptr0.add(16+14*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result14;
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.5")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.6")]
           unsafe extern "C" {
             #[link_name = "report-diagnosis"]
             fn wit_import15(_: *mut u8, );
@@ -6774,7 +7251,7 @@ pub mod kperf {
           let len0 = vec0.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.5")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.6")]
           unsafe extern "C" {
             #[link_name = "conclude-from"]
             fn wit_import1(_: *mut u8, _: usize, );
@@ -6826,7 +7303,7 @@ pub mod kperf {
           let len5 = vec5.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.5")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.6")]
           unsafe extern "C" {
             #[link_name = "report-document"]
             fn wit_import6(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, );
@@ -6860,7 +7337,7 @@ pub mod kperf {
           let len2 = vec2.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.5")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.6")]
           unsafe extern "C" {
             #[link_name = "report-finding"]
             fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, );
@@ -8357,29 +8834,29 @@ pub mod exports {
     }
     #[doc(hidden)]
     #[macro_export]
-    macro_rules! __export_kperf_benchmark_benchmark_0_1_5_cabi{
+    macro_rules! __export_kperf_benchmark_benchmark_0_1_6_cabi{
       ($ty:ident with_types_in $($path_to_types:tt)*) => (const _: () = {
 
-        #[unsafe(export_name = "kperf:benchmark/benchmark@0.1.5#wanted-grants")]
+        #[unsafe(export_name = "kperf:benchmark/benchmark@0.1.6#wanted-grants")]
         unsafe extern "C" fn export_wanted_grants() -> *mut u8 {
           unsafe { $($path_to_types)*::_export_wanted_grants_cabi::<$ty>() }
         }
-        #[unsafe(export_name = "cabi_post_kperf:benchmark/benchmark@0.1.5#wanted-grants")]
+        #[unsafe(export_name = "cabi_post_kperf:benchmark/benchmark@0.1.6#wanted-grants")]
         unsafe extern "C" fn _post_return_wanted_grants(arg0: *mut u8,) {
           unsafe { $($path_to_types)*::__post_return_wanted_grants::<$ty>(arg0) }
         }
-        #[unsafe(export_name = "kperf:benchmark/benchmark@0.1.5#run")]
+        #[unsafe(export_name = "kperf:benchmark/benchmark@0.1.6#run")]
         unsafe extern "C" fn export_run(arg0: *mut u8,arg1: usize,arg2: i64,arg3: i64,arg4: i32,arg5: *mut u8,arg6: usize,arg7: *mut u8,arg8: usize,) -> *mut u8 {
           unsafe { $($path_to_types)*::_export_run_cabi::<$ty>(arg0, arg1, arg2, arg3, arg4, arg5, arg6, arg7, arg8) }
         }
-        #[unsafe(export_name = "cabi_post_kperf:benchmark/benchmark@0.1.5#run")]
+        #[unsafe(export_name = "cabi_post_kperf:benchmark/benchmark@0.1.6#run")]
         unsafe extern "C" fn _post_return_run(arg0: *mut u8,) {
           unsafe { $($path_to_types)*::__post_return_run::<$ty>(arg0) }
         }
       };);
     }
     #[doc(hidden)]
-    pub use __export_kperf_benchmark_benchmark_0_1_5_cabi;
+    pub use __export_kperf_benchmark_benchmark_0_1_6_cabi;
 
     #[cfg_attr(target_pointer_width="64", repr(align(8)))]
     #[cfg_attr(target_pointer_width="32", repr(align(4)))]
@@ -11438,7 +11915,7 @@ macro_rules! __export_everything_impl {
   $($path_to_types_root)*::exports::kperf::workload::arrivals::__export_kperf_workload_arrivals_0_1_1_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::workload::arrivals);
   $($path_to_types_root)*::exports::kperf::workload::workflows::__export_kperf_workload_workflows_0_1_1_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::workload::workflows);
   $($path_to_types_root)*::exports::kperf::report::exporter::__export_kperf_report_exporter_0_1_0_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::report::exporter);
-  $($path_to_types_root)*::exports::kperf::benchmark::benchmark::__export_kperf_benchmark_benchmark_0_1_5_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::benchmark::benchmark);
+  $($path_to_types_root)*::exports::kperf::benchmark::benchmark::__export_kperf_benchmark_benchmark_0_1_6_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::benchmark::benchmark);
   $($path_to_types_root)*::exports::kperf::tool::tool::__export_kperf_tool_tool_0_1_0_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::tool::tool);
   const _: () = {
 
@@ -11446,8 +11923,8 @@ macro_rules! __export_everything_impl {
     #[unsafe(link_section = "component-type:wit-bindgen:0.61.1:kperf:sdk:everything:imports and exports")]
     #[doc(hidden)]
     #[allow(clippy::octal_escapes)]
-    pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 9129] = *b"\
-\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xa8F\x01A\x02\x01A9\x01\
+    pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 9417] = *b"\
+\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xc8H\x01A\x02\x01A9\x01\
 B\x07\x01r\x02\x03keys\x05values\x04\0\x05label\x03\0\0\x01p\x01\x01r\x03\x04cod\
 es\x07messages\x05hints\x02\x04\0\x07failure\x03\0\x03\x01r\x04\x04names\x07vers\
 ions\x07summarys\x0dconfig-schemas\x04\0\x0bplugin-info\x03\0\x05\x03\0\x1bkperf\
@@ -11476,184 +11953,190 @@ B\x0c\x01py\x01pw\x01r\x05\x06series\0\x10intended-unix-us\x01\x0bresponse-ns\x0
 atusy\x07messages\x04\0\x0ffailed-exchange\x03\0\x04\x01k\x03\x01@\x03\x06report\
 y\x05phasey\x05firstw\0\x06\x04\0\x04read\x01\x07\x01p\x05\x01@\x02\x06reporty\x05\
 phasey\0\x08\x04\0\x08failures\x01\x09\x03\0\x1akperf:report/samples@0.1.0\x05\x08\
-\x01BS\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05\
+\x01BX\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05\
 label\x03\0\x02\x01r\x02\x0bapi-versions\x04kinds\x04\0\x04kind\x03\0\x04\x01r\x03\
 \x09namespaces\x0elabel-selectors\x0efield-selectors\x04\0\x05scope\x03\0\x06\x01\
-r\x07\x04verbs\x02of\x05\x09namespaces\x04names\x0bsubresources\x0apatch-types\x04\
-bodys\x04\0\x09operation\x03\0\x08\x01p\x09\x01r\x02\x05at-nsw\x0aoperations\x0a\
-\x04\0\x06action\x03\0\x0b\x01r\x06\x04names\x0frate-per-secondu\x05bursty\x09sc\
-heduled\x7f\x09in-flighty\x0fstop-on-failure\x7f\x04\0\x0cbulk-options\x03\0\x0d\
-\x01p\x03\x01ps\x01r\x08\x07actionsw\x09succeededw\x06failedw\x06errors\x0f\x08m\
-essages\x10\x09length-nsw\x0dachieved-rateu\x04latew\x04\0\x0cbulk-outcome\x03\0\
-\x11\x04\0\x04bulk\x03\x01\x04\0\x07webhook\x03\x01\x01r\x02\x08after-msw\x08eve\
-ry-msw\x04\0\x0acall-times\x03\0\x15\x01p}\x01r\x03\x08begin-nsw\x06end-nsw\x04b\
-ody\x17\x04\0\x05reply\x03\0\x18\x04\0\x04call\x03\x01\x01i\x13\x01@\x01\x07opti\
-ons\x0e\0\x1b\x04\0\x11[constructor]bulk\x01\x1c\x01h\x13\x01p\x0c\x01j\0\x01\x01\
-\x01@\x02\x04self\x1d\x07actions\x1e\0\x1f\x04\0\x11[method]bulk.push\x01\x20\x01\
-j\x01\x12\x01\x01\x01@\x01\x04self\x1d\0!\x04\0\x13[method]bulk.finish\x01\"\x01\
-i\x14\x01j\x01#\x01\x01\x01@\x01\x07addresss\0$\x04\0\x15[static]webhook.start\x01\
-%\x01h\x14\x01@\x01\x04self&\0s\x04\0\x1d[method]webhook.client-config\x01'\x01@\
-\x02\x04self&\x02msw\x01\0\x04\0\x15[method]webhook.delay\x01(\x01@\x01\x04self&\
-\0w\x04\0\x15[method]webhook.calls\x01)\x01i\x1a\x01j\x01*\x01\x01\x01@\x02\x04p\
-aths\x05times\x16\0+\x04\0\x12[static]call.fetch\x01,\x01@\x02\x03urls\x05times\x16\
-\0+\x04\0\x16[static]call.fetch-url\x01-\x01@\x05\x09namespaces\x03pods\x09conta\
-iners\x07command\x10\x05times\x16\0+\x04\0\x11[static]call.exec\x01.\x01h\x1a\x01\
-k\x19\x01j\x010\x01\x01\x01@\x02\x04self/\x0atimeout-msw\01\x04\0\x11[method]cal\
-l.next\x012\x01@\x02\x04names\x06labels\x0f\0\x1f\x04\0\x10create-namespace\x013\
-\x01@\x01\x04names\0\x1f\x04\0\x10delete-namespace\x014\x01@\x02\x05names\x10\x0a\
-timeout-msw\0\x1f\x04\0\x14wait-namespaces-gone\x015\x01j\x01s\x01\x01\x01@\x01\x08\
-manifests\06\x04\0\x06create\x017\x04\0\x05apply\x017\x01@\x03\x02of\x05\x09name\
-spaces\x04names\06\x04\0\x03get\x018\x01j\x01\x10\x01\x01\x01@\x02\x02of\x05\x06\
-within\x07\09\x04\0\x04list\x01:\x01@\x06\x02of\x05\x09namespaces\x04names\x0apa\
-tch-types\x0bsubresources\x04bodys\06\x04\0\x05patch\x01;\x01@\x03\x02of\x05\x09\
-namespaces\x04names\0\x1f\x04\0\x06delete\x01<\x01@\x02\x02of\x05\x06within\x07\0\
-\x1f\x04\0\x0adelete-all\x01=\x03\0\x1dkperf:benchmark/cluster@0.1.5\x05\x09\x02\
-\x03\0\x07\x04kind\x02\x03\0\x07\x05scope\x01B:\x02\x03\x02\x01\x03\x04\0\x07fai\
-lure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x02\x03\x02\x01\x0a\x04\
-\0\x04kind\x03\0\x04\x02\x03\x02\x01\x0b\x04\0\x05scope\x03\0\x06\x01r\x03\x04pa\
-ths\x02ops\x05values\x04\0\x05check\x03\0\x08\x01p\x09\x01r\x04\x04names\x06chec\
-ks\x0a\x0bon-deletion\x7f\x08api-times\x04\0\x09milestone\x03\0\x0b\x01p\x0c\x01\
-ps\x01r\x05\x04names\x02of\x05\x06within\x07\x0amilestones\x0d\x07capture\x0e\x04\
-\0\x0ftracker-options\x03\0\x0f\x01r\x02\x04names\x07reachedw\x04\0\x0fmilestone\
--count\x03\0\x11\x01p\x12\x01r\x06\x04seenw\x07presentw\x0amilestones\x13\x06eve\
-ntsw\x0areconnectsw\x07relistsw\x04\0\x0etracker-counts\x03\0\x14\x01r\x03\x0bre\
-ceived-nsw\x0bapi-unix-usw\x05exact\x7f\x04\0\x05stamp\x03\0\x16\x01p\x17\x01r\x07\
-\x09namespaces\x04names\x03uids\x07sent-nsw\x0banswered-nsw\x06stamps\x18\x08cap\
-tures\x0e\x04\0\x07tracked\x03\0\x19\x01r\x03\x07sent-nsw\x0banswered-nsw\x0agen\
-erationw\x04\0\x0cwrite-timing\x03\0\x1b\x01k\x1c\x01r\x02\x07updated\x1d\x07del\
-eted\x1d\x04\0\x0dobject-writes\x03\0\x1e\x04\0\x07tracker\x03\x01\x01r\x09\x05c\
-ountw\x07missingw\x06min-nsw\x06p50-nsw\x06p90-nsw\x06p95-nsw\x06p99-nsw\x06max-\
-nsw\x07mean-nsu\x04\0\x07latency\x03\0!\x01i\x20\x01j\x01#\x01\x01\x01@\x01\x07o\
-ptions\x10\0$\x04\0\x15[static]tracker.start\x01%\x01h\x20\x01@\x01\x04self&\0\x15\
-\x04\0\x16[method]tracker.counts\x01'\x01j\0\x01\x01\x01@\x04\x04self&\x09milest\
-ones\x05countw\x0atimeout-msw\0(\x04\0\x14[method]tracker.wait\x01)\x01p\x1a\x01\
-@\x02\x04self&\x06offsetw\0*\x04\0\x17[method]tracker.objects\x01+\x01p\x1f\x01@\
-\x02\x04self&\x06offsetw\0,\x04\0\x16[method]tracker.writes\x01-\x01p\x03\x01j\x01\
-\"\x01\x01\x01@\x06\x04self&\x04names\x06labels.\x04froms\x02tos\x05clocks\0/\x04\
-\0\x1e[method]tracker.report-latency\x010\x01@\x01\x04self&\x01\0\x04\0\x1e[meth\
-od]tracker.report-objects\x011\x04\0\x14[method]tracker.stop\x011\x03\0\x1ekperf\
-:benchmark/tracking@0.1.5\x05\x0c\x01B\x14\x02\x03\x02\x01\x03\x04\0\x07failure\x03\
-\0\0\x01r\x09\x04sentw\x09succeededw\x06failedw\x09length-nsw\x0dachieved-rateu\x0f\
-response-p50-nsw\x0fresponse-p99-nsw\x05endeds\x06reasons\x04\0\x07outcome\x03\0\
-\x02\x04\0\x05phase\x03\x01\x01i\x04\x01j\x01\x05\x01\x01\x01@\x03\x04names\x07p\
-rofiles\x07runnersy\0\x06\x04\0\x13[static]phase.start\x01\x07\x01h\x04\x01j\x01\
-\x7f\x01\x01\x01@\x02\x04self\x08\x0atimeout-msw\0\x09\x04\0\x1a[method]phase.en\
-ded-within\x01\x0a\x01j\x01\x03\x01\x01\x01@\x01\x04self\x08\0\x0b\x04\0\x12[met\
-hod]phase.wait\x01\x0c\x04\0\x12[method]phase.stop\x01\x0c\x01j\0\x01\x01\x01@\x03\
-\x04names\x07profiles\x07runnersy\0\x0d\x04\0\x08validate\x01\x0e\x03\0\x1akperf\
-:benchmark/load@0.1.5\x05\x0d\x01B\x0c\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\
-\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01p\x03\x01r\x06\x04names\x05no\
-desy\x03cpuy\x0amemory-giby\x08max-podsy\x06labels\x04\x04\0\x04pool\x03\0\x05\x01\
-j\0\x01\x01\x01@\x01\x04pool\x06\0\x07\x04\0\x08add-pool\x01\x08\x01@\x01\x04nam\
-es\0\x07\x04\0\x0bdelete-pool\x01\x09\x03\0\x1bkperf:benchmark/nodes@0.1.5\x05\x0e\
-\x01B)\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05\
-label\x03\0\x02\x01r\x02\x0fat-most-secondsu\x05countw\x04\0\x06bucket\x03\0\x04\
-\x01p\x05\x01r\x06\x04verbs\x05groups\x08resources\x0bsubresources\x05scopes\x05\
-times\x06\x04\0\x08answered\x03\0\x07\x01p\x03\x01r\x04\x04names\x06labels\x09\x05\
-valueu\x04units\x04\0\x07measure\x03\0\x0a\x04\0\x07reading\x03\x01\x01r\x03\x05\
-readyw\x09not-readyw\x14longest-not-ready-nsw\x04\0\x09readiness\x03\0\x0d\x04\0\
-\x05probe\x03\x01\x01i\x0c\x01j\x01\x10\x01\x01\x01@\0\0\x11\x04\0\x15[static]re\
-ading.start\x01\x12\x01h\x0c\x01p\x08\x01j\x01\x14\x01\x01\x01@\x01\x04self\x13\0\
-\x15\x04\0\x18[method]reading.answered\x01\x16\x01p\x0b\x01j\x01\x17\x01\x01\x01\
-@\x01\x04self\x13\0\x18\x04\0\x18[method]reading.measures\x01\x19\x01i\x0f\x01j\x01\
-\x1a\x01\x01\x01@\x01\x08every-msw\0\x1b\x04\0\x13[static]probe.start\x01\x1c\x01\
-h\x0f\x01@\x02\x04self\x1d\x06paused\x7f\x01\0\x04\0\x13[method]probe.pause\x01\x1e\
-\x01@\x01\x04self\x1d\0\x0e\x04\0\x13[method]probe.found\x01\x1f\x01j\0\x01\x01\x01\
-@\x01\x0atimeout-msw\0\x20\x04\0\x0acheckpoint\x01!\x03\0\x1dkperf:benchmark/ser\
-vers@0.1.5\x05\x0f\x01B\x0b\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\
-\x02\x01\x01\x04\0\x05label\x03\0\x02\x01p\x03\x01r\x02\x06labels\x04\x05valueu\x04\
-\0\x06sample\x03\0\x05\x01p\x06\x01j\x01\x07\x01\x01\x01@\x01\x0aexpressions\0\x08\
-\x04\0\x05query\x01\x09\x03\0\x20kperf:benchmark/prometheus@0.1.5\x05\x10\x02\x03\
-\0\x0b\x07reading\x01BQ\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\
+r\x02\x06plurals\x0anamespaced\x7f\x04\0\x13discovered-resource\x03\0\x08\x01r\x07\
+\x04verbs\x02of\x05\x09namespaces\x04names\x0bsubresources\x0apatch-types\x04bod\
+ys\x04\0\x09operation\x03\0\x0a\x01p\x0b\x01r\x02\x05at-nsw\x0aoperations\x0c\x04\
+\0\x06action\x03\0\x0d\x01r\x06\x04names\x0frate-per-secondu\x05bursty\x09schedu\
+led\x7f\x09in-flighty\x0fstop-on-failure\x7f\x04\0\x0cbulk-options\x03\0\x0f\x01\
+p\x03\x01ps\x01r\x08\x07actionsw\x09succeededw\x06failedw\x06errors\x11\x08messa\
+ges\x12\x09length-nsw\x0dachieved-rateu\x04latew\x04\0\x0cbulk-outcome\x03\0\x13\
+\x04\0\x04bulk\x03\x01\x04\0\x07webhook\x03\x01\x01r\x02\x08after-msw\x08every-m\
+sw\x04\0\x0acall-times\x03\0\x17\x01p}\x01r\x03\x08begin-nsw\x06end-nsw\x04body\x19\
+\x04\0\x05reply\x03\0\x1a\x04\0\x04call\x03\x01\x01i\x15\x01@\x01\x07options\x10\
+\0\x1d\x04\0\x11[constructor]bulk\x01\x1e\x01h\x15\x01p\x0e\x01j\0\x01\x01\x01@\x02\
+\x04self\x1f\x07actions\x20\0!\x04\0\x11[method]bulk.push\x01\"\x01j\x01\x14\x01\
+\x01\x01@\x01\x04self\x1f\0#\x04\0\x13[method]bulk.finish\x01$\x01i\x16\x01j\x01\
+%\x01\x01\x01@\x01\x07addresss\0&\x04\0\x15[static]webhook.start\x01'\x01h\x16\x01\
+@\x01\x04self(\0s\x04\0\x1d[method]webhook.client-config\x01)\x01@\x02\x04self(\x02\
+msw\x01\0\x04\0\x15[method]webhook.delay\x01*\x01@\x01\x04self(\0w\x04\0\x15[met\
+hod]webhook.calls\x01+\x01i\x1c\x01j\x01,\x01\x01\x01@\x02\x04paths\x05times\x18\
+\0-\x04\0\x12[static]call.fetch\x01.\x01@\x02\x03urls\x05times\x18\0-\x04\0\x16[\
+static]call.fetch-url\x01/\x01@\x05\x09namespaces\x03pods\x09containers\x07comma\
+nd\x12\x05times\x18\0-\x04\0\x11[static]call.exec\x010\x01h\x1c\x01k\x1b\x01j\x01\
+2\x01\x01\x01@\x02\x04self1\x0atimeout-msw\03\x04\0\x11[method]call.next\x014\x01\
+j\x01\x09\x01\x01\x01@\x01\x02of\x05\05\x04\0\x08discover\x016\x01@\x02\x04names\
+\x06labels\x11\0!\x04\0\x10create-namespace\x017\x01@\x01\x04names\0!\x04\0\x10d\
+elete-namespace\x018\x01@\x02\x05names\x12\x0atimeout-msw\0!\x04\0\x14wait-names\
+paces-gone\x019\x01j\x01s\x01\x01\x01@\x01\x08manifests\0:\x04\0\x06create\x01;\x04\
+\0\x05apply\x01;\x01@\x03\x02of\x05\x09namespaces\x04names\0:\x04\0\x03get\x01<\x01\
+j\x01\x12\x01\x01\x01@\x02\x02of\x05\x06within\x07\0=\x04\0\x04list\x01>\x01@\x06\
+\x02of\x05\x09namespaces\x04names\x0apatch-types\x0bsubresources\x04bodys\0:\x04\
+\0\x05patch\x01?\x01@\x03\x02of\x05\x09namespaces\x04names\0!\x04\0\x06delete\x01\
+@\x01@\x02\x02of\x05\x06within\x07\0!\x04\0\x0adelete-all\x01A\x03\0\x1dkperf:be\
+nchmark/cluster@0.1.6\x05\x09\x02\x03\0\x07\x04kind\x02\x03\0\x07\x05scope\x01B=\
+\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\
+\x03\0\x02\x02\x03\x02\x01\x0a\x04\0\x04kind\x03\0\x04\x02\x03\x02\x01\x0b\x04\0\
+\x05scope\x03\0\x06\x01r\x03\x04paths\x02ops\x05values\x04\0\x05check\x03\0\x08\x01\
+p\x09\x01r\x04\x04names\x06checks\x0a\x0bon-deletion\x7f\x08api-times\x04\0\x09m\
+ilestone\x03\0\x0b\x01p\x0c\x01ps\x01r\x05\x04names\x02of\x05\x06within\x07\x0am\
+ilestones\x0d\x07capture\x0e\x04\0\x0ftracker-options\x03\0\x0f\x01r\x02\x04name\
+s\x07reachedw\x04\0\x0fmilestone-count\x03\0\x11\x01p\x12\x01r\x06\x04seenw\x07p\
+resentw\x0amilestones\x13\x06eventsw\x0areconnectsw\x07relistsw\x04\0\x0etracker\
+-counts\x03\0\x14\x01r\x03\x0breceived-nsw\x0bapi-unix-usw\x05exact\x7f\x04\0\x05\
+stamp\x03\0\x16\x01p\x17\x01r\x07\x09namespaces\x04names\x03uids\x07sent-nsw\x0b\
+answered-nsw\x06stamps\x18\x08captures\x0e\x04\0\x07tracked\x03\0\x19\x01r\x03\x07\
+sent-nsw\x0banswered-nsw\x0agenerationw\x04\0\x0cwrite-timing\x03\0\x1b\x01k\x1c\
+\x01r\x02\x07updated\x1d\x07deleted\x1d\x04\0\x0dobject-writes\x03\0\x1e\x04\0\x07\
+tracker\x03\x01\x01r\x09\x05countw\x07missingw\x06min-nsw\x06p50-nsw\x06p90-nsw\x06\
+p95-nsw\x06p99-nsw\x06max-nsw\x07mean-nsu\x04\0\x07latency\x03\0!\x01i\x20\x01j\x01\
+#\x01\x01\x01@\x01\x07options\x10\0$\x04\0\x15[static]tracker.start\x01%\x01h\x20\
+\x01@\x01\x04self&\0\x15\x04\0\x16[method]tracker.counts\x01'\x01j\0\x01\x01\x01\
+@\x04\x04self&\x09milestones\x05countw\x0atimeout-msw\0(\x04\0\x14[method]tracke\
+r.wait\x01)\x01p\x1a\x01@\x02\x04self&\x06offsetw\0*\x04\0\x17[method]tracker.ob\
+jects\x01+\x01p\x1f\x01@\x02\x04self&\x06offsetw\0,\x04\0\x16[method]tracker.wri\
+tes\x01-\x01ks\x01@\x06\x04self&\x04names\x04part.\x07requests\x09milestones\x07\
+plannedw\0(\x04\0\x1f[method]tracker.monitor-latency\x01/\x01p\x03\x01j\x01\"\x01\
+\x01\x01@\x06\x04self&\x04names\x06labels0\x04froms\x02tos\x05clocks\01\x04\0\x1e\
+[method]tracker.report-latency\x012\x01@\x01\x04self&\x01\0\x04\0\x1e[method]tra\
+cker.report-objects\x013\x04\0\x14[method]tracker.stop\x013\x03\0\x1ekperf:bench\
+mark/tracking@0.1.6\x05\x0c\x01B\x14\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\
+\x01r\x09\x04sentw\x09succeededw\x06failedw\x09length-nsw\x0dachieved-rateu\x0fr\
+esponse-p50-nsw\x0fresponse-p99-nsw\x05endeds\x06reasons\x04\0\x07outcome\x03\0\x02\
+\x04\0\x05phase\x03\x01\x01i\x04\x01j\x01\x05\x01\x01\x01@\x03\x04names\x07profi\
+les\x07runnersy\0\x06\x04\0\x13[static]phase.start\x01\x07\x01h\x04\x01j\x01\x7f\
+\x01\x01\x01@\x02\x04self\x08\x0atimeout-msw\0\x09\x04\0\x1a[method]phase.ended-\
+within\x01\x0a\x01j\x01\x03\x01\x01\x01@\x01\x04self\x08\0\x0b\x04\0\x12[method]\
+phase.wait\x01\x0c\x04\0\x12[method]phase.stop\x01\x0c\x01j\0\x01\x01\x01@\x03\x04\
+names\x07profiles\x07runnersy\0\x0d\x04\0\x08validate\x01\x0e\x03\0\x1akperf:ben\
+chmark/load@0.1.6\x05\x0d\x01B\x0c\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\
+\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01p\x03\x01r\x06\x04names\x05nodesy\x03\
+cpuy\x0amemory-giby\x08max-podsy\x06labels\x04\x04\0\x04pool\x03\0\x05\x01j\0\x01\
+\x01\x01@\x01\x04pool\x06\0\x07\x04\0\x08add-pool\x01\x08\x01@\x01\x04names\0\x07\
+\x04\0\x0bdelete-pool\x01\x09\x03\0\x1bkperf:benchmark/nodes@0.1.6\x05\x0e\x01B)\
+\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\
+\x03\0\x02\x01r\x02\x0fat-most-secondsu\x05countw\x04\0\x06bucket\x03\0\x04\x01p\
+\x05\x01r\x06\x04verbs\x05groups\x08resources\x0bsubresources\x05scopes\x05times\
+\x06\x04\0\x08answered\x03\0\x07\x01p\x03\x01r\x04\x04names\x06labels\x09\x05val\
+ueu\x04units\x04\0\x07measure\x03\0\x0a\x04\0\x07reading\x03\x01\x01r\x03\x05rea\
+dyw\x09not-readyw\x14longest-not-ready-nsw\x04\0\x09readiness\x03\0\x0d\x04\0\x05\
+probe\x03\x01\x01i\x0c\x01j\x01\x10\x01\x01\x01@\0\0\x11\x04\0\x15[static]readin\
+g.start\x01\x12\x01h\x0c\x01p\x08\x01j\x01\x14\x01\x01\x01@\x01\x04self\x13\0\x15\
+\x04\0\x18[method]reading.answered\x01\x16\x01p\x0b\x01j\x01\x17\x01\x01\x01@\x01\
+\x04self\x13\0\x18\x04\0\x18[method]reading.measures\x01\x19\x01i\x0f\x01j\x01\x1a\
+\x01\x01\x01@\x01\x08every-msw\0\x1b\x04\0\x13[static]probe.start\x01\x1c\x01h\x0f\
+\x01@\x02\x04self\x1d\x06paused\x7f\x01\0\x04\0\x13[method]probe.pause\x01\x1e\x01\
+@\x01\x04self\x1d\0\x0e\x04\0\x13[method]probe.found\x01\x1f\x01j\0\x01\x01\x01@\
+\x01\x0atimeout-msw\0\x20\x04\0\x0acheckpoint\x01!\x03\0\x1dkperf:benchmark/serv\
+ers@0.1.6\x05\x0f\x01B\x0b\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\
+\x01\x01\x04\0\x05label\x03\0\x02\x01p\x03\x01r\x02\x06labels\x04\x05valueu\x04\0\
+\x06sample\x03\0\x05\x01p\x06\x01j\x01\x07\x01\x01\x01@\x01\x0aexpressions\0\x08\
+\x04\0\x05query\x01\x09\x03\0\x20kperf:benchmark/prometheus@0.1.6\x05\x10\x02\x03\
+\0\x0b\x07reading\x01BY\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\
 \x01\x01\x04\0\x05label\x03\0\x02\x02\x03\x02\x01\x11\x04\0\x07reading\x03\0\x04\
-\x01r\x02\x09exit-codez\x06outputs\x04\0\x0bprogram-end\x03\0\x06\x04\0\x07progr\
-am\x03\x01\x01ku\x01r\x03\x08measured\x09\x04units\x06passed\x7f\x04\0\x06judged\
-\x03\0\x0a\x01r\x06\x08begin-nsw\x04sentw\x09succeededw\x06failedw\x0fresponse-p\
-50-nsw\x0fresponse-p99-nsw\x04\0\x06second\x03\0\x0c\x01r\x06\x09scheduledw\x06f\
-ailedw\x0anever-sentw\x0bp50-seconds\x09\x0bp99-seconds\x09\x13longest-gap-secon\
-ds\x09\x04\0\x0drequest-stats\x03\0\x0e\x01ps\x01r\x04\x08baseline\x0f\x08measur\
-ed\x0f\x08worsened\x10\x08is-valid\x7f\x04\0\x0bload-impact\x03\0\x11\x01r\x03\x09\
-components\x10baseline-seconds\x09\x0dadded-secondsu\x04\0\x0ecomponent-time\x03\
-\0\x13\x01r\x03\x08severitys\x04codes\x07messages\x04\0\x11diagnosis-finding\x03\
-\0\x15\x01p\x14\x01ks\x01p\x16\x01r\x08\x0acomponents\x17\x05cause\x18\x0bcause-\
-shareu\x14is-generator-limited\x7f\x09breakdowns\x0bexplanations\x0fserver-press\
-ure\x18\x08findings\x19\x04\0\x09diagnosis\x03\0\x1a\x01i\x08\x01j\x01\x1c\x01\x01\
-\x01@\x02\x07command\x10\x06expand\x7f\0\x1d\x04\0\x15[static]program.start\x01\x1e\
-\x01h\x08\x01j\x01\x07\x01\x01\x01@\x02\x04self\x1f\x0atimeout-msw\0\x20\x04\0\x14\
-[method]program.wait\x01!\x01j\x01s\x01\x01\x01@\x01\x04paths\0\"\x04\0\x09read-\
-file\x01#\x01j\0\x01\x01\x01@\x02\x07command\x10\x06expand\x7f\0$\x04\0\x10valid\
-ate-command\x01%\x01@\0\0w\x04\0\x06now-ns\x01&\x01@\x01\x02msw\0$\x04\0\x05slee\
-p\x01'\x01@\x03\x04whats\x04donew\x05totalw\x01\0\x04\0\x08progress\x01(\x01@\x01\
-\x04texts\x01\0\x04\0\x08describe\x01)\x01@\x02\x04names\x05values\x01\0\x04\0\x0b\
-report-fact\x01*\x01p\x03\x01@\x04\x04names\x05valueu\x04units\x06labels+\x01\0\x04\
-\0\x0dreport-metric\x01,\x01pw\x01@\x03\x04names\x06labels+\x09values-ns-\x01\0\x04\
-\0\x13report-distribution\x01.\x01h\x05\x01k/\x01p\x0b\x01j\x011\x01\x01\x01@\x03\
-\x04parts\x06limits\x10\x05since0\02\x04\0\x05judge\x013\x01p\x0d\x01@\x01\x04pa\
-rts\04\x04\0\x07seconds\x015\x01j\x01\x12\x01\x01\x01@\x02\x04parts\x08baselines\
-\06\x04\0\x06impact\x017\x01j\x01\x1b\x01\x01\x01@\x02\x04parts\x08baseline\x18\0\
-8\x04\0\x08diagnose\x019\x01@\x02\x04loads\x09diagnosis\x1b\x01\0\x04\0\x10repor\
-t-diagnosis\x01:\x01@\x01\x04parts\x01\0\x04\0\x0dconclude-from\x01;\x01@\x03\x04\
-names\x06labels+\x04texts\x01\0\x04\0\x0freport-document\x01<\x01@\x03\x08severi\
-tys\x04codes\x07messages\x01\0\x04\0\x0ereport-finding\x01=\x03\0\x19kperf:bench\
-mark/run@0.1.5\x05\x12\x01B\x12\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\0\x01p\x01\
-\x01p}\x01ps\x01r\x08\x06seriess\x06methods\x04paths\x07headers\x02\x04body\x03\x04\
-kinds\x07capture\x04\x05hints\x02\x04\0\x08template\x03\0\x05\x01pw\x01r\x03\x04\
-names\x07numbers\x07\x04text\x03\x04\0\x06column\x03\0\x08\x01py\x01p\x09\x01r\x08\
-\x05county\x08template\x0a\x08path-len\x0a\x08body-len\x0a\x03tag\x07\x05arena\x03\
-\x05extra\x0b\x04done\x7f\x04\0\x05batch\x03\0\x0c\x01r\x05\x04seedw\x05shardy\x06\
-shardsy\x0bdeadline-msw\x06labels\x02\x04\0\x0copen-context\x03\0\x0e\x01r\x09\x05\
-county\x03tag\x07\x08template\x0a\x06status\x0a\x0aservice-ns\x07\x04size\x07\x0b\
-capture-len\x0a\x05arena\x03\x05extra\x0b\x04\0\x08outcomes\x03\0\x10\x03\0\x1dk\
-perf:workload/requests@0.1.1\x05\x13\x02\x03\0\0\x0bplugin-info\x01B\x04\x02\x03\
-\x02\x01\x14\x04\0\x0bplugin-info\x03\0\0\x01@\0\0\x01\x04\0\x08describe\x01\x02\
-\x04\0\x19kperf:core/identity@0.1.0\x05\x15\x02\x03\0\x0e\x08template\x02\x03\0\x0e\
-\x05batch\x02\x03\0\x0e\x0copen-context\x01B\x14\x02\x03\x02\x01\x03\x04\0\x07fa\
-ilure\x03\0\0\x02\x03\x02\x01\x16\x04\0\x08template\x03\0\x02\x02\x03\x02\x01\x17\
-\x04\0\x05batch\x03\0\x04\x02\x03\x02\x01\x18\x04\0\x0copen-context\x03\0\x06\x04\
-\0\x06source\x03\x01\x01p\x03\x01i\x08\x01r\x02\x09templates\x09\x08requests\x0a\
-\x04\0\x06opened\x03\0\x0b\x01h\x08\x01j\x01\x05\x01\x01\x01@\x02\x04self\x0d\x05\
-limity\0\x0e\x04\0\x13[method]source.next\x01\x0f\x01j\x01\x0c\x01\x01\x01@\x02\x07\
-context\x07\x06configs\0\x10\x04\0\x04open\x01\x11\x04\0\x1ekperf:workload/gener\
-ator@0.1.1\x05\x19\x02\x03\0\x0e\x08outcomes\x02\x03\0\x10\x06source\x01B\x0a\x02\
-\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x1a\x04\0\x08outcomes\x03\
-\0\x02\x02\x03\x02\x01\x1b\x04\0\x06source\x03\0\x04\x01h\x05\x01j\0\x01\x01\x01\
-@\x02\x08requests\x06\x07results\x03\0\x07\x04\0\x07observe\x01\x08\x04\0\x1dkpe\
-rf:workload/feedback@0.1.1\x05\x1c\x01B\x09\x02\x03\x02\x01\x03\x04\0\x07failure\
-\x03\0\0\x02\x03\x02\x01\x1b\x04\0\x06source\x03\0\x02\x01h\x03\x01pw\x01j\x01\x05\
-\x01\x01\x01@\x02\x08requests\x04\x05limity\0\x06\x04\0\x08schedule\x01\x07\x04\0\
-\x1dkperf:workload/arrivals@0.1.1\x05\x1d\x01B\x11\x02\x03\x02\x01\x03\x04\0\x07\
-failure\x03\0\0\x02\x03\x02\x01\x17\x04\0\x05batch\x03\0\x02\x02\x03\x02\x01\x1b\
-\x04\0\x06source\x03\0\x04\x01p}\x01r\x07\x03tagw\x08templatey\x06statusy\x0berr\
-or-classs\x0aservice-nsw\x04sizew\x08captured\x06\x04\0\x0cstep-outcome\x03\0\x07\
-\x01r\x02\x07request\x03\x08delay-usw\x04\0\x04step\x03\0\x09\x01q\x03\x04send\x01\
-\x0a\0\x07succeed\0\0\x04fail\x01s\0\x04\0\x06action\x03\0\x0b\x01h\x05\x01j\x01\
-\x0c\x01\x01\x01@\x02\x08requests\x0d\x07outcome\x08\0\x0e\x04\0\x07advance\x01\x0f\
-\x04\0\x1ekperf:workload/workflows@0.1.1\x05\x1e\x01B\x0f\x02\x03\x02\x01\x03\x04\
+\x01ps\x01r\x02\x0btotal-bytesw\x04crds\x06\x04\0\x0dsetup-summary\x03\0\x07\x01\
+r\x02\x09exit-codez\x06outputs\x04\0\x0bprogram-end\x03\0\x09\x04\0\x07program\x03\
+\x01\x01ku\x01r\x03\x08measured\x0c\x04units\x06passed\x7f\x04\0\x06judged\x03\0\
+\x0d\x01r\x06\x08begin-nsw\x04sentw\x09succeededw\x06failedw\x0fresponse-p50-nsw\
+\x0fresponse-p99-nsw\x04\0\x06second\x03\0\x0f\x01r\x06\x09scheduledw\x06failedw\
+\x0anever-sentw\x0bp50-seconds\x0c\x0bp99-seconds\x0c\x13longest-gap-seconds\x0c\
+\x04\0\x0drequest-stats\x03\0\x11\x01r\x04\x08baseline\x12\x08measured\x12\x08wo\
+rsened\x06\x08is-valid\x7f\x04\0\x0bload-impact\x03\0\x13\x01r\x03\x09components\
+\x10baseline-seconds\x0c\x0dadded-secondsu\x04\0\x0ecomponent-time\x03\0\x15\x01\
+r\x03\x08severitys\x04codes\x07messages\x04\0\x11diagnosis-finding\x03\0\x17\x01\
+p\x16\x01ks\x01p\x18\x01r\x08\x0acomponents\x19\x05cause\x1a\x0bcause-shareu\x14\
+is-generator-limited\x7f\x09breakdowns\x0bexplanations\x0fserver-pressure\x1a\x08\
+findings\x1b\x04\0\x09diagnosis\x03\0\x1c\x01i\x0b\x01j\x01\x1e\x01\x01\x01@\x02\
+\x07command\x06\x06expand\x7f\0\x1f\x04\0\x15[static]program.start\x01\x20\x01h\x0b\
+\x01j\x01\x0a\x01\x01\x01@\x02\x04self!\x0atimeout-msw\0\"\x04\0\x14[method]prog\
+ram.wait\x01#\x01j\x01s\x01\x01\x01@\x01\x04paths\0$\x04\0\x09read-file\x01%\x01\
+@\0\0\x08\x04\0\x0edescribe-setup\x01&\x01j\0\x01\x01\x01@\0\0'\x04\0\x0bapply-s\
+etup\x01(\x01@\x02\x07command\x06\x06expand\x7f\0'\x04\0\x10validate-command\x01\
+)\x01@\0\0w\x04\0\x06now-ns\x01*\x01@\x01\x02msw\0'\x04\0\x05sleep\x01+\x01@\x03\
+\x04whats\x04donew\x05totalw\x01\0\x04\0\x08progress\x01,\x01@\x01\x04texts\x01\0\
+\x04\0\x08describe\x01-\x01@\x02\x04names\x05values\x01\0\x04\0\x0breport-fact\x01\
+.\x01p\x03\x01@\x04\x04names\x05valueu\x04units\x06labels/\x01\0\x04\0\x0dreport\
+-metric\x010\x01pw\x01@\x03\x04names\x06labels/\x09values-ns1\x01\0\x04\0\x13rep\
+ort-distribution\x012\x01h\x05\x01k3\x01p\x0e\x01j\x015\x01\x01\x01@\x03\x04part\
+s\x06limits\x06\x05since4\06\x04\0\x05judge\x017\x01@\x02\x04parts\x0athresholds\
+\x06\0'\x04\0\x07monitor\x018\x01p\x10\x01@\x01\x04parts\09\x04\0\x07seconds\x01\
+:\x01j\x01\x14\x01\x01\x01@\x02\x04parts\x08baselines\0;\x04\0\x06impact\x01<\x01\
+j\x01\x1d\x01\x01\x01@\x02\x04parts\x08baseline\x1a\0=\x04\0\x08diagnose\x01>\x01\
+@\x02\x04loads\x09diagnosis\x1d\x01\0\x04\0\x10report-diagnosis\x01?\x01@\x01\x04\
+parts\x01\0\x04\0\x0dconclude-from\x01@\x01@\x03\x04names\x06labels/\x04texts\x01\
+\0\x04\0\x0freport-document\x01A\x01@\x03\x08severitys\x04codes\x07messages\x01\0\
+\x04\0\x0ereport-finding\x01B\x03\0\x19kperf:benchmark/run@0.1.6\x05\x12\x01B\x12\
+\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\0\x01p\x01\x01p}\x01ps\x01r\x08\x06ser\
+iess\x06methods\x04paths\x07headers\x02\x04body\x03\x04kinds\x07capture\x04\x05h\
+ints\x02\x04\0\x08template\x03\0\x05\x01pw\x01r\x03\x04names\x07numbers\x07\x04t\
+ext\x03\x04\0\x06column\x03\0\x08\x01py\x01p\x09\x01r\x08\x05county\x08template\x0a\
+\x08path-len\x0a\x08body-len\x0a\x03tag\x07\x05arena\x03\x05extra\x0b\x04done\x7f\
+\x04\0\x05batch\x03\0\x0c\x01r\x05\x04seedw\x05shardy\x06shardsy\x0bdeadline-msw\
+\x06labels\x02\x04\0\x0copen-context\x03\0\x0e\x01r\x09\x05county\x03tag\x07\x08\
+template\x0a\x06status\x0a\x0aservice-ns\x07\x04size\x07\x0bcapture-len\x0a\x05a\
+rena\x03\x05extra\x0b\x04\0\x08outcomes\x03\0\x10\x03\0\x1dkperf:workload/reques\
+ts@0.1.1\x05\x13\x02\x03\0\0\x0bplugin-info\x01B\x04\x02\x03\x02\x01\x14\x04\0\x0b\
+plugin-info\x03\0\0\x01@\0\0\x01\x04\0\x08describe\x01\x02\x04\0\x19kperf:core/i\
+dentity@0.1.0\x05\x15\x02\x03\0\x0e\x08template\x02\x03\0\x0e\x05batch\x02\x03\0\
+\x0e\x0copen-context\x01B\x14\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\
+\x02\x01\x16\x04\0\x08template\x03\0\x02\x02\x03\x02\x01\x17\x04\0\x05batch\x03\0\
+\x04\x02\x03\x02\x01\x18\x04\0\x0copen-context\x03\0\x06\x04\0\x06source\x03\x01\
+\x01p\x03\x01i\x08\x01r\x02\x09templates\x09\x08requests\x0a\x04\0\x06opened\x03\
+\0\x0b\x01h\x08\x01j\x01\x05\x01\x01\x01@\x02\x04self\x0d\x05limity\0\x0e\x04\0\x13\
+[method]source.next\x01\x0f\x01j\x01\x0c\x01\x01\x01@\x02\x07context\x07\x06conf\
+igs\0\x10\x04\0\x04open\x01\x11\x04\0\x1ekperf:workload/generator@0.1.1\x05\x19\x02\
+\x03\0\x0e\x08outcomes\x02\x03\0\x10\x06source\x01B\x0a\x02\x03\x02\x01\x03\x04\0\
+\x07failure\x03\0\0\x02\x03\x02\x01\x1a\x04\0\x08outcomes\x03\0\x02\x02\x03\x02\x01\
+\x1b\x04\0\x06source\x03\0\x04\x01h\x05\x01j\0\x01\x01\x01@\x02\x08requests\x06\x07\
+results\x03\0\x07\x04\0\x07observe\x01\x08\x04\0\x1dkperf:workload/feedback@0.1.\
+1\x05\x1c\x01B\x09\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x1b\
+\x04\0\x06source\x03\0\x02\x01h\x03\x01pw\x01j\x01\x05\x01\x01\x01@\x02\x08reque\
+sts\x04\x05limity\0\x06\x04\0\x08schedule\x01\x07\x04\0\x1dkperf:workload/arriva\
+ls@0.1.1\x05\x1d\x01B\x11\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\
+\x01\x17\x04\0\x05batch\x03\0\x02\x02\x03\x02\x01\x1b\x04\0\x06source\x03\0\x04\x01\
+p}\x01r\x07\x03tagw\x08templatey\x06statusy\x0berror-classs\x0aservice-nsw\x04si\
+zew\x08captured\x06\x04\0\x0cstep-outcome\x03\0\x07\x01r\x02\x07request\x03\x08d\
+elay-usw\x04\0\x04step\x03\0\x09\x01q\x03\x04send\x01\x0a\0\x07succeed\0\0\x04fa\
+il\x01s\0\x04\0\x06action\x03\0\x0b\x01h\x05\x01j\x01\x0c\x01\x01\x01@\x02\x08re\
+quests\x0d\x07outcome\x08\0\x0e\x04\0\x07advance\x01\x0f\x04\0\x1ekperf:workload\
+/workflows@0.1.1\x05\x1e\x01B\x0f\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\
+\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01p\x03\x01r\x04\x06run-ids\x04sinks\x09\
+sink-kinds\x06labels\x04\x04\0\x0dbegin-context\x03\0\x05\x01j\0\x01\x01\x01@\x02\
+\x07context\x06\x06configs\0\x07\x04\0\x05begin\x01\x08\x01@\x01\x05batchs\0\x07\
+\x04\0\x09intervals\x01\x09\x01ps\x01@\x01\x07reports\x0a\0\x07\x04\0\x06finish\x01\
+\x0b\x04\0\x1bkperf:report/exporter@0.1.0\x05\x1f\x01B\x0f\x02\x03\x02\x01\x03\x04\
 \0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01p\x03\x01r\
-\x04\x06run-ids\x04sinks\x09sink-kinds\x06labels\x04\x04\0\x0dbegin-context\x03\0\
-\x05\x01j\0\x01\x01\x01@\x02\x07context\x06\x06configs\0\x07\x04\0\x05begin\x01\x08\
-\x01@\x01\x05batchs\0\x07\x04\0\x09intervals\x01\x09\x01ps\x01@\x01\x07reports\x0a\
-\0\x07\x04\0\x06finish\x01\x0b\x04\0\x1bkperf:report/exporter@0.1.0\x05\x1f\x01B\
-\x0f\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05l\
-abel\x03\0\x02\x01p\x03\x01r\x05\x06run-ids\x04seedw\x0dstart-unix-usw\x07dry-ru\
-n\x7f\x06labels\x04\x04\0\x0brun-context\x03\0\x05\x01r\x02\x06passed\x7f\x07mes\
-sages\x04\0\x07verdict\x03\0\x07\x01ps\x01@\0\0\x09\x04\0\x0dwanted-grants\x01\x0a\
-\x01j\x01\x08\x01\x01\x01@\x02\x07context\x06\x06configs\0\x0b\x04\0\x03run\x01\x0c\
-\x04\0\x1fkperf:benchmark/benchmark@0.1.5\x05\x20\x01B\x1b\x02\x03\x02\x01\x03\x04\
-\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01ps\x01p\x03\
-\x01r\x03\x07programs\x09arguments\x04\x0benvironment\x05\x04\0\x07command\x03\0\
-\x06\x01r\x03\x06number{\x08protocols\x07purposes\x04\0\x04port\x03\0\x08\x01r\x02\
-\x0bserver-hosts\x06labels\x05\x04\0\x0cplan-context\x03\0\x0a\x01p\x09\x01r\x09\
-\x06server\x07\x06client\x07\x05ports\x0c\x05readys\x11min-time-limit-msw\x14one\
--client-at-a-time\x7f\x0cmesh-refuseds\x0bmain-metrics\x05hints\x05\x04\0\x08run\
--plan\x03\0\x0d\x01kz\x01r\x08\x09arguments\x04\x06stdouts\x06stderrs\x09exit-co\
-de\x0f\x06signals\x09timed-out\x7f\x07clipped\x7f\x06labels\x05\x04\0\x06output\x03\
-\0\x10\x01r\x04\x04names\x05valueu\x04units\x06labels\x05\x04\0\x07reading\x03\0\
-\x12\x01j\x01\x0e\x01\x01\x01@\x02\x07context\x0b\x06configs\0\x14\x04\0\x04plan\
-\x01\x15\x01p\x13\x01j\x01\x16\x01\x01\x01@\x01\x08finished\x11\0\x17\x04\0\x05p\
-arse\x01\x18\x04\0\x15kperf:tool/tool@0.1.0\x05!\x04\0\x14kperf:sdk/everything\x04\
-\0\x0b\x10\x01\0\x0aeverything\x03\0\0\0G\x09producers\x01\x0cprocessed-by\x02\x0d\
-wit-component\x070.258.3\x10wit-bindgen-rust\x060.61.1";
+\x05\x06run-ids\x04seedw\x0dstart-unix-usw\x07dry-run\x7f\x06labels\x04\x04\0\x0b\
+run-context\x03\0\x05\x01r\x02\x06passed\x7f\x07messages\x04\0\x07verdict\x03\0\x07\
+\x01ps\x01@\0\0\x09\x04\0\x0dwanted-grants\x01\x0a\x01j\x01\x08\x01\x01\x01@\x02\
+\x07context\x06\x06configs\0\x0b\x04\0\x03run\x01\x0c\x04\0\x1fkperf:benchmark/b\
+enchmark@0.1.6\x05\x20\x01B\x1b\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\
+\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01ps\x01p\x03\x01r\x03\x07programs\x09\
+arguments\x04\x0benvironment\x05\x04\0\x07command\x03\0\x06\x01r\x03\x06number{\x08\
+protocols\x07purposes\x04\0\x04port\x03\0\x08\x01r\x02\x0bserver-hosts\x06labels\
+\x05\x04\0\x0cplan-context\x03\0\x0a\x01p\x09\x01r\x09\x06server\x07\x06client\x07\
+\x05ports\x0c\x05readys\x11min-time-limit-msw\x14one-client-at-a-time\x7f\x0cmes\
+h-refuseds\x0bmain-metrics\x05hints\x05\x04\0\x08run-plan\x03\0\x0d\x01kz\x01r\x08\
+\x09arguments\x04\x06stdouts\x06stderrs\x09exit-code\x0f\x06signals\x09timed-out\
+\x7f\x07clipped\x7f\x06labels\x05\x04\0\x06output\x03\0\x10\x01r\x04\x04names\x05\
+valueu\x04units\x06labels\x05\x04\0\x07reading\x03\0\x12\x01j\x01\x0e\x01\x01\x01\
+@\x02\x07context\x0b\x06configs\0\x14\x04\0\x04plan\x01\x15\x01p\x13\x01j\x01\x16\
+\x01\x01\x01@\x01\x08finished\x11\0\x17\x04\0\x05parse\x01\x18\x04\0\x15kperf:to\
+ol/tool@0.1.0\x05!\x04\0\x14kperf:sdk/everything\x04\0\x0b\x10\x01\0\x0aeverythi\
+ng\x03\0\0\0G\x09producers\x01\x0cprocessed-by\x02\x0dwit-component\x070.258.3\x10\
+wit-bindgen-rust\x060.61.1";
   };
   )
 }
@@ -11664,8 +12147,8 @@ pub use __export_everything_impl as export;
 #[unsafe(link_section = "component-type:wit-bindgen:0.61.1:kperf:sdk:everything-with-all-of-its-exports-removed:encoded world")]
 #[doc(hidden)]
 #[allow(clippy::octal_escapes)]
-pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 7250] = *b"\
-\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xb17\x01A\x02\x01A#\x01\
+pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 7538] = *b"\
+\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xd19\x01A\x02\x01A#\x01\
 B\x07\x01r\x02\x03keys\x05values\x04\0\x05label\x03\0\0\x01p\x01\x01r\x03\x04cod\
 es\x07messages\x05hints\x02\x04\0\x07failure\x03\0\x03\x01r\x04\x04names\x07vers\
 ions\x07summarys\x0dconfig-schemas\x04\0\x0bplugin-info\x03\0\x05\x03\0\x1bkperf\
@@ -11694,138 +12177,143 @@ B\x0c\x01py\x01pw\x01r\x05\x06series\0\x10intended-unix-us\x01\x0bresponse-ns\x0
 atusy\x07messages\x04\0\x0ffailed-exchange\x03\0\x04\x01k\x03\x01@\x03\x06report\
 y\x05phasey\x05firstw\0\x06\x04\0\x04read\x01\x07\x01p\x05\x01@\x02\x06reporty\x05\
 phasey\0\x08\x04\0\x08failures\x01\x09\x03\0\x1akperf:report/samples@0.1.0\x05\x08\
-\x01BS\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05\
+\x01BX\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05\
 label\x03\0\x02\x01r\x02\x0bapi-versions\x04kinds\x04\0\x04kind\x03\0\x04\x01r\x03\
 \x09namespaces\x0elabel-selectors\x0efield-selectors\x04\0\x05scope\x03\0\x06\x01\
-r\x07\x04verbs\x02of\x05\x09namespaces\x04names\x0bsubresources\x0apatch-types\x04\
-bodys\x04\0\x09operation\x03\0\x08\x01p\x09\x01r\x02\x05at-nsw\x0aoperations\x0a\
-\x04\0\x06action\x03\0\x0b\x01r\x06\x04names\x0frate-per-secondu\x05bursty\x09sc\
-heduled\x7f\x09in-flighty\x0fstop-on-failure\x7f\x04\0\x0cbulk-options\x03\0\x0d\
-\x01p\x03\x01ps\x01r\x08\x07actionsw\x09succeededw\x06failedw\x06errors\x0f\x08m\
-essages\x10\x09length-nsw\x0dachieved-rateu\x04latew\x04\0\x0cbulk-outcome\x03\0\
-\x11\x04\0\x04bulk\x03\x01\x04\0\x07webhook\x03\x01\x01r\x02\x08after-msw\x08eve\
-ry-msw\x04\0\x0acall-times\x03\0\x15\x01p}\x01r\x03\x08begin-nsw\x06end-nsw\x04b\
-ody\x17\x04\0\x05reply\x03\0\x18\x04\0\x04call\x03\x01\x01i\x13\x01@\x01\x07opti\
-ons\x0e\0\x1b\x04\0\x11[constructor]bulk\x01\x1c\x01h\x13\x01p\x0c\x01j\0\x01\x01\
-\x01@\x02\x04self\x1d\x07actions\x1e\0\x1f\x04\0\x11[method]bulk.push\x01\x20\x01\
-j\x01\x12\x01\x01\x01@\x01\x04self\x1d\0!\x04\0\x13[method]bulk.finish\x01\"\x01\
-i\x14\x01j\x01#\x01\x01\x01@\x01\x07addresss\0$\x04\0\x15[static]webhook.start\x01\
-%\x01h\x14\x01@\x01\x04self&\0s\x04\0\x1d[method]webhook.client-config\x01'\x01@\
-\x02\x04self&\x02msw\x01\0\x04\0\x15[method]webhook.delay\x01(\x01@\x01\x04self&\
-\0w\x04\0\x15[method]webhook.calls\x01)\x01i\x1a\x01j\x01*\x01\x01\x01@\x02\x04p\
-aths\x05times\x16\0+\x04\0\x12[static]call.fetch\x01,\x01@\x02\x03urls\x05times\x16\
-\0+\x04\0\x16[static]call.fetch-url\x01-\x01@\x05\x09namespaces\x03pods\x09conta\
-iners\x07command\x10\x05times\x16\0+\x04\0\x11[static]call.exec\x01.\x01h\x1a\x01\
-k\x19\x01j\x010\x01\x01\x01@\x02\x04self/\x0atimeout-msw\01\x04\0\x11[method]cal\
-l.next\x012\x01@\x02\x04names\x06labels\x0f\0\x1f\x04\0\x10create-namespace\x013\
-\x01@\x01\x04names\0\x1f\x04\0\x10delete-namespace\x014\x01@\x02\x05names\x10\x0a\
-timeout-msw\0\x1f\x04\0\x14wait-namespaces-gone\x015\x01j\x01s\x01\x01\x01@\x01\x08\
-manifests\06\x04\0\x06create\x017\x04\0\x05apply\x017\x01@\x03\x02of\x05\x09name\
-spaces\x04names\06\x04\0\x03get\x018\x01j\x01\x10\x01\x01\x01@\x02\x02of\x05\x06\
-within\x07\09\x04\0\x04list\x01:\x01@\x06\x02of\x05\x09namespaces\x04names\x0apa\
-tch-types\x0bsubresources\x04bodys\06\x04\0\x05patch\x01;\x01@\x03\x02of\x05\x09\
-namespaces\x04names\0\x1f\x04\0\x06delete\x01<\x01@\x02\x02of\x05\x06within\x07\0\
-\x1f\x04\0\x0adelete-all\x01=\x03\0\x1dkperf:benchmark/cluster@0.1.5\x05\x09\x02\
-\x03\0\x07\x04kind\x02\x03\0\x07\x05scope\x01B:\x02\x03\x02\x01\x03\x04\0\x07fai\
-lure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x02\x03\x02\x01\x0a\x04\
-\0\x04kind\x03\0\x04\x02\x03\x02\x01\x0b\x04\0\x05scope\x03\0\x06\x01r\x03\x04pa\
-ths\x02ops\x05values\x04\0\x05check\x03\0\x08\x01p\x09\x01r\x04\x04names\x06chec\
-ks\x0a\x0bon-deletion\x7f\x08api-times\x04\0\x09milestone\x03\0\x0b\x01p\x0c\x01\
-ps\x01r\x05\x04names\x02of\x05\x06within\x07\x0amilestones\x0d\x07capture\x0e\x04\
-\0\x0ftracker-options\x03\0\x0f\x01r\x02\x04names\x07reachedw\x04\0\x0fmilestone\
--count\x03\0\x11\x01p\x12\x01r\x06\x04seenw\x07presentw\x0amilestones\x13\x06eve\
-ntsw\x0areconnectsw\x07relistsw\x04\0\x0etracker-counts\x03\0\x14\x01r\x03\x0bre\
-ceived-nsw\x0bapi-unix-usw\x05exact\x7f\x04\0\x05stamp\x03\0\x16\x01p\x17\x01r\x07\
-\x09namespaces\x04names\x03uids\x07sent-nsw\x0banswered-nsw\x06stamps\x18\x08cap\
-tures\x0e\x04\0\x07tracked\x03\0\x19\x01r\x03\x07sent-nsw\x0banswered-nsw\x0agen\
-erationw\x04\0\x0cwrite-timing\x03\0\x1b\x01k\x1c\x01r\x02\x07updated\x1d\x07del\
-eted\x1d\x04\0\x0dobject-writes\x03\0\x1e\x04\0\x07tracker\x03\x01\x01r\x09\x05c\
-ountw\x07missingw\x06min-nsw\x06p50-nsw\x06p90-nsw\x06p95-nsw\x06p99-nsw\x06max-\
-nsw\x07mean-nsu\x04\0\x07latency\x03\0!\x01i\x20\x01j\x01#\x01\x01\x01@\x01\x07o\
-ptions\x10\0$\x04\0\x15[static]tracker.start\x01%\x01h\x20\x01@\x01\x04self&\0\x15\
-\x04\0\x16[method]tracker.counts\x01'\x01j\0\x01\x01\x01@\x04\x04self&\x09milest\
-ones\x05countw\x0atimeout-msw\0(\x04\0\x14[method]tracker.wait\x01)\x01p\x1a\x01\
-@\x02\x04self&\x06offsetw\0*\x04\0\x17[method]tracker.objects\x01+\x01p\x1f\x01@\
-\x02\x04self&\x06offsetw\0,\x04\0\x16[method]tracker.writes\x01-\x01p\x03\x01j\x01\
-\"\x01\x01\x01@\x06\x04self&\x04names\x06labels.\x04froms\x02tos\x05clocks\0/\x04\
-\0\x1e[method]tracker.report-latency\x010\x01@\x01\x04self&\x01\0\x04\0\x1e[meth\
-od]tracker.report-objects\x011\x04\0\x14[method]tracker.stop\x011\x03\0\x1ekperf\
-:benchmark/tracking@0.1.5\x05\x0c\x01B\x14\x02\x03\x02\x01\x03\x04\0\x07failure\x03\
-\0\0\x01r\x09\x04sentw\x09succeededw\x06failedw\x09length-nsw\x0dachieved-rateu\x0f\
-response-p50-nsw\x0fresponse-p99-nsw\x05endeds\x06reasons\x04\0\x07outcome\x03\0\
-\x02\x04\0\x05phase\x03\x01\x01i\x04\x01j\x01\x05\x01\x01\x01@\x03\x04names\x07p\
-rofiles\x07runnersy\0\x06\x04\0\x13[static]phase.start\x01\x07\x01h\x04\x01j\x01\
-\x7f\x01\x01\x01@\x02\x04self\x08\x0atimeout-msw\0\x09\x04\0\x1a[method]phase.en\
-ded-within\x01\x0a\x01j\x01\x03\x01\x01\x01@\x01\x04self\x08\0\x0b\x04\0\x12[met\
-hod]phase.wait\x01\x0c\x04\0\x12[method]phase.stop\x01\x0c\x01j\0\x01\x01\x01@\x03\
-\x04names\x07profiles\x07runnersy\0\x0d\x04\0\x08validate\x01\x0e\x03\0\x1akperf\
-:benchmark/load@0.1.5\x05\x0d\x01B\x0c\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\
-\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01p\x03\x01r\x06\x04names\x05no\
-desy\x03cpuy\x0amemory-giby\x08max-podsy\x06labels\x04\x04\0\x04pool\x03\0\x05\x01\
-j\0\x01\x01\x01@\x01\x04pool\x06\0\x07\x04\0\x08add-pool\x01\x08\x01@\x01\x04nam\
-es\0\x07\x04\0\x0bdelete-pool\x01\x09\x03\0\x1bkperf:benchmark/nodes@0.1.5\x05\x0e\
-\x01B)\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05\
-label\x03\0\x02\x01r\x02\x0fat-most-secondsu\x05countw\x04\0\x06bucket\x03\0\x04\
-\x01p\x05\x01r\x06\x04verbs\x05groups\x08resources\x0bsubresources\x05scopes\x05\
-times\x06\x04\0\x08answered\x03\0\x07\x01p\x03\x01r\x04\x04names\x06labels\x09\x05\
-valueu\x04units\x04\0\x07measure\x03\0\x0a\x04\0\x07reading\x03\x01\x01r\x03\x05\
-readyw\x09not-readyw\x14longest-not-ready-nsw\x04\0\x09readiness\x03\0\x0d\x04\0\
-\x05probe\x03\x01\x01i\x0c\x01j\x01\x10\x01\x01\x01@\0\0\x11\x04\0\x15[static]re\
-ading.start\x01\x12\x01h\x0c\x01p\x08\x01j\x01\x14\x01\x01\x01@\x01\x04self\x13\0\
-\x15\x04\0\x18[method]reading.answered\x01\x16\x01p\x0b\x01j\x01\x17\x01\x01\x01\
-@\x01\x04self\x13\0\x18\x04\0\x18[method]reading.measures\x01\x19\x01i\x0f\x01j\x01\
-\x1a\x01\x01\x01@\x01\x08every-msw\0\x1b\x04\0\x13[static]probe.start\x01\x1c\x01\
-h\x0f\x01@\x02\x04self\x1d\x06paused\x7f\x01\0\x04\0\x13[method]probe.pause\x01\x1e\
-\x01@\x01\x04self\x1d\0\x0e\x04\0\x13[method]probe.found\x01\x1f\x01j\0\x01\x01\x01\
-@\x01\x0atimeout-msw\0\x20\x04\0\x0acheckpoint\x01!\x03\0\x1dkperf:benchmark/ser\
-vers@0.1.5\x05\x0f\x01B\x0b\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\
-\x02\x01\x01\x04\0\x05label\x03\0\x02\x01p\x03\x01r\x02\x06labels\x04\x05valueu\x04\
-\0\x06sample\x03\0\x05\x01p\x06\x01j\x01\x07\x01\x01\x01@\x01\x0aexpressions\0\x08\
-\x04\0\x05query\x01\x09\x03\0\x20kperf:benchmark/prometheus@0.1.5\x05\x10\x02\x03\
-\0\x0b\x07reading\x01BQ\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\
+r\x02\x06plurals\x0anamespaced\x7f\x04\0\x13discovered-resource\x03\0\x08\x01r\x07\
+\x04verbs\x02of\x05\x09namespaces\x04names\x0bsubresources\x0apatch-types\x04bod\
+ys\x04\0\x09operation\x03\0\x0a\x01p\x0b\x01r\x02\x05at-nsw\x0aoperations\x0c\x04\
+\0\x06action\x03\0\x0d\x01r\x06\x04names\x0frate-per-secondu\x05bursty\x09schedu\
+led\x7f\x09in-flighty\x0fstop-on-failure\x7f\x04\0\x0cbulk-options\x03\0\x0f\x01\
+p\x03\x01ps\x01r\x08\x07actionsw\x09succeededw\x06failedw\x06errors\x11\x08messa\
+ges\x12\x09length-nsw\x0dachieved-rateu\x04latew\x04\0\x0cbulk-outcome\x03\0\x13\
+\x04\0\x04bulk\x03\x01\x04\0\x07webhook\x03\x01\x01r\x02\x08after-msw\x08every-m\
+sw\x04\0\x0acall-times\x03\0\x17\x01p}\x01r\x03\x08begin-nsw\x06end-nsw\x04body\x19\
+\x04\0\x05reply\x03\0\x1a\x04\0\x04call\x03\x01\x01i\x15\x01@\x01\x07options\x10\
+\0\x1d\x04\0\x11[constructor]bulk\x01\x1e\x01h\x15\x01p\x0e\x01j\0\x01\x01\x01@\x02\
+\x04self\x1f\x07actions\x20\0!\x04\0\x11[method]bulk.push\x01\"\x01j\x01\x14\x01\
+\x01\x01@\x01\x04self\x1f\0#\x04\0\x13[method]bulk.finish\x01$\x01i\x16\x01j\x01\
+%\x01\x01\x01@\x01\x07addresss\0&\x04\0\x15[static]webhook.start\x01'\x01h\x16\x01\
+@\x01\x04self(\0s\x04\0\x1d[method]webhook.client-config\x01)\x01@\x02\x04self(\x02\
+msw\x01\0\x04\0\x15[method]webhook.delay\x01*\x01@\x01\x04self(\0w\x04\0\x15[met\
+hod]webhook.calls\x01+\x01i\x1c\x01j\x01,\x01\x01\x01@\x02\x04paths\x05times\x18\
+\0-\x04\0\x12[static]call.fetch\x01.\x01@\x02\x03urls\x05times\x18\0-\x04\0\x16[\
+static]call.fetch-url\x01/\x01@\x05\x09namespaces\x03pods\x09containers\x07comma\
+nd\x12\x05times\x18\0-\x04\0\x11[static]call.exec\x010\x01h\x1c\x01k\x1b\x01j\x01\
+2\x01\x01\x01@\x02\x04self1\x0atimeout-msw\03\x04\0\x11[method]call.next\x014\x01\
+j\x01\x09\x01\x01\x01@\x01\x02of\x05\05\x04\0\x08discover\x016\x01@\x02\x04names\
+\x06labels\x11\0!\x04\0\x10create-namespace\x017\x01@\x01\x04names\0!\x04\0\x10d\
+elete-namespace\x018\x01@\x02\x05names\x12\x0atimeout-msw\0!\x04\0\x14wait-names\
+paces-gone\x019\x01j\x01s\x01\x01\x01@\x01\x08manifests\0:\x04\0\x06create\x01;\x04\
+\0\x05apply\x01;\x01@\x03\x02of\x05\x09namespaces\x04names\0:\x04\0\x03get\x01<\x01\
+j\x01\x12\x01\x01\x01@\x02\x02of\x05\x06within\x07\0=\x04\0\x04list\x01>\x01@\x06\
+\x02of\x05\x09namespaces\x04names\x0apatch-types\x0bsubresources\x04bodys\0:\x04\
+\0\x05patch\x01?\x01@\x03\x02of\x05\x09namespaces\x04names\0!\x04\0\x06delete\x01\
+@\x01@\x02\x02of\x05\x06within\x07\0!\x04\0\x0adelete-all\x01A\x03\0\x1dkperf:be\
+nchmark/cluster@0.1.6\x05\x09\x02\x03\0\x07\x04kind\x02\x03\0\x07\x05scope\x01B=\
+\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\
+\x03\0\x02\x02\x03\x02\x01\x0a\x04\0\x04kind\x03\0\x04\x02\x03\x02\x01\x0b\x04\0\
+\x05scope\x03\0\x06\x01r\x03\x04paths\x02ops\x05values\x04\0\x05check\x03\0\x08\x01\
+p\x09\x01r\x04\x04names\x06checks\x0a\x0bon-deletion\x7f\x08api-times\x04\0\x09m\
+ilestone\x03\0\x0b\x01p\x0c\x01ps\x01r\x05\x04names\x02of\x05\x06within\x07\x0am\
+ilestones\x0d\x07capture\x0e\x04\0\x0ftracker-options\x03\0\x0f\x01r\x02\x04name\
+s\x07reachedw\x04\0\x0fmilestone-count\x03\0\x11\x01p\x12\x01r\x06\x04seenw\x07p\
+resentw\x0amilestones\x13\x06eventsw\x0areconnectsw\x07relistsw\x04\0\x0etracker\
+-counts\x03\0\x14\x01r\x03\x0breceived-nsw\x0bapi-unix-usw\x05exact\x7f\x04\0\x05\
+stamp\x03\0\x16\x01p\x17\x01r\x07\x09namespaces\x04names\x03uids\x07sent-nsw\x0b\
+answered-nsw\x06stamps\x18\x08captures\x0e\x04\0\x07tracked\x03\0\x19\x01r\x03\x07\
+sent-nsw\x0banswered-nsw\x0agenerationw\x04\0\x0cwrite-timing\x03\0\x1b\x01k\x1c\
+\x01r\x02\x07updated\x1d\x07deleted\x1d\x04\0\x0dobject-writes\x03\0\x1e\x04\0\x07\
+tracker\x03\x01\x01r\x09\x05countw\x07missingw\x06min-nsw\x06p50-nsw\x06p90-nsw\x06\
+p95-nsw\x06p99-nsw\x06max-nsw\x07mean-nsu\x04\0\x07latency\x03\0!\x01i\x20\x01j\x01\
+#\x01\x01\x01@\x01\x07options\x10\0$\x04\0\x15[static]tracker.start\x01%\x01h\x20\
+\x01@\x01\x04self&\0\x15\x04\0\x16[method]tracker.counts\x01'\x01j\0\x01\x01\x01\
+@\x04\x04self&\x09milestones\x05countw\x0atimeout-msw\0(\x04\0\x14[method]tracke\
+r.wait\x01)\x01p\x1a\x01@\x02\x04self&\x06offsetw\0*\x04\0\x17[method]tracker.ob\
+jects\x01+\x01p\x1f\x01@\x02\x04self&\x06offsetw\0,\x04\0\x16[method]tracker.wri\
+tes\x01-\x01ks\x01@\x06\x04self&\x04names\x04part.\x07requests\x09milestones\x07\
+plannedw\0(\x04\0\x1f[method]tracker.monitor-latency\x01/\x01p\x03\x01j\x01\"\x01\
+\x01\x01@\x06\x04self&\x04names\x06labels0\x04froms\x02tos\x05clocks\01\x04\0\x1e\
+[method]tracker.report-latency\x012\x01@\x01\x04self&\x01\0\x04\0\x1e[method]tra\
+cker.report-objects\x013\x04\0\x14[method]tracker.stop\x013\x03\0\x1ekperf:bench\
+mark/tracking@0.1.6\x05\x0c\x01B\x14\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\
+\x01r\x09\x04sentw\x09succeededw\x06failedw\x09length-nsw\x0dachieved-rateu\x0fr\
+esponse-p50-nsw\x0fresponse-p99-nsw\x05endeds\x06reasons\x04\0\x07outcome\x03\0\x02\
+\x04\0\x05phase\x03\x01\x01i\x04\x01j\x01\x05\x01\x01\x01@\x03\x04names\x07profi\
+les\x07runnersy\0\x06\x04\0\x13[static]phase.start\x01\x07\x01h\x04\x01j\x01\x7f\
+\x01\x01\x01@\x02\x04self\x08\x0atimeout-msw\0\x09\x04\0\x1a[method]phase.ended-\
+within\x01\x0a\x01j\x01\x03\x01\x01\x01@\x01\x04self\x08\0\x0b\x04\0\x12[method]\
+phase.wait\x01\x0c\x04\0\x12[method]phase.stop\x01\x0c\x01j\0\x01\x01\x01@\x03\x04\
+names\x07profiles\x07runnersy\0\x0d\x04\0\x08validate\x01\x0e\x03\0\x1akperf:ben\
+chmark/load@0.1.6\x05\x0d\x01B\x0c\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\
+\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01p\x03\x01r\x06\x04names\x05nodesy\x03\
+cpuy\x0amemory-giby\x08max-podsy\x06labels\x04\x04\0\x04pool\x03\0\x05\x01j\0\x01\
+\x01\x01@\x01\x04pool\x06\0\x07\x04\0\x08add-pool\x01\x08\x01@\x01\x04names\0\x07\
+\x04\0\x0bdelete-pool\x01\x09\x03\0\x1bkperf:benchmark/nodes@0.1.6\x05\x0e\x01B)\
+\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\
+\x03\0\x02\x01r\x02\x0fat-most-secondsu\x05countw\x04\0\x06bucket\x03\0\x04\x01p\
+\x05\x01r\x06\x04verbs\x05groups\x08resources\x0bsubresources\x05scopes\x05times\
+\x06\x04\0\x08answered\x03\0\x07\x01p\x03\x01r\x04\x04names\x06labels\x09\x05val\
+ueu\x04units\x04\0\x07measure\x03\0\x0a\x04\0\x07reading\x03\x01\x01r\x03\x05rea\
+dyw\x09not-readyw\x14longest-not-ready-nsw\x04\0\x09readiness\x03\0\x0d\x04\0\x05\
+probe\x03\x01\x01i\x0c\x01j\x01\x10\x01\x01\x01@\0\0\x11\x04\0\x15[static]readin\
+g.start\x01\x12\x01h\x0c\x01p\x08\x01j\x01\x14\x01\x01\x01@\x01\x04self\x13\0\x15\
+\x04\0\x18[method]reading.answered\x01\x16\x01p\x0b\x01j\x01\x17\x01\x01\x01@\x01\
+\x04self\x13\0\x18\x04\0\x18[method]reading.measures\x01\x19\x01i\x0f\x01j\x01\x1a\
+\x01\x01\x01@\x01\x08every-msw\0\x1b\x04\0\x13[static]probe.start\x01\x1c\x01h\x0f\
+\x01@\x02\x04self\x1d\x06paused\x7f\x01\0\x04\0\x13[method]probe.pause\x01\x1e\x01\
+@\x01\x04self\x1d\0\x0e\x04\0\x13[method]probe.found\x01\x1f\x01j\0\x01\x01\x01@\
+\x01\x0atimeout-msw\0\x20\x04\0\x0acheckpoint\x01!\x03\0\x1dkperf:benchmark/serv\
+ers@0.1.6\x05\x0f\x01B\x0b\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\
+\x01\x01\x04\0\x05label\x03\0\x02\x01p\x03\x01r\x02\x06labels\x04\x05valueu\x04\0\
+\x06sample\x03\0\x05\x01p\x06\x01j\x01\x07\x01\x01\x01@\x01\x0aexpressions\0\x08\
+\x04\0\x05query\x01\x09\x03\0\x20kperf:benchmark/prometheus@0.1.6\x05\x10\x02\x03\
+\0\x0b\x07reading\x01BY\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\
 \x01\x01\x04\0\x05label\x03\0\x02\x02\x03\x02\x01\x11\x04\0\x07reading\x03\0\x04\
-\x01r\x02\x09exit-codez\x06outputs\x04\0\x0bprogram-end\x03\0\x06\x04\0\x07progr\
-am\x03\x01\x01ku\x01r\x03\x08measured\x09\x04units\x06passed\x7f\x04\0\x06judged\
-\x03\0\x0a\x01r\x06\x08begin-nsw\x04sentw\x09succeededw\x06failedw\x0fresponse-p\
-50-nsw\x0fresponse-p99-nsw\x04\0\x06second\x03\0\x0c\x01r\x06\x09scheduledw\x06f\
-ailedw\x0anever-sentw\x0bp50-seconds\x09\x0bp99-seconds\x09\x13longest-gap-secon\
-ds\x09\x04\0\x0drequest-stats\x03\0\x0e\x01ps\x01r\x04\x08baseline\x0f\x08measur\
-ed\x0f\x08worsened\x10\x08is-valid\x7f\x04\0\x0bload-impact\x03\0\x11\x01r\x03\x09\
-components\x10baseline-seconds\x09\x0dadded-secondsu\x04\0\x0ecomponent-time\x03\
-\0\x13\x01r\x03\x08severitys\x04codes\x07messages\x04\0\x11diagnosis-finding\x03\
-\0\x15\x01p\x14\x01ks\x01p\x16\x01r\x08\x0acomponents\x17\x05cause\x18\x0bcause-\
-shareu\x14is-generator-limited\x7f\x09breakdowns\x0bexplanations\x0fserver-press\
-ure\x18\x08findings\x19\x04\0\x09diagnosis\x03\0\x1a\x01i\x08\x01j\x01\x1c\x01\x01\
-\x01@\x02\x07command\x10\x06expand\x7f\0\x1d\x04\0\x15[static]program.start\x01\x1e\
-\x01h\x08\x01j\x01\x07\x01\x01\x01@\x02\x04self\x1f\x0atimeout-msw\0\x20\x04\0\x14\
-[method]program.wait\x01!\x01j\x01s\x01\x01\x01@\x01\x04paths\0\"\x04\0\x09read-\
-file\x01#\x01j\0\x01\x01\x01@\x02\x07command\x10\x06expand\x7f\0$\x04\0\x10valid\
-ate-command\x01%\x01@\0\0w\x04\0\x06now-ns\x01&\x01@\x01\x02msw\0$\x04\0\x05slee\
-p\x01'\x01@\x03\x04whats\x04donew\x05totalw\x01\0\x04\0\x08progress\x01(\x01@\x01\
-\x04texts\x01\0\x04\0\x08describe\x01)\x01@\x02\x04names\x05values\x01\0\x04\0\x0b\
-report-fact\x01*\x01p\x03\x01@\x04\x04names\x05valueu\x04units\x06labels+\x01\0\x04\
-\0\x0dreport-metric\x01,\x01pw\x01@\x03\x04names\x06labels+\x09values-ns-\x01\0\x04\
-\0\x13report-distribution\x01.\x01h\x05\x01k/\x01p\x0b\x01j\x011\x01\x01\x01@\x03\
-\x04parts\x06limits\x10\x05since0\02\x04\0\x05judge\x013\x01p\x0d\x01@\x01\x04pa\
-rts\04\x04\0\x07seconds\x015\x01j\x01\x12\x01\x01\x01@\x02\x04parts\x08baselines\
-\06\x04\0\x06impact\x017\x01j\x01\x1b\x01\x01\x01@\x02\x04parts\x08baseline\x18\0\
-8\x04\0\x08diagnose\x019\x01@\x02\x04loads\x09diagnosis\x1b\x01\0\x04\0\x10repor\
-t-diagnosis\x01:\x01@\x01\x04parts\x01\0\x04\0\x0dconclude-from\x01;\x01@\x03\x04\
-names\x06labels+\x04texts\x01\0\x04\0\x0freport-document\x01<\x01@\x03\x08severi\
-tys\x04codes\x07messages\x01\0\x04\0\x0ereport-finding\x01=\x03\0\x19kperf:bench\
-mark/run@0.1.5\x05\x12\x01B\x12\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\0\x01p\x01\
-\x01p}\x01ps\x01r\x08\x06seriess\x06methods\x04paths\x07headers\x02\x04body\x03\x04\
-kinds\x07capture\x04\x05hints\x02\x04\0\x08template\x03\0\x05\x01pw\x01r\x03\x04\
-names\x07numbers\x07\x04text\x03\x04\0\x06column\x03\0\x08\x01py\x01p\x09\x01r\x08\
-\x05county\x08template\x0a\x08path-len\x0a\x08body-len\x0a\x03tag\x07\x05arena\x03\
-\x05extra\x0b\x04done\x7f\x04\0\x05batch\x03\0\x0c\x01r\x05\x04seedw\x05shardy\x06\
-shardsy\x0bdeadline-msw\x06labels\x02\x04\0\x0copen-context\x03\0\x0e\x01r\x09\x05\
-county\x03tag\x07\x08template\x0a\x06status\x0a\x0aservice-ns\x07\x04size\x07\x0b\
-capture-len\x0a\x05arena\x03\x05extra\x0b\x04\0\x08outcomes\x03\0\x10\x03\0\x1dk\
-perf:workload/requests@0.1.1\x05\x13\x04\04kperf:sdk/everything-with-all-of-its-\
-exports-removed\x04\0\x0b0\x01\0*everything-with-all-of-its-exports-removed\x03\0\
-\0\0G\x09producers\x01\x0cprocessed-by\x02\x0dwit-component\x070.258.3\x10wit-bi\
-ndgen-rust\x060.61.1";
+\x01ps\x01r\x02\x0btotal-bytesw\x04crds\x06\x04\0\x0dsetup-summary\x03\0\x07\x01\
+r\x02\x09exit-codez\x06outputs\x04\0\x0bprogram-end\x03\0\x09\x04\0\x07program\x03\
+\x01\x01ku\x01r\x03\x08measured\x0c\x04units\x06passed\x7f\x04\0\x06judged\x03\0\
+\x0d\x01r\x06\x08begin-nsw\x04sentw\x09succeededw\x06failedw\x0fresponse-p50-nsw\
+\x0fresponse-p99-nsw\x04\0\x06second\x03\0\x0f\x01r\x06\x09scheduledw\x06failedw\
+\x0anever-sentw\x0bp50-seconds\x0c\x0bp99-seconds\x0c\x13longest-gap-seconds\x0c\
+\x04\0\x0drequest-stats\x03\0\x11\x01r\x04\x08baseline\x12\x08measured\x12\x08wo\
+rsened\x06\x08is-valid\x7f\x04\0\x0bload-impact\x03\0\x13\x01r\x03\x09components\
+\x10baseline-seconds\x0c\x0dadded-secondsu\x04\0\x0ecomponent-time\x03\0\x15\x01\
+r\x03\x08severitys\x04codes\x07messages\x04\0\x11diagnosis-finding\x03\0\x17\x01\
+p\x16\x01ks\x01p\x18\x01r\x08\x0acomponents\x19\x05cause\x1a\x0bcause-shareu\x14\
+is-generator-limited\x7f\x09breakdowns\x0bexplanations\x0fserver-pressure\x1a\x08\
+findings\x1b\x04\0\x09diagnosis\x03\0\x1c\x01i\x0b\x01j\x01\x1e\x01\x01\x01@\x02\
+\x07command\x06\x06expand\x7f\0\x1f\x04\0\x15[static]program.start\x01\x20\x01h\x0b\
+\x01j\x01\x0a\x01\x01\x01@\x02\x04self!\x0atimeout-msw\0\"\x04\0\x14[method]prog\
+ram.wait\x01#\x01j\x01s\x01\x01\x01@\x01\x04paths\0$\x04\0\x09read-file\x01%\x01\
+@\0\0\x08\x04\0\x0edescribe-setup\x01&\x01j\0\x01\x01\x01@\0\0'\x04\0\x0bapply-s\
+etup\x01(\x01@\x02\x07command\x06\x06expand\x7f\0'\x04\0\x10validate-command\x01\
+)\x01@\0\0w\x04\0\x06now-ns\x01*\x01@\x01\x02msw\0'\x04\0\x05sleep\x01+\x01@\x03\
+\x04whats\x04donew\x05totalw\x01\0\x04\0\x08progress\x01,\x01@\x01\x04texts\x01\0\
+\x04\0\x08describe\x01-\x01@\x02\x04names\x05values\x01\0\x04\0\x0breport-fact\x01\
+.\x01p\x03\x01@\x04\x04names\x05valueu\x04units\x06labels/\x01\0\x04\0\x0dreport\
+-metric\x010\x01pw\x01@\x03\x04names\x06labels/\x09values-ns1\x01\0\x04\0\x13rep\
+ort-distribution\x012\x01h\x05\x01k3\x01p\x0e\x01j\x015\x01\x01\x01@\x03\x04part\
+s\x06limits\x06\x05since4\06\x04\0\x05judge\x017\x01@\x02\x04parts\x0athresholds\
+\x06\0'\x04\0\x07monitor\x018\x01p\x10\x01@\x01\x04parts\09\x04\0\x07seconds\x01\
+:\x01j\x01\x14\x01\x01\x01@\x02\x04parts\x08baselines\0;\x04\0\x06impact\x01<\x01\
+j\x01\x1d\x01\x01\x01@\x02\x04parts\x08baseline\x1a\0=\x04\0\x08diagnose\x01>\x01\
+@\x02\x04loads\x09diagnosis\x1d\x01\0\x04\0\x10report-diagnosis\x01?\x01@\x01\x04\
+parts\x01\0\x04\0\x0dconclude-from\x01@\x01@\x03\x04names\x06labels/\x04texts\x01\
+\0\x04\0\x0freport-document\x01A\x01@\x03\x08severitys\x04codes\x07messages\x01\0\
+\x04\0\x0ereport-finding\x01B\x03\0\x19kperf:benchmark/run@0.1.6\x05\x12\x01B\x12\
+\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\0\x01p\x01\x01p}\x01ps\x01r\x08\x06ser\
+iess\x06methods\x04paths\x07headers\x02\x04body\x03\x04kinds\x07capture\x04\x05h\
+ints\x02\x04\0\x08template\x03\0\x05\x01pw\x01r\x03\x04names\x07numbers\x07\x04t\
+ext\x03\x04\0\x06column\x03\0\x08\x01py\x01p\x09\x01r\x08\x05county\x08template\x0a\
+\x08path-len\x0a\x08body-len\x0a\x03tag\x07\x05arena\x03\x05extra\x0b\x04done\x7f\
+\x04\0\x05batch\x03\0\x0c\x01r\x05\x04seedw\x05shardy\x06shardsy\x0bdeadline-msw\
+\x06labels\x02\x04\0\x0copen-context\x03\0\x0e\x01r\x09\x05county\x03tag\x07\x08\
+template\x0a\x06status\x0a\x0aservice-ns\x07\x04size\x07\x0bcapture-len\x0a\x05a\
+rena\x03\x05extra\x0b\x04\0\x08outcomes\x03\0\x10\x03\0\x1dkperf:workload/reques\
+ts@0.1.1\x05\x13\x04\04kperf:sdk/everything-with-all-of-its-exports-removed\x04\0\
+\x0b0\x01\0*everything-with-all-of-its-exports-removed\x03\0\0\0G\x09producers\x01\
+\x0cprocessed-by\x02\x0dwit-component\x070.258.3\x10wit-bindgen-rust\x060.61.1";
 
 #[inline(never)]
 #[doc(hidden)]

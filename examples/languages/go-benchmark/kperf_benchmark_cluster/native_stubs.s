@@ -7,6 +7,7 @@
 TEXT ·resourceDropBulk(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)
 TEXT ·resourceDropWebhook(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)
 TEXT ·resourceDropCall(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)
+TEXT ·wasm_import_discover(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)
 TEXT ·wasm_import_create_namespace(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)
 TEXT ·wasm_import_delete_namespace(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)
 TEXT ·wasm_import_wait_namespaces_gone(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)

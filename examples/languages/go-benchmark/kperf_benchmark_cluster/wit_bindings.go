@@ -2,7 +2,7 @@
 //
 // This code was generated from the following packages:
 //     kperf:core@0.1.0
-//     kperf:benchmark@0.1.5
+//     kperf:benchmark@0.1.6
 //     kperf:workload@0.1.1
 //     kperf:report@0.1.0
 //     kperf:tool@0.1.0
@@ -37,6 +37,14 @@ type Scope struct {
 	LabelSelector string
 	// As kubectl's `--field-selector`; empty = all.
 	FieldSelector string
+}
+
+// A resource, as API discovery describes it. Since 0.1.6.
+type DiscoveredResource struct {
+	// The name in paths and grants, for example `deployments`.
+	Plural string
+	// False if the objects are cluster-scoped.
+	Namespaced bool
 }
 
 // A request for a single object.
@@ -104,7 +112,7 @@ type BulkOutcome struct {
 	Late uint64
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.5 [resource-drop]bulk
+//go:wasmimport kperf:benchmark/cluster@0.1.6 [resource-drop]bulk
 func resourceDropBulk(handle int32)
 
 // A bulk operation: many changes at a controlled rate. The host paces, sends and measures the requests. It retries 429 and
@@ -149,7 +157,7 @@ func BulkFromBorrowHandle(handleValue int32) *Bulk {
 	return &Bulk{handle}
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.5 [resource-drop]webhook
+//go:wasmimport kperf:benchmark/cluster@0.1.6 [resource-drop]webhook
 func resourceDropWebhook(handle int32)
 
 // A webhook served by the host, for measuring the impact of a slow webhook. It admits every request, and converts custom
@@ -213,7 +221,7 @@ type Reply struct {
 	Body []uint8
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.5 [resource-drop]call
+//go:wasmimport kperf:benchmark/cluster@0.1.6 [resource-drop]call
 func resourceDropCall(handle int32)
 
 // A request whose response is not a Kubernetes object. The host sends it in the background, without retries, and buffers the
@@ -259,7 +267,47 @@ func CallFromBorrowHandle(handleValue int32) *Call {
 	return &Call{handle}
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.5 create-namespace
+//go:wasmimport kperf:benchmark/cluster@0.1.6 discover
+func wasm_import_discover(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr)
+
+func Discover(of Kind) witTypes.Result[DiscoveredResource, kperf_core_vocabulary.Failure] {
+	pinner := &runtime.Pinner{}
+	defer pinner.Unpin()
+
+	returnArea := uintptr(witRuntime.Allocate(pinner, (7 * 4), 4))
+	utf8 := unsafe.Pointer(unsafe.StringData((of).ApiVersion))
+	pinner.Pin(utf8)
+	utf80 := unsafe.Pointer(unsafe.StringData((of).Kind))
+	pinner.Pin(utf80)
+	wasm_import_discover(uintptr(utf8), uint32(len((of).ApiVersion)), uintptr(utf80), uint32(len((of).Kind)), returnArea)
+	var result5 witTypes.Result[DiscoveredResource, kperf_core_vocabulary.Failure]
+	switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 0))) {
+	case 0:
+		value := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 4))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (2 * 4))))
+
+		result5 = witTypes.Ok[DiscoveredResource, kperf_core_vocabulary.Failure](DiscoveredResource{Plural: value, Namespaced: (uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (3 * 4)))) != 0)})
+	case 1:
+		value1 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 4))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (2 * 4))))
+		value2 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (3 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (4 * 4))))
+		result := make([]kperf_core_vocabulary.Label, 0, *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (6 * 4))))
+		for index := 0; index < int(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (6 * 4)))); index++ {
+			base := unsafe.Add(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (5 * 4))))), index*(4*4))
+			value3 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)))
+			value4 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (2 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), (3 * 4))))
+
+			result = append(result, kperf_core_vocabulary.Label{Key: value3, Value: value4})
+		}
+
+		result5 = witTypes.Err[DiscoveredResource, kperf_core_vocabulary.Failure](kperf_core_vocabulary.Failure{Code: value1, Message: value2, Hints: result})
+	default:
+		panic("unreachable")
+	}
+	result6 := result5
+	return result6
+
+}
+
+//go:wasmimport kperf:benchmark/cluster@0.1.6 create-namespace
 func wasm_import_create_namespace(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr)
 
 func CreateNamespace(name string, labels []kperf_core_vocabulary.Label) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -312,7 +360,7 @@ func CreateNamespace(name string, labels []kperf_core_vocabulary.Label) witTypes
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.5 delete-namespace
+//go:wasmimport kperf:benchmark/cluster@0.1.6 delete-namespace
 func wasm_import_delete_namespace(arg0 uintptr, arg1 uint32, arg2 uintptr)
 
 func DeleteNamespace(name string) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -349,7 +397,7 @@ func DeleteNamespace(name string) witTypes.Result[witTypes.Unit, kperf_core_voca
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.5 wait-namespaces-gone
+//go:wasmimport kperf:benchmark/cluster@0.1.6 wait-namespaces-gone
 func wasm_import_wait_namespaces_gone(arg0 uintptr, arg1 uint32, arg2 int64, arg3 uintptr)
 
 func WaitNamespacesGone(names []string, timeoutMs uint64) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -396,7 +444,7 @@ func WaitNamespacesGone(names []string, timeoutMs uint64) witTypes.Result[witTyp
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.5 create
+//go:wasmimport kperf:benchmark/cluster@0.1.6 create
 func wasm_import_create(arg0 uintptr, arg1 uint32, arg2 uintptr)
 
 func Create(manifest string) witTypes.Result[string, kperf_core_vocabulary.Failure] {
@@ -434,7 +482,7 @@ func Create(manifest string) witTypes.Result[string, kperf_core_vocabulary.Failu
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.5 apply
+//go:wasmimport kperf:benchmark/cluster@0.1.6 apply
 func wasm_import_apply(arg0 uintptr, arg1 uint32, arg2 uintptr)
 
 func Apply(manifest string) witTypes.Result[string, kperf_core_vocabulary.Failure] {
@@ -472,7 +520,7 @@ func Apply(manifest string) witTypes.Result[string, kperf_core_vocabulary.Failur
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.5 get
+//go:wasmimport kperf:benchmark/cluster@0.1.6 get
 func wasm_import_get(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32, arg6 uintptr, arg7 uint32, arg8 uintptr)
 
 func Get(of Kind, namespace string, name string) witTypes.Result[string, kperf_core_vocabulary.Failure] {
@@ -516,7 +564,7 @@ func Get(of Kind, namespace string, name string) witTypes.Result[string, kperf_c
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.5 list
+//go:wasmimport kperf:benchmark/cluster@0.1.6 list
 func wasm_import_list(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32, arg6 uintptr, arg7 uint32, arg8 uintptr, arg9 uint32, arg10 uintptr)
 
 func List(of Kind, within Scope) witTypes.Result[[]string, kperf_core_vocabulary.Failure] {
@@ -568,7 +616,7 @@ func List(of Kind, within Scope) witTypes.Result[[]string, kperf_core_vocabulary
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.5 patch
+//go:wasmimport kperf:benchmark/cluster@0.1.6 patch
 func wasm_import_patch(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32, arg6 uintptr, arg7 uint32, arg8 uintptr, arg9 uint32, arg10 uintptr, arg11 uint32, arg12 uintptr, arg13 uint32, arg14 uintptr)
 
 func Patch(of Kind, namespace string, name string, patchType string, subresource string, body string) witTypes.Result[string, kperf_core_vocabulary.Failure] {
@@ -618,7 +666,7 @@ func Patch(of Kind, namespace string, name string, patchType string, subresource
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.5 delete
+//go:wasmimport kperf:benchmark/cluster@0.1.6 delete
 func wasm_import_delete(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32, arg6 uintptr, arg7 uint32, arg8 uintptr)
 
 func Delete(of Kind, namespace string, name string) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -661,7 +709,7 @@ func Delete(of Kind, namespace string, name string) witTypes.Result[witTypes.Uni
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.5 delete-all
+//go:wasmimport kperf:benchmark/cluster@0.1.6 delete-all
 func wasm_import_delete_all(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32, arg6 uintptr, arg7 uint32, arg8 uintptr, arg9 uint32, arg10 uintptr)
 
 func DeleteAll(of Kind, within Scope) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -706,7 +754,7 @@ func DeleteAll(of Kind, within Scope) witTypes.Result[witTypes.Unit, kperf_core_
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.5 [constructor]bulk
+//go:wasmimport kperf:benchmark/cluster@0.1.6 [constructor]bulk
 func wasm_import_constructor_bulk(arg0 uintptr, arg1 uint32, arg2 float64, arg3 int32, arg4 int32, arg5 int32, arg6 int32) int32
 
 func MakeBulk(options BulkOptions) *Bulk {
@@ -732,7 +780,7 @@ func MakeBulk(options BulkOptions) *Bulk {
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.5 [method]bulk.push
+//go:wasmimport kperf:benchmark/cluster@0.1.6 [method]bulk.push
 func wasm_import_method_bulk_push(arg0 int32, arg1 uintptr, arg2 uint32, arg3 uintptr)
 
 func (self *Bulk) Push(actions []Action) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -818,7 +866,7 @@ func (self *Bulk) Push(actions []Action) witTypes.Result[witTypes.Unit, kperf_co
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.5 [method]bulk.finish
+//go:wasmimport kperf:benchmark/cluster@0.1.6 [method]bulk.finish
 func wasm_import_method_bulk_finish(arg0 int32, arg1 uintptr)
 
 func (self *Bulk) Finish() witTypes.Result[BulkOutcome, kperf_core_vocabulary.Failure] {
@@ -869,7 +917,7 @@ func (self *Bulk) Finish() witTypes.Result[BulkOutcome, kperf_core_vocabulary.Fa
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.5 [static]webhook.start
+//go:wasmimport kperf:benchmark/cluster@0.1.6 [static]webhook.start
 func wasm_import_static_webhook_start(arg0 uintptr, arg1 uint32, arg2 uintptr)
 
 func WebhookStart(address string) witTypes.Result[*Webhook, kperf_core_vocabulary.Failure] {
@@ -906,7 +954,7 @@ func WebhookStart(address string) witTypes.Result[*Webhook, kperf_core_vocabular
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.5 [method]webhook.client-config
+//go:wasmimport kperf:benchmark/cluster@0.1.6 [method]webhook.client-config
 func wasm_import_method_webhook_client_config(arg0 int32, arg1 uintptr)
 
 func (self *Webhook) ClientConfig() string {
@@ -921,7 +969,7 @@ func (self *Webhook) ClientConfig() string {
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.5 [method]webhook.delay
+//go:wasmimport kperf:benchmark/cluster@0.1.6 [method]webhook.delay
 func wasm_import_method_webhook_delay(arg0 int32, arg1 int64)
 
 func (self *Webhook) Delay(ms uint64) {
@@ -930,7 +978,7 @@ func (self *Webhook) Delay(ms uint64) {
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.5 [method]webhook.calls
+//go:wasmimport kperf:benchmark/cluster@0.1.6 [method]webhook.calls
 func wasm_import_method_webhook_calls(arg0 int32) int64
 
 func (self *Webhook) Calls() uint64 {
@@ -940,7 +988,7 @@ func (self *Webhook) Calls() uint64 {
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.5 [static]call.fetch
+//go:wasmimport kperf:benchmark/cluster@0.1.6 [static]call.fetch
 func wasm_import_static_call_fetch(arg0 uintptr, arg1 uint32, arg2 int64, arg3 int64, arg4 uintptr)
 
 func CallFetch(path string, times CallTimes) witTypes.Result[*Call, kperf_core_vocabulary.Failure] {
@@ -977,7 +1025,7 @@ func CallFetch(path string, times CallTimes) witTypes.Result[*Call, kperf_core_v
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.5 [static]call.fetch-url
+//go:wasmimport kperf:benchmark/cluster@0.1.6 [static]call.fetch-url
 func wasm_import_static_call_fetch_url(arg0 uintptr, arg1 uint32, arg2 int64, arg3 int64, arg4 uintptr)
 
 func CallFetchUrl(url string, times CallTimes) witTypes.Result[*Call, kperf_core_vocabulary.Failure] {
@@ -1014,7 +1062,7 @@ func CallFetchUrl(url string, times CallTimes) witTypes.Result[*Call, kperf_core
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.5 [static]call.exec
+//go:wasmimport kperf:benchmark/cluster@0.1.6 [static]call.exec
 func wasm_import_static_call_exec(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32, arg6 uintptr, arg7 uint32, arg8 int64, arg9 int64, arg10 uintptr)
 
 func CallExec(namespace string, pod string, container string, command []string, times CallTimes) witTypes.Result[*Call, kperf_core_vocabulary.Failure] {
@@ -1067,7 +1115,7 @@ func CallExec(namespace string, pod string, container string, command []string, 
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.5 [method]call.next
+//go:wasmimport kperf:benchmark/cluster@0.1.6 [method]call.next
 func wasm_import_method_call_next(arg0 int32, arg1 int64, arg2 uintptr)
 
 func (self *Call) Next(timeoutMs uint64) witTypes.Result[witTypes.Option[Reply], kperf_core_vocabulary.Failure] {

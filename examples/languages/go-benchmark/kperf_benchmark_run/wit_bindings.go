@@ -2,7 +2,7 @@
 //
 // This code was generated from the following packages:
 //     kperf:core@0.1.0
-//     kperf:benchmark@0.1.5
+//     kperf:benchmark@0.1.6
 //     kperf:workload@0.1.1
 //     kperf:report@0.1.0
 //     kperf:tool@0.1.0
@@ -23,6 +23,14 @@ type Failure = kperf_core_vocabulary.Failure
 type Label = kperf_core_vocabulary.Label
 type Reading = kperf_benchmark_servers.Reading
 
+// A summary of the user's `setup`. Since 0.1.6.
+type SetupSummary struct {
+	// The approximate size of all objects, as JSON.
+	TotalBytes uint64
+	// The names of the CustomResourceDefinitions, including any that already exist.
+	Crds []string
+}
+
 // A program's exit status and output.
 type ProgramEnd struct {
 	// -1 if the program was terminated by a signal, including on timeout.
@@ -31,7 +39,7 @@ type ProgramEnd struct {
 	Output string
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.5 [resource-drop]program
+//go:wasmimport kperf:benchmark/run@0.1.6 [resource-drop]program
 func resourceDropProgram(handle int32)
 
 // A local program, for commands specified in the user's files. Each program must be allowed by name with `--allow`.
@@ -170,7 +178,7 @@ type Diagnosis struct {
 	Findings []DiagnosisFinding
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.5 read-file
+//go:wasmimport kperf:benchmark/run@0.1.6 read-file
 func wasm_import_read_file(arg0 uintptr, arg1 uint32, arg2 uintptr)
 
 func ReadFile(path string) witTypes.Result[string, kperf_core_vocabulary.Failure] {
@@ -208,7 +216,64 @@ func ReadFile(path string) witTypes.Result[string, kperf_core_vocabulary.Failure
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.5 validate-command
+//go:wasmimport kperf:benchmark/run@0.1.6 describe-setup
+func wasm_import_describe_setup(arg0 uintptr)
+
+func DescribeSetup() SetupSummary {
+	pinner := &runtime.Pinner{}
+	defer pinner.Unpin()
+
+	returnArea := uintptr(witRuntime.Allocate(pinner, (8 + 2*4), 8))
+	wasm_import_describe_setup(returnArea)
+	result := make([]string, 0, *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (8 + 1*4))))
+	for index := 0; index < int(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (8 + 1*4)))); index++ {
+		base := unsafe.Add(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 8)))), index*(2*4))
+		value := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)))
+
+		result = append(result, value)
+	}
+
+	result0 := SetupSummary{TotalBytes: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(returnArea), 0))), Crds: result}
+	return result0
+
+}
+
+//go:wasmimport kperf:benchmark/run@0.1.6 apply-setup
+func wasm_import_apply_setup(arg0 uintptr)
+
+func ApplySetup() witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
+	pinner := &runtime.Pinner{}
+	defer pinner.Unpin()
+
+	returnArea := uintptr(witRuntime.Allocate(pinner, (7 * 4), 4))
+	wasm_import_apply_setup(returnArea)
+	var result3 witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure]
+	switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 0))) {
+	case 0:
+
+		result3 = witTypes.Ok[witTypes.Unit, kperf_core_vocabulary.Failure](witTypes.Unit{})
+	case 1:
+		value := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 4))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (2 * 4))))
+		value0 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (3 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (4 * 4))))
+		result := make([]kperf_core_vocabulary.Label, 0, *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (6 * 4))))
+		for index := 0; index < int(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (6 * 4)))); index++ {
+			base := unsafe.Add(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (5 * 4))))), index*(4*4))
+			value1 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)))
+			value2 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (2 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), (3 * 4))))
+
+			result = append(result, kperf_core_vocabulary.Label{Key: value1, Value: value2})
+		}
+
+		result3 = witTypes.Err[witTypes.Unit, kperf_core_vocabulary.Failure](kperf_core_vocabulary.Failure{Code: value, Message: value0, Hints: result})
+	default:
+		panic("unreachable")
+	}
+	result4 := result3
+	return result4
+
+}
+
+//go:wasmimport kperf:benchmark/run@0.1.6 validate-command
 func wasm_import_validate_command(arg0 uintptr, arg1 uint32, arg2 int32, arg3 uintptr)
 
 func ValidateCommand(command []string, expand bool) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -261,7 +326,7 @@ func ValidateCommand(command []string, expand bool) witTypes.Result[witTypes.Uni
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.5 [static]program.start
+//go:wasmimport kperf:benchmark/run@0.1.6 [static]program.start
 func wasm_import_static_program_start(arg0 uintptr, arg1 uint32, arg2 int32, arg3 uintptr)
 
 func ProgramStart(command []string, expand bool) witTypes.Result[*Program, kperf_core_vocabulary.Failure] {
@@ -314,7 +379,7 @@ func ProgramStart(command []string, expand bool) witTypes.Result[*Program, kperf
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.5 [method]program.wait
+//go:wasmimport kperf:benchmark/run@0.1.6 [method]program.wait
 func wasm_import_method_program_wait(arg0 int32, arg1 int64, arg2 uintptr)
 
 func (self *Program) Wait(timeoutMs uint64) witTypes.Result[ProgramEnd, kperf_core_vocabulary.Failure] {
@@ -350,7 +415,7 @@ func (self *Program) Wait(timeoutMs uint64) witTypes.Result[ProgramEnd, kperf_co
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.5 now-ns
+//go:wasmimport kperf:benchmark/run@0.1.6 now-ns
 func wasm_import_now_ns() int64
 
 func NowNs() uint64 {
@@ -360,7 +425,7 @@ func NowNs() uint64 {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.5 sleep
+//go:wasmimport kperf:benchmark/run@0.1.6 sleep
 func wasm_import_sleep(arg0 int64, arg1 uintptr)
 
 func Sleep(ms uint64) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -395,7 +460,7 @@ func Sleep(ms uint64) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failu
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.5 progress
+//go:wasmimport kperf:benchmark/run@0.1.6 progress
 func wasm_import_progress(arg0 uintptr, arg1 uint32, arg2 int64, arg3 int64)
 
 func Progress(what string, done uint64, total uint64) {
@@ -408,7 +473,7 @@ func Progress(what string, done uint64, total uint64) {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.5 describe
+//go:wasmimport kperf:benchmark/run@0.1.6 describe
 func wasm_import_describe(arg0 uintptr, arg1 uint32)
 
 func Describe(text string) {
@@ -421,7 +486,7 @@ func Describe(text string) {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.5 report-fact
+//go:wasmimport kperf:benchmark/run@0.1.6 report-fact
 func wasm_import_report_fact(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32)
 
 func ReportFact(name string, value string) {
@@ -436,7 +501,7 @@ func ReportFact(name string, value string) {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.5 report-metric
+//go:wasmimport kperf:benchmark/run@0.1.6 report-metric
 func wasm_import_report_metric(arg0 uintptr, arg1 uint32, arg2 float64, arg3 uintptr, arg4 uint32, arg5 uintptr, arg6 uint32)
 
 func ReportMetric(name string, value float64, unit string, labels []kperf_core_vocabulary.Label) {
@@ -467,7 +532,7 @@ func ReportMetric(name string, value float64, unit string, labels []kperf_core_v
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.5 report-distribution
+//go:wasmimport kperf:benchmark/run@0.1.6 report-distribution
 func wasm_import_report_distribution(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32)
 
 func ReportDistribution(name string, labels []kperf_core_vocabulary.Label, valuesNs []uint64) {
@@ -498,7 +563,7 @@ func ReportDistribution(name string, labels []kperf_core_vocabulary.Label, value
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.5 judge
+//go:wasmimport kperf:benchmark/run@0.1.6 judge
 func wasm_import_judge(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 int32, arg5 int32, arg6 uintptr)
 
 func Judge(part string, limits []string, since witTypes.Option[*kperf_benchmark_servers.Reading]) witTypes.Result[[]Judged, kperf_core_vocabulary.Failure] {
@@ -580,7 +645,56 @@ func Judge(part string, limits []string, since witTypes.Option[*kperf_benchmark_
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.5 seconds
+//go:wasmimport kperf:benchmark/run@0.1.6 monitor
+func wasm_import_monitor(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr)
+
+func Monitor(part string, thresholds []string) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
+	pinner := &runtime.Pinner{}
+	defer pinner.Unpin()
+
+	returnArea := uintptr(witRuntime.Allocate(pinner, (7 * 4), 4))
+	utf8 := unsafe.Pointer(unsafe.StringData(part))
+	pinner.Pin(utf8)
+	slice := thresholds
+	length := uint32(len(slice))
+	result := witRuntime.Allocate(pinner, uintptr(length*(2*4)), 4)
+	for index, element := range slice {
+		base := unsafe.Add(result, index*(2*4))
+		utf80 := unsafe.Pointer(unsafe.StringData(element))
+		pinner.Pin(utf80)
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)) = uint32(uint32(len(element)))
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0)) = uint32(uintptr(uintptr(utf80)))
+
+	}
+
+	wasm_import_monitor(uintptr(utf8), uint32(len(part)), uintptr(result), length, returnArea)
+	var result5 witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure]
+	switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 0))) {
+	case 0:
+
+		result5 = witTypes.Ok[witTypes.Unit, kperf_core_vocabulary.Failure](witTypes.Unit{})
+	case 1:
+		value := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 4))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (2 * 4))))
+		value1 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (3 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (4 * 4))))
+		result4 := make([]kperf_core_vocabulary.Label, 0, *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (6 * 4))))
+		for index := 0; index < int(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (6 * 4)))); index++ {
+			base := unsafe.Add(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (5 * 4))))), index*(4*4))
+			value2 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)))
+			value3 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (2 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), (3 * 4))))
+
+			result4 = append(result4, kperf_core_vocabulary.Label{Key: value2, Value: value3})
+		}
+
+		result5 = witTypes.Err[witTypes.Unit, kperf_core_vocabulary.Failure](kperf_core_vocabulary.Failure{Code: value, Message: value1, Hints: result4})
+	default:
+		panic("unreachable")
+	}
+	result6 := result5
+	return result6
+
+}
+
+//go:wasmimport kperf:benchmark/run@0.1.6 seconds
 func wasm_import_seconds(arg0 uintptr, arg1 uint32, arg2 uintptr)
 
 func Seconds(part string) []Second {
@@ -603,7 +717,7 @@ func Seconds(part string) []Second {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.5 impact
+//go:wasmimport kperf:benchmark/run@0.1.6 impact
 func wasm_import_impact(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr)
 
 func Impact(part string, baseline string) witTypes.Result[LoadImpact, kperf_core_vocabulary.Failure] {
@@ -715,7 +829,7 @@ func Impact(part string, baseline string) witTypes.Result[LoadImpact, kperf_core
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.5 diagnose
+//go:wasmimport kperf:benchmark/run@0.1.6 diagnose
 func wasm_import_diagnose(arg0 uintptr, arg1 uint32, arg2 int32, arg3 uintptr, arg4 uint32, arg5 uintptr)
 
 func Diagnose(part string, baseline witTypes.Option[string]) witTypes.Result[Diagnosis, kperf_core_vocabulary.Failure] {
@@ -826,7 +940,7 @@ func Diagnose(part string, baseline witTypes.Option[string]) witTypes.Result[Dia
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.5 report-diagnosis
+//go:wasmimport kperf:benchmark/run@0.1.6 report-diagnosis
 func wasm_import_report_diagnosis(arg0 uintptr)
 
 func ReportDiagnosis(load string, diagnosis Diagnosis) {
@@ -940,7 +1054,7 @@ func ReportDiagnosis(load string, diagnosis Diagnosis) {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.5 conclude-from
+//go:wasmimport kperf:benchmark/run@0.1.6 conclude-from
 func wasm_import_conclude_from(arg0 uintptr, arg1 uint32)
 
 func ConcludeFrom(part string) {
@@ -953,7 +1067,7 @@ func ConcludeFrom(part string) {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.5 report-document
+//go:wasmimport kperf:benchmark/run@0.1.6 report-document
 func wasm_import_report_document(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32)
 
 func ReportDocument(name string, labels []kperf_core_vocabulary.Label, text string) {
@@ -984,7 +1098,7 @@ func ReportDocument(name string, labels []kperf_core_vocabulary.Label, text stri
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.5 report-finding
+//go:wasmimport kperf:benchmark/run@0.1.6 report-finding
 func wasm_import_report_finding(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32)
 
 func ReportFinding(severity string, code string, message string) {

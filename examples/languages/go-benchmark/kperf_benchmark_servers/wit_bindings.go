@@ -2,7 +2,7 @@
 //
 // This code was generated from the following packages:
 //     kperf:core@0.1.0
-//     kperf:benchmark@0.1.5
+//     kperf:benchmark@0.1.6
 //     kperf:workload@0.1.1
 //     kperf:report@0.1.0
 //     kperf:tool@0.1.0
@@ -57,7 +57,7 @@ type Measure struct {
 	Unit string
 }
 
-//go:wasmimport kperf:benchmark/servers@0.1.5 [resource-drop]reading
+//go:wasmimport kperf:benchmark/servers@0.1.6 [resource-drop]reading
 func resourceDropReading(handle int32)
 
 // A baseline snapshot of the servers' counters.
@@ -111,7 +111,7 @@ type Readiness struct {
 	LongestNotReadyNs uint64
 }
 
-//go:wasmimport kperf:benchmark/servers@0.1.5 [resource-drop]probe
+//go:wasmimport kperf:benchmark/servers@0.1.6 [resource-drop]probe
 func resourceDropProbe(handle int32)
 
 // Polls an API server's readiness endpoint (`/readyz`).
@@ -155,7 +155,7 @@ func ProbeFromBorrowHandle(handleValue int32) *Probe {
 	return &Probe{handle}
 }
 
-//go:wasmimport kperf:benchmark/servers@0.1.5 [static]reading.start
+//go:wasmimport kperf:benchmark/servers@0.1.6 [static]reading.start
 func wasm_import_static_reading_start(arg0 uintptr)
 
 func ReadingStart() witTypes.Result[*Reading, kperf_core_vocabulary.Failure] {
@@ -190,7 +190,7 @@ func ReadingStart() witTypes.Result[*Reading, kperf_core_vocabulary.Failure] {
 
 }
 
-//go:wasmimport kperf:benchmark/servers@0.1.5 [method]reading.answered
+//go:wasmimport kperf:benchmark/servers@0.1.6 [method]reading.answered
 func wasm_import_method_reading_answered(arg0 int32, arg1 uintptr)
 
 func (self *Reading) Answered() witTypes.Result[[]Answered, kperf_core_vocabulary.Failure] {
@@ -242,7 +242,7 @@ func (self *Reading) Answered() witTypes.Result[[]Answered, kperf_core_vocabular
 
 }
 
-//go:wasmimport kperf:benchmark/servers@0.1.5 [method]reading.measures
+//go:wasmimport kperf:benchmark/servers@0.1.6 [method]reading.measures
 func wasm_import_method_reading_measures(arg0 int32, arg1 uintptr)
 
 func (self *Reading) Measures() witTypes.Result[[]Measure, kperf_core_vocabulary.Failure] {
@@ -294,7 +294,7 @@ func (self *Reading) Measures() witTypes.Result[[]Measure, kperf_core_vocabulary
 
 }
 
-//go:wasmimport kperf:benchmark/servers@0.1.5 checkpoint
+//go:wasmimport kperf:benchmark/servers@0.1.6 checkpoint
 func wasm_import_checkpoint(arg0 int64, arg1 uintptr)
 
 func Checkpoint(timeoutMs uint64) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -329,7 +329,7 @@ func Checkpoint(timeoutMs uint64) witTypes.Result[witTypes.Unit, kperf_core_voca
 
 }
 
-//go:wasmimport kperf:benchmark/servers@0.1.5 [static]probe.start
+//go:wasmimport kperf:benchmark/servers@0.1.6 [static]probe.start
 func wasm_import_static_probe_start(arg0 int64, arg1 uintptr)
 
 func ProbeStart(everyMs uint64) witTypes.Result[*Probe, kperf_core_vocabulary.Failure] {
@@ -364,7 +364,7 @@ func ProbeStart(everyMs uint64) witTypes.Result[*Probe, kperf_core_vocabulary.Fa
 
 }
 
-//go:wasmimport kperf:benchmark/servers@0.1.5 [method]probe.pause
+//go:wasmimport kperf:benchmark/servers@0.1.6 [method]probe.pause
 func wasm_import_method_probe_pause(arg0 int32, arg1 int32)
 
 func (self *Probe) Pause(paused bool) {
@@ -379,7 +379,7 @@ func (self *Probe) Pause(paused bool) {
 
 }
 
-//go:wasmimport kperf:benchmark/servers@0.1.5 [method]probe.found
+//go:wasmimport kperf:benchmark/servers@0.1.6 [method]probe.found
 func wasm_import_method_probe_found(arg0 int32, arg1 uintptr)
 
 func (self *Probe) Found() Readiness {

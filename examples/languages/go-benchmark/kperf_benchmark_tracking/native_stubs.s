@@ -10,6 +10,7 @@ TEXT ·wasm_import_method_tracker_counts(SB), NOSPLIT, $0; JMP ·hostUnavailable
 TEXT ·wasm_import_method_tracker_wait(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)
 TEXT ·wasm_import_method_tracker_objects(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)
 TEXT ·wasm_import_method_tracker_writes(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)
+TEXT ·wasm_import_method_tracker_monitor_latency(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)
 TEXT ·wasm_import_method_tracker_report_latency(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)
 TEXT ·wasm_import_method_tracker_report_objects(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)
 TEXT ·wasm_import_method_tracker_stop(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)

@@ -2,7 +2,7 @@
 //
 // This code was generated from the following packages:
 //     kperf:core@0.1.0
-//     kperf:benchmark@0.1.5
+//     kperf:benchmark@0.1.6
 //     kperf:workload@0.1.1
 //     kperf:report@0.1.0
 //     kperf:tool@0.1.0
@@ -135,7 +135,7 @@ type ObjectWrites struct {
 	Deleted witTypes.Option[WriteTiming]
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.5 [resource-drop]tracker
+//go:wasmimport kperf:benchmark/tracking@0.1.6 [resource-drop]tracker
 func resourceDropTracker(handle int32)
 
 // A watch that recovers from expiry, broken connections and server restarts.
@@ -201,7 +201,7 @@ type Latency struct {
 	MeanNs float64
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.5 [static]tracker.start
+//go:wasmimport kperf:benchmark/tracking@0.1.6 [static]tracker.start
 func wasm_import_static_tracker_start(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32, arg6 uintptr, arg7 uint32, arg8 uintptr, arg9 uint32, arg10 uintptr, arg11 uint32, arg12 uintptr, arg13 uint32, arg14 uintptr, arg15 uint32, arg16 uintptr)
 
 func TrackerStart(options TrackerOptions) witTypes.Result[*Tracker, kperf_core_vocabulary.Failure] {
@@ -305,7 +305,7 @@ func TrackerStart(options TrackerOptions) witTypes.Result[*Tracker, kperf_core_v
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.5 [method]tracker.counts
+//go:wasmimport kperf:benchmark/tracking@0.1.6 [method]tracker.counts
 func wasm_import_method_tracker_counts(arg0 int32, arg1 uintptr)
 
 func (self *Tracker) Counts() TrackerCounts {
@@ -327,7 +327,7 @@ func (self *Tracker) Counts() TrackerCounts {
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.5 [method]tracker.wait
+//go:wasmimport kperf:benchmark/tracking@0.1.6 [method]tracker.wait
 func wasm_import_method_tracker_wait(arg0 int32, arg1 uintptr, arg2 uint32, arg3 int64, arg4 int64, arg5 uintptr)
 
 func (self *Tracker) Wait(milestone string, count uint64, timeoutMs uint64) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -364,7 +364,7 @@ func (self *Tracker) Wait(milestone string, count uint64, timeoutMs uint64) witT
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.5 [method]tracker.objects
+//go:wasmimport kperf:benchmark/tracking@0.1.6 [method]tracker.objects
 func wasm_import_method_tracker_objects(arg0 int32, arg1 int64, arg2 uintptr)
 
 func (self *Tracker) Objects(offset uint64) []Tracked {
@@ -402,7 +402,7 @@ func (self *Tracker) Objects(offset uint64) []Tracked {
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.5 [method]tracker.writes
+//go:wasmimport kperf:benchmark/tracking@0.1.6 [method]tracker.writes
 func wasm_import_method_tracker_writes(arg0 int32, arg1 int64, arg2 uintptr)
 
 func (self *Tracker) Writes(offset uint64) []ObjectWrites {
@@ -445,7 +445,68 @@ func (self *Tracker) Writes(offset uint64) []ObjectWrites {
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.5 [method]tracker.report-latency
+//go:wasmimport kperf:benchmark/tracking@0.1.6 [method]tracker.monitor-latency
+func wasm_import_method_tracker_monitor_latency(arg0 int32, arg1 uintptr, arg2 uint32, arg3 int32, arg4 uintptr, arg5 uint32, arg6 uintptr, arg7 uint32, arg8 uintptr, arg9 uint32, arg10 int64, arg11 uintptr)
+
+func (self *Tracker) MonitorLatency(name string, part witTypes.Option[string], request string, milestone string, planned uint64) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
+	pinner := &runtime.Pinner{}
+	defer pinner.Unpin()
+
+	returnArea := uintptr(witRuntime.Allocate(pinner, (7 * 4), 4))
+	utf8 := unsafe.Pointer(unsafe.StringData(name))
+	pinner.Pin(utf8)
+	var option int32
+	var option1 uintptr
+	var option2 uint32
+	switch part.Tag() {
+	case witTypes.OptionNone:
+
+		option = int32(0)
+		option1 = 0
+		option2 = 0
+	case witTypes.OptionSome:
+		payload := part.Some()
+		utf80 := unsafe.Pointer(unsafe.StringData(payload))
+		pinner.Pin(utf80)
+
+		option = int32(1)
+		option1 = uintptr(utf80)
+		option2 = uint32(len(payload))
+	default:
+		panic("unreachable")
+	}
+	utf83 := unsafe.Pointer(unsafe.StringData(request))
+	pinner.Pin(utf83)
+	utf84 := unsafe.Pointer(unsafe.StringData(milestone))
+	pinner.Pin(utf84)
+	wasm_import_method_tracker_monitor_latency((self).Handle(), uintptr(utf8), uint32(len(name)), option, option1, option2, uintptr(utf83), uint32(len(request)), uintptr(utf84), uint32(len(milestone)), int64(planned), returnArea)
+	var result8 witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure]
+	switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 0))) {
+	case 0:
+
+		result8 = witTypes.Ok[witTypes.Unit, kperf_core_vocabulary.Failure](witTypes.Unit{})
+	case 1:
+		value := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 4))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (2 * 4))))
+		value5 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (3 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (4 * 4))))
+		result := make([]kperf_core_vocabulary.Label, 0, *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (6 * 4))))
+		for index := 0; index < int(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (6 * 4)))); index++ {
+			base := unsafe.Add(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (5 * 4))))), index*(4*4))
+			value6 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)))
+			value7 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (2 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), (3 * 4))))
+
+			result = append(result, kperf_core_vocabulary.Label{Key: value6, Value: value7})
+		}
+
+		result8 = witTypes.Err[witTypes.Unit, kperf_core_vocabulary.Failure](kperf_core_vocabulary.Failure{Code: value, Message: value5, Hints: result})
+	default:
+		panic("unreachable")
+	}
+	result9 := result8
+	return result9
+
+}
+
+//go:wasmimport kperf:benchmark/tracking@0.1.6 [method]tracker.report-latency
 func wasm_import_method_tracker_report_latency(arg0 int32, arg1 uintptr, arg2 uint32, arg3 uintptr, arg4 uint32, arg5 uintptr, arg6 uint32, arg7 uintptr, arg8 uint32, arg9 uintptr, arg10 uint32, arg11 uintptr)
 
 func (self *Tracker) ReportLatency(name string, labels []kperf_core_vocabulary.Label, from string, to string, clock string) witTypes.Result[Latency, kperf_core_vocabulary.Failure] {
@@ -504,7 +565,7 @@ func (self *Tracker) ReportLatency(name string, labels []kperf_core_vocabulary.L
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.5 [method]tracker.report-objects
+//go:wasmimport kperf:benchmark/tracking@0.1.6 [method]tracker.report-objects
 func wasm_import_method_tracker_report_objects(arg0 int32)
 
 func (self *Tracker) ReportObjects() {
@@ -513,7 +574,7 @@ func (self *Tracker) ReportObjects() {
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.5 [method]tracker.stop
+//go:wasmimport kperf:benchmark/tracking@0.1.6 [method]tracker.stop
 func wasm_import_method_tracker_stop(arg0 int32)
 
 func (self *Tracker) Stop() {

@@ -28,6 +28,7 @@ declare module 'kperf:core/identity@0.1.0' { const api: kperf.identity.Api; expo
 declare namespace kperf.cluster {
   type Kind = { apiVersion: string; kind: string };
   type Scope = { namespace: string; labelSelector: string; fieldSelector: string };
+  type DiscoveredResource = { plural: string; namespaced: boolean };
   type Operation = { verb: string; of: Kind; namespace: string; name: string; subresource: string; patchType: string; body: string };
   type Action = { atNs: bigint; operations: Array<Operation> };
   type BulkOptions = { name: string; ratePerSecond: number; burst: number; scheduled: boolean; inFlight: number; stopOnFailure: boolean };
@@ -41,6 +42,7 @@ declare namespace kperf.cluster {
     Bulk: { new(options: BulkOptions): Bulk };
     Webhook: { start(address: string): Webhook };
     Call: { fetch(path: string, times: CallTimes): Call; fetchUrl(url: string, times: CallTimes): Call; exec(namespace: string, pod: string, container: string, command: Array<string>, times: CallTimes): Call };
+    discover(of: Kind): DiscoveredResource;
     createNamespace(name: string, labels: Array<vocabulary.Label>): void;
     deleteNamespace(name: string): void;
     waitNamespacesGone(names: Array<string>, timeoutMs: bigint): void;
@@ -53,7 +55,7 @@ declare namespace kperf.cluster {
     deleteAll(of: Kind, within: Scope): void;
   }
 }
-declare module 'kperf:benchmark/cluster@0.1.5' { const api: kperf.cluster.Api; export default api }
+declare module 'kperf:benchmark/cluster@0.1.6' { const api: kperf.cluster.Api; export default api }
 
 declare namespace kperf.tracking {
   type Check = { path: string; op: string; value: string };
@@ -65,13 +67,13 @@ declare namespace kperf.tracking {
   type Tracked = { namespace: string; name: string; uid: string; sentNs: bigint; answeredNs: bigint; stamps: Array<Stamp>; captures: Array<string> };
   type WriteTiming = { sentNs: bigint; answeredNs: bigint; generation: bigint };
   type ObjectWrites = { updated: WriteTiming | null; deleted: WriteTiming | null };
-  type Tracker = { counts(): TrackerCounts; wait(milestone: string, count: bigint, timeoutMs: bigint): void; objects(offset: bigint): Array<Tracked>; writes(offset: bigint): Array<ObjectWrites>; reportLatency(name: string, labels: Array<vocabulary.Label>, from: string, to: string, clock: string): Latency; reportObjects(): void; stop(): void };
+  type Tracker = { counts(): TrackerCounts; wait(milestone: string, count: bigint, timeoutMs: bigint): void; objects(offset: bigint): Array<Tracked>; writes(offset: bigint): Array<ObjectWrites>; monitorLatency(name: string, part: string | null, request: string, milestone: string, planned: bigint): void; reportLatency(name: string, labels: Array<vocabulary.Label>, from: string, to: string, clock: string): Latency; reportObjects(): void; stop(): void };
   type Latency = { count: bigint; missing: bigint; minNs: bigint; p50Ns: bigint; p90Ns: bigint; p95Ns: bigint; p99Ns: bigint; maxNs: bigint; meanNs: number };
   interface Api {
     Tracker: { start(options: TrackerOptions): Tracker };
   }
 }
-declare module 'kperf:benchmark/tracking@0.1.5' { const api: kperf.tracking.Api; export default api }
+declare module 'kperf:benchmark/tracking@0.1.6' { const api: kperf.tracking.Api; export default api }
 
 declare namespace kperf.load {
   type Outcome = { sent: bigint; succeeded: bigint; failed: bigint; lengthNs: bigint; achievedRate: number; responseP50Ns: bigint; responseP99Ns: bigint; ended: string; reason: string };
@@ -81,7 +83,7 @@ declare namespace kperf.load {
     validate(name: string, profile: string, runners: number): void;
   }
 }
-declare module 'kperf:benchmark/load@0.1.5' { const api: kperf.load.Api; export default api }
+declare module 'kperf:benchmark/load@0.1.6' { const api: kperf.load.Api; export default api }
 
 declare namespace kperf.nodes {
   type Pool = { name: string; nodes: number; cpu: number; memoryGib: number; maxPods: number; labels: Array<vocabulary.Label> };
@@ -90,7 +92,7 @@ declare namespace kperf.nodes {
     deletePool(name: string): void;
   }
 }
-declare module 'kperf:benchmark/nodes@0.1.5' { const api: kperf.nodes.Api; export default api }
+declare module 'kperf:benchmark/nodes@0.1.6' { const api: kperf.nodes.Api; export default api }
 
 declare namespace kperf.servers {
   type Bucket = { atMostSeconds: number; count: bigint };
@@ -105,7 +107,7 @@ declare namespace kperf.servers {
     checkpoint(timeoutMs: bigint): void;
   }
 }
-declare module 'kperf:benchmark/servers@0.1.5' { const api: kperf.servers.Api; export default api }
+declare module 'kperf:benchmark/servers@0.1.6' { const api: kperf.servers.Api; export default api }
 
 declare namespace kperf.prometheus {
   type Sample = { labels: Array<vocabulary.Label>; value: number };
@@ -113,9 +115,10 @@ declare namespace kperf.prometheus {
     query(expression: string): Array<Sample>;
   }
 }
-declare module 'kperf:benchmark/prometheus@0.1.5' { const api: kperf.prometheus.Api; export default api }
+declare module 'kperf:benchmark/prometheus@0.1.6' { const api: kperf.prometheus.Api; export default api }
 
 declare namespace kperf.run {
+  type SetupSummary = { totalBytes: bigint; crds: Array<string> };
   type ProgramEnd = { exitCode: number; output: string };
   type Program = { wait(timeoutMs: bigint): ProgramEnd };
   type Judged = { measured: number | null; unit: string; passed: boolean };
@@ -128,6 +131,8 @@ declare namespace kperf.run {
   interface Api {
     Program: { start(command: Array<string>, expand: boolean): Program };
     readFile(path: string): string;
+    describeSetup(): SetupSummary;
+    applySetup(): void;
     validateCommand(command: Array<string>, expand: boolean): void;
     nowNs(): bigint;
     sleep(ms: bigint): void;
@@ -137,6 +142,7 @@ declare namespace kperf.run {
     reportMetric(name: string, value: number, unit: string, labels: Array<vocabulary.Label>): void;
     reportDistribution(name: string, labels: Array<vocabulary.Label>, valuesNs: bigint[] | BigUint64Array): void;
     judge(part: string, limits: Array<string>, since: servers.Reading | null): Array<Judged>;
+    monitor(part: string, thresholds: Array<string>): void;
     seconds(part: string): Array<Second>;
     impact(part: string, baseline: string): LoadImpact;
     diagnose(part: string, baseline: string | null): Diagnosis;
@@ -146,7 +152,7 @@ declare namespace kperf.run {
     reportFinding(severity: string, code: string, message: string): void;
   }
 }
-declare module 'kperf:benchmark/run@0.1.5' { const api: kperf.run.Api; export default api }
+declare module 'kperf:benchmark/run@0.1.6' { const api: kperf.run.Api; export default api }
 
 declare namespace kperf.benchmark {
   type RunContext = { runId: string; seed: bigint; startUnixUs: bigint; dryRun: boolean; labels: Array<vocabulary.Label> };
@@ -156,7 +162,7 @@ declare namespace kperf.benchmark {
     run(context: RunContext, config: string): Verdict;
   }
 }
-declare module 'kperf:benchmark/benchmark@0.1.5' { const api: kperf.benchmark.Api; export default api }
+declare module 'kperf:benchmark/benchmark@0.1.6' { const api: kperf.benchmark.Api; export default api }
 
 declare namespace kperf.requests {
   type Template = { series: string; method: string; path: string; headers: Array<vocabulary.Label>; body: Uint8Array; kind: string; capture: Array<string>; hints: Array<vocabulary.Label> };

@@ -4,7 +4,7 @@ use wasmtime::component::Resource;
 use wasmtime_wasi::async_trait;
 
 pub use crate::bindings_v0_1::kperf::benchmark::cluster::{
-    Action, BulkOptions, BulkOutcome, CallTimes, Kind, Operation, Reply, Scope,
+    Action, BulkOptions, BulkOutcome, CallTimes, DiscoveredResource, Kind, Operation, Reply, Scope,
 };
 use crate::{
     Label,
@@ -15,6 +15,7 @@ use crate::{
 
 host_functions! {
     ClusterHost for cluster {
+        discover(of: Kind) -> Result<DiscoveredResource, Failure>;
         create_namespace(name: String, labels: Vec<Label>) -> Result<(), Failure>;
         delete_namespace(name: String) -> Result<(), Failure>;
         wait_namespaces_gone(names: Vec<String>, timeout_ms: u64) -> Result<(), Failure>;

@@ -4,7 +4,7 @@ use std::sync::{Arc, atomic::Ordering::Relaxed};
 
 use wasmtime::component::Resource;
 
-use super::BenchmarkHost;
+use super::{BenchmarkHost, SetupSummary};
 use crate::{
     host_call_failure::{Failure, failure},
     instance_state::Guest,
@@ -81,6 +81,15 @@ impl<T> Fallback for Vec<T> {
 impl Fallback for u64 {
     fn fallback(_: impl FnOnce() -> Failure) -> Self {
         0
+    }
+}
+
+impl Fallback for SetupSummary {
+    fn fallback(_: impl FnOnce() -> Failure) -> Self {
+        Self {
+            total_bytes: 0,
+            crds: Vec::new(),
+        }
     }
 }
 

@@ -34,6 +34,16 @@ pub trait TrackerHandle: Send + Sync {
         to: &str,
         clock: &str,
     ) -> Result<Latency, Failure>;
+    fn monitor_latency(
+        &self,
+        _name: String,
+        _part: Option<String>,
+        _request: &str,
+        _milestone: &str,
+        _planned: u64,
+    ) -> Result<(), Failure> {
+        Err(crate::failure("failed", "this tracker cannot be monitored"))
+    }
     fn report_objects(&self);
     fn stop(&self);
 }
@@ -91,6 +101,19 @@ impl tracking::HostTracker for Guest {
     ) -> wasmtime::Result<Result<Latency, Failure>> {
         let tracker = self.resource_mut(&tracker)?;
         Ok(tracker.report_latency(name, labels, &from, &to, &clock))
+    }
+
+    async fn monitor_latency(
+        &mut self,
+        tracker: Resource<OpenTracker>,
+        name: String,
+        part: Option<String>,
+        request: String,
+        milestone: String,
+        planned: u64,
+    ) -> wasmtime::Result<Result<(), Failure>> {
+        let tracker = self.resource_mut(&tracker)?;
+        Ok(tracker.monitor_latency(name, part, &request, &milestone, planned))
     }
 
     async fn report_objects(&mut self, tracker: Resource<OpenTracker>) -> wasmtime::Result<()> {

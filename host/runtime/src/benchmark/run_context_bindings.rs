@@ -6,7 +6,7 @@ use wasmtime_wasi::async_trait;
 use super::OpenReading;
 pub use crate::bindings_v0_1::kperf::benchmark::run::{
     ComponentTime, Diagnosis, DiagnosisFinding, Judged, LoadImpact, ProgramEnd, RequestStats,
-    Second,
+    Second, SetupSummary,
 };
 use crate::{
     Label, bindings_v0_1::kperf::benchmark::run, host_call_failure::Failure, instance_state::Guest,
@@ -15,6 +15,8 @@ use crate::{
 host_functions! {
     RunHost for run {
         read_file(path: String) -> Result<String, Failure>;
+        describe_setup() -> SetupSummary;
+        apply_setup() -> Result<(), Failure>;
         validate_command(command: Vec<String>, expand: bool) -> Result<(), Failure>;
         sleep(ms: u64) -> Result<(), Failure>;
         progress(what: String, done: u64, total: u64) -> ();
@@ -22,6 +24,7 @@ host_functions! {
         report_fact(name: String, value: String) -> ();
         report_metric(name: String, value: f64, unit: String, labels: Vec<Label>) -> ();
         report_distribution(name: String, labels: Vec<Label>, values_ns: Vec<u64>) -> ();
+        monitor(part: String, thresholds: Vec<String>) -> Result<(), Failure>;
         seconds(part: String) -> Vec<Second>;
         impact(part: String, baseline: String) -> Result<LoadImpact, Failure>;
         diagnose(part: String, baseline: Option<String>) -> Result<Diagnosis, Failure>;

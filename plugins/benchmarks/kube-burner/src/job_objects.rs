@@ -107,7 +107,7 @@ impl<'a> ObjectEntry<'a> {
     }
 
     fn start(&mut self, plan: JobPlan<'_>, run_id: &str) -> Result<(), Failure> {
-        self.is_namespaced = self.detect_namespaced(plan, run_id)?;
+        self.is_namespaced = cluster::discover(&Kind::from(&self.kind))?.namespaced;
         let first = self.manifest(plan, run_id, (0, 1), "")?;
         if let Some(wait) = WaitSpec::for_object(self.object, &first, run_id)? {
             self.start_tracking(plan, run_id, wait, &first)?;
@@ -168,18 +168,6 @@ impl<'a> ObjectEntry<'a> {
     pub(crate) fn selector(&self, plan: JobPlan<'_>, run_id: &str) -> String {
         let (job, index) = (&plan.job.name, self.index);
         format!("{UUID_LABEL}={run_id},{JOB_LABEL}={job},{INDEX_LABEL}={index}")
-    }
-
-    /// Detects whether the kind is namespaced: the host rejects a namespaced list of a cluster-scoped kind.
-    fn detect_namespaced(&self, plan: JobPlan<'_>, run_id: &str) -> Result<bool, Failure> {
-        let scope = Scope::namespace("default").labels(self.selector(plan, run_id));
-        match cluster::list(&Kind::from(&self.kind), &scope) {
-            Ok(_) => Ok(true),
-            Err(failure) if failure.code == "invalid" => Ok(false),
-            // The user may lack the permission to list. Assume that the kind is namespaced.
-            Err(failure) if matches!(&*failure.code, "denied" | "forbidden") => Ok(true),
-            Err(failure) => Err(failure),
-        }
     }
 
     pub(crate) fn group_id(&self) -> i64 {

@@ -140,13 +140,8 @@ impl<'c> GrowthWorkload<'c> {
             return Ok(());
         };
         cluster::create_namespace(&self.name, &[])?;
-        match cluster::list(&kind(manifest), &Scope::namespace(&self.name)) {
-            // The kind is cluster-scoped.
-            Err(failure) if failure.code == "invalid" => {}
-            Err(failure) if !matches!(&*failure.code, "denied" | "forbidden") => {
-                return Err(failure);
-            }
-            _ => self.namespace.clone_from(&self.name),
+        if cluster::discover(&kind(manifest))?.namespaced {
+            self.namespace.clone_from(&self.name);
         }
         Ok(())
     }

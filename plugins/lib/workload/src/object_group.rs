@@ -376,40 +376,34 @@ impl Group {
 
 /// Starts the tracker. Returns it with its namespace, which is empty for cluster-scoped kinds.
 fn start_tracker(options: &GroupOptions<'_>) -> Result<(Tracker, String), Failure> {
-    let start = |namespace: &str| {
-        let kind = Kind::from(options.kind);
-        let scope = Scope::namespace(namespace).labels(options.selector);
-        let tracker_options = TrackerOptions::new(options.name, kind, scope);
-        Tracker::start(&options.readiness.add_to_tracker(tracker_options))
-    };
-    match start(options.namespace) {
-        Ok(tracker) => Ok((tracker, options.namespace.to_owned())),
-        Err(failure) if failure.code == "no-such-kind" => Err(failure.hint(
+    let kind = Kind::from(options.kind);
+    let resource = cluster::discover(&kind).map_err(|failure| match &*failure.code {
+        "no-such-kind" => failure.hint(
             "next",
             "install the CRD for this kind; for KubeVirt kinds, install the KubeVirt operator or simulate it with --sim kubevirt=true",
-        )),
-        // Only the host knows which kinds are cluster-scoped: it rejects a namespaced watch for them.
-        Err(rejection) if rejection.code == "invalid" => match start("") {
-            Ok(tracker) => Ok((tracker, String::new())),
-            Err(failure) if failure.code == "denied" => {
-                let next = format!(
-                    "{}; cluster-scoped objects need a --grant for list, watch, create and deletecollection, plus delete for a steady-state workload",
-                    failure.message
-                );
-                Err(rejection.hint("next", next))
-            }
-            Err(failure) if failure.code == "invalid" => Err(rejection),
-            Err(failure) => Err(failure),
-        },
-        Err(failure) if failure.code == "denied" => Err(with_all_verbs(failure)),
+        ),
+        _ => failure,
+    })?;
+    let namespace = if resource.namespaced {
+        options.namespace
+    } else {
+        ""
+    };
+    let scope = Scope::namespace(namespace).labels(options.selector);
+    let tracker_options = TrackerOptions::new(options.name, kind.clone(), scope);
+    match Tracker::start(&options.readiness.add_to_tracker(tracker_options)) {
+        Ok(tracker) => Ok((tracker, namespace.to_owned())),
+        // The host names only the verb of the first request.
+        Err(failure) if failure.code == "denied" => {
+            let name = match kind.api_version.split_once('/') {
+                Some((group, _)) => format!("{}.{group}", resource.plural),
+                None => resource.plural,
+            };
+            let next = format!(
+                "--grant 'list,watch,create,delete,deletecollection:{name}' allows all requests for these objects, in all namespaces"
+            );
+            Err(failure.hint("next", next))
+        }
         Err(failure) => Err(failure),
     }
-}
-
-/// Extends the grant suggested in a denial to all verbs that a group needs, so that it can be pasted. The host names only
-/// the verb of the first request. This depends on the syntax of the flag, not on the wording around it.
-fn with_all_verbs(mut denied: Failure) -> Failure {
-    let full_grant = "--grant 'list,watch,create,delete,deletecollection:";
-    denied.message = denied.message.replace("--grant 'list:", full_grant);
-    denied
 }

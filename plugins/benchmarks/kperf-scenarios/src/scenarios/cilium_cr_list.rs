@@ -127,10 +127,9 @@ impl CustomResource {
     fn wait_until_served(&self) -> Result<(), Failure> {
         let mut last_failure = Failure::new("timeout", "");
         for _ in 0..MAX_POLLS {
-            let empty_scope = Scope::everywhere().labels("kperf-host.io/run=none");
-            match cluster::list(&self.kind(), &empty_scope) {
+            match cluster::discover(&self.kind()) {
                 Ok(_) => return Ok(()),
-                Err(failure) if matches!(failure.code.as_str(), "no-such-kind" | "not-found") => {
+                Err(failure) if failure.code == "no-such-kind" => {
                     last_failure = failure;
                     run::sleep(POLL_INTERVAL_MS)?;
                 }
