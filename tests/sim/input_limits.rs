@@ -107,3 +107,17 @@ fn rejects_oversized_runner_group_profile_before_loading_plugins() {
         .assert_exit_code(2)
         .assert_stderr_contains(&["the load profile is", "900 KiB for a ConfigMap"]);
 }
+
+#[test]
+fn detects_profiles_whose_keys_follow_megabytes_of_text() {
+    let kperf = kperf!();
+    let text = "é".repeat(2 << 20);
+    let specs = r#"[{"total": 1, "requests": [{"request": {"path": "/version"}}]}]"#;
+    for profile in [
+        format!(r#"{{"description": "{text}", "version": 1, "specs": {specs}}}"#),
+        format!("description: large\n# {text}\nversion: 1\nspecs: {specs}\n"),
+    ] {
+        kperf.write("large", &profile);
+        kperf.run(&["validate", "large"]).assert_exit_code(0);
+    }
+}

@@ -4,8 +4,7 @@
 use crate::YamlError;
 
 /// Returns an error if `line`, or a line just above it, has such a character where a separating space is expected.
-#[must_use]
-pub fn find_invalid_whitespace(text: &str, line: usize) -> Option<YamlError> {
+pub(crate) fn find_invalid_whitespace(text: &str, line: usize) -> Option<YamlError> {
     // JSON allows tabs for indentation.
     let is_json = text.trim_start().starts_with(['{', '[']);
     let lines = text.lines().zip(1..).take(line);
@@ -35,14 +34,12 @@ pub fn find_invalid_whitespace(text: &str, line: usize) -> Option<YamlError> {
 /// The parser may report an error up to this many lines after its cause.
 const LINES_ABOVE: usize = 2;
 
-#[must_use]
-pub fn is_non_ascii_space(character: char) -> bool {
+pub(crate) fn is_non_ascii_space(character: char) -> bool {
     !character.is_ascii() && (character.is_whitespace() || character == '\u{200b}')
 }
 
 /// Returns an error message for the invalid whitespace character at the start of `text`.
-#[must_use]
-pub fn describe_invalid_whitespace(text: &str) -> String {
+pub(crate) fn describe_invalid_whitespace(text: &str) -> String {
     let name = match text.chars().next().unwrap_or_default() {
         '\t' => "a tab".to_owned(),
         '\u{a0}' => "a no-break space (U+00A0)".to_owned(),

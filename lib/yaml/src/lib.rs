@@ -1,16 +1,17 @@
 //! Parses YAML and JSON with the same semantics as the tool that a file was written for; see [`Rules`].
 
+mod anchors;
 mod deserialize;
+mod duplicate_key;
 mod invalid_whitespace;
 mod loader;
 mod node;
 mod scalar;
 
-pub use invalid_whitespace::{
-    describe_invalid_whitespace, find_invalid_whitespace, is_non_ascii_space,
-};
+pub use duplicate_key::{DuplicateKey, PathSegment};
 pub use loader::Rules;
-pub use node::Node;
+pub use node::{Content, Entry, Node, Position};
+pub use scalar::{Scalar, ScalarValue};
 
 use std::fmt;
 
@@ -27,6 +28,15 @@ pub struct YamlError {
     pub message: String,
 }
 
+impl YamlError {
+    fn at(position: Position, message: impl Into<String>) -> Self {
+        Self {
+            position: Some(position),
+            message: message.into(),
+        }
+    }
+}
+
 impl fmt::Display for YamlError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.position {
@@ -38,14 +48,18 @@ impl fmt::Display for YamlError {
 
 impl std::error::Error for YamlError {}
 
+/// Parses a single document according to YAML 1.2. Returns its root, unless the text is empty, and its duplicate keys.
+pub fn parse_document(text: &str) -> Result<(Option<Node>, Vec<DuplicateKey>), YamlError> {
+    let mut loader = Loader::new(text, Rules::Core);
+    let root = loader.next().transpose()?;
+    loader.expect_end()?;
+    Ok((root, loader.duplicates))
+}
+
 /// Deserialises a single document according to YAML 1.2.
 pub fn from_str<T: DeserializeOwned>(text: &str) -> Result<T, YamlError> {
-    let mut documents = Loader::new(text, Rules::Core);
-    let document = documents.next().transpose()?;
-    if let Some(second) = documents.next().transpose()? {
-        return Err(second.error("expected a single document, but a second one starts here"));
-    }
-    T::deserialize(&document.unwrap_or_default())
+    let (root, _) = parse_document(text)?;
+    T::deserialize(&root.unwrap_or_default())
 }
 
 /// Parses all documents as Kubernetes does, and skips empty documents.
@@ -62,7 +76,7 @@ pub fn documents(text: &str) -> Result<Vec<Value>, YamlError> {
 pub fn find_duplicate_key(text: &str) -> Option<YamlError> {
     let mut documents = Loader::new(text, Rules::Go);
     while let Some(Ok(_)) = documents.next() {}
-    documents.duplicate_key
+    documents.duplicates.first().map(DuplicateKey::to_error)
 }
 
 /// Returns the 1-based line and column of the value at a path such as `jobs[0].name` in the first document. If the

@@ -5,7 +5,8 @@ use std::collections::HashMap;
 use granit_parser::{ErrorKind, Event, Options, Parser, ScalarStyle, ScanError, StrInput};
 
 use crate::{
-    YamlError,
+    DuplicateKey, PathSegment, YamlError,
+    anchors::Anchors,
     invalid_whitespace::{
         describe_invalid_whitespace, find_invalid_whitespace, is_non_ascii_space,
     },
@@ -17,7 +18,7 @@ use crate::{
 /// merge (`<<`) overrides.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Rules {
-    /// YAML 1.2: `0600` and `yes` are strings.
+    /// YAML 1.2 as `serde_yaml` reads it, for kperf-host's own formats: `0600` and `yes` are strings.
     Core,
     /// `gopkg.in/yaml.v3`, which kube-burner uses for its configuration: `0600` is 384, and `yes` is a string unless
     /// the target type is a boolean.
@@ -28,21 +29,29 @@ pub enum Rules {
 }
 
 /// The maximum nesting depth of sequences and mappings.
-const MAX_DEPTH: usize = 128;
-/// The maximum number of nodes that the aliases in a text may expand to.
-const MAX_COPIED_NODES: usize = 1 << 20;
+pub(crate) const MAX_DEPTH: usize = 128;
+/// Leaves room to embed a document in a report, because JSON parsers stop at [`MAX_DEPTH`].
+const MAX_CORE_DEPTH: usize = 100;
+
+impl Rules {
+    fn max_depth(self) -> usize {
+        match self {
+            Self::Core => MAX_CORE_DEPTH,
+            Self::Go | Self::Kubernetes => MAX_DEPTH,
+        }
+    }
+}
 
 /// An iterator over the documents in a text.
 pub(crate) struct Loader<'t> {
     text: &'t str,
     rules: Rules,
     events: Parser<'t, StrInput<'t>>,
-    anchors: HashMap<usize, Node>,
-    copied_nodes: usize,
+    anchors: Anchors,
     /// The path of the current node, for error messages.
-    path: Vec<String>,
-    /// The first duplicate key in any mapping.
-    pub(crate) duplicate_key: Option<YamlError>,
+    path: Vec<PathSegment>,
+    /// All duplicate keys with [`Rules::Core`], and otherwise the first one.
+    pub(crate) duplicates: Vec<DuplicateKey>,
     is_finished: bool,
 }
 
@@ -70,22 +79,34 @@ impl Iterator for Loader<'_> {
 impl<'t> Loader<'t> {
     pub(crate) fn new(text: &'t str, rules: Rules) -> Self {
         let mut options = Options::default();
-        options.flow_nesting_limit = MAX_DEPTH;
-        options.block_nesting_limit = MAX_DEPTH;
+        options.flow_nesting_limit = rules.max_depth();
+        options.block_nesting_limit = rules.max_depth();
         options.set_emit_comments(false);
-        options.bom_inside_document_as_content = true;
+        options.bom_inside_document_as_content = rules != Rules::Core;
         // Manifest readers work line by line, and so add a missing line feed at the end of the text.
-        options.block_scalar_eof_without_line_feed = rules == Rules::Go;
+        options.block_scalar_eof_without_line_feed = rules != Rules::Kubernetes;
         let text = text.trim_start_matches('\u{feff}');
         Self {
             text,
             rules,
             events: Parser::new_from_str_with_options(text, options),
-            anchors: HashMap::new(),
-            copied_nodes: 0,
+            anchors: Anchors::default(),
             path: Vec::new(),
-            duplicate_key: None,
+            duplicates: Vec::new(),
             is_finished: false,
+        }
+    }
+
+    /// Fails if another document follows.
+    pub(crate) fn expect_end(&mut self) -> Result<(), YamlError> {
+        const MESSAGE: &str =
+            "a second document starts here; only one YAML document per file is supported";
+        loop {
+            match self.next_event()? {
+                (Event::DocumentEnd, _) => {}
+                (Event::StreamEnd, _) => return Ok(()),
+                (_, position) => return Err(YamlError::at(position, MESSAGE)),
+            }
         }
     }
 
@@ -100,58 +121,44 @@ impl<'t> Loader<'t> {
     fn convert_scan_error(&self, error: &ScanError) -> YamlError {
         let line = error.marker().line();
         let message = match error.kind() {
-            ErrorKind::RecursionLimitExceeded => {
-                format!("lists and mappings are nested more than {MAX_DEPTH} levels deep")
-            }
+            ErrorKind::RecursionLimitExceeded => describe_excessive_depth(self.rules.max_depth()),
             _ => match find_invalid_whitespace(self.text, line) {
                 Some(whitespace_error) => return whitespace_error,
                 None => error.info(),
             },
         };
-        YamlError {
-            position: Some((line, error.marker().col() + 1)),
-            message,
-        }
+        YamlError::at((line, error.marker().col() + 1), message)
     }
 
     fn parse_node(&mut self, event: Event<'t>, position: Position) -> Result<Node, YamlError> {
-        let (anchor, content) = match event {
+        let to_error = |message: String| YamlError::at(position, message);
+        let (content, anchor, tag) = match event {
             Event::Scalar(text, style, anchor, tag) => {
                 let scalar = Scalar::new(&text, style, tag.as_deref(), self.rules);
-                let scalar = scalar.map_err(|message| YamlError {
-                    position: Some(position),
-                    message,
-                })?;
-                (anchor, Content::Scalar(scalar))
+                (Content::Scalar(scalar.map_err(to_error)?), anchor, tag)
             }
-            Event::SequenceStart(_, anchor, _) => (anchor, Content::List(self.parse_sequence()?)),
-            Event::MappingStart(_, anchor, _) => (anchor, Content::Map(self.parse_mapping()?)),
-            Event::Alias(anchor) => return self.expand_alias(anchor, position),
-            _ => (0, Content::default()),
+            Event::SequenceStart(_, anchor, tag) => {
+                (Content::List(self.parse_sequence()?), anchor, tag)
+            }
+            Event::MappingStart(_, anchor, tag) => {
+                (Content::Map(self.parse_mapping()?), anchor, tag)
+            }
+            Event::Alias(anchor) => {
+                let copy = self.anchors.expand(anchor, self.path.len(), self.rules);
+                return copy.map_err(to_error);
+            }
+            _ => (Content::default(), 0, None),
         };
-        let node = Node { position, content };
+        let tag = tag.map(|tag| tag.to_string().into_boxed_str());
+        let node = Node {
+            position,
+            content,
+            local_tag: tag.filter(|tag| tag.starts_with('!')),
+        };
         if anchor != 0 {
-            self.anchors.insert(anchor, node.clone());
+            self.anchors.insert(anchor, &node);
         }
         Ok(node)
-    }
-
-    fn expand_alias(&mut self, anchor: usize, position: Position) -> Result<Node, YamlError> {
-        let error = |message: &str| YamlError {
-            position: Some(position),
-            message: message.to_owned(),
-        };
-        let node = self.anchors.get(&anchor);
-        let node = node.ok_or_else(|| {
-            error("recursive alias: the alias is inside the node that it refers to")
-        })?;
-        self.copied_nodes += node.count();
-        if self.copied_nodes > MAX_COPIED_NODES {
-            return Err(error(
-                "the document is too large after expanding its YAML aliases (`*name`)",
-            ));
-        }
-        Ok(node.clone())
     }
 
     fn parse_sequence(&mut self) -> Result<Vec<Node>, YamlError> {
@@ -161,7 +168,7 @@ impl<'t> Loader<'t> {
             if matches!(event, Event::SequenceEnd | Event::StreamEnd) {
                 return Ok(items);
             }
-            self.path.push(format!("[{}]", items.len()));
+            self.path.push(PathSegment::Item(items.len()));
             items.push(self.parse_node(event, position)?);
             self.path.pop();
         }
@@ -171,41 +178,59 @@ impl<'t> Loader<'t> {
     fn parse_mapping(&mut self) -> Result<Vec<Entry>, YamlError> {
         let mut entries: Vec<Entry> = Vec::new();
         let mut index_by_key: HashMap<String, usize> = HashMap::new();
-        let (mut merged, mut has_merged) = (Vec::new(), false);
+        let (mut merged, mut previous_merge) = (Vec::new(), None);
         loop {
             let (event, position) = self.next_event()?;
             if matches!(event, Event::MappingEnd | Event::StreamEnd) {
                 break;
             }
-            let is_merge = is_merge(&event);
+            let is_merge = is_merge(&event, self.rules);
             let is_plain = matches!(event, Event::Scalar(_, ScalarStyle::Plain, ..));
             let node = self.parse_node(event, position)?;
-            let key = node.to_key(self.rules)?;
+            let (key, resolved_key) = node.to_key(self.rules)?;
             if is_plain && key.starts_with(is_non_ascii_space) {
                 return Err(node.error(&describe_invalid_whitespace(&key)));
             }
-            self.path.push(format!(".{key}"));
+            self.path.push(PathSegment::Key(key.clone()));
             let (event, value_position) = self.next_event()?;
             let value = self.parse_node(event, value_position)?;
             self.path.pop();
-            let is_duplicate = match is_merge {
-                true => std::mem::replace(&mut has_merged, true),
-                false => index_by_key.contains_key(&key),
+            let previous = if is_merge {
+                previous_merge.replace((position.0, value.is_map()))
+            } else {
+                let entry = index_by_key.get(&key).and_then(|index| entries.get(*index));
+                entry.map(|entry| (entry.key_position.0, entry.value.is_map()))
             };
-            if is_duplicate && self.duplicate_key.is_none() {
-                self.duplicate_key = Some(self.duplicate_key_error(&key, position));
+            if let Some((previous_line, was_map)) = previous
+                && (self.rules == Rules::Core || self.duplicates.is_empty())
+            {
+                self.duplicates.push(DuplicateKey {
+                    key: key.clone(),
+                    position,
+                    parent: self.path.clone(),
+                    previous_line,
+                    are_maps: was_map && value.is_map(),
+                });
             }
             if is_merge {
                 let merged_entries = value.into_merge_entries()?;
-                if self.rules == Rules::Kubernetes {
-                    for entry in merged_entries {
-                        upsert(&mut entries, &mut index_by_key, entry);
+                match self.rules {
+                    Rules::Core => merged = merged_entries,
+                    Rules::Go => merged.extend(merged_entries),
+                    Rules::Kubernetes => {
+                        for entry in merged_entries {
+                            upsert(&mut entries, &mut index_by_key, entry);
+                        }
                     }
-                } else {
-                    merged.extend(merged_entries);
                 }
             } else {
-                upsert(&mut entries, &mut index_by_key, Entry { key, value });
+                let entry = Entry {
+                    key,
+                    key_position: position,
+                    resolved_key,
+                    value,
+                };
+                upsert(&mut entries, &mut index_by_key, entry);
             }
         }
         for entry in merged.into_iter().rev() {
@@ -215,23 +240,17 @@ impl<'t> Loader<'t> {
         }
         Ok(entries)
     }
-
-    fn duplicate_key_error(&self, key: &str, position: Position) -> YamlError {
-        let path = self.path.concat();
-        let path = path.trim_start_matches('.');
-        let colon = if path.is_empty() { "" } else { ": " };
-        YamlError {
-            position: Some(position),
-            message: format!("{path}{colon}duplicate key {key:?}"),
-        }
-    }
 }
 
-fn is_merge(event: &Event<'_>) -> bool {
-    let Event::Scalar(text, ScalarStyle::Plain, _, tag) = event else {
+pub(crate) fn describe_excessive_depth(limit: usize) -> String {
+    format!("lists and mappings are nested more than {limit} levels deep")
+}
+
+fn is_merge(event: &Event<'_>, rules: Rules) -> bool {
+    let Event::Scalar(text, style, _, tag) = event else {
         return false;
     };
-    text == "<<" && tag.is_none()
+    text == "<<" && (rules == Rules::Core || *style == ScalarStyle::Plain && tag.is_none())
 }
 
 fn upsert(entries: &mut Vec<Entry>, index_by_key: &mut HashMap<String, usize>, entry: Entry) {

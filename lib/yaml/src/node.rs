@@ -9,17 +9,19 @@ use crate::{
 };
 
 /// A line and column, both 1-based.
-pub(crate) type Position = (usize, usize);
+pub type Position = (usize, usize);
 
 /// A value in a document. It deserialises as in Go's decoders, which accept a number where a string is expected.
 #[derive(Clone, Debug, Default)]
 pub struct Node {
-    pub(crate) position: Position,
-    pub(crate) content: Content,
+    pub position: Position,
+    pub content: Content,
+    /// An application-specific tag, such as `!name`.
+    pub local_tag: Option<Box<str>>,
 }
 
 #[derive(Clone, Debug)]
-pub(crate) enum Content {
+pub enum Content {
     Scalar(Scalar),
     List(Vec<Node>),
     Map(Vec<Entry>),
@@ -32,9 +34,12 @@ impl Default for Content {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Entry {
-    pub(crate) key: String,
-    pub(crate) value: Node,
+pub struct Entry {
+    pub key: String,
+    pub key_position: Position,
+    /// The key as YAML resolves it. An unquoted key may be a number, for example.
+    pub resolved_key: ScalarValue,
+    pub value: Node,
 }
 
 impl Node {
@@ -47,10 +52,7 @@ impl Node {
     }
 
     pub(crate) fn error(&self, message: &str) -> YamlError {
-        YamlError {
-            position: Some(self.position),
-            message: message.to_owned(),
-        }
+        YamlError::at(self.position, message)
     }
 
     pub fn to_json(&self) -> Result<Value, YamlError> {
@@ -72,17 +74,20 @@ impl Node {
         })
     }
 
-    /// Converts this node to a JSON object key.
-    pub(crate) fn to_key(&self, rules: Rules) -> Result<String, YamlError> {
-        match &self.content {
-            Content::Scalar(scalar) => match (&scalar.resolved, rules) {
-                (ScalarValue::Bool(value), Rules::Kubernetes) => Ok(value.to_string()),
-                (ScalarValue::Number(number), Rules::Kubernetes) => Ok(number.to_string()),
-                (ScalarValue::Null, Rules::Kubernetes) => Err(self.error("null cannot be a key")),
-                _ => Ok(scalar.text.clone()),
-            },
-            _ => Err(self.error("a list or mapping cannot be a key")),
-        }
+    /// Converts this node to a JSON object key. Also returns its resolved value.
+    pub(crate) fn to_key(&self, rules: Rules) -> Result<(String, ScalarValue), YamlError> {
+        let Content::Scalar(scalar) = &self.content else {
+            return Err(self.error("a list or mapping cannot be a key"));
+        };
+        let key = match (&scalar.resolved, rules) {
+            (ScalarValue::Bool(value), Rules::Kubernetes) => value.to_string(),
+            (ScalarValue::Number(number), Rules::Kubernetes) => number.to_string(),
+            (ScalarValue::Null, Rules::Kubernetes) => {
+                return Err(self.error("null cannot be a key"));
+            }
+            _ => scalar.text.clone(),
+        };
+        Ok((key, scalar.resolved.clone()))
     }
 
     /// Returns the entries that a merge key (`<<`) with this value adds. If several mappings have the same key, the
@@ -105,12 +110,12 @@ impl Node {
         }
     }
 
-    /// Returns the number of nodes in this subtree, including this node.
-    pub(crate) fn count(&self) -> usize {
-        1 + match &self.content {
-            Content::Scalar(_) => 0,
-            Content::List(items) => items.iter().map(Self::count).sum(),
-            Content::Map(entries) => entries.iter().map(|entry| entry.value.count()).sum(),
+    /// Returns the entry of a mapping.
+    #[must_use]
+    pub fn entry(&self, key: &str) -> Option<&Entry> {
+        match &self.content {
+            Content::Map(entries) => entries.iter().find(|entry| entry.key == key),
+            _ => None,
         }
     }
 
@@ -126,11 +131,7 @@ impl Node {
                     .parse()
                     .ok()
                     .and_then(|index: usize| items.get(index)),
-                Content::Map(entries) => {
-                    let matching = entries.iter().find(|entry| entry.key == segment);
-                    matching.map(|entry| &entry.value)
-                }
-                Content::Scalar(_) => None,
+                _ => node.entry(segment).map(|entry| &entry.value),
             };
             let Some(next) = next else { break };
             node = next;
@@ -148,7 +149,7 @@ impl Node {
                 .for_each(|item| item.remove_nulls(string_maps, verbatim_maps)),
             Content::Map(entries) => {
                 entries.retain(|entry| !entry.value.is_null());
-                for Entry { key, value } in entries {
+                for Entry { key, value, .. } in entries {
                     match &mut value.content {
                         Content::Map(labels) if string_maps.contains(&key.as_str()) => {
                             for label in labels {
@@ -172,6 +173,10 @@ impl Node {
         }
     }
 
+    pub(crate) fn is_map(&self) -> bool {
+        matches!(self.content, Content::Map(_))
+    }
+
     pub(crate) fn is_null(&self) -> bool {
         matches!(&self.content, Content::Scalar(scalar) if scalar.resolved == ScalarValue::Null)
     }
@@ -184,6 +189,8 @@ impl From<&Value> for Node {
             Value::Object(fields) => {
                 let entries = fields.iter().map(|(key, value)| Entry {
                     key: key.clone(),
+                    key_position: (1, 1),
+                    resolved_key: ScalarValue::String,
                     value: Self::from(value),
                 });
                 Content::Map(entries.collect())
@@ -193,6 +200,7 @@ impl From<&Value> for Node {
         Self {
             position: (1, 1),
             content,
+            local_tag: None,
         }
     }
 }

@@ -10,14 +10,17 @@ use crate::loader::Rules;
 const CORE_TAG_PREFIX: &str = "tag:yaml.org,2002:";
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Scalar {
+pub struct Scalar {
     /// The text without quotes and escapes.
-    pub(crate) text: String,
-    pub(crate) resolved: ScalarValue,
+    pub text: String,
+    pub resolved: ScalarValue,
+    /// Whether the scalar is unquoted.
+    pub is_plain: bool,
+    pub has_tag: bool,
 }
 
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) enum ScalarValue {
+pub enum ScalarValue {
     #[default]
     Null,
     Bool(bool),
@@ -36,7 +39,7 @@ impl Scalar {
     ) -> Result<Self, String> {
         let tag = tag.map(|tag| tag.suffix_in_namespace(CORE_TAG_PREFIX).unwrap_or_default());
         let is_string = match tag.as_deref() {
-            Some("binary") => {
+            Some("binary") if rules != Rules::Core => {
                 let encoded: String = text.split_ascii_whitespace().collect();
                 let bytes = BASE64.decode(encoded.as_bytes());
                 let bytes =
@@ -44,6 +47,7 @@ impl Scalar {
                 return Ok(Self {
                     text: String::from_utf8_lossy(&bytes).into_owned(),
                     resolved: ScalarValue::String,
+                    ..Self::default()
                 });
             }
             Some("int" | "float" | "bool" | "null") => false,
@@ -52,6 +56,11 @@ impl Scalar {
         };
         let resolved = if is_string {
             ScalarValue::String
+        } else if rules == Rules::Core
+            && tag.as_deref() == Some("float")
+            && let Some(float) = text.parse().ok().and_then(Number::from_f64)
+        {
+            ScalarValue::Number(float)
         } else {
             resolve(text, rules)
         };
@@ -64,7 +73,15 @@ impl Scalar {
         Ok(Self {
             text: text.to_owned(),
             resolved,
+            is_plain: style == ScalarStyle::Plain,
+            has_tag: tag.is_some(),
         })
+    }
+
+    /// Resolves the scalar with other rules. Returns `None` if quotes or a tag determine its type.
+    #[must_use]
+    pub fn resolve_with(&self, rules: Rules) -> Option<ScalarValue> {
+        (self.is_plain && !self.has_tag).then(|| resolve(&self.text, rules))
     }
 }
 
@@ -76,7 +93,11 @@ impl From<&Value> for Scalar {
             Value::Number(number) => (value.to_string(), ScalarValue::Number(number.clone())),
             _ => (String::new(), ScalarValue::Null),
         };
-        Self { text, resolved }
+        Self {
+            text,
+            resolved,
+            ..Self::default()
+        }
     }
 }
 
@@ -123,7 +144,8 @@ fn parse_number(text: &str, rules: Rules) -> Option<Number> {
         let has_leading_zero = unsigned.len() > 1
             && unsigned.starts_with('0')
             && unsigned.bytes().all(|digit| digit.is_ascii_digit());
-        if has_leading_zero || text.contains('_') {
+        let has_uppercase_radix = matches!(unsigned.get(..2), Some("0X" | "0O" | "0B"));
+        if has_leading_zero || has_uppercase_radix || text.contains('_') {
             return None;
         }
     }

@@ -4,6 +4,7 @@
 //! keys.
 
 use std::{
+    collections::BTreeMap,
     fs::File,
     io::{BufRead as _, BufReader, Read as _},
     os::unix::fs::FileTypeExt as _,
@@ -11,28 +12,36 @@ use std::{
 };
 
 use anyhow::bail;
-use kperf_text::file::{self, FileError, FileErrorKind};
+use kperf_text::file::{self, FileError, FileErrorKind, Kind};
+use serde::de::IgnoredAny;
 use serde_json::Value;
 
-use super::suite;
+use super::{catalog_types, suite};
 use crate::input::{
     file_types::{FileType, LineMatcher, is_key},
     profile,
 };
 
-/// Maximum number of bytes that detection reads. A log can be arbitrarily long.
-const MAX_HEAD_BYTES: u64 = 4 << 20;
+/// Maximum number of bytes that detection reads of a log, which can be arbitrarily long.
+const MAX_LOG_BYTES: u64 = 4 << 20;
+/// The limit for other files, whose last key may determine their format.
+pub(super) const MAX_DOCUMENT_BYTES: u64 = Kind::PROFILE.max_mib << 20;
 
 /// The start of a file, and its top-level keys.
 pub(super) struct FileHead {
     text: String,
     keys: Vec<String>,
+    pub(super) is_truncated: bool,
 }
 
 impl FileHead {
     pub(super) fn new(text: String) -> Self {
         let keys = top_level_keys(&text);
-        Self { text, keys }
+        Self {
+            text,
+            keys,
+            is_truncated: false,
+        }
     }
 
     pub(super) fn read(path: &Path) -> anyhow::Result<Self> {
@@ -43,11 +52,22 @@ impl FileHead {
                 path.display()
             );
         }
-        let text = read_head(path).map_err(|problem| FileError {
+        if let Ok(head) = read_head(path, MAX_LOG_BYTES)
+            && (!head.is_truncated || head.is_log())
+        {
+            return Ok(head);
+        }
+        let head = read_head(path, MAX_DOCUMENT_BYTES).map_err(|problem| FileError {
             path: path.to_owned(),
             problem,
         })?;
-        Ok(Self::new(text))
+        Ok(head)
+    }
+
+    fn is_log(&self) -> bool {
+        let types = catalog_types();
+        let mut file_types = types.iter().map(|declared| &declared.file_type);
+        file_types.any(|file_type| !file_type.lines.is_empty() && self.matches(file_type))
     }
 
     pub(super) fn text(&self) -> &str {
@@ -82,8 +102,8 @@ impl FileHead {
 /// every run, so they are compared in whole blocks for speed.
 const ZEROS: [u8; 8 << 10] = [0; 8 << 10];
 
-/// Reads the whole file, or the whole lines within [`MAX_HEAD_BYTES`].
-fn read_head(path: &Path) -> Result<String, FileErrorKind> {
+/// Reads the whole file, or the whole lines within `max_bytes`.
+fn read_head(path: &Path, max_bytes: u64) -> Result<FileHead, FileErrorKind> {
     let mut bytes = Vec::new();
     let mut file = BufReader::new(file::stream(File::open(path)?)?);
     loop {
@@ -98,8 +118,9 @@ fn read_head(path: &Path) -> Result<String, FileErrorKind> {
         }
         file.consume(zeros);
     }
-    file.take(MAX_HEAD_BYTES).read_to_end(&mut bytes)?;
-    if bytes.len() as u64 == MAX_HEAD_BYTES {
+    file.by_ref().take(max_bytes).read_to_end(&mut bytes)?;
+    let is_truncated = !file.fill_buf()?.is_empty();
+    if is_truncated {
         let end = bytes.iter().rposition(|&byte| byte == b'\n');
         bytes.truncate(end.unwrap_or(bytes.len()));
     }
@@ -114,7 +135,10 @@ fn read_head(path: &Path) -> Result<String, FileErrorKind> {
     if text.trim_ascii().is_empty() {
         return Err(FileErrorKind::Empty);
     }
-    Ok(text.into_owned())
+    Ok(FileHead {
+        is_truncated,
+        ..FileHead::new(text.into_owned())
+    })
 }
 
 /// The lines that are neither blank nor comments.
@@ -126,16 +150,17 @@ fn content_lines(text: &str) -> impl Iterator<Item = &str> {
 /// The top-level keys of a file, as far as single lines reveal them. For a JSON log, the keys of its first complete
 /// line; the first line may be truncated.
 fn top_level_keys(text: &str) -> Vec<String> {
-    let mut objects = std::iter::once(text)
-        .chain(content_lines(text).take(2))
-        .map(serde_json::from_str);
-    if let Some(Ok(Value::Object(map))) =
-        objects.find(|parsed| matches!(parsed, Ok(Value::Object(_))))
-    {
-        return map.keys().cloned().collect();
+    let json_keys = serde_json::from_str::<BTreeMap<String, IgnoredAny>>;
+    let is_truncated_json = match json_keys(text) {
+        Ok(keys) => return keys.into_keys().collect(),
+        Err(error) => error.is_eof(),
+    };
+    if let Some(keys) = content_lines(text).take(2).flat_map(json_keys).next() {
+        return keys.into_keys().collect();
     }
     // A single brace starts a YAML flow mapping; two braces start a template action.
     if text.trim_start().starts_with('{')
+        && !is_truncated_json
         && let Ok(Value::Object(map)) = profile::yaml_to_json(text)
     {
         return map.keys().cloned().collect();

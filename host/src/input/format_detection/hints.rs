@@ -4,7 +4,7 @@ use std::{cmp::Reverse, path::Path};
 
 use kperf_text::flag;
 
-use super::{FileHead, HostFormat, PluginFileType, with_article};
+use super::{FileHead, HostFormat, PluginFileType, file_head::MAX_DOCUMENT_BYTES, with_article};
 use crate::input::file_types::FileType;
 
 /// The keys that identify the host's input files.
@@ -24,6 +24,12 @@ pub(super) fn unknown_format(types: &[PluginFileType], head: &FileHead, path: &P
         return format!(
             "{path} is a Kubernetes manifest: create it with `kubectl apply -f`; to benchmark many such objects, use it as the \
              template of a workload (see examples/workloads)"
+        );
+    }
+    if head.is_truncated {
+        return format!(
+            "cannot detect the format of {path}: it is not a known kind of log, and other input files are limited to {} MiB",
+            MAX_DOCUMENT_BYTES >> 20
         );
     }
     if let Some(hint) = missing_key(types, head).or_else(|| misspelt_key(types, head)) {

@@ -1,5 +1,7 @@
 //! Parses YAML and records the source position of each value.
 
+mod inline_manifests;
+
 use std::{
     path::{Path, PathBuf},
     sync::Arc,
@@ -7,13 +9,15 @@ use std::{
 
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Number, Value};
-use serde_yaml::Value as Yaml;
-use yaml::YamlError;
+use serde_yaml::{
+    Value as Yaml,
+    value::{Tag, TaggedValue},
+};
+use yaml::{Content, DuplicateKey, Node, Position, ScalarValue, YamlError};
 
 use super::{
     diagnostic::{Problem, ProfileError},
-    source_map::{self, DuplicateKey, Node, Position, SourceMap},
-    unquoted_variables,
+    source_map, unquoted_variables,
 };
 
 /// Parsed YAML values and their source positions.
@@ -32,17 +36,31 @@ impl Document {
             file: Some(file.to_owned()),
             ..problem
         };
-        let (value, positions) = parse_and_merge(text, lenient).map_err(in_file)?;
-        let warnings = positions
-            .duplicates
-            .iter()
-            .map(|duplicate| in_file(duplicate_key_problem(duplicate, "the last value is used")));
-        Ok(Self {
+        let (mut root, duplicates) = load(text).map_err(in_file)?;
+        let mut warnings = Vec::new();
+        for duplicate in &duplicates {
+            let problem = |hint| in_file(duplicate_key_problem(duplicate, hint));
+            // kperf merges duplicate mappings into a mapping that the user did not write, so reject them even in lenient mode.
+            if !lenient || duplicate.are_maps {
+                return Err(problem("remove one of them").into());
+            }
+            warnings.push(problem("the last value is used"));
+        }
+        if let Some(root) = &mut root {
+            inline_manifests::resolve_typed_fields(root);
+        }
+        let value = root.as_ref().map(|root| node_to_yaml(root, lenient));
+        let document = Self {
             file: file.to_owned(),
-            value,
-            warnings: warnings.collect(),
-            root: positions.root,
-        })
+            value: value.unwrap_or_default(),
+            warnings,
+            root: root.map(Arc::new),
+        };
+        if let Some(path) = unquoted_variables::find_split_call("", &document.value) {
+            let problem = document.problem(&path, unquoted_variables::SPLIT_CALL);
+            return Err(problem.into());
+        }
+        Ok(document)
     }
 
     /// Returns the value of `key` as a document. Positions still refer to the whole file.
@@ -51,24 +69,40 @@ impl Document {
             file: self.file.clone(),
             value: self.value.get(key)?.clone(),
             warnings: Vec::new(),
-            root: self.root.as_ref().and_then(|root| root.child(key)),
+            root: self.find_node(key).map(|(_, node)| Arc::new(node.clone())),
         })
     }
 
     pub(super) fn position(&self, path: &str) -> Option<Position> {
-        self.root.as_ref()?.find(path).map(|found| found.0)
+        self.find_node(path).map(|(position, _)| position)
     }
 
     pub(super) fn is_list(&self, path: &str) -> bool {
-        self.root
-            .as_ref()
-            .and_then(|root| root.find(path))
-            .is_some_and(|(_, node)| node.is_list())
+        source_map::find_value(&self.value, path).is_some_and(Yaml::is_sequence)
     }
 
-    /// The source text of an unquoted scalar.
+    /// The source text of an unquoted scalar, unless its value was replaced.
     pub(super) fn plain_text(&self, path: &str) -> Option<&str> {
-        self.root.as_ref()?.find(path)?.1.plain_text()
+        let Content::Scalar(scalar) = &self.find_node(path)?.1.content else {
+            return None;
+        };
+        let value = source_map::find_value(&self.value, path)?;
+        let is_unchanged = *value == scalar_to_yaml(&scalar.resolved, &scalar.text);
+        (scalar.is_plain && is_unchanged).then_some(&scalar.text)
+    }
+
+    fn find_node(&self, path: &str) -> Option<(Position, &Node)> {
+        source_map::find_node(self.root.as_ref()?, path)
+    }
+
+    pub(in crate::input) fn to_json(&self) -> Result<Value, Problem> {
+        to_json("", &self.value).map_err(|(path, message)| self.problem(&path, message))
+    }
+
+    /// Replaces the values. All keys keep their positions, and unchanged scalars keep their source text.
+    pub(in crate::input) fn update(&mut self, value: &Value) {
+        // YAML can represent every JSON value.
+        self.value = serde_yaml::to_value(value).unwrap_or_default();
     }
 
     /// Creates a problem at `path`. If the path does not exist, the position is that of its nearest existing ancestor.
@@ -91,55 +125,58 @@ impl Document {
     }
 }
 
-/// Finds the position of each value. Call this before parsing any user input: it rejects deep nesting and exponential
-/// alias expansion, which would exhaust time or memory in the parser.
-fn scan_positions(text: &str) -> Result<SourceMap, Problem> {
-    source_map::scan(text).map_err(|error| {
-        let odd_blank = yaml::find_invalid_whitespace(text, error.position.0);
-        let hint = unquoted_variables::explain_syntax_error(text, error.position);
-        syntax_problem(odd_blank.unwrap_or(YamlError {
-            position: Some(error.position),
-            message: hint.map_or(error.reason, str::to_owned),
-        }))
+fn load(text: &str) -> Result<(Option<Node>, Vec<DuplicateKey>), Problem> {
+    let text = text.trim_start_matches('\u{feff}');
+    yaml::parse_document(text).map_err(|mut error| {
+        if let Some(position) = error.position
+            && let Some(hint) = unquoted_variables::explain_syntax_error(text, position)
+        {
+            hint.clone_into(&mut error.message);
+        }
+        syntax_problem(error)
     })
 }
 
-/// Parses YAML with source positions, and applies merge keys (`<<`).
-fn parse_and_merge(text: &str, lenient: bool) -> Result<(Yaml, SourceMap), Problem> {
-    let text = text.trim_start_matches('\u{feff}');
-    let positions = scan_positions(text)?;
-    // kperf merges duplicate mappings into a mapping that the user did not write, so reject them even in lenient mode.
-    let mut duplicates = positions.duplicates.iter();
-    if let Some(duplicate) = duplicates.find(|duplicate| !lenient || duplicate.are_maps) {
-        return Err(duplicate_key_problem(duplicate, "remove one of them"));
-    }
-    let to_problem = |error: serde_yaml::Error| Problem::without_file("", error.to_string());
-    let mut value: Yaml = if positions.duplicates.is_empty() {
-        deserialize(text)?
-    } else {
-        // A JSON value keeps the last of duplicate keys; a YAML value would reject them.
-        let last: Value = deserialize(text)?;
-        serde_yaml::to_value(last).map_err(to_problem)?
+/// With `lenient`, every key is a string, as in kperf.
+fn node_to_yaml(node: &Node, lenient: bool) -> Yaml {
+    let convert = |child| node_to_yaml(child, lenient);
+    let value = match &node.content {
+        Content::Scalar(scalar) => scalar_to_yaml(&scalar.resolved, &scalar.text),
+        Content::List(items) => items.iter().map(convert).collect(),
+        Content::Map(entries) => {
+            let entries = entries.iter().map(|entry| {
+                let key = match lenient {
+                    true => entry.key.as_str().into(),
+                    false => scalar_to_yaml(&entry.resolved_key, &entry.key),
+                };
+                (key, convert(&entry.value))
+            });
+            Yaml::Mapping(entries.collect())
+        }
     };
-    value.apply_merge().map_err(to_problem)?;
-    if let Some(path) = unquoted_variables::find_split_call("", &value) {
-        let found = positions.root.as_ref().and_then(|root| root.find(&path));
-        return Err(Problem {
-            position: found.map(|(position, _)| position),
-            ..Problem::without_file(&path, unquoted_variables::SPLIT_CALL)
-        });
+    match node.local_tag.as_deref().map(Tag::new) {
+        Some(tag) => Yaml::Tagged(Box::new(TaggedValue { tag, value })),
+        None => value,
     }
-    Ok((value, positions))
+}
+
+fn scalar_to_yaml(resolved: &ScalarValue, text: &str) -> Yaml {
+    match resolved {
+        ScalarValue::Null => Yaml::Null,
+        ScalarValue::Bool(value) => Yaml::Bool(*value),
+        ScalarValue::Number(number) => serde_yaml::to_value(number).unwrap_or_default(),
+        ScalarValue::NonFinite(number) => Yaml::from(*number),
+        ScalarValue::String => text.into(),
+    }
 }
 
 fn duplicate_key_problem(duplicate: &DuplicateKey, hint: &str) -> Problem {
-    let message = format!(
-        "duplicate key, first defined on line {}; {hint}",
-        duplicate.first_line
-    );
+    let line = duplicate.previous_line;
+    let message = format!("duplicate key, first defined on line {line}; {hint}");
+    let parent = source_map::join_segments(&duplicate.parent);
     Problem {
         position: Some(duplicate.position),
-        ..Problem::without_file(&duplicate.path, message)
+        ..Problem::without_file(&source_map::key_path(&parent, &duplicate.key), message)
     }
 }
 
@@ -165,17 +202,24 @@ fn deserialize<T: DeserializeOwned>(text: &str) -> Result<T, Problem> {
     }))
 }
 
-/// Parses YAML or JSON.
+/// Deserialises YAML or JSON into a type that determines the meaning of empty and unquoted values.
 pub fn from_yaml<T: DeserializeOwned>(text: &str) -> Result<T, ProfileError> {
     let text = text.trim_start_matches('\u{feff}');
-    scan_positions(text)?;
+    // `serde_yaml` needs unbounded time and memory for deep nesting and for nested aliases.
+    load(text)?;
     Ok(deserialize(text)?)
 }
 
 /// Parses YAML into a JSON value, for configurations.
 pub fn yaml_to_json(text: &str) -> Result<Value, ProfileError> {
-    let (value, _) = parse_and_merge(text, false)?;
-    to_json("", &value).map_err(|(path, message)| Problem::without_file(&path, message).into())
+    Document::parse(text, Path::new(""), false)
+        .and_then(|document| Ok(document.to_json()?))
+        .map_err(|mut error| {
+            for problem in &mut error.problems {
+                problem.file = None;
+            }
+            error
+        })
 }
 
 /// Converts a YAML value to JSON. On failure, returns the path of the value that JSON cannot represent, and the reason.
@@ -232,3 +276,6 @@ fn syntax_problem(error: YamlError) -> Problem {
         ..Problem::without_file("", error.message)
     }
 }
+
+#[cfg(test)]
+mod tests;

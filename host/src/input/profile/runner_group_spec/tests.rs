@@ -59,7 +59,7 @@ fn reports_all_problems_with_line_numbers() {
     for part in [
         "group.yaml:1:1: cuont: unknown key; did you mean `count`?",
         "group.yaml:2:1: nodeAffinity: must be a mapping",
-        "count: must be between 1 and 100000, not 0",
+        "count: is required, and must be between 1 and 100000",
         "group.yaml:7:7: specs[0].rat: unknown key; did you mean `rate`?",
         "group.yaml:9:7: specs[0].conns: must be an integer",
     ] {
