@@ -1,5 +1,7 @@
 //! User input: file format detection, load profiles, durations and other values with units.
 
+pub mod benchmark_file;
+pub mod common_keys;
 pub mod duration;
 pub mod file_types;
 pub mod format_detection;

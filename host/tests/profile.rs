@@ -16,6 +16,7 @@ use std::{
 
 use jiff::SignedDuration;
 use kperf_engine::config::Pacing;
+use kperf_host::input::overrides::Overrides;
 use kperf_host::input::profile::{
     self, ClientCount, ContentType, KeyError, LoadSpec, PluginRef, Profile, ProfileError,
     ResolvedProfile,
@@ -30,7 +31,7 @@ fn directory() -> PathBuf {
 fn render_case(path: &Path) -> (&'static str, String) {
     let name = path.file_name().unwrap().to_str().unwrap();
     let lenient = name.ends_with(".lenient.yaml");
-    let result = profile::read(path, lenient).and_then(|parsed| {
+    let result = profile::read(path, lenient, &Overrides::default()).and_then(|parsed| {
         let resolved = parsed.profile.resolve()?;
         let warnings: String = parsed
             .warnings
@@ -98,7 +99,7 @@ fn example_profiles_are_valid() {
     let mut count = 0;
     for entry in fs::read_dir(examples).unwrap() {
         let path = entry.unwrap().path();
-        let profile = profile::read(&path, false)
+        let profile = profile::read(&path, false, &Overrides::default())
             .unwrap_or_else(|error| panic!("{error}"))
             .profile;
         let resolved = profile.resolve().unwrap();
@@ -251,7 +252,9 @@ fn rejects_zero_counts_and_invalid_rates_in_flags() {
 #[test]
 fn rejects_flag_overrides_with_multiple_specs() {
     let path = directory().join("later-spec-total-and-duration.yaml");
-    let profile = profile::read(&path, false).unwrap().profile;
+    let profile = profile::read(&path, false, &Overrides::default())
+        .unwrap()
+        .profile;
     let flags = LoadSpec {
         client: Some(ClientCount::Fixed(1)),
         ..LoadSpec::default()
@@ -361,7 +364,9 @@ fn plugin_paths_are_relative_to_the_profile() {
         "version: 1\nspecs: [{requests: [{shares: 1, plugin: ./a.wasm}, {shares: 1, plugin: local}, {shares: 1, plugin: /b.wasm}, {shares: 1, plugin: patch}]}]\n",
     )
     .unwrap();
-    let profile = profile::read(&path, false).unwrap().profile;
+    let profile = profile::read(&path, false, &Overrides::default())
+        .unwrap()
+        .profile;
     let plugins: Vec<_> = profile.specs[0]
         .entries
         .iter()
@@ -380,7 +385,7 @@ fn plugin_paths_are_relative_to_the_profile() {
 
 #[test]
 fn reports_unreadable_files_and_accepts_bom() {
-    let message = profile::read(Path::new("nowhere.yaml"), false)
+    let message = profile::read(Path::new("nowhere.yaml"), false, &Overrides::default())
         .unwrap_err()
         .to_string();
     assert!(
@@ -391,7 +396,7 @@ fn reports_unreadable_files_and_accepts_bom() {
     let path = directory.path().join("p.yaml");
     fs::write(&path, [0xff, 0xfe, 0]).unwrap();
     assert!(
-        profile::read(&path, false)
+        profile::read(&path, false, &Overrides::default())
             .unwrap_err()
             .to_string()
             .contains("p.yaml: is UTF-16, but truncated or corrupt")
@@ -402,7 +407,7 @@ fn reports_unreadable_files_and_accepts_bom() {
     )
     .unwrap();
     assert_eq!(
-        profile::read(&path, false)
+        profile::read(&path, false, &Overrides::default())
             .unwrap()
             .profile
             .position("specs[0].requests"),

@@ -3,6 +3,7 @@
 
 use std::path::Path;
 
+use kperf_host::input::overrides::Overrides;
 use kperf_host::input::profile;
 use libfuzzer_sys::fuzz_target;
 
@@ -20,6 +21,6 @@ fuzz_target!(|text: &str| {
             panic!("{error}\n{yaml}");
         }
     }
-    let _ = profile::parse_group(text, file, false);
+    let _ = profile::parse_group(text, file, false, &Overrides::default());
     let _ = profile::yaml_to_json(text);
 });

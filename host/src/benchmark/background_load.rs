@@ -323,19 +323,19 @@ fn parse_profile(
         .profile
         .resolve()
         .map_err(|error| invalid_load(name, error))?;
-    if !parsed.profile.thresholds.is_empty() {
+    if !parsed.profile.common.thresholds.is_empty() {
         return Err(invalid_load(
             name,
             "a plugin's profile cannot contain thresholds, because they apply to the whole run; set them in the benchmark's configuration",
         ));
     }
-    if !parsed.profile.setup.is_empty() {
+    if !parsed.profile.common.setup.is_empty() {
         return Err(invalid_load(
             name,
             "a plugin's profile cannot contain `setup`; a benchmark creates objects with `create` or a bulk operation",
         ));
     }
-    if !parsed.profile.grants.is_empty() {
+    if !parsed.profile.common.grants.is_empty() {
         return Err(invalid_load(
             name,
             "a plugin's profile cannot contain grants; only the user can grant access, with --grant",

@@ -30,6 +30,8 @@ use crate::{
         runner_placement_flags::{self, RunnersArgs},
         server_metrics_flags::ServerArgs,
     },
+    input::benchmark_file::{self, BenchmarkFile},
+    input::overrides::Overrides,
     output::{live_progress::LiveView, run_exporters::ExportTarget, sink::Destination},
     plugins::{Plugins, shorthands, suggest_only},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
@@ -75,10 +77,16 @@ fn run_scenario(
     let mut common = BenchFlags::from_arg_matches(matches).or_exit(Exit::Usage)?;
     common.target.treat_empty_kubeconfig_as_in_cluster();
     let file = common.config.as_deref();
-    let (config, keys) = plugin_config::benchmark_config(plugin, file, &common.sets, |config| {
-        schema_flags::apply_overrides(plugin, config, matches)
-    })?;
+    let mut overrides = Overrides::parse(&common.sets).or_exit(Exit::Usage)?;
+    overrides
+        .0
+        .extend(schema_flags::to_overrides(plugin, matches));
     let is_builtin = plugins.is_builtin(plugin);
+    let files = common.benchmark.file_access(file, is_builtin);
+    let BenchmarkFile {
+        config,
+        common: keys,
+    } = benchmark_file::read(plugin, file, &overrides, &files)?;
     let access = plugin_config::benchmark_access(plugin, is_builtin, &keys, &common.grants)?;
     let outputs = output_flags::prepare(&common.output, &mut plugins)?;
     let kperf = prepare_kperf_result(&common, &outputs, &mut plugins)?;

@@ -9,7 +9,6 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 use clap::Args;
-use kperf_results::threshold::ThresholdSpec;
 use kperf_runtime::{Plugin, World};
 use kperf_text::file::{self, Kind};
 use serde_json::{Value, json};
@@ -23,13 +22,16 @@ use crate::{
         namespace_flag::NamespaceArgs,
         output_flags::{self, OutputArgs},
         plugin_config::{
-            HostKeys, apply_sets, benchmark_access, benchmark_config, generator_defaults,
-            parse_labels, parse_thresholds, read_config,
+            apply_sets, benchmark_access, generator_defaults, parse_labels, parse_thresholds,
+            read_config,
         },
         runner_placement_flags::{self, RunnersArgs},
         server_metrics_flags::ServerArgs,
     },
     input::{
+        benchmark_file::{self, BenchmarkFile},
+        common_keys::CommonKeys,
+        overrides::Overrides,
         profile::{self, ClientCount, Profile},
         units::{parse_percent, parse_rate},
     },
@@ -60,7 +62,7 @@ pub fn run(args: &SearchArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let grants = &args.grants;
     let access = match &operator {
         Some(file) => benchmark_access(&file.plugin, true, &file.keys, grants)?,
-        None => benchmark_access(&search, true, &HostKeys::default(), grants)?,
+        None => benchmark_access(&search, true, &CommonKeys::default(), grants)?,
     };
     let outputs = output_flags::prepare(&args.output, &mut plugins)?;
     let target = runner_placement_flags::target(runners.as_ref(), &args.target, args.dry_run)?;
@@ -250,7 +252,7 @@ enum SearchWorkload {
 struct OperatorFile {
     plugin: Arc<Plugin>,
     config: Value,
-    keys: HostKeys,
+    keys: CommonKeys,
 }
 
 impl SearchArgs {
@@ -301,7 +303,12 @@ impl SearchArgs {
         let plugin = plugins
             .load(shorthands::SEARCH_OPERATOR)
             .or_exit(Exit::Plugin)?;
-        let (config, keys) = benchmark_config(&plugin, Some(path), &self.sets, |config| config)?;
+        let overrides = Overrides::parse(&self.sets).or_exit(Exit::Usage)?;
+        let files = FileAccess::new(None, Some(path), true);
+        let BenchmarkFile {
+            config,
+            common: keys,
+        } = benchmark_file::read(&plugin, Some(path), &overrides, &files)?;
         Ok(Some(OperatorFile {
             plugin,
             config,
@@ -395,7 +402,7 @@ impl SearchArgs {
         profile: &Profile,
         phases: &[PreparedPhase],
     ) -> Result<(), ExitError> {
-        let mut thresholds = prepared_run::parse_thresholds_with(profile, ThresholdSpec::parse)?;
+        let mut thresholds = profile.common.thresholds.clone();
         if self.grow.is_some() {
             return Ok(());
         }
@@ -445,7 +452,7 @@ impl SearchArgs {
                 }
                 return Ok((SearchWorkload::Pods(pod), Vec::new()));
             }
-            prepared_run::read_profile(path, false, live)?
+            prepared_run::read_profile(path, false, &Overrides::default(), live)?
         };
         if let Some(spec) = profile.specs.iter().find(|spec| !spec.stages.is_empty()) {
             let location = profile.location(&format!("{}.stages", spec.path));
@@ -470,9 +477,12 @@ impl SearchArgs {
         }
         profile.flags = self.load.to_spec();
         let resolved = profile.resolve().or_exit(Exit::Usage)?;
-        profile.setup.clear();
+        profile.common.setup.clear();
         let text = profile.to_yaml(&resolved).or_exit(Exit::Failure)?;
         let value = profile::yaml_to_json(&text).or_exit(Exit::Failure)?;
-        Ok((SearchWorkload::Requests(value, setup), profile.thresholds))
+        Ok((
+            SearchWorkload::Requests(value, setup),
+            profile.common.threshold_expressions(),
+        ))
     }
 }

@@ -10,6 +10,7 @@ use crate::{
     cli::{
         EngineArgs, LoadArgs, TargetArgs, grant_flags::GrantArgs, server_metrics_flags::ServerArgs,
     },
+    input::overrides::Overrides,
     output::{live_progress::LiveView, run_exporters::ExportTarget, sink::Destination},
     plugins::{Plugins, shorthands},
     process::exit_code::{Exit, ExitError, OrExit as _},
@@ -24,7 +25,8 @@ pub fn run(command: RunnerCommand, mut live: LiveView) -> Result<Exit, ExitError
     };
     args.target.treat_empty_kubeconfig_as_in_cluster();
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
-    let mut profile = prepared_run::read_profile(&args.config, args.lenient, &live)?;
+    let mut profile =
+        prepared_run::read_profile(&args.config, args.lenient, &Overrides::default(), &live)?;
     profile.flags = args.load.to_spec();
     let plugin = plugins
         .load(shorthands::KPERF_RESULT)

@@ -1,99 +1,27 @@
-//! Builds plugin configurations from `--config` and `--set`, and extracts the keys that are meant for the host.
+//! Builds plugin configurations from `--config` and `--set`.
 
 use std::path::Path;
 
-use anyhow::{Context as _, anyhow};
+use anyhow::Context as _;
 use kperf_cluster::access::{authorization_gate::Access, grant::Grant};
 use kperf_results::threshold::{ParseError, ThresholdSpec};
-use kperf_runtime::{ConfigError, Plugin};
+use kperf_runtime::Plugin;
 use kperf_text::file::{self, Kind};
 use serde_json::{Map, Value};
 
 use crate::{
-    cli::{grant_flags::GrantArgs, output_flags, run::read_yaml},
-    input::{file_types::file_types, profile, units},
+    cli::{grant_flags::GrantArgs, output_flags},
+    input::{common_keys::CommonKeys, profile},
     plugins::shorthands,
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
 };
-
-/// Keys in a benchmark's configuration file that the host reads instead of the plugin.
-#[derive(Default)]
-pub(super) struct HostKeys {
-    pub(super) thresholds: Vec<ThresholdSpec>,
-    grants: Vec<Grant>,
-}
-
-/// Builds and validates a benchmark's configuration. Starts from the user's file or the plugin's default, then applies
-/// `sets` and `apply_flags`. Only the user's file may contain host keys.
-pub(super) fn benchmark_config(
-    plugin: &Plugin,
-    file: Option<&Path>,
-    sets: &[String],
-    apply_flags: impl FnOnce(Value) -> Value,
-) -> Result<(Value, HostKeys), ExitError> {
-    let (config, keys) = match file {
-        Some(file) => read_with_host_keys(plugin, file)?,
-        None => (plugin.default_config(), HostKeys::default()),
-    };
-    let config = apply_flags(apply_sets(config, sets)?);
-    let config = units::resolve_config(plugin, Some(config))
-        .map_err(|error| add_error_locations(error, file, sets))
-        .or_exit(Exit::Usage)?;
-    Ok((config, keys))
-}
-
-/// Returns whether the plugin's configuration is also the input file of a tool that parses YAML by Kubernetes' rules.
-fn uses_kubernetes_yaml_rules(plugin: &Plugin) -> bool {
-    let types = file_types(plugin.manifest()).unwrap_or_default();
-    types.iter().any(|file_type| {
-        file_type.file.is_none() && file_type.yaml_rules() == yaml::Rules::Kubernetes
-    })
-}
-
-fn read_with_host_keys(plugin: &Plugin, file: &Path) -> Result<(Value, HostKeys), ExitError> {
-    let mut config = if uses_kubernetes_yaml_rules(plugin) {
-        read_yaml(file, yaml::Rules::Kubernetes).or_exit(Exit::Usage)?
-    } else {
-        read_config(file)?
-    };
-    let mut items = config["thresholds"].as_array().into_iter().flatten();
-    if let Some(index) = items.position(Value::is_object) {
-        bail_usage!(
-            "{}: thresholds[{index}]: `window`, `abortOnFail` and `preset` apply only to load tests, not to benchmarks; \
-             write the threshold as a string such as `response p99 < 1s`",
-            file.display()
-        );
-    }
-    let mut take_strings = |key: &str| -> Result<Vec<String>, ExitError> {
-        let Some(value) = config.as_object_mut().and_then(|keys| keys.remove(key)) else {
-            return Ok(Vec::new());
-        };
-        serde_json::from_value(value)
-            .with_context(|| format!("{}: `{key}` must be a list of strings", file.display()))
-            .or_exit(Exit::Usage)
-    };
-    let (expressions, grants) = (take_strings("thresholds")?, take_strings("grants")?);
-    let location = |key: &str| format!("{}: {key}:", file.display());
-    let thresholds = parse_thresholds(&location("thresholds"), &expressions)?
-        .into_iter()
-        .enumerate();
-    let keys = HostKeys {
-        thresholds: thresholds
-            .map(|(index, threshold)| {
-                threshold.with_location(format!("{}: thresholds[{index}]", file.display()))
-            })
-            .collect(),
-        grants: parse_grants(&location("grants"), &grants)?,
-    };
-    Ok((config, keys))
-}
 
 /// Returns a benchmark's access. A built-in plugin gets the grants that it requests, because the user selected it by
 /// name. Other plugins get only the user's grants.
 pub(super) fn benchmark_access(
     plugin: &Plugin,
     is_builtin: bool,
-    keys: &HostKeys,
+    keys: &CommonKeys,
     flags: &GrantArgs,
 ) -> Result<Access, ExitError> {
     let info = plugin.manifest();
@@ -161,30 +89,6 @@ pub(super) fn read_config(path: &Path) -> Result<Value, ExitError> {
     profile::yaml_to_json(&text)
         .with_context(|| path.display().to_string())
         .or_exit(Exit::Usage)
-}
-
-/// Adds the file name to validation errors, and line numbers unless `sets` changed the configuration.
-fn add_error_locations(
-    mut error: ConfigError,
-    path: Option<&Path>,
-    sets: &[String],
-) -> anyhow::Error {
-    let Some(path) = path else {
-        return error.into();
-    };
-    // A pipe cannot be read twice.
-    if path.is_file()
-        && sets.is_empty()
-        && let Ok(text) = file::read(path, Kind::CONFIGURATION)
-    {
-        for problem in &mut error.problems {
-            let keys = problem.pointer.replace('/', ".");
-            if let Some((line, _)) = yaml::locate(&text, &keys) {
-                problem.message = format!("{} (line {line})", problem.message);
-            }
-        }
-    }
-    anyhow!("{}: {error}", path.display())
 }
 
 /// Returns a generator's default configuration, as the base for `sets`. If `sets` selects another resource, only

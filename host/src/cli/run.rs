@@ -21,7 +21,7 @@ use crate::{
         server_metrics_flags::ServerArgs,
         user_selection_flags::{UserSelectionArgs, merge_config, parse_user_factor},
     },
-    input::{profile::Profile, units::parse_factor},
+    input::{overrides::Overrides, profile::Profile, units::parse_factor},
     output::live_progress::LiveView,
     plugins::{Plugins, suggest_only},
     process::exit_code::{Exit, ExitError, OrExit as _},
@@ -34,7 +34,6 @@ mod load_test;
 mod multiple_runs;
 mod template_env_vars;
 
-pub(super) use input_file::read_yaml;
 pub use multiple_runs::dry_run;
 
 pub fn run(mut args: RunArgs, live: LiveView) -> Result<Exit, ExitError> {
@@ -308,7 +307,7 @@ impl RunArgs {
 
     fn read_profile(&self, live: &LiveView) -> Result<Profile, ExitError> {
         match &self.profile {
-            Some(path) => prepared_run::read_profile(path, self.lenient, live),
+            Some(path) => prepared_run::read_profile(path, self.lenient, &Overrides::default(), live),
             None => Err(anyhow!(
                 "nothing to run: specify a file or a plugin, for example `kperf-host run --plugin quorum_list --sim`; the file \
                  can be a load profile or a kube-burner, ClusterLoader2 or perfscale-load-generator workload"

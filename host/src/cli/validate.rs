@@ -15,6 +15,7 @@ use crate::{
     },
     input::{
         format_detection::{FileKind, detect_file_kind, with_article},
+        overrides::Overrides,
         profile::{self, LoadSpec, Profile, ResolvedProfile},
     },
     load_driver::required_grants,
@@ -103,7 +104,7 @@ fn validate_runner_group(
     result: &mut FileResult,
     live: &LiveView,
 ) -> Result<String, ExitError> {
-    let group = profile::read_group(file, lenient).or_exit(Exit::Usage)?;
+    let group = profile::read_group(file, lenient, &Overrides::default()).or_exit(Exit::Usage)?;
     result.warn_all(&group.warnings, live);
     // `rg run` flags may supply the image and grants later; `check_profile` warns about missing grants.
     let options = GroupOptions {
@@ -152,7 +153,7 @@ fn validate_profile(
     result: &mut FileResult,
     live: &LiveView,
 ) -> Result<String, ExitError> {
-    let parsed = profile::read(file, args.lenient).or_exit(Exit::Usage)?;
+    let parsed = profile::read(file, args.lenient, &Overrides::default()).or_exit(Exit::Usage)?;
     result.warn_all(&parsed.warnings, live);
     let profile = parsed.profile;
     let resolved = check_profile(&profile, false, plugins, result, live)?;
@@ -179,7 +180,7 @@ fn check_profile(
     let (resolved, specs) = prepared_run::check_profile(profile, plugins)?;
     result.warn_all(&resolved.warnings, live);
     required_grants::sample_generators(&specs)?;
-    let access = Access::for_user_profile(profile.grants.clone())
+    let access = Access::for_user_profile(profile.common.grants.clone())
         .with_run_namespace(profile.created_namespace());
     if let Err(missing) = required_grants::check_grants(&specs, &access) {
         result.warn(missing, live);
@@ -188,7 +189,7 @@ fn check_profile(
         has_runners,
         ..PlannedLoad::new(&specs)
     };
-    let thresholds = prepared_run::parse_thresholds(profile)?;
+    let thresholds = profile.common.thresholds.clone();
     match load.check_thresholds(&thresholds) {
         Err(error) if only_warns_about(profile, &thresholds) => result.warn(error, live),
         checked => checked.or_exit(Exit::Usage)?,
@@ -207,7 +208,7 @@ fn only_warns_about(profile: &Profile, thresholds: &[ThresholdSpec]) -> bool {
         spec.shapes_arrivals() || spec.uses_iteration_keys() || has_entry_keys
     };
     let has_new_syntax = |threshold: &ThresholdSpec| !threshold.options().is_empty();
-    profile.setup.is_empty()
+    profile.common.setup.is_empty()
         && !profile.specs.iter().any(has_new_keys)
         && !thresholds.iter().any(has_new_syntax)
 }

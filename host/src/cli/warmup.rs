@@ -20,11 +20,11 @@ use crate::{
     cli::{
         EngineArgs, TargetArgs,
         grant_flags::GrantArgs,
-        node_affinity_flags,
-        plugin_config::{self, HostKeys},
+        node_affinity_flags, plugin_config,
         runner_placement_flags::RunnersArgs,
         table::{self, ListFormat},
     },
+    input::common_keys::CommonKeys,
     output::live_progress::LiveView,
     plugins::{Plugins, file_access::FileAccess, shorthands},
     process::{
@@ -191,7 +191,7 @@ impl WarmupArgs {
         let access = plugin_config::benchmark_access(
             &plugin,
             true,
-            &HostKeys::default(),
+            &CommonKeys::default(),
             &GrantArgs::default(),
         )?;
         let load = self.engine.to_engine_config(None)?;

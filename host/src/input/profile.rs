@@ -34,7 +34,6 @@ pub use diagnostic::{KeyError, Problem, ProfileError};
 pub use flags_and_defaults::{MAX_AUTO_CLIENTS, MAX_CLIENTS, MAX_CONNS, ResolvedProfile};
 use http::HeaderValue;
 use jiff::SignedDuration;
-use kperf_cluster::access::grant::Grant;
 use kperf_engine::config::{ArrivalProcess, Stage};
 use kperf_formats::status_pattern::StatusPattern;
 use kperf_text::file::{self, Kind};
@@ -47,9 +46,11 @@ use serde_json::Value;
 pub use setup_entry::{ManifestSource, SETUP_KEYS, SetupEntry, SetupObjects};
 pub use stages::{MAX_STAGES, STAGE_KEYS, arrivals_name};
 pub use thresholds::THRESHOLD_KEYS;
-use yaml_document::Document;
+pub(super) use yaml_document::Document;
 pub use yaml_document::{from_yaml, yaml_to_json};
+pub(super) use yaml_fields::FieldReader;
 
+use super::{common_keys::CommonKeys, overrides::Overrides};
 use crate::plugins::{file_access::FileAccess, lockfile::Lock};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -97,15 +98,11 @@ impl ContentType {
 pub struct Profile {
     /// Free text, or empty.
     pub description: String,
-    /// One expression for each item, such as `response p99 < 1s over 30s`. Not part of kperf's format.
-    pub thresholds: Vec<String>,
-    /// The API requests that third-party plugins may make. Not part of kperf's format.
-    pub grants: Vec<Grant>,
+    /// Not part of kperf's format.
+    pub common: CommonKeys,
     /// How long to send the load of the first spec before measuring starts, to warm up connections, caches and flow
     /// control windows. Not part of kperf's format.
     pub warm_up: Option<Duration>,
-    /// The objects to create before the load. Not part of kperf's format.
-    pub setup: Vec<SetupEntry>,
     /// Whether the run deletes the objects that the load created outside its namespace. Not part of kperf's format.
     pub cleanup: bool,
     /// The run ID and, if the run does not create it, the namespace. Set by the command that runs the profile.
@@ -279,7 +276,11 @@ pub struct ParsedProfile {
     pub warnings: Vec<Problem>,
 }
 
-pub fn read(path: &Path, lenient: bool) -> Result<ParsedProfile, ProfileError> {
+pub fn read(
+    path: &Path,
+    lenient: bool,
+    _overrides: &Overrides,
+) -> Result<ParsedProfile, ProfileError> {
     parse(&file::read(path, Kind::PROFILE)?, path, lenient)
 }
 
@@ -298,10 +299,8 @@ impl Profile {
         };
         Self {
             description: String::new(),
-            thresholds: Vec::new(),
-            grants: Vec::new(),
+            common: CommonKeys::default(),
             warm_up: None,
-            setup: Vec::new(),
             cleanup: false,
             scope: RunScope::default(),
             specs: vec![LoadSpec {
@@ -359,10 +358,7 @@ impl Profile {
 
     /// Creates a problem at `path`. If the path does not exist, the position is that of its nearest existing ancestor.
     pub fn problem(&self, path: &str, message: impl Into<String>) -> Problem {
-        match &self.document {
-            Some(document) => document.problem(path, message),
-            None => Problem::without_file(path, message),
-        }
+        self.common.problem(path, message)
     }
 
     /// Adds file, line and key to a plugin's errors about the configuration of an entry.

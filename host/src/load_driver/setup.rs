@@ -53,11 +53,11 @@ impl Setup {
         let mut setup = Self {
             scope: profile.resolved_scope(),
             namespace_exists: profile.scope.namespace.is_some(),
-            profile: (!profile.setup.is_empty()).then(|| Arc::new(profile.clone())),
+            profile: (!profile.common.setup.is_empty()).then(|| Arc::new(profile.clone())),
             ..Self::default()
         };
         let (mut names, mut total_bytes) = (BTreeMap::new(), 0_u64);
-        for entry in &profile.setup {
+        for entry in &profile.common.setup {
             let objects = match entry {
                 SetupEntry::Objects(objects) => objects,
                 SetupEntry::Wait(duration) => {

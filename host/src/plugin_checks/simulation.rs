@@ -87,7 +87,7 @@ impl Simulation {
     /// The profile of a run with one generator.
     pub(super) fn profile(&self, plugin: &str, config: Option<Value>) -> Profile {
         let mut profile = Profile::for_plugin(plugin, config);
-        profile.setup.clone_from(&self.setup);
+        profile.common.setup.clone_from(&self.setup);
         profile.scope.run = Some(run_id::generate());
         profile
     }
@@ -107,7 +107,7 @@ impl Simulation {
     pub(super) fn run_sample_load(&self, plugins: &mut Plugins) -> Result<FinishedRun, ExitError> {
         let parsed = profile::parse(SAMPLE_PROFILE, Path::new("sample profile"), false);
         let mut profile = parsed.or_exit(Exit::Failure)?.profile;
-        profile.setup.clone_from(&self.setup);
+        profile.common.setup.clone_from(&self.setup);
         let mut load = self.prepare(&profile, plugins)?;
         load.job.labels = vec![("test".to_owned(), "sample".to_owned())];
         load.job.server = ServerMetrics::BeforeAndAfter { explicit: false };

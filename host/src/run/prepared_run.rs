@@ -2,13 +2,15 @@
 
 use std::{path::Path, time::Duration};
 
-use anyhow::Context as _;
 use kperf_cluster::access::{authorization_gate::Access, load_objects::Containers};
 use kperf_engine::config::EngineConfig;
-use kperf_results::threshold::{ParseError, ThresholdSpec};
+use kperf_results::threshold::ThresholdSpec;
 
 use crate::{
-    input::profile::{self, Profile, ResolvedProfile},
+    input::{
+        overrides::Overrides,
+        profile::{self, Profile, ResolvedProfile},
+    },
     load_driver::{
         phases::{PreparedPhase, check_instances, choose_shards},
         prepare_phases::prepare_phases,
@@ -97,8 +99,13 @@ impl Job {
 }
 
 /// Reads a profile and prints its warnings. With `lenient`, unknown keys are warnings instead of errors.
-pub fn read_profile(path: &Path, lenient: bool, live: &LiveView) -> Result<Profile, ExitError> {
-    let parsed = profile::read(path, lenient).or_exit(Exit::Usage)?;
+pub fn read_profile(
+    path: &Path,
+    lenient: bool,
+    overrides: &Overrides,
+    live: &LiveView,
+) -> Result<Profile, ExitError> {
+    let parsed = profile::read(path, lenient, overrides).or_exit(Exit::Usage)?;
     live.warn_all(&parsed.warnings);
     Ok(parsed.profile)
 }
@@ -121,34 +128,16 @@ pub fn from_profile(
     live.warn_all(&resolved.warnings);
     let phases = prepare_phases(profile, &resolved, plugins)?;
     resolved.configure(&mut config);
-    let access = Access::for_user_profile(profile.grants.clone())
+    let access = Access::for_user_profile(profile.common.grants.clone())
         .with_run_namespace(profile.created_namespace());
     let job = Job {
         description: profile.description.clone(),
         setup,
         deletes_load_objects: profile.cleanup,
-        thresholds: parse_thresholds(profile)?,
+        thresholds: profile.common.thresholds.clone(),
         ..Job::new(target, access, config, seed)
     };
     Ok((job, phases))
-}
-
-/// Parses the thresholds of a profile.
-pub fn parse_thresholds(profile: &Profile) -> Result<Vec<ThresholdSpec>, ExitError> {
-    parse_thresholds_with(profile, ThresholdSpec::parse_for_load)
-}
-
-/// Parses the thresholds of a profile with `parse`, and records their lines.
-pub fn parse_thresholds_with(
-    profile: &Profile,
-    parse: fn(&str) -> Result<ThresholdSpec, ParseError>,
-) -> Result<Vec<ThresholdSpec>, ExitError> {
-    let parsed = profile.thresholds.iter().enumerate().map(|(index, text)| {
-        let location = profile.location(&format!("thresholds[{index}]"));
-        let spec = parse(text).context(location.clone()).or_exit(Exit::Usage)?;
-        Ok(spec.with_location(location))
-    });
-    parsed.collect()
 }
 
 /// Validates a profile: applies defaults and opens every plugin once.
@@ -159,7 +148,6 @@ pub fn check_profile(
     let resolved = profile.resolve().or_exit(Exit::Usage)?;
     Setup::from_profile(profile)?;
     let phases = prepare_phases(profile, &resolved, plugins)?;
-    parse_thresholds(profile)?;
     let (shards, _) = choose_shards(None, resolved.conns, &phases, false);
     check_instances(&phases, shards)?;
     Ok((resolved, phases))

@@ -25,7 +25,6 @@ use crate::{
     },
     plugins::{self, Plugins, file_access::FileAccess},
     process::exit_code::{Exit, ExitError, OrExit as _},
-    run::prepared_run,
     run_id,
     target::TargetChoice,
 };
@@ -128,7 +127,6 @@ pub fn prepare(
         .chain(&resolved.warnings)
         .map(ToString::to_string)
         .collect();
-    let thresholds = prepared_run::parse_thresholds(&file.profile)?;
     let seed = options.seed.unwrap_or_else(run_id::random_seed);
     let outer = file
         .profile
@@ -150,13 +148,22 @@ pub fn prepare(
     let mut profile = file.profile.clone();
     let mut components = collect_components(&mut profile, plugins)?;
     // The set-up, thresholds and grants are for the whole group, not for each runner.
-    profile.setup.clear();
-    profile.thresholds.clear();
-    if thresholds.iter().any(ThresholdSpec::needs_api_calls) {
+    profile.common.setup.clear();
+    profile.common.thresholds.clear();
+    if file
+        .profile
+        .common
+        .thresholds
+        .iter()
+        .any(ThresholdSpec::needs_api_calls)
+    {
         // The preset makes the runners report their latencies by API call. They do not evaluate it.
-        profile.thresholds.push(API_SLOS_PRESET.to_owned());
+        profile
+            .common
+            .thresholds
+            .extend(ThresholdSpec::parse_for_load(API_SLOS_PRESET));
     }
-    profile.grants.clear();
+    profile.common.grants.clear();
     let profile = profile
         .to_yaml(&resolved)
         .context("cannot write the load profile for the runners")
@@ -187,7 +194,7 @@ pub fn prepare(
     let count = options.count.unwrap_or(file.count);
     let mut plan = Plan::new(&name, run.as_str(), count, seed);
     plan.description.clone_from(&file.profile.description);
-    plan.thresholds.clone_from(&file.profile.thresholds);
+    plan.thresholds = file.profile.common.threshold_expressions();
     plan.access = access;
     components.extend(collect_data_files(&files, &mut plan)?);
     plan.owner_run = setup.run_id().map(str::to_owned);
@@ -293,7 +300,7 @@ fn sanitise_key(name: &str) -> String {
 
 /// The user's grants from the group's file, its profile and the flags.
 fn user_grants(file: &GroupFile, options: &GroupOptions) -> Vec<Grant> {
-    let from_file = file.grants.iter().chain(&file.profile.grants);
+    let from_file = file.grants.iter().chain(&file.profile.common.grants);
     let mut grants: Vec<Grant> = from_file.chain(&options.grants).cloned().collect();
     grants.sort();
     grants.dedup();

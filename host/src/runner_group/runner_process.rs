@@ -24,6 +24,7 @@ use serde_json::{Value, json};
 
 use super::local_processes::TEMP_DIR_PREFIX;
 use crate::{
+    input::overrides::Overrides,
     load_driver::{phases::PreparedPhase, setup::Setup},
     output::{live_progress::LiveView, run_exporters::ExportTarget, sink::Destination},
     plugins::{Plugins, file_access::FileAccess, shorthands},
@@ -226,7 +227,12 @@ fn build_job(
     live: &LiveView,
 ) -> Result<(Job, Vec<PreparedPhase>), ExitError> {
     let mut plugins = Plugins::with_memory(256).or_exit(Exit::Failure)?;
-    let mut profile = prepared_run::read_profile(&runner.work_dir.join(PROFILE_FILE), false, live)?;
+    let mut profile = prepared_run::read_profile(
+        &runner.work_dir.join(PROFILE_FILE),
+        false,
+        &Overrides::default(),
+        live,
+    )?;
     let copies = plan
         .data_files
         .iter()

@@ -12,7 +12,10 @@ use percent_encoding::percent_decode_str;
 use serde_json::Value;
 
 use super::to_name_prefix;
-use crate::input::profile::{self, GroupFile};
+use crate::input::{
+    overrides::Overrides,
+    profile::{self, GroupFile},
+};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SpecUri {
@@ -110,9 +113,10 @@ impl SpecUri {
         &self,
         cluster: Option<&Cluster>,
         lenient: bool,
+        overrides: &Overrides,
     ) -> anyhow::Result<GroupFile> {
         let (name, namespace, key) = match self {
-            Self::File(path) => return Ok(profile::read_group(path, lenient)?),
+            Self::File(path) => return Ok(profile::read_group(path, lenient, overrides)?),
             Self::ConfigMap {
                 name,
                 namespace,
@@ -144,7 +148,7 @@ impl SpecUri {
         let text =
             kperf_text::decode(&bytes).map_err(|error| anyhow!("{location}: {key} {error}"))?;
         let file = PathBuf::from(format!("{name}:{key}"));
-        Ok(profile::parse_group(&text, &file, lenient)?)
+        Ok(profile::parse_group(&text, &file, lenient, overrides)?)
     }
 }
 

@@ -41,7 +41,10 @@ use crate::{
         progress::ProgressDisplay,
         result_recorder::{LoadInfo, Recorder, RunnerGroupInfo},
     },
-    input::profile::{self, ResolvedProfile},
+    input::{
+        overrides::Overrides,
+        profile::{self, ResolvedProfile},
+    },
     output::live_progress::LiveView,
     process::exit_code::{Exit, ExitError},
     run::cleanup::print_cleanup_report,
@@ -136,7 +139,12 @@ impl Host {
         if let Some(parts) = parts.filter(|_| !wants_raw) {
             file["reportParts"] = parts.into();
         }
-        let file = profile::parse_group(&file.to_string(), &request.base_path, false);
+        let file = profile::parse_group(
+            &file.to_string(),
+            &request.base_path,
+            false,
+            &Overrides::default(),
+        );
         let mut file = file.map_err(|error| invalid(&error))?;
         file.profile.files.clone_from(&request.profile.files);
         file.profile.scope = request.profile.resolved_scope();

@@ -9,6 +9,8 @@ use kperf_runtime::{Plugin, Role};
 use kperf_text as text;
 use serde_json::{Map, Value};
 
+use crate::input::overrides::Override;
+
 use super::BenchFlags;
 use crate::cli::{
     help::{self, CommandExt as _},
@@ -88,21 +90,22 @@ fn ignored_flag_id(long: &str) -> String {
     format!("idle/{long}")
 }
 
-/// Overrides keys of `config` with the values of scenario flags.
-pub(super) fn apply_overrides(plugin: &Plugin, mut config: Value, matches: &ArgMatches) -> Value {
-    let Value::Object(object) = &mut config else {
-        return config;
-    };
+/// Returns the values of the scenario flags.
+pub(super) fn to_overrides(plugin: &Plugin, matches: &ArgMatches) -> Vec<Override> {
+    let mut overrides = Vec::new();
     for flag in schema_flags(&plugin.manifest().config_schema) {
         let id = flag.id();
         // A key that collides with a flag of `bench` itself has no scenario flag.
         let is_set = matches.try_contains_id(&id).is_ok()
             && matches.value_source(&id) == Some(ValueSource::CommandLine);
         if let Some(text) = is_set.then(|| matches.get_one::<String>(&id)).flatten() {
-            object.insert(flag.key.clone(), flag.parse_value(text));
+            let mut item = Override::new("", flag.parse_value(text), format!("--{}", flag.long));
+            // The key may contain dots.
+            item.path = vec![flag.key];
+            overrides.push(item);
         }
     }
-    config
+    overrides
 }
 
 /// The flag for one configuration key.

@@ -12,6 +12,7 @@ use kperf_cluster::api::chunked_payload::sha256;
 use crate::{
     input::{
         format_detection::{FileKind, detect_file_kind},
+        overrides::Overrides,
         profile,
     },
     plugins::{
@@ -147,10 +148,15 @@ fn lock_argument(name: &str, plugins: &mut Plugins) -> Result<(), ExitError> {
 fn lock_file_plugins(file: &Path, plugins: &mut Plugins) -> Result<usize, ExitError> {
     let profile = match detect_file_kind(file).or_exit(Exit::Usage)? {
         FileKind::RunnerGroup => {
-            let group = profile::read_group(file, true).or_exit(Exit::Usage)?;
+            let group =
+                profile::read_group(file, true, &Overrides::default()).or_exit(Exit::Usage)?;
             group.profile
         }
-        FileKind::Profile => profile::read(file, true).or_exit(Exit::Usage)?.profile,
+        FileKind::Profile => {
+            profile::read(file, true, &Overrides::default())
+                .or_exit(Exit::Usage)?
+                .profile
+        }
         _ => {
             let file = file.display();
             return Err(anyhow!(

@@ -9,12 +9,14 @@ use crate::{
     benchmark,
     cli::{
         output_flags,
-        plugin_config::{benchmark_access, benchmark_config, parse_labels, parse_thresholds},
+        plugin_config::{benchmark_access, parse_labels, parse_thresholds},
     },
+    input::benchmark_file::{self, BenchmarkFile},
+    input::overrides::Overrides,
     load_driver::setup::Setup,
     output::live_progress::LiveView,
     plugins::Plugins,
-    process::exit_code::{Exit, ExitError, bail_usage},
+    process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     run::prepared_run::Job,
 };
 
@@ -33,8 +35,13 @@ pub(super) fn run(
         );
     }
     let file = args.config.as_deref();
-    let (config, keys) = benchmark_config(plugin, file, &args.sets, |config| config)?;
+    let overrides = Overrides::parse(&args.sets).or_exit(Exit::Usage)?;
     let is_builtin = plugins.is_builtin(plugin);
+    let files = args.benchmark.file_access(file, is_builtin);
+    let BenchmarkFile {
+        config,
+        common: keys,
+    } = benchmark_file::read(plugin, file, &overrides, &files)?;
     let access = benchmark_access(plugin, is_builtin, &keys, &args.grants)?;
     let mut load = args
         .engine

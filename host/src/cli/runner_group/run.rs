@@ -17,7 +17,7 @@ use super::{
 };
 use crate::{
     cli::{cluster_connection::ClusterConnection, node_affinity_flags, plugin_config::parse_each},
-    input::profile::GroupFile,
+    input::{overrides::Overrides, profile::GroupFile},
     load_driver::{dry_run_preview::countdown, required_grants},
     output::live_progress::LiveView,
     plugins::{Plugins, file_access::FileAccess, shorthands},
@@ -25,7 +25,7 @@ use crate::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     },
-    run::{PlannedLoad, prepared_run, signals},
+    run::{PlannedLoad, signals},
     run_id,
     runner_group::{
         Group, GroupOptions, KindSource, LocalTarget, RunningGroup, SpecUri, prepare,
@@ -124,7 +124,7 @@ fn prepare_groups(
     let launch_id = LazyCell::new(|| launch_id(args, connection));
     let mut groups: Vec<Group> = Vec::with_capacity(uris.len());
     for (uri, text) in uris.iter().zip(&args.groups) {
-        let file = runtime.block_on(uri.read(cluster, args.lenient));
+        let file = runtime.block_on(uri.read(cluster, args.lenient, &Overrides::default()));
         let mut file = file.or_exit(Exit::Usage)?;
         if matches!(uri, SpecUri::ConfigMap { .. }) {
             check_untrusted_file(&file, args)
@@ -162,7 +162,7 @@ fn prepare_groups(
             is_simulator: args.place.target.sim.is_some(),
             kinds: KindSource::Flags(args.place.target.choice().or_exit(Exit::Usage)?),
         };
-        let thresholds = prepared_run::parse_thresholds(&file.profile)?;
+        let thresholds = file.profile.common.thresholds.clone();
         let group = prepare(file, &uri.default_name(), options, plugins)?;
         if matches!(uri, SpecUri::ConfigMap { .. }) {
             check_untrusted_load(&group).or_exit(Exit::Usage)?;
@@ -364,14 +364,14 @@ fn check_untrusted_file(file: &GroupFile, args: &RunArgs) -> anyhow::Result<()> 
              and pass its path to --runnergroup"
         );
     }
-    if !file.profile.setup.is_empty() {
+    if !file.profile.common.setup.is_empty() {
         bail!(
             "the runner group file in the ConfigMap has a `setup`, which would be applied with your credentials; to allow \
              this, save the file locally and pass its path to --runnergroup"
         );
     }
     let granted = &args.grants.grants;
-    let requested = file.grants.iter().chain(&file.profile.grants);
+    let requested = file.grants.iter().chain(&file.profile.common.grants);
     let missing: Vec<&Grant> = requested.filter(|grant| !granted.contains(grant)).collect();
     let mut flags = Vec::new();
     let has_missing_grants = !missing.is_empty();

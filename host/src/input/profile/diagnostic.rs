@@ -38,7 +38,7 @@ impl Problem {
         }
     }
 
-    pub(super) fn without_file(path: &str, message: impl Into<String>) -> Self {
+    pub(in crate::input) fn without_file(path: &str, message: impl Into<String>) -> Self {
         Self {
             file: None,
             position: None,
@@ -83,7 +83,7 @@ pub struct ProfileError {
 }
 
 impl ProfileError {
-    pub(super) fn new(mut problems: Vec<Problem>) -> Self {
+    pub(in crate::input) fn new(mut problems: Vec<Problem>) -> Self {
         // A stable sort keeps problems of one key in the order in which they were found.
         problems.sort_by_key(|problem| problem.position);
         Self { problems }

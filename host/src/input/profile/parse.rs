@@ -14,6 +14,7 @@ use super::{
     yaml_document::Document,
     yaml_fields::{FieldReader, get_non_null},
 };
+use crate::input::common_keys::CommonKeys;
 use crate::input::keys::{Key, keys};
 
 /// The top-level keys that all input files have.
@@ -80,16 +81,14 @@ pub(super) fn from_document(
 ) -> Result<ParsedProfile, ProfileError> {
     let mut reader = FieldReader::new(&document, lenient);
     let (description, specs) = reader.top_level(&document.value);
-    let (thresholds, grants, warm_up, cleanup) = match &document.value {
+    let (warm_up, cleanup) = match &document.value {
         Yaml::Mapping(top) => (
-            reader.thresholds(top),
-            reader.grants(top),
             reader.warm_up(top),
             reader.boolean("", top, "cleanup").unwrap_or(false),
         ),
         _ => Default::default(),
     };
-    let setup = reader.setup(&document.value);
+    let common = CommonKeys::read(&mut reader, Some);
     let FieldReader {
         problems, warnings, ..
     } = reader;
@@ -99,10 +98,8 @@ pub(super) fn from_document(
     Ok(ParsedProfile {
         profile: Profile {
             description,
-            thresholds,
-            grants,
+            common,
             warm_up,
-            setup,
             cleanup,
             scope: RunScope::default(),
             specs,

@@ -45,7 +45,7 @@ impl RunScope {
 impl Profile {
     /// Returns whether the load cannot run without a namespace.
     pub fn needs_namespace(&self) -> bool {
-        !self.setup.is_empty() || self.entries().any(RequestSpec::needs_namespace)
+        !self.common.setup.is_empty() || self.entries().any(RequestSpec::needs_namespace)
     }
 
     /// Returns whether a namespace affects the requests of the built-in generators.

@@ -15,6 +15,7 @@ use super::{
     yaml_fields::{FieldReader, get_non_null, to_string_list},
 };
 use crate::input::keys::{Key, keys};
+use crate::input::overrides::Overrides;
 
 /// The top-level keys of a runner group file.
 pub const GROUP_KEYS: &[Key] = keys! {
@@ -92,12 +93,26 @@ impl GroupFile {
     }
 }
 
-pub fn read_group(path: &Path, lenient: bool) -> Result<GroupFile, ProfileError> {
-    parse_group(&file::read(path, Kind::RUNNER_GROUP)?, path, lenient)
+pub fn read_group(
+    path: &Path,
+    lenient: bool,
+    overrides: &Overrides,
+) -> Result<GroupFile, ProfileError> {
+    parse_group(
+        &file::read(path, Kind::RUNNER_GROUP)?,
+        path,
+        lenient,
+        overrides,
+    )
 }
 
 /// Parses a spec file. `file` is used in messages and as the base of plugin paths.
-pub fn parse_group(text: &str, file: &Path, lenient: bool) -> Result<GroupFile, ProfileError> {
+pub fn parse_group(
+    text: &str,
+    file: &Path,
+    lenient: bool,
+    _overrides: &Overrides,
+) -> Result<GroupFile, ProfileError> {
     let document = Document::parse(text, file, lenient)?;
     let mut reader = FieldReader::new(&document, lenient);
     let settings = reader.group_settings(&document);
@@ -238,8 +253,10 @@ impl FieldReader<'_> {
             .collect()
     }
 
-    pub(super) fn grants(&mut self, top: &Mapping) -> Vec<Grant> {
-        let texts = self.string_list("grants", get_non_null(top, "grants"));
+    pub(in crate::input) fn grants(&mut self, top: &Mapping) -> Vec<Grant> {
+        let list = get_non_null(top, "grants")
+            .filter(|list| !list.as_sequence().is_some_and(Vec::is_empty));
+        let texts = self.string_list("grants", list);
         let mut grants = Vec::with_capacity(texts.len());
         for (index, text) in texts.iter().enumerate() {
             match text.parse::<Grant>() {

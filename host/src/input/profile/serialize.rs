@@ -20,19 +20,27 @@ impl Profile {
         if !self.description.is_empty() {
             top.insert("description".into(), self.description.clone().into());
         }
-        if !self.thresholds.is_empty() {
-            let texts = self.thresholds.iter().cloned().map(Yaml::from);
+        if !self.common.thresholds.is_empty() {
+            let texts = self
+                .common
+                .threshold_expressions()
+                .into_iter()
+                .map(Yaml::from);
             top.insert("thresholds".into(), Yaml::Sequence(texts.collect()));
         }
-        if !self.grants.is_empty() {
-            let texts = self.grants.iter().map(|grant| grant.to_string().into());
+        if !self.common.grants.is_empty() {
+            let texts = self
+                .common
+                .grants
+                .iter()
+                .map(|grant| grant.to_string().into());
             top.insert("grants".into(), Yaml::Sequence(texts.collect()));
         }
         if let Some(warm_up) = self.warm_up {
             top.insert("warmUp".into(), write_duration(warm_up));
         }
-        if !self.setup.is_empty() {
-            let entries: Vec<_> = self.setup.iter().map(SetupEntry::to_json).collect();
+        if !self.common.setup.is_empty() {
+            let entries: Vec<_> = self.common.setup.iter().map(SetupEntry::to_json).collect();
             top.insert("setup".into(), serde_yaml::to_value(entries)?);
         }
         if self.cleanup {

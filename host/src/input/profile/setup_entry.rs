@@ -71,20 +71,19 @@ impl SetupEntry {
 }
 
 impl FieldReader<'_> {
-    pub(super) fn setup(&mut self, profile: &Yaml) -> Vec<SetupEntry> {
-        let top = profile.as_mapping();
-        match top.and_then(|top| get_non_null(top, "setup")) {
+    pub(in crate::input) fn setup(&mut self, top: &Mapping, key: &str) -> Vec<SetupEntry> {
+        match get_non_null(top, key) {
             None => Vec::new(),
             Some(Yaml::Sequence(items)) => items
                 .iter()
                 .enumerate()
                 .filter_map(|(index, item)| {
-                    self.setup_entry(&source_map::item_path("setup", index), item)
+                    self.setup_entry(&source_map::item_path(key, index), item)
                 })
                 .collect(),
             Some(_) => {
                 let message = "must be a list of entries such as `{file: widget.yaml}`";
-                self.add_problem("setup", message);
+                self.add_problem(key, message);
                 Vec::new()
             }
         }

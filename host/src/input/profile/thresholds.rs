@@ -1,7 +1,7 @@
-//! Reads the `thresholds` of a profile. An item with options becomes the equivalent expression, such as
+//! Reads `thresholds`. An item with options becomes the equivalent expression, such as
 //! `errors ratio < 1% over 30s abort`.
 
-use kperf_results::threshold::{API_SLOS_PRESET, Options};
+use kperf_results::threshold::{API_SLOS_PRESET, Options, ThresholdSpec};
 use serde_yaml::{Mapping, Value as Yaml};
 
 use super::{
@@ -26,18 +26,19 @@ pub const THRESHOLD_KEYS: &[Key] = keys! {
 };
 
 impl FieldReader<'_> {
-    /// Returns one expression for each item.
-    pub(super) fn thresholds(&mut self, top: &Mapping) -> Vec<String> {
-        match get_non_null(top, "thresholds") {
+    /// Reads `thresholds` of the mapping at `path`.
+    pub(in crate::input) fn thresholds(&mut self, path: &str, map: &Mapping) -> Vec<ThresholdSpec> {
+        let path = key_path(path, "thresholds");
+        match get_non_null(map, "thresholds") {
             None => Vec::new(),
             Some(Yaml::Sequence(items)) => items
                 .iter()
                 .enumerate()
-                .filter_map(|(index, item)| self.threshold(&item_path("thresholds", index), item))
+                .filter_map(|(index, item)| self.threshold(&item_path(&path, index), item))
                 .collect(),
             Some(_) => {
                 self.add_problem(
-                    "thresholds",
+                    &path,
                     "must be a list of thresholds such as `response p99 < 1s`",
                 );
                 Vec::new()
@@ -45,7 +46,14 @@ impl FieldReader<'_> {
         }
     }
 
-    fn threshold(&mut self, path: &str, item: &Yaml) -> Option<String> {
+    fn threshold(&mut self, path: &str, item: &Yaml) -> Option<ThresholdSpec> {
+        let threshold = ThresholdSpec::parse_for_load(&self.threshold_expression(path, item)?)
+            .map_err(|error| self.add_problem(path, error.to_string()))
+            .ok()?;
+        Some(threshold.with_location(self.document.problem(path, "").location()))
+    }
+
+    fn threshold_expression(&mut self, path: &str, item: &Yaml) -> Option<String> {
         let map = match item {
             Yaml::String(expression) => return Some(expression.clone()),
             Yaml::Mapping(map) => map,

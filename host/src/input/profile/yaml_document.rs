@@ -22,16 +22,20 @@ use super::{
 
 /// Parsed YAML values and their source positions.
 #[derive(Clone, Debug)]
-pub(super) struct Document {
+pub(in crate::input) struct Document {
     pub(super) file: PathBuf,
-    pub(super) value: Yaml,
+    pub(in crate::input) value: Yaml,
     pub(super) warnings: Vec<Problem>,
     root: Option<Arc<Node>>,
 }
 
 impl Document {
     /// With `lenient`, the last of duplicate keys wins, as in kperf.
-    pub(super) fn parse(text: &str, file: &Path, lenient: bool) -> Result<Self, ProfileError> {
+    pub(in crate::input) fn parse(
+        text: &str,
+        file: &Path,
+        lenient: bool,
+    ) -> Result<Self, ProfileError> {
         let in_file = |problem: Problem| Problem {
             file: Some(file.to_owned()),
             ..problem
@@ -61,6 +65,16 @@ impl Document {
             return Err(problem.into());
         }
         Ok(document)
+    }
+
+    /// Creates a document without source positions.
+    pub(in crate::input) fn from_json(value: &Value, file: &Path) -> Self {
+        Self {
+            file: file.to_owned(),
+            value: serde_yaml::to_value(value).unwrap_or_default(),
+            warnings: Vec::new(),
+            root: None,
+        }
     }
 
     /// Returns the value of `key` as a document. Positions still refer to the whole file.
@@ -106,7 +120,7 @@ impl Document {
     }
 
     /// Creates a problem at `path`. If the path does not exist, the position is that of its nearest existing ancestor.
-    pub(super) fn problem(&self, path: &str, message: impl Into<String>) -> Problem {
+    pub(in crate::input) fn problem(&self, path: &str, message: impl Into<String>) -> Problem {
         let mut nearest = Some(path);
         let mut position = None;
         while let Some(ancestor) = nearest {

@@ -22,15 +22,15 @@ use crate::{
 };
 
 /// Reads values from mappings and collects problems.
-pub(super) struct FieldReader<'a> {
-    pub(super) document: &'a Document,
+pub(in crate::input) struct FieldReader<'a> {
+    pub(in crate::input) document: &'a Document,
     pub(super) lenient: bool,
-    pub(super) problems: Vec<Problem>,
+    pub(in crate::input) problems: Vec<Problem>,
     pub(super) warnings: Vec<Problem>,
 }
 
 impl<'a> FieldReader<'a> {
-    pub(super) fn new(document: &'a Document, lenient: bool) -> Self {
+    pub(in crate::input) fn new(document: &'a Document, lenient: bool) -> Self {
         Self {
             document,
             lenient,
@@ -40,12 +40,12 @@ impl<'a> FieldReader<'a> {
     }
 
     /// Converts a value to JSON. Records a problem and returns `None` if JSON cannot represent the value.
-    pub(super) fn json(&mut self, path: &str, value: &Yaml) -> Option<Value> {
+    pub(in crate::input) fn json(&mut self, path: &str, value: &Yaml) -> Option<Value> {
         let json = to_json(path, value);
         json.map_err(|(path, message)| self.add_problem(&path, message))
             .ok()
     }
-    pub(super) fn add_problem(&mut self, path: &str, message: impl Into<String>) {
+    pub(in crate::input) fn add_problem(&mut self, path: &str, message: impl Into<String>) {
         self.problems.push(self.document.problem(path, message));
     }
 

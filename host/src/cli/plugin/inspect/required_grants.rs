@@ -12,8 +12,8 @@ use kperf_runtime::Plugin;
 use serde_json::Value;
 
 use crate::{
-    cli::plugin_config::{apply_sets, benchmark_config, generator_defaults, read_config},
-    input::units,
+    cli::plugin_config::{apply_sets, generator_defaults, read_config},
+    input::{benchmark_file, overrides::Overrides, units},
     load_driver::{declared_grants, generator_request_source::WeightedGenerator, required_grants},
     plugins::file_access::FileAccess,
     process::exit_code::{Exit, ExitError, OrExit as _},
@@ -29,8 +29,10 @@ pub(super) fn given_config(
         return Ok(None);
     }
     if !plugin.world().is_generator() {
+        let overrides = Overrides::parse(sets).or_exit(Exit::Usage)?;
+        let files = FileAccess::new(None, file, true);
         return Ok(Some(
-            benchmark_config(plugin, file, sets, |config| config)?.0,
+            benchmark_file::read(plugin, file, &overrides, &files)?.config,
         ));
     }
     let base = file.map(read_config).transpose()?;

@@ -1,7 +1,8 @@
 use super::*;
 
 fn read(text: &str) -> Result<GroupFile, String> {
-    parse_group(text, Path::new("group.yaml"), false).map_err(|error| error.to_string())
+    parse_group(text, Path::new("group.yaml"), false, &Overrides::default())
+        .map_err(|error| error.to_string())
 }
 
 const PROFILE: &str = "

@@ -1,0 +1,65 @@
+//! The keys that have the same meaning in profiles, runner group files and benchmark files. The host reads them; a
+//! plugin gets only its own keys.
+
+use std::sync::Arc;
+
+use kperf_cluster::access::grant::Grant;
+use kperf_results::threshold::ThresholdSpec;
+use serde_json::{Map, Value};
+
+use super::profile::{Document, FieldReader, Problem, SetupEntry};
+
+#[derive(Clone, Debug, Default)]
+pub struct CommonKeys {
+    /// The values of the variables, including overrides.
+    pub variables: Map<String, Value>,
+    /// The objects to create before the measurement. Their manifests still refer to the variables.
+    pub setup: Vec<SetupEntry>,
+    pub thresholds: Vec<ThresholdSpec>,
+    /// The API requests that third-party plugins may make.
+    pub grants: Vec<Grant>,
+    /// The source positions of keys. `None` without a file.
+    document: Option<Arc<Document>>,
+}
+
+impl CommonKeys {
+    /// Reads the common keys at the top level of the reader's document. `written_name` returns the name that a key has
+    /// in the document, or `None` if the key belongs to a plugin.
+    pub(super) fn read<'a>(
+        reader: &mut FieldReader<'_>,
+        written_name: impl Fn(&'a str) -> Option<&'a str>,
+    ) -> Self {
+        let document = reader.document;
+        let Some(top) = document.value.as_mapping() else {
+            return Self::default();
+        };
+        Self {
+            variables: Map::new(),
+            setup: written_name("setup").map_or_else(Vec::new, |key| reader.setup(top, key)),
+            thresholds: reader.thresholds("", top),
+            grants: reader.grants(top),
+            document: Some(Arc::new(document.clone())),
+        }
+    }
+
+    /// The thresholds as text that parses to the same thresholds.
+    pub fn threshold_expressions(&self) -> Vec<String> {
+        self.thresholds
+            .iter()
+            .map(|threshold| threshold.expression().to_owned())
+            .collect()
+    }
+
+    /// Formats the location of a key for messages, such as `profile.yaml:12:9: setup[0].file`.
+    pub fn location(&self, path: &str) -> String {
+        self.problem(path, "").location()
+    }
+
+    /// Creates a problem at `path`. If the path does not exist, the position is that of its nearest existing ancestor.
+    pub fn problem(&self, path: &str, message: impl Into<String>) -> Problem {
+        match &self.document {
+            Some(document) => document.problem(path, message),
+            None => Problem::without_file(path, message),
+        }
+    }
+}
