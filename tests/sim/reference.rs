@@ -15,3 +15,4 @@ mod profile_schema;
 mod schema_to_markdown;
 mod schema_validation;
 mod shared_rows;
+mod variable_schema;

@@ -2,8 +2,9 @@
 
 use std::{collections::BTreeMap, sync::LazyLock};
 
+use kperf_host::input::profile::COMMON_KEYS;
 use kperf_tests::kperf;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 pub(super) struct Plugin {
     pub(super) name: &'static str,
@@ -13,6 +14,26 @@ pub(super) struct Plugin {
     pub(super) kind: String,
     /// The JSON Schema of the configuration.
     pub(super) schema: Value,
+}
+
+impl Plugin {
+    /// The schema of a benchmark's file without the common keys, but with their aliases.
+    pub(super) fn file_schema(&self) -> Value {
+        let mut schema = self.schema.clone();
+        let keywords = schema.as_object_mut().unwrap();
+        keywords.retain(|keyword, _| !keyword.starts_with("x-") && keyword != "$defs");
+        let properties = schema["properties"].as_object_mut().unwrap();
+        properties.retain(|name, _| COMMON_KEYS.iter().all(|key| key.name != name));
+        let aliases = self.schema["x-common-keys"]["aliases"].as_object();
+        for (alias, name) in aliases.into_iter().flatten() {
+            let description = format!("Deprecated alias of `{}`.", name.as_str().unwrap());
+            properties.insert(
+                alias.clone(),
+                json!({"x-alias-of": name, "description": description}),
+            );
+        }
+        schema
+    }
 }
 
 /// All built-in plugins, by name.

@@ -4,7 +4,9 @@ use std::fs;
 
 use kperf_host::{
     input::keys::key_names,
-    input::profile::{GROUP_KEYS, PROFILE_KEYS, REQUEST_KINDS, SPEC_KEYS, request_keys},
+    input::profile::{
+        COMMON_KEYS, GROUP_KEYS, PROFILE_KEYS, REQUEST_KINDS, SPEC_KEYS, request_keys,
+    },
     network_benchmark::Measurement,
     plugins::{lockfile::LockEntry, plugin_index::PublishedPlugin},
     server_metrics::prometheus::QueriesFile,
@@ -15,7 +17,7 @@ use serde_json::Value;
 
 use super::{
     builtin_plugins::PLUGINS,
-    file_schemas, incident_schema,
+    incident_schema, key_schema,
     markdown::{code, escape, heading_link},
     plugins_page, profile_schema,
     schema_to_markdown::{KeyTables, input_keys, output_fields},
@@ -25,17 +27,42 @@ use super::{
 #[test]
 fn pages_with_shared_keys_are_current() {
     let tables = &mut KeyTables::new();
+    assert_common_keys_page_current(tables);
     assert_load_profile_page_current(tables);
     assert_incident_page_current(tables);
     assert_operator_page_current(tables);
     plugins_page::assert_current(tables);
 }
 
+fn assert_common_keys_page_current(tables: &mut KeyTables) {
+    let sections = COMMON_KEYS.iter().map(|key| {
+        let label = format!("the common key {}", code(key.name));
+        let link = heading_link(&label, "common-keys.md", key.name);
+        (
+            key.name,
+            tables.render(link, &key_schema::mapping(&[*key]), &[]),
+        )
+    });
+    assert_sections_current(
+        "docs/reference/common-keys.md",
+        &sections.collect::<Vec<_>>(),
+    );
+}
+
+/// Adds links to the common keys to a table of top-level keys.
+fn with_common_keys(table: &str) -> String {
+    let links: Vec<_> = COMMON_KEYS
+        .iter()
+        .map(|key| heading_link(&code(key.name), "common-keys.md", key.name))
+        .collect();
+    format!("{table}\nCommon keys: {}.\n", links.join(", "))
+}
+
 fn assert_load_profile_page_current(tables: &mut KeyTables) {
     let link = |label: &str, heading: &str| heading_link(label, "load-profile.md", heading);
-    let mut sections = Vec::new();
+    let top_level = input_keys(&profile_schema::profile(), &key_names(PROFILE_KEYS));
+    let mut sections = vec![("profile", with_common_keys(&top_level))];
     for (name, schema, order) in [
-        ("profile", profile_schema::profile(), PROFILE_KEYS),
         ("spec", profile_schema::spec(), SPEC_KEYS),
         ("request", profile_schema::request(), &request_keys()[..]),
         ("single-request", profile_schema::single_request(), &[]),
@@ -75,22 +102,13 @@ fn assert_incident_page_current(tables: &mut KeyTables) {
     let file = heading_link("an incident file", "incident.md", "Top-level keys");
     let load = heading_link("an incident's load", "incident.md", "Load");
     let definitions = incident_schema::definitions();
-    let top_level = [
-        "incident",
-        "variables",
-        "times",
-        "objects",
-        "quiet",
-        "happens",
-    ];
+    let order = ["incident", "periods", "loads", "disruptions", "disposable"];
+    let top_level = tables.render(file, &incident_schema::top_level(), &order);
     let sections = [
+        ("incident", with_common_keys(&top_level)),
         (
-            "incident",
-            tables.render(file, &incident_schema::top_level(), &top_level),
-        ),
-        (
-            "times",
-            input_keys(&definitions["times"], &["before", "during"]),
+            "periods",
+            input_keys(&definitions["periods"], &["before", "during"]),
         ),
         ("objects", input_keys(&definitions["objects"], &[])),
         (
@@ -114,17 +132,22 @@ fn assert_operator_page_current(tables: &mut KeyTables) {
         "observedGeneration",
         "timeout",
         "metrics",
-        "setup",
     ];
     let link = heading_link("an operator file", "operator.md", "Keys");
-    let keys = tables.render(link, &file_schemas::operator(), &order);
-    assert_sections_current("docs/reference/operator.md", &[("keys", keys)]);
+    let keys = tables.render(link, &PLUGINS["operator"].file_schema(), &order);
+    assert_sections_current(
+        "docs/reference/operator.md",
+        &[("keys", with_common_keys(&keys))],
+    );
 }
 
 #[test]
 fn runner_group_page_is_current() {
     let keys = input_keys(&profile_schema::runner_group(), &key_names(GROUP_KEYS));
-    assert_sections_current("docs/reference/runner-group.md", &[("keys", keys)]);
+    assert_sections_current(
+        "docs/reference/runner-group.md",
+        &[("keys", with_common_keys(&keys))],
+    );
 }
 
 #[test]

@@ -1,11 +1,17 @@
 //! Generates the self-contained JSON Schemas in `docs/schemas/`.
 
-use kperf_host::{network_benchmark::Measurement, server_metrics::prometheus::QueriesFile};
+use kperf_host::{
+    input::profile::COMMON_KEYS, network_benchmark::Measurement,
+    server_metrics::prometheus::QueriesFile,
+};
 use kperf_sdk::config::schema;
 use kperf_tests::generated_file_checks::{COMMAND, assert_current};
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
-use super::{builtin_plugins::PLUGINS, incident_schema, profile_schema};
+use super::{
+    builtin_plugins::PLUGINS, incident_schema, key_schema, profile_schema,
+    variable_schema::with_variables,
+};
 
 /// Returns each format's name and schema.
 pub(super) fn all() -> [(&'static str, Value); 6] {
@@ -37,40 +43,56 @@ fn schemas_are_current() {
     }
 }
 
-fn load_profile() -> Value {
-    let mut schema = profile_schema::profile();
-    schema["definitions"] = profile_schema::request_definitions().into();
-    schema["definitions"]["spec"] = profile_schema::spec();
+/// Completes the schema of a file that has the common keys.
+fn input_file(own_keys: Value, definitions: Map<String, Value>) -> Value {
+    let mut schema = with_common_keys(own_keys);
+    schema["definitions"] = definitions.into();
+    with_variables(schema)
+}
+
+fn with_common_keys(mut schema: Value) -> Value {
+    for key in COMMON_KEYS {
+        schema["properties"][key.name] = key_schema::property(key);
+    }
+    for property in schema["properties"].as_object_mut().unwrap().values_mut() {
+        if let Some(name) = property["x-alias-of"].as_str() {
+            *property = json!({
+                "allOf": [{"$ref": format!("#/properties/{name}")}],
+                "description": property["description"],
+                "deprecated": true,
+            });
+        }
+    }
     schema
 }
 
+fn profile_definitions() -> Map<String, Value> {
+    let mut definitions = profile_schema::request_definitions();
+    definitions.insert("spec".to_owned(), profile_schema::spec());
+    definitions
+}
+
+fn load_profile() -> Value {
+    input_file(profile_schema::profile(), profile_definitions())
+}
+
 fn runner_group() -> Value {
-    let mut schema = profile_schema::runner_group();
-    schema["definitions"] = load_profile()["definitions"].take();
-    schema["definitions"]["profile"] = profile_schema::profile();
-    schema
+    let mut definitions = profile_definitions();
+    definitions.insert(
+        "profile".to_owned(),
+        with_common_keys(profile_schema::profile()),
+    );
+    input_file(profile_schema::runner_group(), definitions)
 }
 
 fn incident() -> Value {
     let mut definitions = profile_schema::request_definitions();
     definitions.extend(incident_schema::definitions());
-    definitions
-        .values_mut()
-        .for_each(incident_schema::allow_variables);
-    let mut schema = incident_schema::top_level();
-    for key in ["times", "disposable"] {
-        incident_schema::or_variable(&mut schema["properties"][key]);
-    }
-    schema["definitions"] = definitions.into();
-    schema
+    input_file(incident_schema::top_level(), definitions)
 }
 
-/// The schema of the `operator` plugin, with the keys that the host reads from any benchmark's configuration.
-pub(super) fn operator() -> Value {
-    let mut schema = PLUGINS["operator"].schema.clone();
-    let keywords = schema.as_object_mut().unwrap();
-    keywords.retain(|keyword, _| !keyword.starts_with("x-"));
-    profile_schema::with_common_keys(schema)
+fn operator() -> Value {
+    input_file(PLUGINS["operator"].file_schema(), Map::new())
 }
 
 /// Removes the line breaks of doc comments, which editors would display.

@@ -4,26 +4,20 @@ use serde_json::{Map, Value, json};
 
 use super::{builtin_plugins::PLUGINS, key_schema::reference, profile_schema};
 
-/// Returns the top-level keys, including those that the host reads from any benchmark's configuration.
+/// Returns the top-level keys, apart from the common keys.
 pub(super) fn top_level() -> Value {
-    let plugin = &PLUGINS["incident"].schema;
-    let mut properties = plugin["properties"].clone();
-    for (key, definition) in [
-        ("objects", "objects"),
-        ("quiet", "load"),
-        ("happens", "disruption"),
-    ] {
-        properties[key]["items"] = reference(definition);
-    }
-    properties["times"]["anyOf"] = json!([reference("times")]);
+    let mut schema = PLUGINS["incident"].file_schema();
+    let properties = &mut schema["properties"];
+    properties["loads"]["items"] = reference("load");
+    properties["disruptions"]["items"] = reference("disruption");
+    properties["periods"]["anyOf"] = json!([reference("periods")]);
     properties["disposable"]["type"] = json!("boolean");
-    profile_schema::with_common_keys(json!({
-        "description": plugin["description"],
-        "type": "object",
-        "additionalProperties": false,
-        "required": plugin["required"],
-        "properties": properties,
-    }))
+    let either = |keys: [&str; 2]| json!({"oneOf": keys.map(|key| json!({"required": [key]}))});
+    schema["allOf"] = json!([
+        either(["loads", "quiet"]),
+        either(["disruptions", "happens"])
+    ]);
+    schema
 }
 
 /// Returns the definitions that only incidents have.
@@ -38,12 +32,15 @@ pub(super) fn definitions() -> Map<String, Value> {
     }
     let mut spec = profile_schema::spec();
     let spec_keys = spec["properties"].as_object_mut().unwrap();
-    spec_keys.retain(|key, _| !["duration", "total", "stages"].contains(&key.as_str()));
+    spec_keys.retain(|key, _| !["duration", "total", "maxDuration"].contains(&key.as_str()));
 
     let mut load = with_name(spec.clone());
-    load["properties"]["limits"] = strings(
-        "Thresholds that this load must pass during the incident, such as `response p99 < 1s`.",
+    load["properties"].as_object_mut().unwrap().remove("stages");
+    load["properties"]["thresholds"]["description"] = json!(
+        "Thresholds that this load must pass during the incident, such as `response p99 < 1s`."
     );
+    load["properties"]["limits"] = strings("Deprecated alias of `thresholds`.");
+    load["properties"]["limits"]["deprecated"] = json!(true);
     let mut webhook = reference("webhook");
     webhook["description"] = json!("A webhook that becomes slow during the incident.");
     let command = strings(
@@ -74,45 +71,11 @@ fn single_key(key: &str, schema: Value) -> Value {
 fn with_name(mut schema: Value) -> Value {
     schema["properties"]["name"] = json!({
         "type": "string", "minLength": 1,
-        "description": "Name in the results. Must be unique among `quiet` and `happens`.",
+        "description": "Name in the results. Must be unique among `loads` and `disruptions`.",
     });
     schema["required"]
         .as_array_mut()
         .unwrap()
         .insert(0, json!("name"));
     schema
-}
-
-/// Makes every value below `schema` also accept a string that refers to a variable.
-pub(super) fn allow_variables(schema: &mut Value) {
-    for (keyword, child) in schema.as_object_mut().into_iter().flatten() {
-        match (keyword.as_str(), child) {
-            ("properties", Value::Object(properties)) => {
-                properties.values_mut().for_each(or_variable)
-            }
-            ("items", items) => or_variable(items),
-            ("anyOf", Value::Array(alternatives)) => {
-                alternatives.iter_mut().for_each(allow_variables)
-            }
-            _ => {}
-        }
-    }
-}
-
-pub(super) fn or_variable(schema: &mut Value) {
-    allow_variables(schema);
-    let is_restricted = ["enum", "const", "pattern"]
-        .iter()
-        .any(|keyword| schema.get(keyword).is_some());
-    let accepts_any_string = schema["type"] == "string" && !is_restricted;
-    let Some(keywords) = schema.as_object_mut().filter(|_| !accepts_any_string) else {
-        return;
-    };
-    // Editors show the annotations of the outer schema.
-    let mut outer: Value = ["description", "default", "deprecated"]
-        .into_iter()
-        .filter_map(|keyword| keywords.remove_entry(keyword))
-        .collect();
-    outer["anyOf"] = json!([schema.take(), {"type": "string", "pattern": "[$]"}]);
-    *schema = outer;
 }

@@ -59,6 +59,9 @@ fn plugin_section(plugin: &Plugin, tables: &mut KeyTables) -> String {
     if !file_types.is_empty() {
         text += &format!(" `run FILE` selects it for {}.", file_types.join(", or "));
     }
+    if schema.get("x-common-keys").is_some() {
+        return text + &format!(" [Its file format]({}.md) lists the keys.\n", plugin.name);
+    }
     if schema["properties"]
         .as_object()
         .is_none_or(|keys| keys.is_empty())

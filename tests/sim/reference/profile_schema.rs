@@ -1,15 +1,15 @@
 //! Combines the key definitions of load profiles and runner groups with the schemas of the built-in generators.
 
 use kperf_host::input::profile::{
-    COMMON_KEYS, GROUP_KEYS, PLUGIN_KEYS, PROFILE_KEYS, REQUEST_KINDS, RequestKind, SPEC_KEYS,
-    WORKFLOW_KEYS, request_keys,
+    GROUP_KEYS, PLUGIN_KEYS, PROFILE_KEYS, REQUEST_KINDS, RequestKind, SPEC_KEYS, WORKFLOW_KEYS,
+    request_keys,
 };
 use kperf_host::plugins::shorthands;
 use serde_json::{Map, Value, json};
 
 use super::{
     builtin_plugins::{self, PLUGINS},
-    key_schema::{self, DURATION, RATE, mapping, reference},
+    key_schema::{DURATION, RATE, mapping, reference},
 };
 
 const PERCENTAGE: &str = "^[0-9.]+%$";
@@ -20,16 +20,8 @@ pub(super) fn defines(name: &str) -> bool {
         || REQUEST_KINDS.iter().any(|kind| kind.key == name)
 }
 
-/// Adds the common keys to the top level of a file's schema.
-pub(super) fn with_common_keys(mut schema: Value) -> Value {
-    for key in COMMON_KEYS {
-        schema["properties"][key.name] = key_schema::property(key);
-    }
-    schema
-}
-
 pub(super) fn profile() -> Value {
-    let mut schema = with_common_keys(mapping(PROFILE_KEYS));
+    let mut schema = mapping(PROFILE_KEYS);
     schema["description"] = json!("A load test: rates, durations and request mixes.");
     schema
 }
@@ -146,7 +138,7 @@ pub(super) fn request_definitions() -> Map<String, Value> {
 }
 
 pub(super) fn runner_group() -> Value {
-    let mut schema = with_common_keys(mapping(GROUP_KEYS));
+    let mut schema = mapping(GROUP_KEYS);
     schema["description"] =
         json!("Pods or local processes that send the same load profile and start together.");
     schema

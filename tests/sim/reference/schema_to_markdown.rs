@@ -157,6 +157,9 @@ fn alternatives(schema: &Value) -> Vec<&Value> {
 }
 
 fn type_name(schema: &Value) -> String {
+    if let Some(name) = schema["x-alias-of"].as_str() {
+        return format!("as {}", code(name));
+    }
     let mut names: Vec<String> = alternatives(schema)
         .into_iter()
         .flat_map(type_names)
@@ -205,6 +208,7 @@ fn container(name: &str, element: &Value) -> String {
     match type_name(element).as_str() {
         "any" => name.to_owned(),
         element @ ("string" | "number" | "integer" | "map") => format!("{name} of {element}s"),
+        "string or map" => format!("{name} of strings or maps"),
         element => format!("{name} of {element}"),
     }
 }

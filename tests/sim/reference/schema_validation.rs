@@ -264,3 +264,55 @@ fn spec_defaults_are_those_of_the_parser() {
     }
     assert_eq!(resolve(&explicit), resolve(&minimal));
 }
+
+/// Returns the JSON pointers of all values below `value`.
+fn pointers_below(pointer: &str, value: &Value) -> Vec<String> {
+    let children: Vec<(String, &Value)> = match value {
+        Value::Array(items) => items
+            .iter()
+            .enumerate()
+            .map(|(index, item)| (format!("{pointer}/{index}"), item))
+            .collect(),
+        Value::Object(map) => map
+            .iter()
+            .map(|(key, item)| (format!("{pointer}/{key}"), item))
+            .collect(),
+        _ => Vec::new(),
+    };
+    children
+        .into_iter()
+        .flat_map(|(pointer, child)| pointers_below(&pointer, child).into_iter().chain([pointer]))
+        .collect()
+}
+
+#[test]
+fn schemas_accept_the_common_keys_and_a_variable_for_any_value() {
+    let common = json!({
+        "variables": {"name": 1},
+        "setup": [{"file": "a.yaml", "count": 2}, {"wait": "1s"}],
+        "thresholds": [{"expression": "errors ratio < 1%", "window": "5s", "abortOnFail": true}],
+        "grants": ["list:pods"],
+    });
+    let operator = "{operator: a, file: a.yaml, count: 2, rate: 5, ready: {condition: Ready}}";
+    let validator = Validator::new();
+    for (format, text) in [
+        ("load-profile", PROFILE),
+        ("runner-group", RUNNER_GROUP),
+        ("incident", INCIDENT),
+        ("operator", operator),
+    ] {
+        let mut file = profile::yaml_to_json(text).unwrap();
+        file.as_object_mut()
+            .unwrap()
+            .extend(common.as_object().unwrap().clone());
+        for pointer in pointers_below("", &file) {
+            let mut file = file.clone();
+            *file.pointer_mut(&pointer).unwrap() = json!("$name");
+            assert_eq!(
+                validator.validate(format, &file.to_string()),
+                Ok(()),
+                "{format}: {pointer}"
+            );
+        }
+    }
+}
