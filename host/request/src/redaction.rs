@@ -131,6 +131,11 @@ fn is_secret_path(path: &str) -> bool {
         .is_some_and(|(_, rest)| rest.split(['/', '?']).nth(1) == Some("secrets"))
 }
 
+/// Returns whether a text ends with a name such as `apiKey` or `DB_PASSWORD`.
+pub fn names_credential(text: &str) -> bool {
+    is_secret_name(&split_name(text).1)
+}
+
 fn is_secret_name(name: &str) -> bool {
     SECRET_SUFFIXES.iter().any(|suffix| name.ends_with(suffix))
 }

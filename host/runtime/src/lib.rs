@@ -61,7 +61,8 @@ pub use key_synonyms::key_for_synonym;
 pub use limited_subprocess::{ProcessLimits, run_as_child};
 pub use limits::Limits;
 pub use manifest::{
-    Declarations, PluginManifest, QueryFiles, Role, with_manifest, without_manifest,
+    CommonKeysOptIn, Declarations, PluginManifest, QueryFiles, Role, with_manifest,
+    without_manifest,
 };
 pub use plugin::Plugin;
 pub use plugin_loader::{CompilationHook, PrecompiledCode, Runtime, RuntimeConfig};

@@ -1,8 +1,10 @@
-//! Substitutes the variables of a file in the configuration of a generator that has variables of its own.
+//! Substitutes the variables of a file in values that a plugin renders again, for each object or iteration.
 
 use serde_json::{Map, Value};
 
-use crate::{BuiltIn, Reference, Token, Variables, substitution::map_strings, to_text};
+use crate::{
+    BuiltIn, Reference, Token, Variables, substitution::map_strings, to_text, validate_name,
+};
 
 /// One traversal of a configuration.
 struct Rewriter<'a> {
@@ -14,20 +16,56 @@ struct Rewriter<'a> {
 }
 
 impl Variables {
+    /// Substitutes the variables that have the same value for all objects. The result still has the syntax of variables.
+    /// Render it with [`Self::per_object_values`].
+    pub fn substitute_in_template(&self, template: &Value) -> Value {
+        Rewriter::new(self, Vec::new()).rewrite(template)
+    }
+
+    /// Returns the variables whose values contain built-in variables. The values refer to no other variable.
+    pub fn per_object_values(&self) -> Map<String, Value> {
+        self.values
+            .iter()
+            .filter_map(|(name, value)| {
+                let (value, is_constant) = self.resolve_value(value, "$");
+                (!is_constant).then(|| (name.clone(), value))
+            })
+            .collect()
+    }
+
+    /// Resolves the arguments of the built-in variables in the value of a variable, and writes each other dollar sign as
+    /// `dollar`. Also returns whether the value has no built-in variables.
+    fn resolve_value(&self, value: &Value, dollar: &str) -> (Value, bool) {
+        let mut is_constant = true;
+        let value = map_strings(value, &mut |text| {
+            self.split_value(text)
+                .into_iter()
+                .map(|(source, built_in)| {
+                    is_constant &= built_in.is_none();
+                    built_in.map_or_else(
+                        || source.replace('$', dollar),
+                        |built_in| built_in.to_reference(false),
+                    )
+                })
+                .collect()
+        });
+        (value, is_constant)
+    }
+
     /// Substitutes variables in `config`, which is the value of `request`, or an entry with `steps`. The result still
     /// has the syntax of variables: `$$`, built-in variables and undefined names are left for the generator.
     pub fn substitute_for_generator(&self, config: &Value) -> Value {
         let steps = config.get("steps").and_then(Value::as_array);
         let captures = steps.into_iter().flatten().map(|step| step.get("capture"));
         let definitions = captures.chain([config.get("variables")]).flatten();
-        let mut rewriter = Rewriter {
-            variables: self,
-            local_names: definitions
-                .filter_map(Value::as_object)
-                .flat_map(|map| map.keys().map(String::as_str))
-                .collect(),
-            forwarded: Map::new(),
-        };
+        let local_names = definitions
+            .filter_map(Value::as_object)
+            .flat_map(|map| map.keys().map(String::as_str));
+        let mut rewriter = Rewriter::new(self, local_names.collect());
+        let mut requests = steps.into_iter().flatten().chain([config]);
+        if requests.any(|request| request.get("file").is_some()) {
+            rewriter.forward_all();
+        }
         let mut config = rewriter.rewrite(config);
         if let Some(config) = config
             .as_object_mut()
@@ -40,7 +78,41 @@ impl Variables {
     }
 }
 
-impl Rewriter<'_> {
+impl<'a> Rewriter<'a> {
+    fn new(variables: &'a Variables, local_names: Vec<&'a str>) -> Self {
+        Self {
+            variables,
+            local_names,
+            forwarded: Map::new(),
+        }
+    }
+
+    /// The generator reads a request's `file` itself, and the file may refer to any variable.
+    fn forward_all(&mut self) {
+        for (name, value) in &self.variables.values {
+            if validate_name(name).is_ok() && !self.local_names.contains(&name.as_str()) {
+                let (value, _) = self.variables.resolve_value(value, "$$");
+                self.forwarded.insert(name.clone(), value);
+            }
+        }
+    }
+
+    fn is_file_variable(&self, name: &str) -> bool {
+        self.variables.values.contains_key(name) && !self.local_names.contains(&name)
+    }
+
+    fn uses_file_variable(&self, text: &str) -> bool {
+        self.variables.tokens(text).iter().any(|token| match token {
+            Token::Variable(reference) => {
+                self.is_file_variable(reference.name)
+                    || reference
+                        .arguments
+                        .is_some_and(|arguments| self.uses_file_variable(arguments))
+            }
+            Token::Text(_) => false,
+        })
+    }
+
     fn rewrite(&mut self, value: &Value) -> Value {
         match value {
             Value::String(text) => match self.variables.tokens(text).as_slice() {
@@ -60,6 +132,9 @@ impl Rewriter<'_> {
     }
 
     fn rewrite_text(&mut self, text: &str) -> String {
+        if !self.uses_file_variable(text) {
+            return text.to_owned();
+        }
         let mut rewritten = String::new();
         // The offset of the last reference, if nothing follows it yet and it ends with its name.
         let mut open_reference = None;
@@ -82,12 +157,12 @@ impl Rewriter<'_> {
             } else if let Ok(Some(built_in @ (BuiltIn::Random { .. } | BuiltIn::Padding(_)))) =
                 BuiltIn::parse(&reference, &self.variables.values)
                 && !self.local_names.contains(&reference.name)
+                && self.uses_file_variable(reference.source)
             {
                 // The arguments may be variables of the file.
                 rewritten.push_str(&built_in.to_reference(reference.as_number));
             } else {
-                let is_open =
-                    !reference.name.is_empty() && reference.source.ends_with(reference.name);
+                let is_open = reference.source.ends_with(reference.name);
                 open_reference = is_open.then_some(rewritten.len());
                 rewritten.push_str(reference.source);
             }
@@ -98,22 +173,11 @@ impl Rewriter<'_> {
     /// Returns the escaped value of a variable of the file, unless the generator must evaluate the reference.
     fn constant(&mut self, reference: &Reference<'_>) -> Option<Value> {
         let (name, variables) = (reference.name, self.variables);
-        if self.local_names.contains(&name) || matches!(name, "index" | "payload") {
-            return None;
-        }
-        let mut is_constant = true;
-        let value = map_strings(variables.values.get(name)?, &mut |text| {
-            let parts = variables.split_value(text).into_iter();
-            parts
-                .map(|(source, built_in)| {
-                    is_constant &= built_in.is_none();
-                    built_in.map_or_else(
-                        || source.replace('$', "$$"),
-                        |built_in| built_in.to_reference(false),
-                    )
-                })
-                .collect()
-        });
+        let value = variables
+            .values
+            .get(name)
+            .filter(|_| self.is_file_variable(name))?;
+        let (value, is_constant) = variables.resolve_value(value, "$$");
         if !is_constant {
             self.forwarded.insert(name.to_owned(), value);
             return None;
@@ -153,6 +217,14 @@ mod tests {
         assert_eq!(
             substitute(json!({"path": "/$id"})),
             json!({"path": "/$id", "variables": {"id": "w-${random(0,4)}"}})
+        );
+    }
+
+    #[test]
+    fn forwards_all_variables_to_a_request_with_a_file() {
+        assert_eq!(
+            substitute(json!({"file": "a.yaml", "variables": {"name": "inner"}}))["variables"],
+            json!({"n": 5, "price": "$$5", "id": "w-${random(0,4)}", "name": "inner"})
         );
     }
 

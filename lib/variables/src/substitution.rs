@@ -4,7 +4,10 @@ use std::collections::BTreeSet;
 
 use serde_json::{Map, Value};
 
-use crate::{BuiltIn, Reference, Token, derive_seed, first_position, random, tokens, unique};
+use crate::{
+    BuiltIn, Reference, Token, derive_seed, first_position, random, tokenizer::parse_reference,
+    tokens, unique,
+};
 
 /// The JSON pointer to the versions of a CRD, which contain its schemas.
 const CRD_VERSIONS: &str = "/spec/versions";
@@ -48,6 +51,14 @@ impl Variables {
         }
     }
 
+    /// Only the user's `values`, for a file that is read before its run has an ID.
+    pub fn declared(values: Map<String, Value>) -> Self {
+        Self {
+            values,
+            run_seed: 0,
+        }
+    }
+
     /// Substitutes variables in `value`. A string that consists of a single variable takes the type of that variable's
     /// value. Without `object`, the [`BuiltIn`] variables are left unchanged.
     pub fn substitute(&self, value: &Value, object: Option<ObjectValues>) -> Result<Value, String> {
@@ -76,6 +87,10 @@ impl Variables {
             *slot = versions;
         }
         Ok(manifest)
+    }
+
+    pub(crate) fn reference_at<'a>(&self, text: &'a str) -> Option<Reference<'a>> {
+        parse_reference(text, &|name| self.values.contains_key(name))
     }
 
     pub(crate) fn tokens<'a>(&self, text: &'a str) -> Vec<Token<'a>> {
@@ -172,12 +187,10 @@ impl Variables {
         while !rest.is_empty() {
             let prefix = prefixes.iter().find(|(name, _)| rest.starts_with(name));
             let variable = prefix.map(|(name, built_in)| (name.len(), *built_in));
-            let variable = variable.or_else(|| match self.tokens(rest).first()? {
-                Token::Variable(reference) => {
-                    let built_in = BuiltIn::parse(reference, &self.values).ok()??;
-                    Some((reference.source.len(), built_in))
-                }
-                Token::Text(_) => None,
+            let variable = variable.or_else(|| {
+                let reference = self.reference_at(rest)?;
+                let built_in = BuiltIn::parse(&reference, &self.values).ok()??;
+                Some((reference.source.len(), built_in))
             });
             let mut dollars = rest.match_indices('$').map(|(offset, _)| offset);
             let text_length = dollars.find(|offset| *offset > 0).unwrap_or(rest.len());
@@ -215,7 +228,7 @@ pub fn used_in<'a>(text: &'a str, values: &Map<String, Value>) -> BTreeSet<&'a s
         if let Some(arguments) = reference.arguments {
             names.extend(used_in(arguments, values));
         }
-        if !matches!(reference.name, "" | "namespace" | "run")
+        if !matches!(reference.name, "namespace" | "run")
             && BuiltIn::parse(&reference, values) == Ok(None)
         {
             names.insert(reference.name);
@@ -248,10 +261,6 @@ pub fn to_text(value: Value) -> String {
 
 /// The error message for a reference to `name`, which is not defined.
 pub fn undefined(name: &str) -> String {
-    if name.is_empty() {
-        return "`$` is not followed by the name of a variable; write `$$` for a dollar sign"
-            .to_owned();
-    }
     format!("undefined variable `{name}`; add it to `variables`, or write `$$` for a dollar sign")
 }
 

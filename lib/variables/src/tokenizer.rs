@@ -5,7 +5,8 @@ use serde_json::Value;
 /// A part of a string.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Token<'a> {
-    /// Literal text. `$$` yields the text `$`. `$(` is literal, because Kubernetes expands `$(VAR)` in containers.
+    /// Literal text. `$$` yields the text `$`. A `$` that cannot be a variable is literal, as in `$(VAR)`, `^a$`, `$1` and
+    /// `${VAR:-default}`.
     Text(&'a str),
     /// A variable.
     Variable(Reference<'a>),
@@ -14,7 +15,6 @@ pub enum Token<'a> {
 /// A use of a variable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Reference<'a> {
-    /// Empty if the `$` is not followed by a name.
     pub name: &'a str,
     /// The text between the parentheses of `$random(…)` or `$padding(…)`.
     pub arguments: Option<&'a str>,
@@ -49,10 +49,12 @@ pub fn tokens<'a>(text: &'a str, is_defined: impl Fn(&str) -> bool) -> Vec<Token
         } else if let Some(after) = from_dollar.strip_prefix("$(") {
             tokens.push(Token::Text("$("));
             rest = after;
-        } else {
-            let reference = parse_reference(from_dollar, &is_defined);
+        } else if let Some(reference) = parse_reference(from_dollar, &is_defined) {
             tokens.push(Token::Variable(reference));
             rest = from_dollar.split_at(reference.source.len()).1;
+        } else {
+            tokens.push(Token::Text("$"));
+            rest = from_dollar.split_at(1).1;
         }
     }
     if !rest.is_empty() {
@@ -61,17 +63,25 @@ pub fn tokens<'a>(text: &'a str, is_defined: impl Fn(&str) -> bool) -> Vec<Token
     tokens
 }
 
-/// Parses the reference at the start of `text`, which starts with `$`.
-fn parse_reference<'a>(text: &'a str, is_defined: &impl Fn(&str) -> bool) -> Reference<'a> {
+/// Parses the reference at the start of `text`, if any.
+pub(crate) fn parse_reference<'a>(
+    text: &'a str,
+    is_defined: &impl Fn(&str) -> bool,
+) -> Option<Reference<'a>> {
     let parse = |(open, close): (&str, &str)| {
         let rest = text.strip_prefix(open)?;
         let end = rest.find(|c: char| !c.is_ascii_alphanumeric() && c != '_');
         let (name, rest) = rest.split_at(end.unwrap_or(rest.len()));
         let is_function = matches!(name, "random" | "padding") && !is_defined(name);
         let call = rest.strip_prefix('(').filter(|_| is_function);
-        let call = call.and_then(|call| call.split_once(')'));
+        // Arguments contain no quotes, so they never span two strings of a JSON text.
+        let call = call.and_then(|call| {
+            let (arguments, rest) = call.split_at(call.find([')', '(', '"'])?);
+            Some((arguments, rest.strip_prefix(')')?))
+        });
         let rest = call.map_or(rest, |(_, rest)| rest).strip_prefix(close)?;
-        (!name.is_empty()).then(|| Reference {
+        let is_name = !name.chars().next()?.is_ascii_digit() || is_defined(name);
+        is_name.then(|| Reference {
             name,
             arguments: call.map(|(arguments, _)| arguments),
             as_number: close == "}}",
@@ -79,10 +89,18 @@ fn parse_reference<'a>(text: &'a str, is_defined: &impl Fn(&str) -> bool) -> Ref
         })
     };
     let forms = [("${{", "}}"), ("${", "}"), ("$", "")];
-    forms.into_iter().find_map(parse).unwrap_or(Reference {
-        name: "",
-        arguments: None,
-        as_number: false,
-        source: "$",
-    })
+    forms.into_iter().find_map(parse)
+}
+
+/// Checks the name of a variable that the user declares.
+pub fn validate_name(name: &str) -> Result<(), String> {
+    if name.is_empty() || !name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_') {
+        return Err("the name of a variable consists of letters, digits and `_`".to_owned());
+    }
+    if matches!(name, "index" | "namespace" | "payload" | "run") {
+        return Err(format!(
+            "`${name}` is a built-in variable; choose another name"
+        ));
+    }
+    Ok(())
 }

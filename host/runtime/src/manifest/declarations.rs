@@ -1,5 +1,7 @@
 //! The `x-` keywords at the root of a plugin's configuration schema.
 
+use std::collections::BTreeMap;
+
 use serde_json::Value;
 
 use crate::inspect::World;
@@ -21,6 +23,8 @@ pub struct Declarations {
     pub results: Vec<String>,
     /// `x-shares-schedule`: each instance of a generator returns only its own part of the arrival times.
     pub shares_schedule: bool,
+    /// `x-common-keys`. Without it, the host reads only `thresholds` and `grants` from a benchmark's file.
+    pub common_keys: Option<CommonKeysOptIn>,
     /// `x-query-files`.
     pub query_files: QueryFiles,
     /// `x-file-types`, which earlier releases called `recognises`. Format detection validates the value on demand,
@@ -35,6 +39,28 @@ pub enum Role {
     Scenario,
     /// An exporter that writes the whole report.
     ReportExporter,
+}
+
+/// How the host prepares the configuration of a benchmark that uses the common keys.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CommonKeysOptIn {
+    /// Maps other names to the common keys that they stand for.
+    pub aliases: BTreeMap<String, String>,
+    /// The keys whose built-in variables the plugin renders.
+    pub templates: Vec<String>,
+    /// Maps each key that names a manifest file to the key that receives the manifest.
+    pub manifest_files: BTreeMap<String, String>,
+}
+
+impl CommonKeysOptIn {
+    fn parse(keyword: &Value) -> Option<Self> {
+        let names = |key: &str| serde_json::from_value(keyword[key].clone()).unwrap_or_default();
+        (keyword.is_object() || *keyword == true).then(|| Self {
+            aliases: names("aliases"),
+            templates: strings(&keyword["templates"]).unwrap_or_default(),
+            manifest_files: names("manifest_files"),
+        })
+    }
 }
 
 /// The files of another tool that an exporter converts to a queries file.
@@ -65,6 +91,7 @@ impl Declarations {
             grants: schema.get("x-grants").map(grant_patterns),
             results: strings(&schema["x-results"]).unwrap_or_default(),
             shares_schedule: schema["x-shares-schedule"] == true,
+            common_keys: CommonKeysOptIn::parse(&schema["x-common-keys"]),
             query_files: QueryFiles {
                 any_key: query_keys("anyKey"),
                 any_item_key: query_keys("anyItemKey"),

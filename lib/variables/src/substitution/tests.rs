@@ -73,7 +73,7 @@ fn versions_of_a_crd_are_not_substituted() {
         |kind| variables().substitute_manifest(&manifest(kind, "$name"), OBJECT.unwrap());
     let crd = "CustomResourceDefinition";
     assert_eq!(substitute(crd), Ok(manifest(crd, "c-7")));
-    assert!(substitute("Widget").is_err());
+    assert_ne!(substitute("Widget"), Ok(manifest("Widget", "c-7")));
 }
 
 #[test]
@@ -86,8 +86,8 @@ fn substitutes_variables_in_keys_but_keeps_patch_directives() {
 }
 
 #[test]
-fn rejects_undefined_variables_and_lone_dollars() {
-    for text in ["$missing", "5$", "${n", "${}"] {
+fn rejects_undefined_variables() {
+    for text in ["$missing", "${HOME}"] {
         let error = variables().substitute(&text.into(), OBJECT).unwrap_err();
         assert!(error.contains("`$$`"), "{text}: {error}");
     }
@@ -161,4 +161,66 @@ fn rejects_invalid_arguments_before_objects_are_rendered() {
             "{text}"
         );
     }
+}
+
+#[test]
+fn a_dollar_that_cannot_be_a_variable_is_literal() {
+    for text in [
+        "5$",
+        "${n",
+        "${}",
+        "^[a-z]+$|^$",
+        "$1 ${2} $@ $é",
+        "${n:-3}",
+    ] {
+        assert_eq!(
+            variables().substitute(&text.into(), OBJECT),
+            Ok(text.into())
+        );
+    }
+}
+
+#[test]
+fn substituting_declared_variables_leaves_other_dollars() {
+    let value = json!({"$kind": "$n", "text": "${n}x $$n $other $$other $$ $next $index 5$"});
+    assert_eq!(
+        variables().substitute_declared(&value),
+        json!({"pods": 5, "text": "5x $n $other $$other $$ $next $index 5$"})
+    );
+}
+
+#[test]
+fn a_template_renders_the_same_with_its_constants_substituted() {
+    let values =
+        json!({"n": 5, "script": "$HOME $$", "port": "80$index", "id": "$HOME$random($n,$n)"});
+    let template = json!([
+        "$n",
+        "$$n $script$",
+        "${{port}}",
+        "$index$n",
+        "$padding($n)",
+        "$id",
+        "$run"
+    ]);
+    let declared = Variables::declared(serde_json::from_value(values.clone()).unwrap());
+    assert_eq!(
+        render(
+            declared.per_object_values().into(),
+            declared.substitute_in_template(&template),
+            7
+        ),
+        render(values, template, 7)
+    );
+}
+
+#[test]
+fn rendered_size_matches_the_rendered_value() {
+    let variables =
+        Variables::declared(serde_json::from_value(json!({"a": "<$padding(50)>"})).unwrap());
+    let value = json!({"$a": ["$a$a $payload $$", "$padding(100)", 1]});
+    let rendered = variables.substitute(&value, OBJECT).unwrap();
+    assert_eq!(
+        variables.rendered_size(&value, 3),
+        rendered.to_string().len() as u64
+    );
 }

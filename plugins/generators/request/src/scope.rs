@@ -2,7 +2,7 @@
 
 use kperf_sdk::generator::prelude::*;
 use kperf_variables::{
-    BuiltIn, MAX_PADDING_BYTES, Reference, Token, first_position, to_text, tokens, undefined,
+    BuiltIn, MAX_PADDING_BYTES, Reference, Token, first_position, to_text, tokens, validate_name,
 };
 use serde_json::Map;
 
@@ -74,7 +74,7 @@ impl Scope {
             payload_bytes: payload as usize,
         };
         for (name, value) in &scope.variables {
-            validate_variable_name(name)
+            validate_name(name)
                 .and_then(|()| scope.resolve(&to_text(value.clone()), Some(name)))
                 .map_err(|message| invalid(&format!("variables.{name}"), message))?;
         }
@@ -88,7 +88,7 @@ impl Scope {
         selector: &str,
         manifest: Option<Value>,
     ) -> Result<usize, String> {
-        validate_variable_name(name)?;
+        validate_name(name)?;
         if self.variables.contains_key(name) {
             return Err(format!(
                 "`{name}` is already defined in `variables`; choose another name"
@@ -199,7 +199,6 @@ impl Scope {
             None if name == "namespace" => Piece::Constant(self.namespace.clone().ok_or(
                 "`$namespace` has no value, because this run has no namespace; pass `--namespace NAME`",
             )?),
-            None if name.is_empty() => return Err(undefined(name)),
             None if origin.is_some() => {
                 return Err(format!(
                     "the value of a variable can use only built-in variables, and `{name}` is not one; \
@@ -246,16 +245,4 @@ impl Scope {
             })
             .collect()
     }
-}
-
-fn validate_variable_name(name: &str) -> Result<(), String> {
-    if name.is_empty() || !name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_') {
-        return Err("the name of a variable consists of letters, digits and `_`".to_owned());
-    }
-    if matches!(name, "index" | "namespace" | "payload" | "run") {
-        return Err(format!(
-            "`${name}` is a built-in variable; choose another name"
-        ));
-    }
-    Ok(())
 }
