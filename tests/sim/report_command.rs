@@ -136,6 +136,24 @@ fn thresholds_of_earlier_releases_have_the_same_status_in_all_formats() {
 }
 
 #[test]
+fn threshold_code_is_independent_of_the_wording() {
+    let kperf = kperf!();
+    let mut report = read("2026-12-24/reports/load.json");
+    report["answer"] = json!({"outcome": "no-answer", "message": ""});
+    report["thresholds"] = json!([{"expression": "response p99 <= 1ms over 5s", "measured": 0.5,
+        "limit": 0.001, "unit": "seconds", "passed": false, "reason": "a later wording"}]);
+    report["documents"] = json!([{"name": "threshold-code", "labels": {"index": "0"}, "text": "generator-saturated"}]);
+    for text in assert_result(&kperf, &report, "INCONCLUSIVE") {
+        assert!(text.contains("NOT EVALUATED"), "{text}");
+    }
+    kperf.write("coded.json", &report.to_string());
+    kperf
+        .run(&["merge", "coded.json", "--output", "json=merged.json"])
+        .assert_exit_code(3);
+    assert_eq!(kperf.json("merged.json")["documents"], report["documents"]);
+}
+
+#[test]
 fn inconclusive_comparison_shows_no_passed_metric() {
     let kperf = kperf!();
     let mut run = read("2026-12-26/reports/load.json");

@@ -4,7 +4,9 @@
 
 use kperf_engine::{phase_result::counter, request::redaction::redact_output};
 use kperf_report::{Answer, EndState, Finding, LoadGeneratorStatus, Outcome, Report, Threshold};
-use run_result::{GENERATOR_SATURATED, ThresholdStatus, is_comparison, rates::Rates};
+use run_result::{
+    GeneratorState, InvalidMeasurement, ThresholdStatus, is_comparison, rates::Rates,
+};
 
 use crate::{
     report_builder::{BACKLOG, HIGH_ERROR_RATIO, PLUGIN_FAILURE_PREFIX, TARGET_UNREACHABLE},
@@ -35,15 +37,20 @@ pub fn conclude(report: &mut Report, inputs: &ConclusionInputs) -> Outcome {
         finding.message = redact_output(&finding.message);
     }
     if is_generator_bottleneck(report) {
+        let cause = match GeneratorState::of(report) {
+            Some(GeneratorState::Failed) => InvalidMeasurement::GeneratorFailed,
+            _ => InvalidMeasurement::GeneratorSaturated,
+        };
         let mut thresholds = std::mem::take(&mut report.thresholds);
         for threshold in &mut thresholds {
             if depends_on_generator(threshold, report) {
                 threshold.passed = false;
-                threshold.reason = GENERATOR_SATURATED.to_owned();
+                threshold.reason = cause.reason().to_owned();
             }
         }
         report.thresholds = thresholds;
     }
+    InvalidMeasurement::record(report);
     advice::remove_redundant(report);
     let (outcome, message) = determine_outcome(report, inputs);
     report.answer = Answer::new(outcome, redact_output(&message));

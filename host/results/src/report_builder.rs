@@ -75,6 +75,11 @@ impl ExtraResults {
             subjects.insert(finding.message.clone(), subject);
             self.findings.push(finding);
         }
+        self.add_subjects(subjects);
+        self
+    }
+
+    pub fn add_subjects(&mut self, subjects: finding_subjects::Subjects) {
         if !subjects.is_empty() {
             self.documents.push(report::Document {
                 name: finding_subjects::DOCUMENT.to_owned(),
@@ -82,7 +87,6 @@ impl ExtraResults {
                 text: serde_json::Value::from_iter(subjects).to_string(),
             });
         }
-        self
     }
 }
 

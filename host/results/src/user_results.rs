@@ -1,6 +1,7 @@
 //! The results of a load by user. A generator assigns its requests to users with the template hint `user`.
 
 use kperf_report::{self as report, Distribution, Metric, Series};
+pub use run_result::user::{LABEL as USER_LABEL, covers as is_user_result};
 
 /// Name of the distribution of a user's response times.
 pub const USER_RESPONSE: &str = "user_response";
@@ -8,14 +9,6 @@ pub const USER_RESPONSE: &str = "user_response";
 pub const USER_SENT: &str = "user_sent";
 pub const USER_FAILED: &str = "user_failed";
 pub const USER_REJECTED: &str = "user_rejected";
-pub const USER_METRICS: [&str; 3] = [USER_SENT, USER_FAILED, USER_REJECTED];
-/// The label of these results.
-pub const USER_LABEL: &str = "user";
-
-/// Returns whether a metric or distribution is a result by user.
-pub fn is_user_result(name: &str) -> bool {
-    name == USER_RESPONSE || USER_METRICS.contains(&name)
-}
 
 /// `user` is the sum of a user's requests, named after the user.
 pub(crate) fn metrics(user: &Series) -> [Metric; 3] {

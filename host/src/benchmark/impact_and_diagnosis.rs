@@ -3,7 +3,6 @@
 
 use std::time::{Duration, UNIX_EPOCH};
 
-use kperf_formats::latency_component::{ADDED_LATENCY, BASELINE_LATENCY, LATENCY_CAUSE};
 use kperf_report::{Phase, Severity};
 use kperf_results::report_builder::MeasuredPhase;
 use kperf_runtime::{
@@ -106,14 +105,14 @@ impl Host {
         for time in &diagnosis.components {
             let labels = labels(&time.component);
             recorder.add_metric(
-                ADDED_LATENCY.to_owned(),
+                "added_latency".to_owned(),
                 time.added_seconds,
                 "seconds".to_owned(),
                 labels.clone(),
             );
             if let Some(seconds) = time.baseline_seconds {
                 recorder.add_metric(
-                    BASELINE_LATENCY.to_owned(),
+                    "baseline_latency".to_owned(),
                     seconds,
                     "seconds".to_owned(),
                     labels,
@@ -122,7 +121,7 @@ impl Host {
         }
         if let Some(cause) = &diagnosis.cause {
             recorder.add_metric(
-                LATENCY_CAUSE.to_owned(),
+                "latency_cause".to_owned(),
                 diagnosis.cause_share,
                 "ratio".to_owned(),
                 labels(cause),

@@ -5,7 +5,8 @@ mod thresholds;
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use kperf_engine::phase_result::EndReason;
+use kperf_engine::{phase_result::EndReason, request::redaction::redact_output};
+use kperf_formats::finding_subjects::{NEXT_SUBJECT, Subjects};
 use kperf_report::{self as report, Severity};
 use kperf_results::report_builder::{self, ExtraResults, MeasuredPhase};
 use kperf_runtime::benchmark::Second;
@@ -130,6 +131,9 @@ struct RecorderState {
     results: ExtraResults,
     phases: Vec<MeasuredPhase>,
     run_info: RunInfo,
+    subjects: Subjects,
+    /// The subject of the plugin's next finding.
+    next_subject: Option<String>,
     values: usize,
     rows: usize,
     /// Per-second records, each with the name of its phase.
@@ -222,6 +226,10 @@ impl Recorder {
         text: String,
     ) {
         let mut state = self.0.lock();
+        if name == NEXT_SUBJECT {
+            state.next_subject = Some(truncate(text, MAX_TEXT_BYTES));
+            return;
+        }
         let documents = &state.results.documents;
         let bytes: usize = documents.iter().map(|document| document.text.len()).sum();
         let fits = text.len() <= MAX_DOCUMENT_BYTES.min(MAX_TOTAL_DOCUMENT_BYTES - bytes)
@@ -242,6 +250,20 @@ impl Recorder {
                 .results
                 .findings
                 .push(truncated_finding(severity, code, message));
+        }
+    }
+
+    pub(crate) fn add_plugin_finding(&self, severity: Severity, code: &str, message: String) {
+        let mut state = self.0.lock();
+        let subject = state.next_subject.take();
+        if state.admit_entry(|results| results.findings.len()) {
+            let finding = truncated_finding(severity, code, message);
+            if let Some(subject) = subject {
+                // The key must equal the message in the final report.
+                let message = redact_output(&finding.message);
+                state.subjects.insert(message, subject);
+            }
+            state.results.findings.push(finding);
         }
     }
 
@@ -395,6 +417,7 @@ impl Recorder {
                 .filter(|phase| phase.report.name != *part);
             others.for_each(MeasuredPhase::discard_self_check);
         }
+        state.results.add_subjects(state.subjects);
         state.results.length = Some(length);
         state.results.ended = Some(ended);
         state.phases.sort_by_key(|phase| phase.report.start_unix_us);

@@ -116,6 +116,6 @@ impl RunHost for Host {
         {
             self.progress.warn(&message);
         }
-        self.recorder.add_finding(severity, &code, message);
+        self.recorder.add_plugin_finding(severity, &code, message);
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kperf_cluster::server_metrics::{Counters, RequestKey, ScrapeDelta, ScrapeFailure};
-use kperf_formats::latency_component::{ADDED_LATENCY, Component};
+use kperf_formats::latency_component::Component;
 use kperf_report::{self as report, Metric, Series};
 use kperf_results::histogram::decode;
 
@@ -133,7 +133,7 @@ impl<'a> Breakdown<'a> {
     pub(crate) fn metrics(&self, load: &str) -> Vec<Metric> {
         let metrics = self.times.iter().map(|(component, seconds)| Metric {
             labels: report::labels([("load", load), ("component", component.as_str())]),
-            ..Metric::new(ADDED_LATENCY, seconds, "seconds")
+            ..Metric::new("added_latency", seconds, "seconds")
         });
         metrics.collect()
     }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kperf_formats::latency_component::{ADDED_LATENCY, BASELINE_LATENCY, Component, LATENCY_CAUSE};
+use kperf_formats::latency_component::Component;
 use kperf_report::{Metric, Report};
 
 const INCIDENT_DEGRADED: &str = "incident_degraded";
@@ -72,14 +72,14 @@ impl<'a> Breakdown<'a> {
         let value = |name, component| values.get(&(name, component)).copied();
         let additions = Component::ALL
             .into_iter()
-            .filter_map(|component| Some((component, value(ADDED_LATENCY, component)?)));
+            .filter_map(|component| Some((component, value("added_latency", component)?)));
         // Components that got faster are left out, so that no share exceeds 100%.
         let growth: f64 = additions.clone().map(|(_, added)| added.max(0.0)).sum();
         let parts = additions.map(|(component, added)| {
-            let cause = value(LATENCY_CAUSE, component);
+            let cause = value("latency_cause", component);
             Part {
                 component,
-                baseline: value(BASELINE_LATENCY, component),
+                baseline: value("baseline_latency", component),
                 added,
                 share: cause.or((added > 0.0).then_some(added / growth)),
                 is_cause: cause.is_some(),
@@ -123,9 +123,9 @@ impl Part {
 
 fn has_name(metric: &Metric) -> bool {
     [
-        ADDED_LATENCY,
-        BASELINE_LATENCY,
-        LATENCY_CAUSE,
+        "added_latency",
+        "baseline_latency",
+        "latency_cause",
         INCIDENT_DEGRADED,
     ]
     .contains(&metric.name.as_str())
@@ -161,11 +161,11 @@ mod tests {
     #[test]
     fn shares_ignore_components_that_got_faster() {
         let report = report(vec![
-            metric(ADDED_LATENCY, "reads", "etcd", 3.0),
-            metric(ADDED_LATENCY, "reads", "client", 1.0),
-            metric(ADDED_LATENCY, "reads", "apiserver", -2.0),
-            metric(ADDED_LATENCY, "reads", "webhook", f64::NAN),
-            metric(LATENCY_CAUSE, "reads", "etcd", 0.75),
+            metric("added_latency", "reads", "etcd", 3.0),
+            metric("added_latency", "reads", "client", 1.0),
+            metric("added_latency", "reads", "apiserver", -2.0),
+            metric("added_latency", "reads", "webhook", f64::NAN),
+            metric("latency_cause", "reads", "etcd", 0.75),
         ]);
         let breakdowns = Breakdown::from_report(&report);
         let parts = breakdowns[0].parts.iter();
@@ -184,15 +184,15 @@ mod tests {
 
     #[test]
     fn omits_unaffected_and_merged_loads_and_sorts_the_rest() {
-        let mut per_runner = metric(ADDED_LATENCY, "merged", "etcd", 9.0);
+        let mut per_runner = metric("added_latency", "merged", "etcd", 9.0);
         per_runner.labels.extend(labels([("runner", "1")]));
         assert!(!Breakdown::covers(&per_runner));
         let report = report(vec![
-            metric(ADDED_LATENCY, "a", "etcd", 1.0),
-            metric(ADDED_LATENCY, "b", "etcd", 2.0),
-            metric(ADDED_LATENCY, "unaffected", "etcd", 3.0),
+            metric("added_latency", "a", "etcd", 1.0),
+            metric("added_latency", "b", "etcd", 2.0),
+            metric("added_latency", "unaffected", "etcd", 3.0),
             metric(INCIDENT_DEGRADED, "unaffected", "", 0.0),
-            metric(ADDED_LATENCY, "merged", "webhook", 0.0),
+            metric("added_latency", "merged", "webhook", 0.0),
             per_runner,
         ]);
         let breakdowns = Breakdown::from_report(&report);

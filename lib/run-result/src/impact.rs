@@ -1,10 +1,10 @@
-//! Reads the impact of an incident on each phase from the metrics of a report.
+//! Reads the impact of an incident on each phase and each load from the metrics of a report.
 
 use std::collections::BTreeMap;
 
 use kperf_report::{Metric, Report};
 
-use crate::breakdown::is_per_runner;
+use crate::{breakdown::is_per_runner, named};
 
 const PREFIX: &str = "impact_";
 
@@ -50,5 +50,39 @@ impl Impact {
     /// Returns true if the impact covers the metric, so that a table of other metrics can omit it.
     pub fn covers(metric: &Metric) -> bool {
         metric.name.starts_with(PREFIX) && metric.label("phase").is_some() && !is_per_runner(metric)
+    }
+}
+
+/// The impact of an incident on one load.
+#[derive(Clone, Copy, Debug)]
+pub struct LoadImpact<'a> {
+    pub load: &'a str,
+    /// The factor by which the median latency grew. Infinite if the load received no responses.
+    pub slowdown: f64,
+    /// A stall degrades a load even if its median is unchanged.
+    pub is_degraded: bool,
+    /// In seconds. `None` if the load did not recover.
+    pub recovery: Option<f64>,
+}
+
+impl<'a> LoadImpact<'a> {
+    pub fn from_report(report: &'a Report) -> impl Iterator<Item = Self> {
+        named(report, "incident_slowdown").map(move |slowdown| {
+            let load = slowdown.label("load");
+            let find = |name| named(report, name).find(|metric| metric.label("load") == load);
+            Self {
+                load: load.unwrap_or_default(),
+                slowdown: slowdown.value.min(f64::INFINITY),
+                is_degraded: find("incident_degraded").is_some_and(|metric| metric.value == 1.0),
+                recovery: find("incident_recovery").map(|metric| metric.value),
+            }
+        })
+    }
+
+    pub fn slowdown_text(&self) -> String {
+        match self.slowdown.is_finite() {
+            true => format!("{:.1}×", self.slowdown),
+            false => "no responses".to_owned(),
+        }
     }
 }

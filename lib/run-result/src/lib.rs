@@ -1,17 +1,28 @@
-//! The result of a run and of each threshold, its diagnosis and its workflows, as the terminal summary and the exporters show them.
+//! Typed readers of a report, which the terminal summary and the exporters share.
 
 mod breakdown;
+mod comparison;
+mod generator_state;
 mod impact;
+mod invalid_measurement;
+pub mod legacy_messages;
+pub mod network;
 pub mod rates;
 mod statuses;
+mod step;
+pub mod user;
 pub mod workflow;
 
-use kperf_report::{EndState, Outcome, Report, Threshold};
+use kperf_report::{EndState, Metric, Outcome, Report, Threshold};
 
 pub use self::{
     breakdown::{Breakdown, Part},
-    impact::Impact,
+    comparison::{Change, is_comparison, is_inconclusive_comparison},
+    generator_state::GeneratorState,
+    impact::{Impact, LoadImpact},
+    invalid_measurement::InvalidMeasurement,
     statuses::{describe_successes, expected_statuses},
+    step::Step,
 };
 
 /// Code of the finding by which a benchmark that did not pass declares its result inconclusive.
@@ -23,11 +34,14 @@ pub const SERVER_WARNING: &str = "target/server-warning";
 /// Code of the finding by which a comparison with enough runs declares that some metrics may hide a regression.
 pub const UNRESOLVED_METRICS: &str = "compare/inconclusive";
 
-/// The `reason` of a threshold whose value describes the load generator rather than the server. Reports have no other
-/// marker for such a threshold, so this is a stored value that must not change.
+/// The `reason` of a threshold whose value describes the load generator rather than the server.
 pub const GENERATOR_SATURATED: &str = "the load generator was saturated";
-/// The value of [`GENERATOR_SATURATED`] in the reports of earlier releases.
-const LEGACY_GENERATOR_SATURATED: &str = "the load generator was the limit, not the server";
+
+/// Returns the run-level metrics with this name.
+pub fn named<'a>(report: &'a Report, name: &'a str) -> impl Iterator<Item = &'a Metric> {
+    let metrics = report.metrics.iter();
+    metrics.filter(move |metric| metric.name == name)
+}
 
 /// Returns the messages of the [`SERVER_MESSAGE`] findings.
 pub fn server_messages(report: &Report) -> impl Iterator<Item = &str> {
@@ -99,7 +113,7 @@ impl RunResult {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ThresholdStatus {
     Failed,
-    /// The metric has no samples, the load generator was saturated, or the comparison is inconclusive.
+    /// The metric has no samples, the load generator was saturated or failed, or the comparison is inconclusive.
     NotEvaluated,
     Passed,
 }
@@ -108,11 +122,10 @@ impl ThresholdStatus {
     pub const ALL: [Self; 3] = [Self::Failed, Self::NotEvaluated, Self::Passed];
 
     pub fn of(threshold: &Threshold, report: &Report) -> Self {
-        let is_saturated =
-            [GENERATOR_SATURATED, LEGACY_GENERATOR_SATURATED].contains(&threshold.reason.as_str());
+        let is_invalid = InvalidMeasurement::of(threshold, report).is_some();
         if threshold.passed && !is_inconclusive_comparison(report) {
             Self::Passed
-        } else if threshold.passed || threshold.measured.is_none() || is_saturated {
+        } else if threshold.passed || threshold.measured.is_none() || is_invalid {
             Self::NotEvaluated
         } else {
             Self::Failed
@@ -126,19 +139,4 @@ impl ThresholdStatus {
             Self::Passed => "PASS",
         }
     }
-}
-
-/// Returns true for the report of a comparison or a history.
-pub fn is_comparison(report: &Report) -> bool {
-    let mut metrics = report.metrics.iter();
-    metrics.any(|metric| metric.name == "before" && metric.label("verdict").is_some())
-}
-
-/// Returns true if a comparison had too few valid runs. Earlier releases mark its metrics without a regression as
-/// `passed`, although the runs cannot rule out a regression.
-pub fn is_inconclusive_comparison(report: &Report) -> bool {
-    let mut findings = report.findings.iter();
-    report.answer.outcome() == Some(Outcome::Inconclusive)
-        && is_comparison(report)
-        && !findings.any(|finding| finding.code == UNRESOLVED_METRICS)
 }

@@ -8,5 +8,9 @@ use std::collections::BTreeMap;
 /// Name of the document.
 pub const DOCUMENT: &str = "finding-subjects";
 
+/// Name of the document by which a benchmark sets the subject of its next finding. The host adds the text to
+/// [`DOCUMENT`].
+pub const NEXT_SUBJECT: &str = "finding-subject";
+
 /// Content of the document: a JSON object that maps the message of a finding to its subject.
 pub type Subjects = BTreeMap<String, String>;

@@ -1,13 +1,5 @@
 //! The components of a latency breakdown, and the report metrics that hold it.
 
-/// Mean time per request minus the baseline's, or the total mean time if there is no baseline. Labels: `load` and
-/// `component`.
-pub const ADDED_LATENCY: &str = "added_latency";
-/// The baseline's mean time per request. Labels: `load` and `component`.
-pub const BASELINE_LATENCY: &str = "baseline_latency";
-/// The share of the added latency that the cause explains. Absent if no cause is named. Labels: `load` and `component`.
-pub const LATENCY_CAUSE: &str = "latency_cause";
-
 /// A part of a request's response time. The components of a request add up to its response time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Component {

@@ -6,5 +6,6 @@ pub mod go_json;
 pub mod gzip_base64;
 pub mod latency_component;
 pub mod quantity;
+pub mod report_names;
 pub mod rfc3339;
 pub mod status_pattern;

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use kperf_formats::latency_component::{ADDED_LATENCY, BASELINE_LATENCY, Component, LATENCY_CAUSE};
+use kperf_formats::latency_component::Component;
 use kperf_report::{Finding, Metric, Report, labels};
 use run_result::Breakdown;
 
@@ -73,7 +73,7 @@ fn times_by_load<'a>(runs: &[&'a Report]) -> BTreeMap<&'a str, Vec<Times>> {
         let mut run_loads: BTreeMap<&str, Times> = BTreeMap::new();
         for metric in &run.metrics {
             // A run that has its own baseline, such as an incident, reports its time as the sum of both metrics.
-            if [ADDED_LATENCY, BASELINE_LATENCY].contains(&metric.name.as_str())
+            if ["added_latency", "baseline_latency"].contains(&metric.name.as_str())
                 && Breakdown::covers(metric)
                 && metric.value.is_finite()
                 && let Some(load) = metric.label("load")
@@ -140,14 +140,18 @@ fn load_metrics(load: &str, components: &[ComponentSamples]) -> Vec<Metric> {
             ..metric
         };
         let (baseline, added) = (mean(&samples.before), samples.added());
-        metrics.push(labelled(Metric::new(BASELINE_LATENCY, baseline, "seconds")));
-        metrics.push(labelled(Metric::new(ADDED_LATENCY, added, "seconds")));
+        metrics.push(labelled(Metric::new(
+            "baseline_latency",
+            baseline,
+            "seconds",
+        )));
+        metrics.push(labelled(Metric::new("added_latency", added, "seconds")));
         let share = added / growth;
         if share >= MIN_CAUSE_SHARE
             && samples.component != Component::Unattributed
             && samples.has_grown_significantly()
         {
-            metrics.push(labelled(Metric::new(LATENCY_CAUSE, share, "ratio")));
+            metrics.push(labelled(Metric::new("latency_cause", share, "ratio")));
         }
     }
     metrics

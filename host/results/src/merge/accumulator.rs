@@ -6,7 +6,7 @@ use kperf_report::{
     Distribution, EndState, Finding, Labels, LoadGeneratorStatus, Metric, Phase, Plugin, Report,
     SCHEMA, Threshold,
 };
-use run_result::rates::Rates;
+use run_result::{InvalidMeasurement, rates::Rates};
 
 use super::{
     Merged,
@@ -96,6 +96,7 @@ impl Accumulator {
         self.generator_status
             .add(runner, report.load_generator_status());
         self.ended.add(runner, report.end_state());
+        InvalidMeasurement::restore_reasons(&mut report);
         self.breakdown.take_from(&mut report);
         // The results of workflows are recomputed from the merged phases.
         report

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use kperf_formats::latency_component::{ADDED_LATENCY, Component};
+use kperf_formats::latency_component::Component;
 use kperf_report::{Metric, Report};
 use run_result::Breakdown;
 
@@ -34,7 +34,7 @@ impl MeanBreakdown {
         };
         self.responses += responses;
         let is_part = |metric: &mut Metric| {
-            metric.name == ADDED_LATENCY && metric.label("load") == Some(load.as_str())
+            metric.name == "added_latency" && metric.label("load") == Some(load.as_str())
         };
         for metric in report.metrics.extract_if(.., is_part) {
             if let Some(component) = metric.label("component").and_then(Component::parse)

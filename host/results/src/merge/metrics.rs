@@ -12,7 +12,7 @@ use kperf_report::{Labels, Metric};
 use run_result::{rates, workflow};
 
 use super::active_periods::{LONGEST_RUNNER, START_SKEW};
-use crate::{ordered_map::OrderedMap, user_results::USER_METRICS};
+use crate::{ordered_map::OrderedMap, user_results::is_user_result};
 
 /// Maximum number of individual values to store per metric.
 const MAX_VALUES: usize = 16;
@@ -46,7 +46,7 @@ fn aggregation(name: &str) -> Aggregation {
         }
         workflow::GENERATOR_COUNTER => Aggregation::Sum,
         _ if workflow::is_count(name) => Aggregation::Sum,
-        _ if USER_METRICS.contains(&name) => Aggregation::Sum,
+        _ if is_user_result(name) => Aggregation::Sum,
         _ if name.starts_with("runner_") => Aggregation::Derived,
         _ => Aggregation::PerRunner,
     }

@@ -3,9 +3,9 @@
 use std::cmp::Reverse;
 
 use kperf_engine::phase_result::counter;
-use kperf_report::{Counts, LoadGeneratorStatus, Phase, Report, Series};
+use kperf_report::{Counts, Phase, Report, Series};
 use run_result::{
-    describe_successes,
+    GeneratorState, describe_successes,
     rates::{self, Rates},
     workflow,
 };
@@ -311,8 +311,8 @@ fn write_series(series: &[Series], out: &mut Layout) {
 }
 
 pub(super) fn generator_fields(report: &Report, verbose: bool) -> Vec<Field> {
-    let status = report.load_generator_status();
-    let is_ok = status == Some(LoadGeneratorStatus::Ok);
+    let status = GeneratorState::of(report);
+    let is_ok = status == Some(GeneratorState::Ok);
     if report.phases.is_empty() || is_ok && loads(report).is_empty() && !verbose {
         return Vec::new();
     }
@@ -320,16 +320,17 @@ pub(super) fn generator_fields(report: &Report, verbose: bool) -> Vec<Field> {
     let lag =
         metric("send_lag_p99").map_or_else(String::new, |lag| format!(" (send lag p99 {lag})"));
     let (text, tone) = match status {
-        Some(LoadGeneratorStatus::Ok) => (format!("ok{lag}"), Tone::Plain),
-        Some(LoadGeneratorStatus::Degraded) => (
+        Some(GeneratorState::Ok) => (format!("ok{lag}"), Tone::Plain),
+        Some(GeneratorState::Degraded) => (
             format!("degraded{lag}: metrics may be affected"),
             Tone::Caution,
         ),
-        Some(LoadGeneratorStatus::Saturated) if report.is_server_behind() => (
+        Some(GeneratorState::ServerBehind) => (
             "latency is underestimated, because requests failed or were never sent".to_owned(),
             Tone::Caution,
         ),
-        Some(LoadGeneratorStatus::Saturated) => (
+        Some(GeneratorState::Failed) => ("a generator plugin failed".to_owned(), Tone::Bad),
+        Some(GeneratorState::Saturated) => (
             format!("saturated{lag}: metrics are not reliable"),
             Tone::Bad,
         ),

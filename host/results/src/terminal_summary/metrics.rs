@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use kperf_report::{Distribution, Labels, Metric, Report};
-use run_result::{Breakdown, Impact, workflow};
+use run_result::{Breakdown, Impact, Step, workflow};
 
 use super::{
     layout::{Layout, Row, Table},
-    network, number_format, phase_tables, runners, server_metrics,
+    network, number_format, runners, server_metrics,
 };
 use crate::user_results::is_user_result;
 
@@ -63,7 +63,7 @@ pub(super) fn write_distributions(report: &Report, out: &mut Layout) {
 
 /// Writes the metrics that no other block shows.
 pub(super) fn write_metrics(report: &Report, out: &mut Layout) {
-    let is_search = report.metrics.iter().any(phase_tables::is_step_metric);
+    let is_search = report.metrics.iter().any(Step::covers);
     let is_detail = |metric: &Metric| {
         DETAIL_METRICS.contains(&metric.name.as_str())
             // The metrics of single steps would displace the result of a search.
@@ -80,7 +80,7 @@ pub(super) fn write_metrics(report: &Report, out: &mut Layout) {
                 && !is_user_result(&metric.name)
                 && !workflow::covers(&metric.name)
                 && metric.name != workflow::GENERATOR_COUNTER
-                && !phase_tables::is_step_metric(metric)
+                && !Step::covers(metric)
                 && !Breakdown::covers(metric)
                 && !Impact::covers(metric)
                 && (out.is_verbose() || !is_detail(metric))

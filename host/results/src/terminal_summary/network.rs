@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kperf_report::{Metric, Report};
 use kperf_text::Amount;
+use run_result::network::{CLIENT, MAIN_METRIC_KEY, PATH, PREFIX, Pair, SERVER, VARIANT};
 
 use super::{
     layout::{Field, Layout, Row, Table},
@@ -11,9 +12,6 @@ use super::{
 };
 use crate::ordered_map::OrderedMap;
 
-/// Key in the report's environment that names the main metric. Only network reports have it.
-const MAIN_METRIC_KEY: &str = "main_metric";
-const PREFIX: &str = "network_";
 const MAX_MATRICES: usize = 20;
 /// A matrix with more columns never fits a line.
 const MAX_SERVERS: usize = 8;
@@ -32,8 +30,8 @@ struct Worker<'a> {
 }
 
 impl<'a> Worker<'a> {
-    fn from_label(metric: &'a Metric, label: &str) -> Self {
-        let name = metric.label(label).unwrap_or_default();
+    fn from_label(pair: &Pair<'a>, label: &str) -> Self {
+        let name = pair.label(label);
         Self {
             length: name.len(),
             name,
@@ -41,32 +39,14 @@ impl<'a> Worker<'a> {
     }
 }
 
-/// The measurements of one client and one server.
-#[derive(Default)]
-struct Pair<'a> {
-    mean: Option<&'a Metric>,
-    half_width: Option<f64>,
-    samples: f64,
-    error: Option<&'a str>,
-    has_cancelled_samples: bool,
-}
-
-impl Pair<'_> {
-    fn text(&self) -> String {
-        let cancelled = self.has_cancelled_samples.then_some("cancelled");
-        let reason = self.error.or(cancelled);
-        let Some(mean) = self.mean else {
-            return reason.unwrap_or("?").to_owned();
-        };
-        let value = number_format::amount(&Amount::with_interval(
-            mean.value,
-            self.half_width,
-            &mean.unit,
-        ));
-        match reason {
-            Some(_) => format!("{value} (partial)"),
-            None => value,
-        }
+fn describe(pair: &Pair<'_>) -> String {
+    let Some(mean) = pair.mean else {
+        return pair.problem().unwrap_or("?").to_owned();
+    };
+    let value = number_format::amount(&Amount::with_interval(mean, pair.ci_half_width, pair.unit));
+    match pair.problem() {
+        Some(_) => format!("{value} (partial)"),
+        None => value,
     }
 }
 
@@ -78,7 +58,8 @@ pub(super) fn write(report: &Report, out: &mut Layout) {
     let Some(main_metric) = report.environment.get(MAIN_METRIC_KEY) else {
         return;
     };
-    let matrices = matrices(report, main_metric);
+    let pairs = Pair::from_report(report);
+    let matrices = matrices(pairs.clone());
     let shown = out.limit(MAX_MATRICES);
     for &([benchmark, path, variant], ref matrix) in matrices.iter().take(shown) {
         let mut title = format!("{benchmark} {main_metric}");
@@ -98,36 +79,17 @@ pub(super) fn write(report: &Report, out: &mut Layout) {
     }
     out.omitted(matrices.len(), shown);
     out.end_block();
-    write_workers(report, out);
+    write_workers(&pairs, out);
 }
 
 /// Returns the matrices in the order of the report, each with its benchmark, path and variant.
-fn matrices<'a>(report: &'a Report, main_metric: &str) -> Vec<([&'a str; 3], Matrix<'a>)> {
-    let mut matrices: OrderedMap<[&str; 3], Matrix<'a>> = OrderedMap::default();
-    for metric in &report.metrics {
-        let Some(name) = metric.name.strip_prefix(PREFIX) else {
-            continue;
-        };
-        let key = ["benchmark", "traffic_path", "variant"]
-            .map(|label| metric.label(label).unwrap_or_default());
-        let Some(matrix) = matrices.entry(key, usize::MAX) else {
-            continue;
-        };
-        let [client, server] =
-            ["client_worker", "server_worker"].map(|label| Worker::from_label(metric, label));
-        let pair = matrix.entry((client, server)).or_default();
-        match name {
-            "samples" => pair.samples = metric.value,
-            "cancelled_samples" => pair.has_cancelled_samples = true,
-            "error" => pair.error = metric.label("class"),
-            // A tool may report the metric several times, with different labels. The first is the main value.
-            name if name == main_metric => pair.mean = pair.mean.or(Some(metric)),
-            name if name.strip_suffix("_ci95") == Some(main_metric)
-                && pair.mean.is_some_and(|mean| mean.labels == metric.labels) =>
-            {
-                pair.half_width = Some(metric.value);
-            }
-            _ => {}
+fn matrices(pairs: Vec<Pair<'_>>) -> Vec<([&str; 3], Matrix<'_>)> {
+    let mut matrices: OrderedMap<[&str; 3], Matrix<'_>> = OrderedMap::default();
+    for pair in pairs {
+        let key = ["benchmark", PATH, VARIANT].map(|label| pair.label(label));
+        let [client, server] = [CLIENT, SERVER].map(|label| Worker::from_label(&pair, label));
+        if let Some(matrix) = matrices.entry(key, usize::MAX) {
+            matrix.insert((client, server), pair);
         }
     }
     matrices.entries
@@ -140,7 +102,7 @@ fn write_matrix(matrix: &Matrix<'_>, out: &mut Layout) {
     }
     let rows = matrix.iter().map(|((client, server), pair)| Row {
         name: format!("{} → {}", client.name, server.name),
-        remark: pair.text(),
+        remark: describe(pair),
         ..Row::default()
     });
     out.limited_table(Table::new("Client → server", &[], rows), MAX_PAIRS);
@@ -155,7 +117,7 @@ fn matrix_table(matrix: &Matrix<'_>) -> Option<Table> {
     }
     let rows = clients.iter().map(|client| {
         let pairs = servers.iter().map(|server| matrix.get(&(*client, *server)));
-        let cells = pairs.map(|pair| pair.map_or_else(|| NO_VALUE.to_owned(), Pair::text));
+        let cells = pairs.map(|pair| pair.map_or_else(|| NO_VALUE.to_owned(), describe));
         Row::new(client.name, cells)
     });
     let headers: Vec<&str> = servers.iter().map(|server| server.name).collect();
@@ -163,22 +125,22 @@ fn matrix_table(matrix: &Matrix<'_>) -> Option<Table> {
 }
 
 /// Writes the node and zone of each worker, if there are several nodes.
-fn write_workers(report: &Report, out: &mut Layout) {
+fn write_workers(pairs: &[Pair<'_>], out: &mut Layout) {
     let mut workers = BTreeMap::new();
-    for metric in &report.metrics {
+    for pair in pairs {
         for [worker, node, zone] in [
-            ["client_worker", "client_host", "client_zone"],
-            ["server_worker", "server_host", "server_zone"],
+            [CLIENT, "client_host", "client_zone"],
+            [SERVER, "server_host", "server_zone"],
         ] {
-            if let Some(node) = metric.label(node) {
+            if let Some(node) = pair.labels.get(node) {
                 workers.insert(
-                    Worker::from_label(metric, worker),
-                    (node, metric.label(zone)),
+                    Worker::from_label(pair, worker),
+                    (node, pair.labels.get(zone)),
                 );
             }
         }
     }
-    let nodes: BTreeSet<&str> = workers.values().map(|(node, _)| *node).collect();
+    let nodes: BTreeSet<_> = workers.values().map(|(node, _)| *node).collect();
     if nodes.len() < 2 {
         return;
     }

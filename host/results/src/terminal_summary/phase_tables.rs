@@ -2,8 +2,8 @@
 
 use std::collections::{HashMap, HashSet};
 
-use kperf_report::{Counts, Metric, Phase, Report};
-use run_result::{Impact, rates::Rates};
+use kperf_report::{Counts, Phase, Report};
+use run_result::{Impact, Step, rates::Rates};
 
 use super::{
     layout::{Layout, Row, Table, Tone},
@@ -19,50 +19,16 @@ const MAX_STEPS: usize = 40;
 const MIN_GAP_SECONDS: f64 = 1.0;
 const MIN_GAP_REQUESTS: f64 = 3.0;
 
-/// The result of one step of a benchmark: a metric with the labels `step`, which names the step's phase, and `result`,
-/// which is `pass` or `fail`. The label `reason` may explain a failure.
-struct Step<'a> {
-    name: &'a str,
-    has_passed: bool,
-    reason: &'a str,
-}
-
-impl<'a> Step<'a> {
-    fn from_metric(metric: &'a Metric) -> Option<Self> {
-        Some(Self {
-            name: metric.label("step")?,
-            has_passed: match metric.label("result")? {
-                "pass" => true,
-                "fail" => false,
-                _ => return None,
-            },
-            reason: metric.label("reason").unwrap_or_default(),
-        })
-    }
-}
-
-fn steps(report: &Report) -> Vec<Step<'_>> {
-    report
-        .metrics
-        .iter()
-        .filter_map(Step::from_metric)
-        .collect()
-}
-
-pub(super) fn is_step_metric(metric: &Metric) -> bool {
-    Step::from_metric(metric).is_some()
-}
-
 /// Writes the steps, and the other loads if the run has several.
 pub(super) fn write_loads(report: &Report, out: &mut Layout) {
-    let steps = steps(report);
+    let steps = Step::from_report(report);
     let impacts = Impact::by_phase(report);
     let phases_by_name: HashMap<_, _> = group_by_name(&report.phases, &[]).into_iter().collect();
     let rows = steps.iter().map(|step| {
         let phases = phases_by_name.get(step.name).map_or(&[][..], Vec::as_slice);
         Row {
             // Lower case, because only a threshold row may start with `PASS` or `FAIL`.
-            status: Some(match step.has_passed {
+            status: Some(match step.passed {
                 true => ("pass", Tone::Good),
                 false => ("fail", Tone::Bad),
             }),
@@ -90,7 +56,7 @@ pub(super) fn write_loads(report: &Report, out: &mut Layout) {
 
 pub(super) fn write_bulks(report: &Report, out: &mut Layout) {
     let bulks = report.phases.iter().filter(|phase| phase.is_bulk());
-    let groups = group_by_name(bulks, &steps(report));
+    let groups = group_by_name(bulks, &Step::from_report(report));
     let rows = groups.iter().map(|(name, phases)| {
         let mut errors = Counts::new();
         for (class, count) in phases.iter().flat_map(|phase| &phase.overall.errors) {

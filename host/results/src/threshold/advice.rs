@@ -21,26 +21,26 @@ pub(crate) fn remove_redundant(report: &mut Report) {
         .any(|spec| spec.is_error_ratio() || spec.is_on(workflow::FAILED));
     let phases = Vec::from_iter(&report.phases);
     let is_load = phases.iter().all(|phase| !phase.is_bulk());
-    let build = |suggests_threshold| {
-        let mut findings: Vec<Finding> = Vec::new();
-        if limits_errors {
-            findings.extend(error_ratio_finding(
-                &report.overall,
-                is_load,
-                suggests_threshold,
-            ));
-        }
-        if limits_failed_iterations {
-            findings.extend(workflow_results::failure_findings(
-                &phases,
-                suggests_threshold,
-            ));
-        }
-        findings
-    };
-    for (original, replacement) in build(true).into_iter().zip(build(false)) {
-        let mut findings = report.findings.iter_mut();
-        if let Some(finding) = findings.find(|finding| finding.message == original.message) {
+    // Findings that were copied from runners, or from a benchmark's runner group, describe only a part of the run.
+    let runners = report
+        .metrics
+        .iter()
+        .find(|metric| metric.name == "runners");
+    if limits_errors && runners.is_none() {
+        let finding = error_ratio_finding(&report.overall, is_load, false);
+        replace(&mut report.findings, finding);
+    }
+    if limits_failed_iterations && runners.is_none_or(|runners| runners.label("load").is_none()) {
+        let findings = workflow_results::failure_findings(&phases, false);
+        replace(&mut report.findings, findings);
+    }
+}
+
+/// Replaces the first findings of the same code. The findings of the whole run precede those of its phases.
+fn replace(findings: &mut [Finding], replacements: impl IntoIterator<Item = Finding>) {
+    let mut findings = findings.iter_mut();
+    for replacement in replacements {
+        if let Some(finding) = findings.find(|finding| finding.code == replacement.code) {
             *finding = replacement;
         }
     }

@@ -1,7 +1,6 @@
 //! The results of a load that thresholds can refer to. A test compares [`LOAD_METRICS`] with the metrics reference.
 
 use kperf_engine::phase_result::counter;
-use kperf_formats::latency_component::ADDED_LATENCY;
 use run_result::workflow;
 
 use super::{API_CALL_LATENCY, selector::names_match};
@@ -39,7 +38,7 @@ pub const LOAD_METRICS: [&str; 50] = [
     "stream_wait_max",
     "stream_wait_mean",
     "longest_gap",
-    ADDED_LATENCY,
+    "added_latency",
     USER_SENT,
     USER_FAILED,
     USER_REJECTED,

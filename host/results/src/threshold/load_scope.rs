@@ -2,7 +2,6 @@
 
 use std::borrow::Cow;
 
-use kperf_formats::latency_component::ADDED_LATENCY;
 use kperf_report::{Distribution, Phase, Report};
 use run_result::rates::Rates;
 
@@ -52,7 +51,7 @@ impl ThresholdSpec {
     pub(super) fn load_problem(&self) -> Option<&'static str> {
         let name = self.load().and(self.metric_name())?.replace('-', "_");
         let is_user_count = is_user_result(&name) && !self.has_statistic();
-        (self.is_server_threshold() || self.is_on(ADDED_LATENCY) || is_user_count).then_some(
+        (self.is_server_threshold() || self.is_on("added_latency") || is_user_count).then_some(
             "this metric describes the whole run, not one load; move the threshold to the top-level `thresholds`",
         )
     }

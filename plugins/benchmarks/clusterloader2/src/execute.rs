@@ -9,14 +9,17 @@ mod wait_for_objects;
 use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::BTreeMap;
 
-use kperf_formats::go_json;
+use kperf_formats::{go_json, report_names::FindingCode};
 use kperf_sdk::benchmark::prelude::*;
 use workload::{Problems, label};
 
-use crate::config::Config;
 use crate::measurements::{Call, MeasurementState};
 use crate::phase_plan::Planner;
 use crate::test_config::resolved::{StepWork, Test};
+use crate::{
+    config::Config,
+    names::{code, metric},
+};
 use cooperative_executor::{Executor, Task};
 
 pub(crate) use measurement_state::StateSlot;
@@ -274,7 +277,7 @@ fn report_case(step: &str, outcomes: &[CallOutcome<'_>], start_ns: u64, test: &s
         label("case", format!("{step} {entry}")),
         label("test", test),
     ];
-    run::report_metric("case", seconds, "seconds", &labels);
+    run::report_metric(metric::CASE, seconds, "seconds", &labels);
 }
 
 /// Records the error in `result`, if any. Returns true if the test must stop.
@@ -289,7 +292,11 @@ fn record_error(
         Err(StepError::Fatal(message)) => (message, true),
         Err(StepError::Abort(failure)) => return Err(failure),
     };
-    problems.add_with_subject(location, "step-failed", format!("{location}: {message}"));
+    problems.add_with_subject(
+        location,
+        code::STEP_FAILED,
+        format!("{location}: {message}"),
+    );
     Ok(should_stop)
 }
 
@@ -311,14 +318,19 @@ impl<'a> Execution<'a> {
     }
 
     /// Reports a problem that makes the test fail.
-    pub(crate) fn report_problem(&mut self, code: &str, message: String) {
+    pub(crate) fn report_problem(&mut self, code: &FindingCode, message: String) {
         let message = format!("{}: {message}", self.location);
         self.problems
             .add_with_subject(&self.location, code, message);
     }
 
     /// Reports a failed threshold: as a problem if the threshold is enforced, otherwise as a warning.
-    pub(crate) fn report_violation(&mut self, code: &str, message: String, is_enforced: bool) {
+    pub(crate) fn report_violation(
+        &mut self,
+        code: &FindingCode,
+        message: String,
+        is_enforced: bool,
+    ) {
         if is_enforced {
             self.report_problem(code, message);
         } else {

@@ -45,6 +45,7 @@ pub mod dry_run;
 mod dry_run_preview;
 mod execute;
 pub mod measurements;
+mod names;
 pub mod phase_plan;
 pub mod summary_files;
 pub mod test_config;
@@ -60,6 +61,8 @@ use builtin_workload::ExistingNamespace;
 use config::Config;
 use test_config::file_loader::Sources;
 use test_config::resolved::Test;
+
+use crate::names::code;
 
 struct ClusterLoader2;
 
@@ -83,11 +86,10 @@ impl Benchmark for ClusterLoader2 {
     }
 
     fn run(context: RunContext, config: Config) -> Result<Verdict, Failure> {
-        let _subjects = workload::finding_subjects::ReportGuard;
         config.validate()?;
         let test = load_test(&context, &config)?;
         for note in &test.notes {
-            findings::warning("test-config", note);
+            findings::warning(code::TEST_CONFIG, note);
         }
         for (note, subject) in &test.skipped_measurements {
             workload::finding_subjects::warn_not_measured(subject, note);
@@ -101,7 +103,7 @@ impl Benchmark for ClusterLoader2 {
         if context.dry_run {
             for line in dry_run::describe(&test, context.seed)? {
                 run::progress(&line, 0, 0);
-                findings::info("dry-run", &line);
+                findings::info(code::DRY_RUN, &line);
             }
             dry_run_preview::declare(&context, &test);
             return Ok(Verdict::passed("nothing was created"));
@@ -145,7 +147,7 @@ fn warn_about_stale_namespaces() {
     let message = format!(
         "namespace.deleteStaleNamespaces is ignored because a run deletes only its own objects; {stale}"
     );
-    findings::warning("test-config", &message);
+    findings::warning(code::TEST_CONFIG, &message);
 }
 
 fn load_test(context: &RunContext, config: &Config) -> Result<Test, Failure> {
@@ -169,7 +171,7 @@ fn load_test(context: &RunContext, config: &Config) -> Result<Test, Failure> {
     if let Some(message) =
         unused_variables_warning(config.overrides.keys(), &sources.used_variables())
     {
-        findings::info("unused-variables", &message);
+        findings::info(code::UNUSED_VARIABLES, &message);
     }
     Ok(test)
 }
@@ -211,7 +213,7 @@ fn node_count(config: &Config) -> Result<u64, Failure> {
             .count() as u64),
         Err(failure) if matches!(&*failure.code, "denied" | "forbidden") => {
             findings::info(
-                "nodes-not-counted",
+                code::NODES_NOT_COUNTED,
                 "`.Nodes` is 1 in templates because this run has no permission to list nodes; set `nodes` to the node count",
             );
             Ok(1)

@@ -3,6 +3,7 @@
 use kperf_sdk::benchmark::prelude::*;
 
 use crate::{
+    names::metric,
     node_pool::pod_spec,
     scenario_result::{POLL_INTERVAL_MS, WorkloadOutcome},
 };
@@ -100,14 +101,14 @@ fn run_rounds(phase: &load::Phase, job: &JobParams<'_>) -> Result<String, Failur
         }
     }
     tracker.report_latency(
-        "job_completion",
+        metric::JOB_COMPLETION,
         &[],
         "created",
         "complete",
         clock::RECEIVED,
     )?;
-    run::report_metric("jobs_begun", started as f64, "objects", &[]);
-    run::report_metric("jobs_completed", completed as f64, "objects", &[]);
+    run::report_metric(metric::JOBS_BEGUN, started as f64, "objects", &[]);
+    run::report_metric(metric::JOBS_COMPLETED, completed as f64, "objects", &[]);
     Ok(format!(
         "the background Job of {} pods completed {completed} time{}",
         job.pods,

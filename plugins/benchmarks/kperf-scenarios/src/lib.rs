@@ -11,6 +11,7 @@
 pub mod config_maps;
 pub mod jobs;
 pub mod load_profile;
+mod names;
 pub mod node_pool;
 mod scenario_config;
 pub mod scenario_result;
@@ -22,6 +23,8 @@ use kperf_sdk::benchmark::prelude::*;
 use kperf_sdk::serde::de::DeserializeOwned;
 use multi_plugin::benchmark::{self, Benchmarks};
 use scenario_config::ScenarioConfig;
+
+use crate::names::code;
 
 /// The size and duration of the load.
 #[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
@@ -117,7 +120,7 @@ impl<S: Scenario> Benchmark for ScenarioBenchmark<S> {
         let description = S::describe(&config)?;
         run::describe(&description);
         if context.dry_run {
-            findings::info("dry-run", &description);
+            findings::info(code::DRY_RUN, &description);
             return Ok(Verdict::passed("nothing was created, and no load was sent"));
         }
         S::run(&context, &config)

@@ -10,6 +10,7 @@ use crate::{
     create_job::CreateJob,
     execute::{Execution, pause},
     job_objects::ObjectEntry,
+    names::{code, metric},
     namespaces,
     object_selector::{SelectedObject, Selection},
     rate_limiter::PacedBulk,
@@ -68,7 +69,7 @@ pub(crate) fn run(
             )?;
         } else if !replace_namespaces(execution, creation, churn)? {
             let message = "churn was skipped: the job created no namespaces";
-            findings::warning("no-churn", message);
+            findings::warning(code::NO_CHURN, message);
             break;
         }
         cycles += 1;
@@ -78,9 +79,9 @@ pub(crate) fn run(
     execution.churn_ns = Some((start_ns, end_ns));
     let labels = [label("job", &creation.plan.job.name)];
     for (name, value, unit) in [
-        ("churn_cycles", cycles as f64, "cycles"),
-        ("churn_start", start_ns as f64 / 1e9, "seconds"),
-        ("churn_end", end_ns as f64 / 1e9, "seconds"),
+        (metric::CHURN_CYCLES, cycles as f64, "cycles"),
+        (metric::CHURN_START, start_ns as f64 / 1e9, "seconds"),
+        (metric::CHURN_END, end_ns as f64 / 1e9, "seconds"),
     ] {
         run::report_metric(name, value, unit, &labels);
     }

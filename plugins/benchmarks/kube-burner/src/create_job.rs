@@ -11,6 +11,7 @@ use crate::{
     health_check,
     job_objects::ObjectEntry,
     measure::JobMeasurements,
+    names::{code, metric},
     namespaces,
     object_selector::Selection,
     rate_limiter::PacedBulk,
@@ -68,7 +69,10 @@ fn report_step(job: &str, iterations: u64, start_ns: u64) {
         label("iterations", iterations.to_string()),
     ];
     let elapsed_ns = run::now_ns().saturating_sub(start_ns);
-    for (name, ns) in [("step_start", start_ns), ("step_elapsed", elapsed_ns)] {
+    for (name, ns) in [
+        (metric::STEP_START, start_ns),
+        (metric::STEP_ELAPSED, elapsed_ns),
+    ] {
         run::report_metric(name, ns as f64 / 1e9, "seconds", &labels);
     }
 }
@@ -112,7 +116,7 @@ impl<'a> CreateJob<'a> {
         labels.extend(step.map(|step| label("step", step.to_string())));
         // The elapsed time includes pauses between iterations. Objects that churn recreates are not counted.
         run::report_metric(
-            "creation_rate",
+            metric::CREATION_RATE,
             created as f64 * 1e9 / elapsed_ns as f64,
             "objects-per-second",
             &labels,
@@ -437,9 +441,9 @@ impl<'a> CreateJob<'a> {
             };
             let message = format!("job {}: {mismatch}", job.name);
             if job.error_on_verify {
-                problems.add("verification-failed", message);
+                problems.add(code::VERIFICATION_FAILED, message);
             } else {
-                findings::warning("verification-failed", &message);
+                findings::warning(code::VERIFICATION_FAILED, &message);
             }
         }
         Ok(())

@@ -5,7 +5,8 @@ use workload::{dry_run_preview, manifest};
 
 use crate::{
     config_file::Object, config_loader::LoadedConfig, execute::JobPlan, existing_object_jobs,
-    kubevirt, namespaces, object_selector::Selection, preload_images, standalone_measurement,
+    kubevirt, names::code, namespaces, object_selector::Selection, preload_images,
+    standalone_measurement,
 };
 
 pub(crate) fn run(context: &RunContext, source: &LoadedConfig) -> Result<(), Failure> {
@@ -87,7 +88,7 @@ fn selector_operations(run_id: &str, plan: JobPlan<'_>, object: &Object) -> Vec<
 
 fn print_message(line: &str) {
     run::progress(line, 0, 0);
-    findings::info("dry-run", line);
+    findings::info(code::DRY_RUN, line);
 }
 
 fn describe(run_id: &str, plan: JobPlan<'_>) -> Result<Vec<String>, Failure> {

@@ -2,6 +2,7 @@
 
 use std::{cell::Cell, collections::BTreeSet};
 
+use kperf_formats::report_names::FindingCode;
 use kperf_sdk::{benchmark::prelude::*, random::Random};
 use workload::{Problems, bulk_operations, ms};
 
@@ -14,6 +15,7 @@ use crate::{
     hooks_and_watchers::{Hooks, Watchers},
     job_summary,
     measure::{self, JobMeasurements},
+    names::{code, metric},
     namespaces::Namespaces,
     object_template::ObjectTemplate,
     preload_images,
@@ -296,13 +298,13 @@ impl<'a> Execution<'a> {
     pub(crate) fn report_failed_creations(&mut self, outcome: &BulkOutcome, message: String) {
         // Other conflicts, such as quota update conflicts, have the same HTTP status as AlreadyExists.
         if bulk_operations::error_count(outcome, "already-exists") < outcome.failed {
-            self.problems.add("creation-failed", message);
+            self.problems.add(code::CREATION_FAILED, message);
         } else {
-            self.warn_once("already-there", message);
+            self.warn_once(code::ALREADY_THERE, message);
         }
     }
 
-    pub(crate) fn warn_once(&mut self, code: &str, message: String) {
+    pub(crate) fn warn_once(&mut self, code: &FindingCode, message: String) {
         if !self.reported_warnings.contains(&message) {
             findings::warning(code, &message);
             self.reported_warnings.insert(message);
@@ -321,9 +323,9 @@ fn report_job(job: &Job, start_ns: u64, end_ns: u64, problems: usize) {
     ];
     let elapsed_ns = end_ns.saturating_sub(start_ns);
     for (name, value, unit) in [
-        ("job_start", start_ns as f64 / 1e9, "seconds"),
-        ("job_elapsed", elapsed_ns as f64 / 1e9, "seconds"),
-        ("job_problems", problems as f64, "problems"),
+        (metric::JOB_START, start_ns as f64 / 1e9, "seconds"),
+        (metric::JOB_ELAPSED, elapsed_ns as f64 / 1e9, "seconds"),
+        (metric::JOB_PROBLEMS, problems as f64, "problems"),
     ] {
         run::report_metric(name, value, unit, &labels);
     }

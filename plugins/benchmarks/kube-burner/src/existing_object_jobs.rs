@@ -9,6 +9,7 @@ use crate::{
     config_file::Object,
     execute::{Execution, JobPlan, pause},
     kubevirt,
+    names::{code, metric},
     object_selector::{SelectedObject, Selection, report_unknown_kind},
     rate_limiter::PacedBulk,
     readiness_wait::WaitTarget,
@@ -23,7 +24,7 @@ pub(crate) fn run(execution: &mut Execution<'_>, plan: JobPlan<'_>) -> Result<()
     }
     if plan.job.job_type != "delete" {
         run::report_metric(
-            "operations",
+            metric::OPERATIONS,
             (execution.changed - changed_before) as f64,
             "objects",
             &[label("job", &plan.job.name)],
@@ -106,7 +107,7 @@ fn select_objects(
             selection.kind.kind,
             object.selector()
         );
-        execution.warn_once("no-match", message);
+        execution.warn_once(code::NO_MATCH, message);
     }
     Ok(selection)
 }
@@ -207,12 +208,12 @@ fn operate(
     }
     if let Some(first) = skipped.first() {
         let message = format!("{first} ({} of {total} operations skipped)", skipped.len());
-        execution.problems.add("operation-failed", message);
+        execution.problems.add(code::OPERATION_FAILED, message);
     }
     let (outcome, failures) = bulk.finish(&mut execution.limiter)?;
     execution.changed += outcome.succeeded;
     if let Some(message) = failures {
-        execution.problems.add("operation-failed", message);
+        execution.problems.add(code::OPERATION_FAILED, message);
     }
     if kind.kind == "Namespace" && job.job_type == "delete" {
         for object in &selection.objects {

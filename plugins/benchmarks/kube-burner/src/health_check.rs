@@ -3,6 +3,8 @@
 use kperf_sdk::benchmark::prelude::*;
 use workload::Problems;
 
+use crate::names::code;
+
 /// Adds a problem if the API server or a node is not healthy.
 pub(crate) fn check(problems: &mut Problems) -> Result<(), Failure> {
     let reason = match workload::fetch("/healthz") {
@@ -12,7 +14,7 @@ pub(crate) fn check(problems: &mut Problems) -> Result<(), Failure> {
         Err(failure) => failure.message,
     };
     problems.add(
-        "unhealthy",
+        code::UNHEALTHY,
         format!("the API server is not healthy: {reason}"),
     );
     Ok(())
@@ -28,7 +30,7 @@ fn check_nodes(problems: &mut Problems) -> Result<(), Failure> {
         Ok(nodes) => nodes,
         Err(failure) if matches!(&*failure.code, "denied" | "forbidden") => {
             let message = format!("cannot check the health of the nodes: {}", failure.message);
-            problems.add("health-unknown", message);
+            problems.add(code::HEALTH_UNKNOWN, message);
             return Ok(());
         }
         Err(failure) => return Err(failure),
@@ -37,7 +39,7 @@ fn check_nodes(problems: &mut Problems) -> Result<(), Failure> {
         let conditions = node.captures.first().map_or("", String::as_str);
         if let Some(condition) = unhealthy_condition(conditions) {
             let message = format!("node {} is not healthy: {condition}", node.name);
-            problems.add("unhealthy", message);
+            problems.add(code::UNHEALTHY, message);
             break;
         }
     }

@@ -9,6 +9,7 @@ use workload::{Problems, manifest, ms};
 use crate::{
     config_file::{DEFAULT_TIMEOUT_NS, Hook, Job, Watcher},
     execute::JobPlan,
+    names::code,
     object_selector,
 };
 
@@ -64,12 +65,12 @@ impl Hooks {
                 let program = hook.cmd.first().cloned().unwrap_or_default();
                 if self.denied.insert(program) {
                     let message = format!("hook `{command}` was not run: {}", failure.message);
-                    problems.add("hook-not-run", message);
+                    problems.add(code::HOOK_NOT_RUN, message);
                 }
             }
             Err(failure) => {
                 let message = format!("cannot start hook `{command}`: {}", failure.message);
-                problems.add("hook-failed", message);
+                problems.add(code::HOOK_FAILED, message);
                 return Ok(true);
             }
         }
@@ -95,7 +96,7 @@ fn wait(command: &str, program: &run::Program, problems: &mut Problems) -> Resul
         code => format!("exited with code {code}"),
     };
     let message = format!("hook `{command}` {status}: {}", exit.output.trim());
-    problems.add("hook-failed", message);
+    problems.add(code::HOOK_FAILED, message);
     Ok(true)
 }
 
@@ -156,7 +157,7 @@ fn warn_on_failures(name: &str, job: &Job, request_type: &str, outcome: &load::O
             "phase `{name} {}`: {} of {} {request_type} failed; see the errors of this phase in the report",
             job.name, outcome.failed, outcome.sent
         );
-        findings::warning("watch-failed", &message);
+        findings::warning(code::WATCH_FAILED, &message);
     }
 }
 

@@ -44,6 +44,7 @@ mod job_objects;
 mod job_summary;
 mod kubevirt;
 mod measure;
+mod names;
 mod namespaces;
 mod object_selector;
 mod object_template;
@@ -64,6 +65,8 @@ use file_lookup::SearchPath;
 use kperf_sdk::benchmark::prelude::*;
 use prometheus_profiles::Profiles;
 
+use crate::names::code;
+
 struct KubeBurner;
 
 impl Benchmark for KubeBurner {
@@ -82,10 +85,9 @@ impl Benchmark for KubeBurner {
     }
 
     fn run(context: RunContext, config: Config) -> Result<Verdict, Failure> {
-        let _subjects = workload::finding_subjects::ReportGuard;
         let source = read(&config, &context, &|path| run::read_file(path))?;
         for warning in source.warnings.iter().chain(&source.missing_patches) {
-            findings::warning("left-out", warning);
+            findings::warning(code::LEFT_OUT, warning);
         }
         for (warning, name) in &source.file.unsupported_measurements() {
             workload::finding_subjects::warn_not_measured(name, warning);

@@ -21,6 +21,7 @@ use crate::{
     config_file::{Job, Measurement, Threshold},
     create_job::CreateJob,
     execute::{Execution, JobPlan},
+    names::code,
     namespaces,
 };
 use definitions::{MEASUREMENTS, MeasurementDefinition};
@@ -356,7 +357,7 @@ impl JobMeasurements {
         {
             execution.measured_names.insert(pvc_resize::DISPLAY_NAME);
             for message in violations.into_iter().filter(|_| is_complete) {
-                execution.problems.add("threshold-exceeded", message);
+                execution.problems.add(code::THRESHOLD_EXCEEDED, message);
             }
         }
         if let Some(policies) = self.policies.take().filter(|_| is_complete) {
@@ -373,13 +374,13 @@ impl JobMeasurements {
                 )?),
             };
             for message in violations {
-                execution.problems.add("threshold-exceeded", message);
+                execution.problems.add(code::THRESHOLD_EXCEEDED, message);
             }
         }
         for message in &self.skipped_thresholds {
             if !execution.problems.0.contains(message) {
                 let message = message.clone();
-                execution.problems.add("threshold-exceeded", message);
+                execution.problems.add(code::THRESHOLD_EXCEEDED, message);
             }
         }
         for tracked in &self.trackers {
@@ -394,7 +395,7 @@ impl JobMeasurements {
             if tracked.count() > 0 {
                 execution.measured_names.insert(tracked.definition.name);
                 for violation in self.report_and_evaluate(tracked, &vms, is_complete)? {
-                    execution.problems.add("threshold-exceeded", violation);
+                    execution.problems.add(code::THRESHOLD_EXCEEDED, violation);
                 }
             }
         }

@@ -9,6 +9,7 @@ use workload::{Problems, label, ms, namespaces};
 use crate::{
     config_file::{Job, label_text},
     execute::{JOB_LABEL, JobPlan, RUN_LABEL, UUID_LABEL},
+    names::code,
     rate_limiter::RateLimiter,
 };
 
@@ -200,6 +201,6 @@ fn warn_preexisting(name: &str, plan: JobPlan<'_>) -> Result<(), Failure> {
     let message = format!(
         "namespace {name} already exists: it is reused, and the run will not delete the namespace or its existing objects{detail}"
     );
-    findings::warning("namespace-found", &message);
+    findings::warning(code::NAMESPACE_FOUND, &message);
     Ok(())
 }

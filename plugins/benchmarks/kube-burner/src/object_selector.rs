@@ -5,6 +5,7 @@ use workload::{Problems, bulk_operations, manifest, ms};
 
 use crate::{
     config_file::Job,
+    names::code,
     rate_limiter::{PacedBulk, RateLimiter},
 };
 
@@ -82,7 +83,7 @@ pub(crate) fn start_tracker(
 pub(crate) fn report_unknown_kind(job: &Job, failure: &Failure, problems: &mut Problems) {
     let message = format!("job {}: {}", job.name, failure.message);
     if !problems.0.contains(&message) {
-        problems.add("no-such-kind", message);
+        problems.add(code::NO_SUCH_KIND, message);
     }
 }
 
@@ -192,7 +193,7 @@ impl Selection {
             }
         };
         if let Some(message) = failures {
-            problems.add("deletion-failed", message);
+            problems.add(code::DELETION_FAILED, message);
         }
         Ok(outcome.succeeded)
     }
@@ -240,7 +241,7 @@ impl Selection {
                     "timed out waiting for deletion: {remaining} of {} {kind} objects still exist",
                     counts.seen
                 );
-                problems.add("deletion-timeout", message);
+                problems.add(code::DELETION_TIMEOUT, message);
                 return Ok(());
             }
         }

@@ -10,6 +10,7 @@ use workload::{label, manifest, pod_security};
 use crate::{
     config_file::format_selector,
     execute::{JOB_LABEL, JobPlan},
+    names::code,
 };
 
 /// Interval between checks of the pods.
@@ -48,7 +49,7 @@ pub(crate) fn pull(plans: &[JobPlan<'_>], context: &RunContext) -> Result<(), Fa
                     kperf_text::count(nodes, "node"),
                     go_duration::format(elapsed_ms * 1_000_000)
                 );
-                findings::info("images-pulled", &message);
+                findings::info(code::IMAGES_PULLED, &message);
                 continue;
             }
             Ok(PullOutcome::Incomplete(reason)) => reason,
@@ -58,7 +59,7 @@ pub(crate) fn pull(plans: &[JobPlan<'_>], context: &RunContext) -> Result<(), Fa
         let message = format!(
             "job {job}: not all images were pre-pulled, so pod latencies may include image pulls: {reason}"
         );
-        findings::warning("images-not-pulled", &message);
+        findings::warning(code::IMAGES_NOT_PULLED, &message);
     }
     Ok(())
 }
@@ -261,7 +262,7 @@ fn delete_namespace(namespace: &str) -> Result<(), Failure> {
     cluster::delete_namespace(namespace)?;
     match cluster::wait_namespaces_gone(&[namespace.to_owned()], NAMESPACE_DELETION_TIMEOUT_MS) {
         Err(failure) if failure.code == "timeout" => {
-            findings::warning("images-pulled", &failure.message);
+            findings::warning(code::IMAGES_PULLED, &failure.message);
             Ok(())
         }
         result => result,

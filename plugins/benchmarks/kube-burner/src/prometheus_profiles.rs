@@ -9,7 +9,9 @@ use go_template::{Functions, RenderOptions, Template};
 use kperf_sdk::{benchmark::prelude::*, report::Severity};
 use workload::{Problems, invalid, label, manifest};
 
-use crate::{config_file::ConfigFile, config_loader::ReadFile, file_lookup::SearchPath};
+use crate::{
+    config_file::ConfigFile, config_loader::ReadFile, file_lookup::SearchPath, names::code,
+};
 
 /// kube-burner's default step of range queries.
 const DEFAULT_STEP_S: u64 = 30;
@@ -187,7 +189,7 @@ impl Profiles {
                 Err(failure) if failure.code == "interrupted" => return Err(failure),
                 Err(failure) => {
                     let message = format!("{expression}: {}", failure.message);
-                    findings::warning("query-failed", &message);
+                    findings::warning(code::QUERY_FAILED, &message);
                 }
             }
         }
@@ -284,7 +286,7 @@ impl Query {
                 samples.len(),
                 window.job
             );
-            findings::warning("too-many-series", &message);
+            findings::warning(code::TOO_MANY_SERIES, &message);
         }
     }
 
@@ -314,8 +316,8 @@ impl Query {
             _ => Severity::Info,
         };
         match severity {
-            Severity::Error => problems.add("alert", message),
-            _ => findings::report(severity, "alert", &message),
+            Severity::Error => problems.add(code::ALERT, message),
+            _ => findings::report(severity, code::ALERT, &message),
         }
         Ok(json!({"severity": severity.as_str(), "description": description}))
     }

@@ -12,6 +12,7 @@ use crate::{
     config_file::{Job, Object, format_selector},
     custom_status_paths,
     execute::RUN_LABEL,
+    names::code,
     object_selector::{report_unknown_kind, start_tracker},
 };
 
@@ -255,13 +256,13 @@ impl WaitTarget {
                 let message = format!(
                     "timed out after {seconds} s: {ready} of {total} {kind} objects were ready"
                 );
-                problems.add("wait-timeout", message);
+                problems.add(code::WAIT_TIMEOUT, message);
                 return Ok(());
             }
             match workload::background_task::sleep(POLL_INTERVAL_MS) {
                 // As after a timeout, the job's measurements are reported and the next job runs.
                 Err(failure) if failure.code == workload::PODS_CANNOT_START => {
-                    problems.add("wait-timeout", failure.message);
+                    problems.add(code::WAIT_TIMEOUT, failure.message);
                     return Ok(());
                 }
                 result => result?,

@@ -10,6 +10,7 @@ use crate::{
     duration::Duration,
     execute::{Execution, JobPlan, pause},
     measure::JobMeasurements,
+    names::code,
 };
 
 #[derive(Clone, Debug, Deserialize)]
@@ -90,7 +91,7 @@ pub(crate) fn run(execution: &mut Execution<'_>) -> Result<(), Failure> {
         let message = "nothing to measure: none of the measurements in the file could be started";
         execution
             .problems
-            .add_with_subject("nothing", "not-measured", message.to_owned());
+            .add_with_subject("nothing", code::NOT_MEASURED, message.to_owned());
         return Ok(());
     }
     let result = pause(&describe(file), options.duration.ns);

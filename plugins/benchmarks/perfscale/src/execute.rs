@@ -22,8 +22,11 @@ use std::collections::BTreeSet;
 
 use kperf_sdk::benchmark::prelude::*;
 
-use workload::namespaces::{self, wait_deleted};
 use workload::{Problems, RateLimit, dry_run_preview, ms};
+use workload::{
+    names::code,
+    namespaces::{self, wait_deleted},
+};
 
 use crate::plan::{Plan, WorkloadPlan};
 use crate::validated_workload::NamespaceNaming;
@@ -32,12 +35,12 @@ use object_set::ObjectSet;
 /// Reports warnings and differences from perfscale-load-generator before a run.
 fn report_notices(plan: &Plan) {
     for warning in &plan.warnings {
-        findings::warning("workload", warning);
+        findings::warning(code::WORKLOAD, warning);
     }
     let mut objects = plan.workloads.iter().flat_map(|workload| &workload.objects);
     if objects.any(|object| object.has_labels) {
         let message = "objects keep the labels of their templates, whereas perfscale-load-generator removes these labels";
-        findings::info("workload", message);
+        findings::info(code::WORKLOAD, message);
     }
     if plan
         .workloads
@@ -46,7 +49,7 @@ fn report_notices(plan: &Plan) {
     {
         let message = "cleanup deletes all objects in one request and respects their termination grace period; perfscale-load-generator \
                        deletes them one by one, without a grace period";
-        findings::info("workload", message);
+        findings::info(code::WORKLOAD, message);
     }
 }
 
@@ -82,7 +85,7 @@ pub(crate) fn describe(context: &RunContext, plan: &Plan) -> Result<Verdict, Fai
             workload.title,
             kperf_text::count(settings.iterations, "iteration")
         );
-        findings::info("dry-run", &line);
+        findings::info(code::DRY_RUN, &line);
         for object in &workload.objects {
             let line = format!(
                 "  {} {} per iteration, starting in namespace {}; an object counts as running once it reaches the state `{}`",
@@ -91,9 +94,9 @@ pub(crate) fn describe(context: &RunContext, plan: &Plan) -> Result<Verdict, Fai
                 object.namespace(1),
                 object.readiness.running
             );
-            findings::info("dry-run", &line);
+            findings::info(code::DRY_RUN, &line);
             let first = object.manifest(1, object.first_replica)?;
-            findings::info("dry-run", &format!("  {}", first.object));
+            findings::info(code::DRY_RUN, &format!("  {}", first.object));
             let creation =
                 dry_run_preview::creation(&Kind::from(&object.kind), &object.namespace(1));
             dry_run_preview::declare(context, [dry_run_preview::namespace_creation(), creation]);

@@ -1,7 +1,8 @@
 //! Shows a comparison of runs: the change of each metric, with its confidence interval.
 
-use kperf_sdk::report::{Metric, Report};
+use kperf_sdk::report::Report;
 use maud::Markup;
+use run_result::Change;
 
 use crate::{
     chart::{Estimate, IntervalPlot, Line, Point},
@@ -23,18 +24,7 @@ const MAX_EXACT_CHANGE: f64 = 100.0;
 
 pub(crate) struct Comparison<'a> {
     /// Regressions come first.
-    changes: Vec<Change<'a>>,
-}
-
-/// The change of one metric. `change`, `low` and `high` are relative to `before`.
-struct Change<'a> {
-    name: String,
-    verdict: Verdict,
-    before: &'a Metric,
-    after: Option<f64>,
-    change: Option<f64>,
-    low: Option<f64>,
-    high: Option<f64>,
+    changes: Vec<(Verdict, Change<'a>)>,
 }
 
 /// Returns the run's side in a comparison: `before` or `after`.
@@ -58,12 +48,10 @@ pub(crate) fn run_line(run: &Report, points: Vec<Point>) -> Line {
 
 impl<'a> Comparison<'a> {
     pub(crate) fn from_report(report: &'a Report) -> Self {
-        let metrics = report.metrics.iter();
-        let mut changes: Vec<Change<'a>> = metrics
-            .filter(|metric| metric.name == "before")
-            .map(|before| Change::new(before, report))
+        let mut changes: Vec<_> = Change::from_report(report)
+            .map(|change| (verdict(&change, report), change))
             .collect();
-        changes.sort_by_key(|change| change.verdict.1 != Status::Fail);
+        changes.sort_by_key(|((_, status), _)| *status != Status::Fail);
         Self { changes }
     }
 
@@ -71,7 +59,7 @@ impl<'a> Comparison<'a> {
         let total = format!("of {}", kperf_text::count(self.changes.len(), "metric"));
         let tile = |label: &str, status: Status| {
             let changes = self.changes.iter();
-            let count = changes.filter(|change| change.verdict.1 == status).count();
+            let count = changes.filter(|(verdict, _)| verdict.1 == status).count();
             let status = if count > 0 { status } else { Status::Neutral };
             Tile::new(label, format_count(count as u64), &*total).with_status(status)
         };
@@ -102,19 +90,19 @@ impl<'a> Comparison<'a> {
             title: "Change from before to after".to_owned(),
             unit: "ratio".to_owned(),
             min_reach: 0.5,
-            estimates: changes.map(Change::estimate).collect(),
+            estimates: changes.map(estimate).collect(),
             note,
         })
     }
 
     pub(crate) fn table(&self) -> Markup {
-        let rows = self.changes.iter().map(|change| {
-            let values = [Some(change.before.value), change.after];
-            let values = values.map(|value| Cell::value(value, &change.before.unit));
+        let rows = self.changes.iter().map(|(verdict, change)| {
+            let values = [change.before, change.after];
+            let values = values.map(|value| Cell::value(value, change.unit));
             let changes = [change.change, change.low, change.high]
                 .map(|value| Cell::new(value.unwrap_or(0.0), format_change(value)));
             let cells = values.into_iter().chain(changes);
-            let cells = cells.chain([Cell::verdict(change.verdict)]);
+            let cells = cells.chain([Cell::verdict(*verdict)]);
             (change.name.clone(), cells.collect())
         });
         let headers = [
@@ -130,53 +118,32 @@ impl<'a> Comparison<'a> {
     }
 }
 
-impl<'a> Change<'a> {
-    fn new(before: &'a Metric, report: &Report) -> Self {
-        let value = |name: &str| {
-            let mut metrics = report.metrics.iter();
-            let found =
-                metrics.find(|metric| metric.name == name && metric.labels == before.labels);
-            found.map(|metric| metric.value)
-        };
-        let label = |name| before.label(name).unwrap_or_default();
-        let suffix = before.label("bound").map_or("", |_| " (lower bound)");
-        Self {
-            name: format!("{} {}{suffix}", label("number"), label("measure")),
-            verdict: match label("verdict") {
-                "worse" => REGRESSION,
-                "gone" => MISSING_AFTER,
-                _ if run_result::is_inconclusive_comparison(report) => INCONCLUSIVE,
-                "better" => IMPROVEMENT,
-                "same" => EQUIVALENT,
-                _ => INCONCLUSIVE,
-            },
-            before,
-            after: value("after"),
-            change: value("change"),
-            low: value("change_low"),
-            high: value("change_high"),
-        }
+fn verdict(change: &Change<'_>, report: &Report) -> Verdict {
+    match change.verdict {
+        "worse" => REGRESSION,
+        "gone" => MISSING_AFTER,
+        _ if run_result::is_inconclusive_comparison(report) => INCONCLUSIVE,
+        "better" => IMPROVEMENT,
+        "same" => EQUIVALENT,
+        _ => INCONCLUSIVE,
     }
+}
 
-    fn estimate(&self) -> Estimate {
-        let format = |value| format_value(value, &self.before.unit);
-        let after = self.after.map_or(MISSING.to_owned(), format);
-        let interval = self.low.zip(self.high);
-        let bounds = interval.map_or_else(String::new, |_| {
-            let (low, high) = (format_change(self.low), format_change(self.high));
-            format!("\nconfidence interval {low} to {high}")
-        });
-        Estimate {
-            name: self.name.clone(),
-            value: self.change,
-            interval,
-            status: self.verdict.1,
-            text: format!("{} {}", format_change(self.change), self.verdict.0),
-            details: format!(
-                "{} before, {after} after{bounds}",
-                format(self.before.value)
-            ),
-        }
+fn estimate(((word, status), change): &(Verdict, Change<'_>)) -> Estimate {
+    let [before, after] = [change.before, change.after]
+        .map(|value| value.map_or(MISSING.to_owned(), |value| format_value(value, change.unit)));
+    let interval = change.low.zip(change.high);
+    let bounds = interval.map_or_else(String::new, |_| {
+        let (low, high) = (format_change(change.low), format_change(change.high));
+        format!("\nconfidence interval {low} to {high}")
+    });
+    Estimate {
+        name: change.name.clone(),
+        value: change.change,
+        interval,
+        status: *status,
+        text: format!("{} {word}", format_change(change.change)),
+        details: format!("{before} before, {after} after{bounds}"),
     }
 }
 

@@ -1,7 +1,8 @@
 //! Renders the top of the page: the result, and the thresholds and warnings that explain it.
 
-use kperf_sdk::report::{LoadGeneratorStatus, Report};
+use kperf_sdk::report::Report;
 use maud::{Markup, html};
+use run_result::GeneratorState;
 
 use crate::{
     status::{self, Status},
@@ -36,15 +37,16 @@ pub(crate) fn result(report: &Report, details: &[String]) -> Markup {
 
 /// Returns the notes below the result of a load or a benchmark, which describe how reliable its figures are.
 pub(crate) fn validity_notes(report: &Report) -> Vec<String> {
-    let generator = match report.load_generator_status() {
-        Some(LoadGeneratorStatus::Ok) if !report.phases.is_empty() => Some("Load generator: ok."),
-        Some(LoadGeneratorStatus::Degraded) => {
+    let generator = match GeneratorState::of(report) {
+        Some(GeneratorState::Ok) if !report.phases.is_empty() => Some("Load generator: ok."),
+        Some(GeneratorState::Degraded) => {
             Some("Load generator: degraded. It may have distorted the measurements.")
         }
-        Some(LoadGeneratorStatus::Saturated) if report.is_server_behind() => Some(
+        Some(GeneratorState::ServerBehind) => Some(
             "Latency is underestimated: some requests failed, or were never sent because all clients were busy.",
         ),
-        Some(LoadGeneratorStatus::Saturated) => Some(
+        Some(GeneratorState::Failed) => Some("Load generator: a generator plugin failed."),
+        Some(GeneratorState::Saturated) => Some(
             "Load generator: saturated. The results do not reflect the performance of the server.",
         ),
         _ => None,

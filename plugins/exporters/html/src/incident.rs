@@ -1,8 +1,8 @@
 //! Reads the results of an incident: its period, its loads, and the impact on them.
 
-use kperf_sdk::report::{Metric, Phase, Report};
+use kperf_sdk::report::{Phase, Report};
 use maud::Markup;
-use run_result::Impact;
+use run_result::{Impact, LoadImpact};
 
 use crate::{
     chart::SECONDS,
@@ -37,38 +37,21 @@ pub(crate) fn load_name(phase: &str) -> &str {
 
 /// Describes the worst affected quiet load. Returns `None` if the report is not that of a finished incident.
 pub(crate) fn tiles(report: &Report) -> Option<Vec<Tile>> {
-    let named = |name: &'static str| {
-        let metrics = report.metrics.iter();
-        metrics.filter(move |metric| metric.name == name)
-    };
-    let of_load = |name: &'static str, load: Option<&str>| {
-        let metric = named(name).find(|metric| metric.label("load") == load);
-        metric.map(|metric| metric.value)
-    };
-    // A stall degrades a load even if its median is unchanged.
-    let is_degraded =
-        |metric: &Metric| of_load("incident_degraded", metric.label("load")) == Some(1.0);
-    // The slowdown is not finite if the load received no responses.
-    let slowdown = |metric: &Metric| metric.value.min(f64::INFINITY);
-    let worst = named("incident_slowdown").max_by(|a, b| {
-        let by_degradation = is_degraded(a).cmp(&is_degraded(b));
-        by_degradation.then(slowdown(a).total_cmp(&slowdown(b)))
+    let worst = LoadImpact::from_report(report).max_by(|a, b| {
+        let by_degradation = a.is_degraded.cmp(&b.is_degraded);
+        by_degradation.then(a.slowdown.total_cmp(&b.slowdown))
     })?;
-    let load = worst.label("load")?;
+    let load = worst.load;
     let [before, during, _] = PERIOD_SUFFIXES.map(|suffix| {
         let mut phases = report.phases.iter();
         phases.find(|phase| phase.name.strip_suffix(suffix) == Some(load))
     });
     let (before, during) = (before?, during?);
-    let factor = match worst.value.is_finite() {
-        true => format!("{:.1}×", worst.value),
-        false => "no responses".to_owned(),
-    };
-    let recovery = of_load("incident_recovery", Some(load)).map_or_else(
+    let recovery = worst.recovery.map_or_else(
         || "not recovered".to_owned(),
         |seconds| format_duration(seconds.round()),
     );
-    let mut tiles = vec![Tile::new("Median slowdown", factor, load)];
+    let mut tiles = vec![Tile::new("Median slowdown", worst.slowdown_text(), load)];
     let recovery = Tile::new("Recovery time", recovery, "");
     let impacts = Impact::by_phase(report);
     let impact = |phase: &Phase| impacts.get(phase.name.as_str());

@@ -2,7 +2,8 @@
 
 mod tables;
 
-use kperf_sdk::report::{Labels, Metric, Report, more_is_better};
+use kperf_sdk::report::Report;
+use run_result::network::{CLIENT, PATH, PREFIX, Pair, SERVER, VARIANT, main_metric};
 
 use crate::{
     chart::{Estimate, IntervalPlot},
@@ -11,21 +12,6 @@ use crate::{
     units::{MISSING, capitalise, format_value, format_with_interval},
 };
 
-/// Labels that identify a pair: its workers, traffic path and parameters.
-const PAIR_LABELS: [&str; 4] = [CLIENT, SERVER, PATH, VARIANT];
-const CLIENT: &str = "client_worker";
-const SERVER: &str = "server_worker";
-const PATH: &str = "traffic_path";
-const VARIANT: &str = "variant";
-/// Per-pair metrics that the benchmark tool does not produce.
-const STATUS_METRICS: [&str; 4] = [
-    "network_samples",
-    "network_success",
-    "network_error",
-    CANCELLED_SAMPLES,
-];
-const CANCELLED_SAMPLES: &str = "network_cancelled_samples";
-const CI_SUFFIX: &str = "_ci95";
 /// Maximum number of rows in the plot.
 const MAX_PLOTTED_PAIRS: usize = 20;
 
@@ -38,61 +24,12 @@ pub(crate) struct NetworkResults<'a> {
     pairs: Vec<Pair<'a>>,
 }
 
-/// Two workers, measured over one path with one set of parameters.
-struct Pair<'a> {
-    labels: &'a Labels,
-    mean: Option<f64>,
-    /// Half-width of the confidence interval of the mean.
-    ci_half_width: Option<f64>,
-    samples: f64,
-    error: Option<&'a str>,
-    has_cancelled_samples: bool,
-}
-
-impl Pair<'_> {
-    /// Returns whether the run ended before the pair's first sample did.
-    fn is_cancelled(&self) -> bool {
-        self.has_cancelled_samples && self.mean.is_none() && self.error.is_none()
-    }
-}
-
 impl<'a> NetworkResults<'a> {
     /// Returns `None` if the report is not from a network benchmark.
     pub(crate) fn from_report(report: &'a Report) -> Option<Self> {
-        let metrics = || report.metrics.iter();
-        let mut measured = metrics().filter(|metric| is_tool_metric(metric));
-        let main_metric = match report.environment.get("main_metric") {
-            Some(name) => {
-                measured.find(|metric| metric.name.strip_prefix("network_") == Some(&**name))
-            }
-            None => measured.next(),
-        };
         let (main_metric, unit) =
-            main_metric.map_or(("", ""), |metric| (&*metric.name, &*metric.unit));
-        let find_metric = |name: &str, labels: &Labels| {
-            metrics()
-                .find(|metric| metric.name == name && pair_key(&metric.labels) == pair_key(labels))
-        };
-        let mut pairs: Vec<Pair<'a>> = metrics()
-            .filter(|metric| metric.name == "network_samples")
-            .map(|metric| Pair {
-                labels: &metric.labels,
-                mean: find_metric(main_metric, &metric.labels).map(|metric| metric.value),
-                ci_half_width: find_metric(&format!("{main_metric}{CI_SUFFIX}"), &metric.labels)
-                    .map(|metric| metric.value),
-                samples: metric.value,
-                error: find_metric("network_error", &metric.labels)
-                    .and_then(|metric| metric.labels.get("class"))
-                    .map(String::as_str),
-                has_cancelled_samples: find_metric(CANCELLED_SAMPLES, &metric.labels).is_some(),
-            })
-            .collect();
-        let sort_key = |pair: &Pair<'_>| match pair.mean {
-            None => f64::NEG_INFINITY,
-            Some(mean) if more_is_better(unit) => mean,
-            Some(mean) => -mean,
-        };
-        pairs.sort_by(|a, b| sort_key(a).total_cmp(&sort_key(b)));
+            main_metric(report).map_or(("", ""), |metric| (&*metric.name, &*metric.unit));
+        let pairs = Pair::slowest_first(report);
         (!pairs.is_empty()).then_some(Self {
             report,
             main_metric,
@@ -105,7 +42,7 @@ impl<'a> NetworkResults<'a> {
         let endpoints = self
             .pairs
             .iter()
-            .flat_map(|pair| [label(pair, CLIENT), label(pair, SERVER)]);
+            .flat_map(|pair| [pair.label(CLIENT), pair.label(SERVER)]);
         let mut workers: Vec<&str> = endpoints.collect();
         workers.sort_unstable();
         workers.dedup();
@@ -117,7 +54,7 @@ impl<'a> NetworkResults<'a> {
         let benchmark = self
             .pairs
             .first()
-            .map_or("", |pair| label(pair, "benchmark"));
+            .map_or("", |pair| pair.label("benchmark"));
         format!(
             "{benchmark} between {}",
             kperf_text::count(self.workers().len(), "worker")
@@ -187,10 +124,10 @@ impl<'a> NetworkResults<'a> {
 
     /// Names a pair by its client and server, adding the path and variant if they differ between pairs.
     fn pair_name(&self, pair: &Pair<'_>) -> String {
-        let mut name = format!("{} → {}", label(pair, CLIENT), label(pair, SERVER));
+        let mut name = format!("{} → {}", pair.label(CLIENT), pair.label(SERVER));
         for (key, separator) in [(PATH, " via "), (VARIANT, ", ")] {
-            let text = label(pair, key);
-            if self.pairs.iter().any(|other| label(other, key) != text) {
+            let text = pair.label(key);
+            if self.pairs.iter().any(|other| other.label(key) != text) {
                 name.push_str(&format!("{separator}{text}"));
             }
         }
@@ -198,11 +135,9 @@ impl<'a> NetworkResults<'a> {
     }
 
     fn format_result(&self, pair: &Pair<'_>) -> String {
-        match (pair.mean, pair.error) {
-            (Some(mean), _) => format_with_interval(mean, pair.ci_half_width, self.unit),
-            (None, Some(error)) => error.to_owned(),
-            (None, None) if pair.is_cancelled() => "cancelled".to_owned(),
-            (None, None) => MISSING.to_owned(),
+        match pair.mean {
+            Some(mean) => format_with_interval(mean, pair.ci_half_width, self.unit),
+            None => pair.problem().unwrap_or(MISSING).to_owned(),
         }
     }
 
@@ -234,7 +169,9 @@ impl<'a> NetworkResults<'a> {
 
     fn failed_count(&self) -> usize {
         let unmeasured = self.pairs.iter().filter(|pair| pair.mean.is_none());
-        unmeasured.filter(|pair| !pair.is_cancelled()).count()
+        unmeasured
+            .filter(|pair| pair.error.is_some() || !pair.has_cancelled_samples)
+            .count()
     }
 
     fn measured(&self) -> impl Iterator<Item = &Pair<'a>> {
@@ -266,25 +203,9 @@ impl<'a> NetworkResults<'a> {
     }
 }
 
-fn label<'a>(pair: &Pair<'a>, key: &str) -> &'a str {
-    pair.labels.get(key).map_or("", String::as_str)
-}
-
-fn pair_key(labels: &Labels) -> [Option<&String>; 4] {
-    PAIR_LABELS.map(|key| labels.get(key))
-}
-
-/// Returns true if the metric is the mean of a value that the tool measured.
-fn is_tool_metric(metric: &Metric) -> bool {
-    metric.labels.contains_key(CLIENT)
-        && metric.name.starts_with("network_")
-        && !metric.name.ends_with(CI_SUFFIX)
-        && !STATUS_METRICS.contains(&&*metric.name)
-}
-
 /// Returns `bandwidth` for `network_bandwidth_bits_per_second`. The unit is shown with the value instead.
 fn display_name(name: &str) -> String {
-    let name = name.trim_start_matches("network_");
+    let name = name.trim_start_matches(PREFIX);
     let units = ["_bits_per_second", "_seconds", "_bytes"];
     let name = units
         .iter()

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use kperf_sdk::report::{Distribution, Histogram, Phase, Report};
-use run_result::workflow::ITERATION_RATE;
+use run_result::{user, workflow::ITERATION_RATE};
 
 use crate::{
     chart::{Chart, Line, MAX_LINES, SECONDS, XAxis},
@@ -11,7 +11,6 @@ use crate::{
     report_tables::distribution_name,
     threshold_lines,
     units::{format_value, quantile_seconds},
-    user_table,
 };
 
 pub(crate) const PERCENTILES: [(&str, f64); 7] = [
@@ -32,7 +31,7 @@ pub(crate) fn main_distributions(report: &Report) -> Vec<&Distribution> {
         .distributions
         .iter()
         .filter(|distribution| distribution.times.count > 0)
-        .filter(|distribution| !user_table::covers(&distribution.name))
+        .filter(|distribution| !user::covers(&distribution.name))
         .filter(|distribution| distribution.label("set").is_none_or(str::is_empty))
         .collect();
     distributions

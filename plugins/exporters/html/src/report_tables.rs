@@ -2,7 +2,7 @@
 
 use kperf_sdk::report::{Distribution, Histogram, Labels, Report, Series};
 use maud::{Markup, html};
-use run_result::{Breakdown, Impact, rates::Rates, workflow};
+use run_result::{Breakdown, Impact, rates::Rates, user, workflow};
 
 use crate::{
     comparison,
@@ -10,7 +10,6 @@ use crate::{
     table::{Cell, table},
     threshold_lines::LATENCY_THRESHOLD_METRIC,
     units::format_nanos,
-    user_table,
 };
 
 /// Percentile columns of every latency table.
@@ -117,7 +116,7 @@ pub(crate) fn distribution_table(report: &Report) -> Markup {
     let rows: Vec<_> = report
         .distributions
         .iter()
-        .filter(|distribution| !user_table::covers(&distribution.name))
+        .filter(|distribution| !user::covers(&distribution.name))
         .filter(|distribution| !workflow::covers(&distribution.name))
         .filter(|distribution| {
             distribution.times.count + distribution.missing > 0 && !is_subset(&distribution.labels)
@@ -147,7 +146,7 @@ pub(crate) fn metric_table(report: &Report) -> Markup {
         .filter(|metric| !metric.name.starts_with("server_") && !metric.name.starts_with("runner_"))
         .filter(|metric| !SHOWN_ELSEWHERE.contains(&&*metric.name) && !is_subset(&metric.labels))
         .filter(|metric| !Breakdown::covers(metric) && !Impact::covers(metric))
-        .filter(|metric| !user_table::covers(&metric.name) && !workflow::covers(&metric.name))
+        .filter(|metric| !user::covers(&metric.name) && !workflow::covers(&metric.name))
         .take(MAX_METRICS)
         .map(|metric| {
             let cell = Cell::value(Some(metric.value), &metric.unit);

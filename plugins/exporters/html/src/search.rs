@@ -1,7 +1,8 @@
 //! Shows a capacity search: which steps passed and failed, and the capacity that it found.
 
-use kperf_sdk::report::{Histogram, Metric, Phase, Report};
+use kperf_sdk::report::{Histogram, Phase, Report};
 use maud::Markup;
+use run_result::Step;
 
 use crate::{
     chart::{Band, BandKind, Chart, Line, SECONDS, XAxis},
@@ -26,14 +27,6 @@ pub(crate) struct Search<'a> {
     steps: Vec<Step<'a>>,
 }
 
-struct Step<'a> {
-    name: &'a str,
-    /// The rate or count.
-    value: f64,
-    passed: bool,
-    reason: &'a str,
-}
-
 impl<'a> Search<'a> {
     /// Returns `None` if the report is not from a search.
     pub(crate) fn from_report(report: &'a Report) -> Option<Self> {
@@ -46,12 +39,11 @@ impl<'a> Search<'a> {
         let unit = &highest.or(lowest).or(find(&[STEP_METRIC]))?.unit;
         let highest_passed = highest.map(|metric| metric.value);
         let lowest_failed = lowest.map(|metric| metric.value);
-        let metrics = report.metrics.iter();
-        let mut steps: Vec<Step<'a>> = metrics.filter_map(Step::from_metric).collect();
+        let mut steps = Step::from_report(report);
         if steps.is_empty() {
             let phases = report.phases.iter();
             steps.extend(
-                phases.filter_map(|phase| Step::from_phase(phase, highest_passed, lowest_failed)),
+                phases.filter_map(|phase| step_from_phase(phase, highest_passed, lowest_failed)),
             );
         }
         Some(Self {
@@ -69,8 +61,8 @@ impl<'a> Search<'a> {
         Some(Band {
             span,
             label: format_number(step.value),
-            name: step.heading(),
-            kind: BandKind::Phase(step.verdict().1),
+            name: heading(step),
+            kind: BandKind::Phase(verdict(step).1),
         })
     }
 
@@ -131,7 +123,7 @@ impl<'a> Search<'a> {
             let (points, headings) = steps
                 .iter()
                 .filter_map(|(step, _, times)| {
-                    Some(((step.value, quantile_seconds(times, q)?), step.heading()))
+                    Some(((step.value, quantile_seconds(times, q)?), heading(step)))
                 })
                 .unzip();
             Line {
@@ -142,7 +134,7 @@ impl<'a> Search<'a> {
         let lines = vec![line("p50", 0, 0.5), line("p99", 2, 0.99)];
         let results = steps.iter().filter_map(|(step, _, times)| {
             let point = (step.value, quantile_seconds(times, 0.99)?);
-            Some((point, step.verdict().1))
+            Some((point, verdict(step).1))
         });
         let capacity = self.highest_passed.map(|value| {
             let label = format!("highest passing step: {}", format_value(value, self.unit));
@@ -171,7 +163,7 @@ impl<'a> Search<'a> {
             let requests = self.phase(step).map(|phase| &phase.overall);
             let times = self.latency(step).map_or(&no_samples, |(_, times)| times);
             let mut cells = vec![
-                Cell::verdict(step.verdict()),
+                Cell::verdict(verdict(step)),
                 Cell::count(requests.map_or(0, |requests| requests.sent)),
                 Cell::count(requests.map_or(0, |requests| requests.failed)),
             ];
@@ -185,41 +177,28 @@ impl<'a> Search<'a> {
     }
 }
 
-impl<'a> Step<'a> {
-    fn from_metric(metric: &'a Metric) -> Option<Self> {
-        Some(Self {
-            name: metric
-                .label("step")
-                .filter(|_| metric.name == STEP_METRIC)?,
-            value: metric.value,
-            passed: metric.label("result") == Some("pass"),
-            reason: metric.label("reason").unwrap_or_default(),
-        })
-    }
+/// Older reports have only the bounds of the search, and a phase for each step whose name starts with its value.
+/// A phase between the bounds did not finish, so it has no result.
+fn step_from_phase(
+    phase: &Phase,
+    highest_passed: Option<f64>,
+    lowest_failed: Option<f64>,
+) -> Option<Step<'_>> {
+    let value: f64 = phase.name.split(['/', ' ']).next()?.parse().ok()?;
+    let passed = highest_passed.is_some_and(|highest| value <= highest);
+    let failed = lowest_failed.is_some_and(|lowest| value >= lowest);
+    (passed || failed).then_some(Step {
+        name: &phase.name,
+        value,
+        passed,
+        reason: "",
+    })
+}
 
-    /// Older reports have only the bounds of the search, and a phase for each step whose name starts with its value.
-    /// A phase between the bounds did not finish, so it has no result.
-    fn from_phase(
-        phase: &'a Phase,
-        highest_passed: Option<f64>,
-        lowest_failed: Option<f64>,
-    ) -> Option<Self> {
-        let value: f64 = phase.name.split(['/', ' ']).next()?.parse().ok()?;
-        let passed = highest_passed.is_some_and(|highest| value <= highest);
-        let failed = lowest_failed.is_some_and(|lowest| value >= lowest);
-        (passed || failed).then_some(Self {
-            name: &phase.name,
-            value,
-            passed,
-            reason: "",
-        })
-    }
+fn heading(step: &Step<'_>) -> String {
+    format!("{}: {}", step.name, verdict(step).0)
+}
 
-    fn heading(&self) -> String {
-        format!("{}: {}", self.name, self.verdict().0)
-    }
-
-    fn verdict(&self) -> Verdict {
-        if self.passed { PASS } else { FAIL }
-    }
+fn verdict(step: &Step<'_>) -> Verdict {
+    if step.passed { PASS } else { FAIL }
 }

@@ -1,6 +1,7 @@
 //! Finds the problems of a run that deserve a warning: errors, stalls, a busy server, and the report's findings.
 
 use kperf_sdk::report::{Report, Severity};
+use run_result::named;
 
 use crate::{
     stalls,
@@ -123,10 +124,8 @@ fn stall_warning(report: &Report) -> Option<Warning> {
 
 /// Reports the API Priority and Fairness (APF) rejection counter with the highest value, and its priority level.
 fn apf_rejection_warning(report: &Report) -> Option<Warning> {
-    let rejected = report
-        .metrics
-        .iter()
-        .filter(|metric| metric.name == "server_rejected" && metric.value > 0.0)
+    let rejected = named(report, "server_rejected")
+        .filter(|metric| metric.value > 0.0)
         .max_by(|a, b| a.value.total_cmp(&b.value))?;
     let level = rejected.labels.get("priority_level")?;
     let text = format!(
@@ -142,21 +141,12 @@ fn apf_rejection_warning(report: &Report) -> Option<Warning> {
 }
 
 fn cpu_warnings(report: &Report) -> Vec<Warning> {
-    let instance_metric = |name: &str, instance: &str| {
-        let found = report
-            .metrics
-            .iter()
-            .find(|metric| metric.name == name && metric.label("instance") == Some(instance));
-        found.map(|metric| metric.value)
-    };
-    let cores_used = report
-        .metrics
-        .iter()
-        .filter(|metric| metric.name == "server_cores_used");
-    cores_used
+    named(report, "server_cores_used")
         .filter_map(|metric| {
-            let instance = metric.labels.get("instance")?;
-            let cores = instance_metric("server_cores", instance)?;
+            let instance = metric.label("instance")?;
+            let cores = named(report, "server_cores")
+                .find(|cores| cores.label("instance") == Some(instance))?
+                .value;
             (metric.value >= cores * HIGH_CPU_UTILISATION).then(|| {
                 let text = format!(
                     "High CPU usage on API server {instance}: {} of {} CPU cores used",

@@ -16,6 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kperf_formats::finding_subjects::{self, Subjects};
 use kperf_sdk::report::{self, EndState, Outcome};
+use run_result::legacy_messages;
 
 /// Code of findings about skipped measurements.
 const NOT_MEASURED: &str = "not-measured";
@@ -32,18 +33,10 @@ fn read_subjects(report: &report::Report) -> Subjects {
 
 /// Returns the measurement name of a `not-measured` finding.
 ///
-/// Earlier releases, merged reports and third-party plugins provide no subject. Their messages start with the
-/// measurement name: `NAME is not ...`.
+/// Earlier releases, merged reports and third-party plugins provide no subject.
 fn measurement_name<'a>(subjects: &'a Subjects, message: &'a str) -> &'a str {
-    if let Some(subject) = subjects.get(message) {
-        return subject;
-    }
-    let parts = message.split_once(" is not ");
-    parts.map_or_else(|| first_word(message), |(name, _)| name)
-}
-
-fn first_word(message: &str) -> &str {
-    message.split_whitespace().next().unwrap_or_default()
+    let subject = subjects.get(message).map(String::as_str);
+    subject.unwrap_or_else(|| legacy_messages::skipped_measurement(message))
 }
 
 pub(crate) struct Suite {

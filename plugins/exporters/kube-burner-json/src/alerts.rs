@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use kperf_sdk::report::{Document, Finding, Report, Severity};
+use run_result::legacy_messages;
 use serde_json::Value;
 
 /// Name of the documents that list a job's alerts. Their `job` label names the job.
@@ -50,14 +51,10 @@ fn from_document(document: &Document) -> impl Iterator<Item = Alert<'_>> {
     })
 }
 
-/// Reports of earlier releases have no alert documents, and name the job only in the message. The prefix is the wording
-/// of those releases, so it must not change.
+/// Reports of earlier releases have no alert documents, and name the job only in the message.
 fn from_legacy_finding(finding: &Finding) -> Alert<'_> {
-    let (job, description) = finding
-        .message
-        .strip_prefix("alert in job ")
-        .and_then(|rest| rest.split_once(": "))
-        .unwrap_or(("", &finding.message));
+    let (job, description) =
+        legacy_messages::alert(&finding.message).unwrap_or(("", &finding.message));
     Alert {
         job,
         severity: finding.severity().unwrap_or(Severity::Info),

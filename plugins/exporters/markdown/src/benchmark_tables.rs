@@ -2,24 +2,23 @@
 //! metrics of any other benchmark.
 
 use kperf_sdk::report::{Metric, Report, Series};
-use run_result::{Breakdown, Impact, ThresholdStatus, workflow};
+use run_result::{Breakdown, Change, Impact, LoadImpact, Step, ThresholdStatus, user, workflow};
 
 use crate::{
     conclusion::status_cell,
+    diagnosis_tables::value,
     document::{
         Column::{Number, Text},
         Document, Row,
     },
-    inline::{self, NO_VALUE},
-    user_table,
+    inline,
 };
 
 pub(crate) const SEARCH_STEP: &str = "search_step";
 pub(crate) const INCIDENT_SLOWDOWN: &str = "incident_slowdown";
 
 /// Metrics that other sections show, or that exist for other exporters.
-const HIDDEN_METRICS: [&str; 7] = [
-    SEARCH_STEP,
+const HIDDEN_METRICS: [&str; 6] = [
     "achieved_rate",
     "received_rate",
     "request_throughput",
@@ -30,11 +29,6 @@ const HIDDEN_METRICS: [&str; 7] = [
 const HIDDEN_PREFIXES: [&str; 3] = ["server_", "network_", "incident_"];
 /// The label with the name of the compared metric, which all metrics of a comparison have.
 const COMPARED_METRIC: &str = "number";
-
-fn named<'a>(report: &'a Report, name: &'a str) -> impl Iterator<Item = &'a Metric> {
-    let metrics = report.metrics.iter();
-    metrics.filter(move |metric| metric.name == name)
-}
 
 fn phase_requests<'a>(report: &'a Report, name: &str) -> Option<&'a Series> {
     let phase = report.phases.iter().find(|phase| phase.name == name)?;
@@ -48,22 +42,22 @@ fn response_time(requests: Option<&Series>, q: f64) -> String {
 }
 
 pub(crate) fn write_search_steps(report: &Report, document: &mut Document) {
-    let rows: Vec<Row> = named(report, SEARCH_STEP)
+    let rows: Vec<Row> = Step::from_report(report)
+        .iter()
         .map(|step| {
-            let name = step.label("step").unwrap_or_default();
-            let status = match step.label("result") {
-                Some("pass") => ThresholdStatus::Passed,
-                _ => ThresholdStatus::Failed,
+            let status = match step.passed {
+                true => ThresholdStatus::Passed,
+                false => ThresholdStatus::Failed,
             };
-            let requests = phase_requests(report, name);
+            let requests = phase_requests(report, step.name);
             vec![
                 status_cell(status),
-                inline::code(name),
+                inline::code(step.name),
                 requests.map_or_else(String::new, |requests| inline::count(requests.sent)),
                 requests.map_or_else(String::new, |requests| inline::count(requests.failed)),
                 response_time(requests, 0.5),
                 response_time(requests, 0.99),
-                inline::message(step.label("reason").unwrap_or_default()),
+                inline::message(step.reason),
             ]
         })
         .collect();
@@ -80,21 +74,14 @@ pub(crate) fn write_search_steps(report: &Report, document: &mut Document) {
 }
 
 pub(crate) fn write_incident_impact(report: &Report, document: &mut Document) {
-    let rows: Vec<Row> = named(report, INCIDENT_SLOWDOWN)
-        .map(|slowdown| {
-            let load = slowdown.label("load").unwrap_or_default();
-            let recovery = named(report, "incident_recovery")
-                .find(|metric| metric.label("load") == Some(load));
+    let rows: Vec<Row> = LoadImpact::from_report(report)
+        .map(|impact| {
             vec![
-                inline::code(load),
-                if slowdown.value.is_finite() {
-                    format!("{:.1}×", slowdown.value)
-                } else {
-                    "no responses".to_owned()
-                },
-                recovery.map_or_else(
+                inline::code(impact.load),
+                impact.slowdown_text(),
+                impact.recovery.map_or_else(
                     || "not recovered".to_owned(),
-                    |recovery| format!("{:.0} s", recovery.value),
+                    |seconds| format!("{seconds:.0} s"),
                 ),
             ]
         })
@@ -108,33 +95,20 @@ pub(crate) fn write_incident_impact(report: &Report, document: &mut Document) {
 }
 
 pub(crate) fn write_comparison(report: &Report, document: &mut Document) {
-    // The metrics of a compared value are adjacent, and have the same labels.
-    let rows: Vec<Row> = report
-        .metrics
-        .chunk_by(|metric, next| metric.labels == next.labels)
-        .filter_map(|metrics| {
-            let find = |name| metrics.iter().find(|metric| metric.name == name);
-            let value = |name| {
-                find(name).map_or_else(
-                    || NO_VALUE.to_owned(),
-                    |metric| inline::value(metric.value, &metric.unit),
-                )
-            };
-            let percent = |name| match find(name)?.value * 100.0 {
-                percent if percent.is_finite() => Some(format!("{percent:+.1}%")),
-                _ => Some("∞".to_owned()),
-            };
-            let first = find("before").or(find("after"))?;
-            let name = [first.label(COMPARED_METRIC)?, first.label("measure")?].join(" ")
-                + first.label("bound").map_or("", |_| " (lower bound)");
-            let interval = percent("change_low").zip(percent("change_high"));
-            Some(vec![
-                inline::code(&name),
-                value("before"),
-                value("after"),
-                percent("change").unwrap_or_default(),
+    let percent = |change: Option<f64>| match change? * 100.0 {
+        percent if percent.is_finite() => Some(format!("{percent:+.1}%")),
+        _ => Some("∞".to_owned()),
+    };
+    let rows: Vec<Row> = Change::from_report(report)
+        .map(|change| {
+            let interval = percent(change.low).zip(percent(change.high));
+            vec![
+                inline::code(&change.name),
+                value(change.before, change.unit),
+                value(change.after, change.unit),
+                percent(change.change).unwrap_or_default(),
                 interval.map_or_else(String::new, |(low, high)| format!("{low} to {high}")),
-            ])
+            ]
         })
         .collect();
     let columns = [
@@ -155,8 +129,9 @@ pub(crate) fn write_other_metrics(report: &Report, document: &mut Document) {
             || metric.label(COMPARED_METRIC).is_some()
             || Breakdown::covers(metric)
             || Impact::covers(metric)
+            || Step::covers(metric)
             || workflow::covers(&metric.name)
-            || user_table::covers(&metric.name)
+            || user::covers(&metric.name)
     };
     let rows: Vec<Row> = report
         .metrics

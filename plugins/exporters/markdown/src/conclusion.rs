@@ -1,8 +1,8 @@
 //! Writes the result of a run, and the thresholds and warnings that explain it.
 
-use kperf_sdk::report::{Finding, LoadGeneratorStatus, Report, Severity, Threshold};
+use kperf_sdk::report::{Finding, Report, Severity, Threshold};
 use kperf_text::Amount;
-use run_result::{RunResult, ThresholdStatus, rates::Rates};
+use run_result::{GeneratorState, RunResult, ThresholdStatus, rates::Rates};
 
 use crate::{
     document::{
@@ -90,14 +90,15 @@ fn requests(report: &Report) -> String {
 }
 
 fn load_generator(report: &Report) -> &'static str {
-    match report.load_generator_status() {
+    match GeneratorState::of(report) {
         _ if report.phases.is_empty() => "",
-        Some(LoadGeneratorStatus::Ok) => "ok",
-        Some(LoadGeneratorStatus::Degraded) => "degraded; it may have distorted the measurements",
-        _ if report.is_server_behind() => {
+        Some(GeneratorState::Ok) => "ok",
+        Some(GeneratorState::Degraded) => "degraded; it may have distorted the measurements",
+        Some(GeneratorState::ServerBehind) => {
             "latency is underestimated, because requests failed or were never sent"
         }
-        Some(LoadGeneratorStatus::Saturated) => "saturated; the metrics do not describe the server",
+        Some(GeneratorState::Failed) => "a generator plugin failed",
+        Some(GeneratorState::Saturated) => "saturated; the metrics do not describe the server",
         _ => "",
     }
 }

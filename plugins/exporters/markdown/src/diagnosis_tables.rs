@@ -13,7 +13,7 @@ use crate::{
 
 const MAX_LOADS: usize = 5;
 
-fn value(value: Option<f64>, unit: &str) -> String {
+pub(crate) fn value(value: Option<f64>, unit: &str) -> String {
     value.map_or_else(|| NO_VALUE.to_owned(), |value| inline::value(value, unit))
 }
 

@@ -1,7 +1,7 @@
 //! Writes the latencies and the errors of requests, and the latencies of other operations such as pod startup.
 
 use kperf_sdk::report::{Distribution, Histogram, Report, Series};
-use run_result::{Impact, workflow};
+use run_result::{Impact, user, workflow};
 
 use crate::{
     benchmark_tables::{INCIDENT_SLOWDOWN, SEARCH_STEP},
@@ -9,7 +9,7 @@ use crate::{
         Column::{self, Number, Text},
         Document, Row,
     },
-    inline, user_table,
+    inline,
 };
 
 pub(crate) fn write(report: &Report, document: &mut Document) {
@@ -62,7 +62,7 @@ fn write_distributions(report: &Report, document: &mut Document) {
     let distributions: Vec<&Distribution> = report
         .distributions
         .iter()
-        .filter(|distribution| !user_table::covers(&distribution.name))
+        .filter(|distribution| !user::covers(&distribution.name))
         .filter(|distribution| !workflow::covers(&distribution.name))
         .filter(|distribution| distribution.times.count > 0 || distribution.missing > 0)
         .collect();

@@ -50,7 +50,7 @@ pub(crate) fn from_report(report: &report::Report) -> Result<Vec<Summary>, Failu
         summaries.extend(measurement_summary(report, group)?);
     }
     // Job configurations, profiles and alerts belong to kube-burner's output and are not summaries.
-    // The subjects of findings are metadata for other exporters.
+    // The subjects of findings and the codes of thresholds are metadata for other exporters.
     let documents = report.documents.iter().filter(|document| {
         !matches!(
             &*document.name,
@@ -58,6 +58,7 @@ pub(crate) fn from_report(report: &report::Report) -> Result<Vec<Summary>, Failu
                 | "pprof"
                 | "kube-burner-alerts"
                 | kperf_formats::finding_subjects::DOCUMENT
+                | run_result::InvalidMeasurement::DOCUMENT
         )
     });
     summaries.extend(documents.map(|document| Summary {

@@ -1,5 +1,7 @@
 //! Metrics with names, base units and labels.
 
+use kperf_formats::report_names::MetricName;
+
 use crate::ToolError;
 
 #[derive(Clone, Debug, PartialEq)]
@@ -41,25 +43,21 @@ pub struct Metrics {
 }
 
 impl Metrics {
-    pub fn add(&mut self, name: impl Into<String>, value: f64) -> Result<(), ToolError> {
+    pub fn add(&mut self, name: &MetricName, value: f64) -> Result<(), ToolError> {
         self.add_labelled(name, value, &[])
     }
 
-    pub fn add_optional(
-        &mut self,
-        name: impl Into<String>,
-        value: Option<f64>,
-    ) -> Result<(), ToolError> {
+    pub fn add_optional(&mut self, name: &MetricName, value: Option<f64>) -> Result<(), ToolError> {
         value.map_or(Ok(()), |value| self.add(name, value))
     }
 
     pub fn add_labelled(
         &mut self,
-        name: impl Into<String>,
+        name: &MetricName,
         value: f64,
         labels: &[(&str, &str)],
     ) -> Result<(), ToolError> {
-        let name = name.into();
+        let name = name.to_string();
         if !value.is_finite() || value < 0.0 {
             return Err(ToolError::malformed(format!(
                 "invalid value {value} for {name}"

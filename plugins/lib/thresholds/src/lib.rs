@@ -1,8 +1,12 @@
 //! Evaluates thresholds and metric expressions for one phase of a run.
 
+mod names;
+
 use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
 use kperf_text::Amount;
+
+use crate::names::metric;
 
 pub struct Evaluation {
     /// A message for each threshold that failed.
@@ -140,7 +144,7 @@ pub fn report_latency_thresholds(thresholds: &[String], load: Option<&str>) {
             let labels = [("expression", threshold.as_str())].into_iter();
             let labels = labels.chain(load.map(|load| ("load", load)));
             let labels: Vec<Label> = labels.map(Label::from).collect();
-            run::report_metric("latency_threshold", bound, "seconds", &labels);
+            run::report_metric(metric::LATENCY_THRESHOLD, bound, "seconds", &labels);
         }
     }
 }

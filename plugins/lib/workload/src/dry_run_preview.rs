@@ -3,6 +3,8 @@
 
 use kperf_sdk::benchmark::prelude::*;
 
+use crate::names::code;
+
 /// Number of operations passed to the host in one call.
 const BATCH_SIZE: usize = 100;
 
@@ -38,5 +40,5 @@ pub fn warn_incomplete(location: &str, failure: &Failure) {
     let reason = &failure.message;
     let message =
         format!("{location}: cannot list the objects that the run would change: {reason}");
-    findings::warning("preview-incomplete", &message);
+    findings::warning(code::PREVIEW_INCOMPLETE, &message);
 }

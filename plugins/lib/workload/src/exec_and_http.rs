@@ -22,7 +22,7 @@ const TRANSIENT_CODES: [&str; 4] = ["throttled", "timeout", "unreachable", "fail
 /// No retry starts later than this after the first attempt, because each attempt may take a minute.
 const RETRY_WINDOW_NS: u64 = 30_000_000_000;
 /// The host does not store larger documents.
-pub(crate) const MAX_DOCUMENT_BYTES: usize = 4 << 20;
+const MAX_DOCUMENT_BYTES: usize = 4 << 20;
 
 thread_local! {
     /// Remaining report budget for packed documents, as a count and in bytes. An exporter must hold all of them in

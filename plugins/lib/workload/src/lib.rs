@@ -15,6 +15,7 @@ pub mod exposition_parser;
 pub mod file_paths;
 pub mod finding_subjects;
 pub mod manifest;
+pub mod names;
 pub mod namespaces;
 mod object_group;
 pub mod pod_security;
@@ -31,6 +32,7 @@ pub use yaml::find_duplicate_key;
 
 use std::collections::BTreeSet;
 
+use kperf_formats::report_names::FindingCode;
 use kperf_sdk::{
     Failure,
     benchmark::{
@@ -39,6 +41,8 @@ use kperf_sdk::{
         run,
     },
 };
+
+use crate::names::metric;
 
 /// The failure code with which the host ends a wait whose pods cannot start.
 pub const PODS_CANNOT_START: &str = "pods-cannot-start";
@@ -49,14 +53,14 @@ pub struct Problems(pub Vec<String>);
 
 impl Problems {
     /// Adds a problem, and reports it as an error finding.
-    pub fn add(&mut self, code: &str, message: String) {
+    pub fn add(&mut self, code: &FindingCode, message: String) {
         findings::error(code, &message);
         self.0.push(message);
     }
 
     /// Like [`Self::add`], and records the step or measurement that failed as the subject of the finding.
-    pub fn add_with_subject(&mut self, subject: &str, code: &str, message: String) {
-        finding_subjects::record(subject, &message);
+    pub fn add_with_subject(&mut self, subject: &str, code: &FindingCode, message: String) {
+        finding_subjects::set_next(subject);
         self.add(code, message);
     }
 }
@@ -93,7 +97,12 @@ pub fn catch_up<'t>(
 pub fn report_latencies(name: &str, labels: &[Label], latencies_ns: &[u64], missing: usize) {
     if missing > 0 {
         let labels = [labels, &[label("transition", name)]].concat();
-        run::report_metric("objects_without_times", missing as f64, "objects", &labels);
+        run::report_metric(
+            metric::OBJECTS_WITHOUT_TIMES,
+            missing as f64,
+            "objects",
+            &labels,
+        );
     }
     run::report_distribution(name, labels, latencies_ns);
 }

@@ -2,7 +2,7 @@
 
 use kperf_sdk::benchmark::prelude::*;
 
-use crate::{Problems, ms};
+use crate::{Problems, ms, names::code};
 
 /// The label of the run context that names the namespace of `--namespace`.
 const EXISTING_NAMESPACE_LABEL: &str = "kperf-host.io/namespace";
@@ -41,7 +41,7 @@ pub fn wait_deleted(
     let remaining_ms = ms(deadline.saturating_sub(run::now_ns()));
     match cluster::wait_namespaces_gone(names, remaining_ms) {
         Err(failure) if failure.code == "timeout" => {
-            problems.add("deletion-timeout", failure.message);
+            problems.add(code::DELETION_TIMEOUT, failure.message);
             Ok(())
         }
         result => result,

@@ -2,7 +2,11 @@
 
 use kperf_sdk::benchmark::prelude::*;
 
-use crate::{Problems, label, manifest, ms, readiness::Readiness};
+use crate::{
+    Problems, label, manifest, ms,
+    names::{code, metric},
+    readiness::Readiness,
+};
 
 /// Interval between checks for failed objects while waiting for the others.
 const POLL_INTERVAL_MS: u64 = 2_000;
@@ -154,7 +158,7 @@ impl Group {
                 continue;
             };
             self.report_not_running();
-            problems.add("creation-timeout", message);
+            problems.add(code::CREATION_TIMEOUT, message);
             return Ok(());
         }
     }
@@ -251,7 +255,7 @@ impl Group {
                 message.push_str("; ");
                 message.push_str(&reason);
             }
-            findings::warning("not-running", &message);
+            findings::warning(code::NOT_RUNNING, &message);
         }
     }
 
@@ -288,7 +292,7 @@ impl Group {
         match crate::background_task::wait(&self.tracker, "present", 0, remaining_ms) {
             Err(failure) if failure.code == "timeout" => {
                 problems.add(
-                    "deletion-timeout",
+                    code::DELETION_TIMEOUT,
                     format!(
                         "timed out after {} s waiting for {} objects to be deleted ({} remaining)",
                         max_wait_ns / 1_000_000_000,
@@ -336,9 +340,14 @@ impl Group {
     /// exact timestamp.
     pub fn report_watch(&self) {
         let counts = self.tracker.counts();
-        run::report_metric("watch_events", counts.events as f64, "events", &self.labels);
         run::report_metric(
-            "watch_reconnects",
+            metric::WATCH_EVENTS,
+            counts.events as f64,
+            "events",
+            &self.labels,
+        );
+        run::report_metric(
+            metric::WATCH_RECONNECTS,
             counts.reconnects as f64,
             "connections",
             &self.labels,
@@ -363,7 +372,7 @@ impl Group {
             values.extend(after_request.map(|timestamp| timestamp.received_ns - requested_ns));
             Ok(())
         })?;
-        run::report_distribution("deletion", &self.labels, &values);
+        run::report_distribution(metric::DELETION, &self.labels, &values);
         Ok(())
     }
     /// Reports every object with its timestamps, and stops the watch.

@@ -1,6 +1,6 @@
 //! Load test of an HTTP echo server.
 
-use net_tool::{Host, Metric, Output, ParamError, Plan, Tool, ToolError};
+use net_tool::{Host, Metric, Output, ParamError, Plan, Tool, ToolError, names::metric};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -45,7 +45,7 @@ impl Tool for FortioHttp {
     type Params = HttpParams;
 
     const NAME: &'static str = "fortio_http";
-    const MAIN_METRIC: &'static str = "requests_per_second";
+    const MAIN_METRIC: &'static str = metric::REQUESTS_PER_SECOND.as_str();
 
     fn plan(params: &HttpParams, server: &Host) -> Result<Plan, ParamError> {
         let path = &params.path;

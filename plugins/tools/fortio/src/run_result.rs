@@ -1,6 +1,6 @@
 //! The results of a run and their metrics, independent of fortio's output format.
 
-use net_tool::{ErrorClass, Metric, Metrics, Output, ToolError};
+use net_tool::{ErrorClass, Metric, MetricName, Metrics, Output, ToolError, names::metric};
 
 use crate::{Protocol, log_parser};
 
@@ -51,18 +51,18 @@ impl Run {
         self.check_errors(errors, output)?;
         let calls = to_f64(self.calls);
         let mut metrics = Metrics::default();
-        metrics.add("requests_per_second", self.calls_per_second)?;
+        metrics.add(metric::REQUESTS_PER_SECOND, self.calls_per_second)?;
         metrics.add(
-            "successful_requests_per_second",
+            metric::SUCCESSFUL_REQUESTS_PER_SECOND,
             to_f64(self.calls - errors) / self.duration_seconds,
         )?;
         for (name, seconds) in [
-            ("min", self.min_seconds),
-            ("mean", self.mean_seconds),
-            ("max", self.max_seconds),
-            ("stddev", self.stddev_seconds),
+            (metric::LATENCY_MIN_SECONDS, self.min_seconds),
+            (metric::LATENCY_MEAN_SECONDS, self.mean_seconds),
+            (metric::LATENCY_MAX_SECONDS, self.max_seconds),
+            (metric::LATENCY_STDDEV_SECONDS, self.stddev_seconds),
         ] {
-            metrics.add(format!("latency_{name}_seconds"), seconds)?;
+            metrics.add(name, seconds)?;
         }
         if self.percentiles.len() > MAX_PERCENTILES {
             let message = format!(
@@ -78,15 +78,15 @@ impl Run {
                 )));
             }
             let name = percent.to_string().replace('.', "_");
-            metrics.add(format!("latency_p{name}_seconds"), seconds)?;
+            metrics.add(&MetricName(&format!("latency_p{name}_seconds")), seconds)?;
         }
-        metrics.add("requests", calls)?;
-        metrics.add("errors", to_f64(errors))?;
-        metrics.add("error_ratio", to_f64(errors) / calls)?;
-        metrics.add("duration_seconds", self.duration_seconds)?;
-        metrics.add_optional("sent_bytes", self.sent_bytes.map(to_f64))?;
-        metrics.add_optional("received_bytes", self.received_bytes.map(to_f64))?;
-        metrics.add_optional("connections", self.connections.map(to_f64))?;
+        metrics.add(metric::REQUESTS, calls)?;
+        metrics.add(metric::ERRORS, to_f64(errors))?;
+        metrics.add(metric::ERROR_RATIO, to_f64(errors) / calls)?;
+        metrics.add(metric::DURATION_SECONDS, self.duration_seconds)?;
+        metrics.add_optional(metric::SENT_BYTES, self.sent_bytes.map(to_f64))?;
+        metrics.add_optional(metric::RECEIVED_BYTES, self.received_bytes.map(to_f64))?;
+        metrics.add_optional(metric::CONNECTIONS, self.connections.map(to_f64))?;
         Ok(metrics.finish())
     }
 

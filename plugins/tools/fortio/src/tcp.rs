@@ -1,6 +1,6 @@
 //! Load test of a TCP echo server.
 
-use net_tool::{Host, Metric, Output, ParamError, Plan, Tool, ToolError};
+use net_tool::{Host, Metric, Output, ParamError, Plan, Tool, ToolError, names::metric};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -20,7 +20,7 @@ impl Tool for FortioTcp {
     type Params = TcpParams;
 
     const NAME: &'static str = "fortio_tcp";
-    const MAIN_METRIC: &'static str = "requests_per_second";
+    const MAIN_METRIC: &'static str = metric::REQUESTS_PER_SECOND.as_str();
 
     fn plan(params: &TcpParams, server: &Host) -> Result<Plan, ParamError> {
         let url = format!("tcp://{}", server.with_port(params.port));

@@ -10,7 +10,9 @@ mod text_output;
 
 pub use params::{Direction, Params};
 
-use net_tool::{Command, ErrorClass, Host, Metric, Output, ParamError, Plan, Tool, ToolError};
+use net_tool::{
+    Command, ErrorClass, Host, Metric, Output, ParamError, Plan, Tool, ToolError, names::metric,
+};
 
 #[derive(Clone, Copy, Debug)]
 pub struct Iperf3Tcp;
@@ -19,7 +21,7 @@ impl Tool for Iperf3Tcp {
     type Params = Params;
 
     const NAME: &'static str = "iperf3_tcp";
-    const MAIN_METRIC: &'static str = "bandwidth_bits_per_second";
+    const MAIN_METRIC: &'static str = metric::BANDWIDTH_BITS_PER_SECOND.as_str();
 
     fn plan(params: &Params, server: &Host) -> Result<Plan, ParamError> {
         params.plan(server)

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use net_tool::{ErrorClass, Metric, Metrics, ToolError};
+use net_tool::{ErrorClass, Metric, Metrics, ToolError, names::metric};
 use serde::Deserialize;
 use serde::de::{Deserializer, Error, MapAccess, Visitor};
 use serde_json::{Map, Value};
@@ -128,16 +128,16 @@ pub(crate) fn metrics(start: &Start, end: &End) -> Result<Vec<Metric>, ToolError
     if received.bytes == 0.0 {
         return Err(ToolError::no_data("0 bytes received"));
     }
-    metrics.add("bandwidth_bits_per_second", received.bits_per_second)?;
-    metrics.add("received_bytes", received.bytes)?;
-    metrics.add("duration_seconds", received.seconds)?;
+    metrics.add(metric::BANDWIDTH_BITS_PER_SECOND, received.bits_per_second)?;
+    metrics.add(metric::RECEIVED_BYTES, received.bytes)?;
+    metrics.add(metric::DURATION_SECONDS, received.seconds)?;
     if let Some(sent) = &end.sum_sent {
         sent.check("sum_sent", RATE_TOLERANCE)?;
         // A receiver reports 0 bytes sent, because it does not know the number.
         if sent.bytes > 0.0 {
-            metrics.add("sent_bandwidth_bits_per_second", sent.bits_per_second)?;
-            metrics.add("sent_bytes", sent.bytes)?;
-            metrics.add_optional("retransmits", known_count(sent.retransmits))?;
+            metrics.add(metric::SENT_BANDWIDTH_BITS_PER_SECOND, sent.bits_per_second)?;
+            metrics.add(metric::SENT_BYTES, sent.bytes)?;
+            metrics.add_optional(metric::RETRANSMITS, known_count(sent.retransmits))?;
         }
     }
     add_reverse_metrics(&mut metrics, end)?;
@@ -146,7 +146,10 @@ pub(crate) fn metrics(start: &Start, end: &End) -> Result<Vec<Metric>, ToolError
     if let Some(cpu) = &end.cpu_utilization_percent {
         let local = [cpu.host_total, cpu.host_user, cpu.host_system];
         let remote = [cpu.remote_total, cpu.remote_user, cpu.remote_system];
-        for (name, parts) in [("cpu_local_percent", local), ("cpu_remote_percent", remote)] {
+        for (name, parts) in [
+            (metric::CPU_LOCAL_PERCENT, local),
+            (metric::CPU_REMOTE_PERCENT, remote),
+        ] {
             // All values are 0 if the peer sent no report.
             if parts.iter().any(|&part| part != 0.0) {
                 metrics.add(name, parts[0])?;
@@ -168,23 +171,26 @@ fn add_reverse_metrics(metrics: &mut Metrics, end: &End) -> Result<(), ToolError
         ));
     }
     metrics.add(
-        "reverse_bandwidth_bits_per_second",
+        metric::REVERSE_BANDWIDTH_BITS_PER_SECOND,
         received.bits_per_second,
     )?;
     let sent = end.sum_sent_bidir_reverse.as_ref();
     let retransmits = sent.and_then(|sent| known_count(sent.retransmits));
-    metrics.add_optional("reverse_retransmits", retransmits)
+    metrics.add_optional(metric::REVERSE_RETRANSMITS, retransmits)
 }
 
 /// Adds the UDP-only metrics.
 fn add_udp_metrics(metrics: &mut Metrics, sum: &Sum) -> Result<(), ToolError> {
-    metrics.add_optional("jitter_seconds", sum.jitter_ms.map(|ms| ms / 1e3))?;
+    metrics.add_optional(metric::JITTER_SECONDS, sum.jitter_ms.map(|ms| ms / 1e3))?;
     let (Some(lost), Some(packets)) = (known_count(sum.lost_packets), sum.packets) else {
         return Ok(());
     };
-    metrics.add("lost_packets", lost)?;
-    metrics.add("packets", packets)?;
-    metrics.add_optional("lost_ratio", sum.lost_percent.map(|percent| percent / 1e2))
+    metrics.add(metric::LOST_PACKETS, lost)?;
+    metrics.add(metric::PACKETS, packets)?;
+    metrics.add_optional(
+        metric::LOST_RATIO,
+        sum.lost_percent.map(|percent| percent / 1e2),
+    )
 }
 
 /// Adds the round-trip times of the streams on which the client sends. For other streams the client does not know the
@@ -206,12 +212,12 @@ fn add_rtt_metrics(metrics: &mut Metrics, streams: &[Stream]) -> Result<(), Tool
     if !means.is_empty() {
         #[expect(clippy::cast_precision_loss, reason = "there are at most 128 streams")]
         let mean_us = means.iter().sum::<f64>() / means.len() as f64;
-        metrics.add("rtt_mean_seconds", mean_us / 1e6)?;
+        metrics.add(metric::RTT_MEAN_SECONDS, mean_us / 1e6)?;
     }
     let min_us = values(|sender| sender.min_rtt).into_iter().reduce(f64::min);
     let max_us = values(|sender| sender.max_rtt).into_iter().reduce(f64::max);
-    metrics.add_optional("rtt_min_seconds", min_us.map(|us| us / 1e6))?;
-    metrics.add_optional("rtt_max_seconds", max_us.map(|us| us / 1e6))
+    metrics.add_optional(metric::RTT_MIN_SECONDS, min_us.map(|us| us / 1e6))?;
+    metrics.add_optional(metric::RTT_MAX_SECONDS, max_us.map(|us| us / 1e6))
 }
 
 /// Returns the metrics of a UDP run before 3.11, including the reverse direction of `--bidir`.
@@ -222,12 +228,12 @@ fn legacy_udp_metrics(
     requested_seconds: Option<f64>,
 ) -> Result<Vec<Metric>, ToolError> {
     check_complete(sum, requested_seconds)?;
-    metrics.add("bandwidth_bits_per_second", sum.received_rate()?)?;
-    metrics.add("duration_seconds", sum.seconds)?;
-    metrics.add("sent_bandwidth_bits_per_second", sum.bits_per_second)?;
-    metrics.add("sent_bytes", sum.bytes)?;
+    metrics.add(metric::BANDWIDTH_BITS_PER_SECOND, sum.received_rate()?)?;
+    metrics.add(metric::DURATION_SECONDS, sum.seconds)?;
+    metrics.add(metric::SENT_BANDWIDTH_BITS_PER_SECOND, sum.bits_per_second)?;
+    metrics.add(metric::SENT_BYTES, sum.bytes)?;
     let reverse_rate = reverse_sum.map(Sum::received_rate).transpose()?;
-    metrics.add_optional("reverse_bandwidth_bits_per_second", reverse_rate)?;
+    metrics.add_optional(metric::REVERSE_BANDWIDTH_BITS_PER_SECOND, reverse_rate)?;
     add_udp_metrics(&mut metrics, sum)?;
     Ok(metrics.finish())
 }

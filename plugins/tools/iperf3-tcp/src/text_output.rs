@@ -2,7 +2,7 @@
 //!
 //! `--timestamps` and `--title` prefix each line with arbitrary text.
 
-use net_tool::{Metric, Metrics, ToolError, number_parser::decimal};
+use net_tool::{Metric, Metrics, ToolError, names::metric, number_parser::decimal};
 
 /// Maximum number of opening brackets to try as the start of a row: a title or timestamp may contain brackets too.
 const MAX_BRACKETS: usize = 4;
@@ -70,11 +70,11 @@ pub(crate) fn parse(text: &str) -> Result<Vec<Metric>, ToolError> {
         return Err(ToolError::no_data("0 bytes received"));
     }
     let mut metrics = Metrics::default();
-    metrics.add("bandwidth_bits_per_second", received.bits_per_second)?;
-    metrics.add("duration_seconds", received.seconds)?;
+    metrics.add(metric::BANDWIDTH_BITS_PER_SECOND, received.bits_per_second)?;
+    metrics.add(metric::DURATION_SECONDS, received.seconds)?;
     if let Some(sent) = find_summary_row(&rows, false, true)? {
-        metrics.add("sent_bandwidth_bits_per_second", sent.bits_per_second)?;
-        metrics.add_optional("retransmits", sent.retransmits())?;
+        metrics.add(metric::SENT_BANDWIDTH_BITS_PER_SECOND, sent.bits_per_second)?;
+        metrics.add_optional(metric::RETRANSMITS, sent.retransmits())?;
     }
     if let Some(received) = find_summary_row(&rows, true, false)? {
         if received.bits_per_second == 0.0 {
@@ -83,12 +83,12 @@ pub(crate) fn parse(text: &str) -> Result<Vec<Metric>, ToolError> {
             ));
         }
         metrics.add(
-            "reverse_bandwidth_bits_per_second",
+            metric::REVERSE_BANDWIDTH_BITS_PER_SECOND,
             received.bits_per_second,
         )?;
     }
     if let Some(sent) = find_summary_row(&rows, true, true)? {
-        metrics.add_optional("reverse_retransmits", sent.retransmits())?;
+        metrics.add_optional(metric::REVERSE_RETRANSMITS, sent.retransmits())?;
     }
     received.add_udp_metrics(&mut metrics)?;
     Ok(metrics.finish())
@@ -197,11 +197,11 @@ impl Row<'_> {
         let jitter_ms = decimal(jitter_ms).ok_or_else(invalid)?;
         let lost = decimal(lost).ok_or_else(invalid)?;
         let packets = decimal(packets).ok_or_else(invalid)?;
-        metrics.add("jitter_seconds", jitter_ms / 1e3)?;
-        metrics.add("lost_packets", lost)?;
-        metrics.add("packets", packets)?;
+        metrics.add(metric::JITTER_SECONDS, jitter_ms / 1e3)?;
+        metrics.add(metric::LOST_PACKETS, lost)?;
+        metrics.add(metric::PACKETS, packets)?;
         if packets > 0.0 {
-            metrics.add("lost_ratio", lost / packets)?;
+            metrics.add(metric::LOST_RATIO, lost / packets)?;
         }
         Ok(())
     }

@@ -1,6 +1,8 @@
 //! `TCP_RR`: sequential request/response transactions.
 
-use net_tool::{Host, Metric, Metrics, Output, ParamError, Plan, Tool, ToolError};
+use net_tool::{
+    Host, Metric, MetricName, Metrics, Output, ParamError, Plan, Tool, ToolError, names::metric,
+};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -49,21 +51,21 @@ impl Default for RrParams {
 pub struct TcpRr;
 
 /// Latency selectors (in microseconds), each with its part of the metric name.
-const LATENCIES: [(&str, &str); 7] = [
-    ("MIN_LATENCY", "min"),
-    ("MEAN_LATENCY", "mean"),
-    ("P50_LATENCY", "p50"),
-    ("P90_LATENCY", "p90"),
-    ("P99_LATENCY", "p99"),
-    ("MAX_LATENCY", "max"),
-    ("STDDEV_LATENCY", "stddev"),
+const LATENCIES: [(&str, &MetricName); 7] = [
+    ("MIN_LATENCY", metric::LATENCY_MIN_SECONDS),
+    ("MEAN_LATENCY", metric::LATENCY_MEAN_SECONDS),
+    ("P50_LATENCY", metric::LATENCY_P50_SECONDS),
+    ("P90_LATENCY", metric::LATENCY_P90_SECONDS),
+    ("P99_LATENCY", metric::LATENCY_P99_SECONDS),
+    ("MAX_LATENCY", metric::LATENCY_MAX_SECONDS),
+    ("STDDEV_LATENCY", metric::LATENCY_STDDEV_SECONDS),
 ];
 
 impl Tool for TcpRr {
     type Params = RrParams;
 
     const NAME: &'static str = "netperf_tcp_rr";
-    const MAIN_METRIC: &'static str = "transaction_rate_per_second";
+    const MAIN_METRIC: &'static str = metric::TRANSACTION_RATE_PER_SECOND.as_str();
 
     fn plan(params: &RrParams, server: &Host) -> Result<Plan, ParamError> {
         ParamError::check_range("requestBytes", params.request_bytes, 1, 16_777_216)?;
@@ -101,25 +103,25 @@ impl Tool for TcpRr {
         let mut metrics = Metrics::default();
         let rate = transaction_rate(&fields)?;
         check_duration(&fields, &args)?;
-        metrics.add("transaction_rate_per_second", rate)?;
+        metrics.add(metric::TRANSACTION_RATE_PER_SECOND, rate)?;
         if fields.is_classic && fields.text("BURST_SIZE") == Some("0") {
-            metrics.add("latency_mean_seconds", 1.0 / rate)?;
+            metrics.add(metric::LATENCY_MEAN_SECONDS, 1.0 / rate)?;
         }
         for (selector, name) in LATENCIES {
             let seconds = fields.number(selector)?.map(|us| us / 1e6);
-            metrics.add_optional(format!("latency_{name}_seconds"), seconds)?;
+            metrics.add_optional(name, seconds)?;
         }
         let retransmits = [
             fields.number("LOCAL_TRANSPORT_RETRANS")?,
             fields.number("REMOTE_TRANSPORT_RETRANS")?,
         ];
         if retransmits.iter().any(Option::is_some) {
-            metrics.add("retransmits", retransmits.iter().flatten().sum())?;
+            metrics.add(metric::RETRANSMITS, retransmits.iter().flatten().sum())?;
         }
         for (selector, name) in [
-            ("ELAPSED_TIME", "duration_seconds"),
-            ("LOCAL_CPU_UTIL", "cpu_local_percent"),
-            ("REMOTE_CPU_UTIL", "cpu_remote_percent"),
+            ("ELAPSED_TIME", metric::DURATION_SECONDS),
+            ("LOCAL_CPU_UTIL", metric::CPU_LOCAL_PERCENT),
+            ("REMOTE_CPU_UTIL", metric::CPU_REMOTE_PERCENT),
         ] {
             metrics.add_optional(name, fields.number(selector)?)?;
         }

@@ -1,6 +1,6 @@
 //! `TCP_STREAM`: the client sends as fast as possible. `TCP_MAERTS`: the server sends instead.
 
-use net_tool::{Host, Metric, Metrics, Output, ParamError, Plan, Tool, ToolError};
+use net_tool::{Host, Metric, Metrics, Output, ParamError, Plan, Tool, ToolError, names::metric};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -68,7 +68,7 @@ impl Tool for TcpStream {
     type Params = StreamParams;
 
     const NAME: &'static str = "netperf_tcp_stream";
-    const MAIN_METRIC: &'static str = "bandwidth_bits_per_second";
+    const MAIN_METRIC: &'static str = metric::BANDWIDTH_BITS_PER_SECOND.as_str();
 
     fn plan(params: &StreamParams, server: &Host) -> Result<Plan, ParamError> {
         for (key, value, max) in [
@@ -125,17 +125,17 @@ impl Tool for TcpStream {
         };
         let bits = bits_per_unit(&fields, &args)?;
         check_duration(&fields, &args)?;
-        metrics.add("bandwidth_bits_per_second", throughput * bits)?;
+        metrics.add(metric::BANDWIDTH_BITS_PER_SECOND, throughput * bits)?;
         let retransmits_selector = if server_sends(&fields, &args)? {
             "REMOTE_TRANSPORT_RETRANS"
         } else {
             "LOCAL_TRANSPORT_RETRANS"
         };
         for (selector, name) in [
-            (retransmits_selector, "retransmits"),
-            ("ELAPSED_TIME", "duration_seconds"),
-            ("LOCAL_CPU_UTIL", "cpu_local_percent"),
-            ("REMOTE_CPU_UTIL", "cpu_remote_percent"),
+            (retransmits_selector, metric::RETRANSMITS),
+            ("ELAPSED_TIME", metric::DURATION_SECONDS),
+            ("LOCAL_CPU_UTIL", metric::CPU_LOCAL_PERCENT),
+            ("REMOTE_CPU_UTIL", metric::CPU_REMOTE_PERCENT),
         ] {
             metrics.add_optional(name, fields.number(selector)?)?;
         }

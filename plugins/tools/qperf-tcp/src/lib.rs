@@ -8,7 +8,9 @@ mod units;
 
 pub use params::{Params, Test};
 
-use net_tool::{Exit, Host, Metric, Metrics, Output, ParamError, Plan, Tool, ToolError};
+use net_tool::{
+    Exit, Host, Metric, Metrics, Output, ParamError, Plan, Tool, ToolError, names::metric,
+};
 
 use output_blocks::{Block, parse_blocks};
 
@@ -19,7 +21,7 @@ impl Tool for QperfTcp {
     type Params = Params;
 
     const NAME: &'static str = "qperf_tcp";
-    const MAIN_METRIC: &'static str = "bandwidth_bits_per_second";
+    const MAIN_METRIC: &'static str = metric::BANDWIDTH_BITS_PER_SECOND.as_str();
 
     fn plan(params: &Params, server: &Host) -> Result<Plan, ParamError> {
         params.plan(server)
@@ -78,11 +80,11 @@ fn add_bandwidth_metrics(
         .map(|size| ("message_bytes", size.as_str()))
         .collect();
     let rate = main_value(block, "bw", units::bits_per_second, exit)?;
-    metrics.add_labelled("bandwidth_bits_per_second", rate, &label)?;
+    metrics.add_labelled(metric::BANDWIDTH_BITS_PER_SECOND, rate, &label)?;
     // With `-un`, rows are named after the node (`loc`, `rem`), otherwise after its role (`send`, `recv`).
     for (name, rows) in [
-        ("sent_bytes", ["send_bytes", "loc_send_bytes"]),
-        ("received_bytes", ["recv_bytes", "rem_recv_bytes"]),
+        (metric::SENT_BYTES, ["send_bytes", "loc_send_bytes"]),
+        (metric::RECEIVED_BYTES, ["recv_bytes", "rem_recv_bytes"]),
     ] {
         if let Some(bytes) = block.first_value(&rows, units::bytes)? {
             metrics.add_labelled(name, bytes, &label)?;
@@ -105,7 +107,7 @@ fn add_latency_metrics(
     let seconds = main_value(block, "latency", units::seconds, exit)?;
     let mut labels = vec![("path", "one_way")];
     labels.extend(size.iter().map(|size| ("message_bytes", size.as_str())));
-    metrics.add_labelled("latency_mean_seconds", seconds, &labels)?;
+    metrics.add_labelled(metric::LATENCY_MEAN_SECONDS, seconds, &labels)?;
     let cpus = [
         ["loc_cpus_used", "send_cpus_used"],
         ["rem_cpus_used", "recv_cpus_used"],
@@ -124,15 +126,15 @@ fn add_common_metrics(
     labels.extend(size.map(|size| ("message_bytes", size)));
     for (name, value) in [
         (
-            "message_rate_per_second",
+            metric::MESSAGE_RATE_PER_SECOND,
             block.first_value(&["msg_rate"], units::per_second)?,
         ),
         (
-            "cpu_local_percent",
+            metric::CPU_LOCAL_PERCENT,
             block.first_value(&local, units::percent_of_core)?,
         ),
         (
-            "cpu_remote_percent",
+            metric::CPU_REMOTE_PERCENT,
             block.first_value(&remote, units::percent_of_core)?,
         ),
     ] {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use kperf_sdk::benchmark::prelude::*;
 
-use crate::measurements::Selector;
+use crate::{measurements::Selector, names::code};
 
 /// Up to this many namespaces are watched individually. Per-namespace watches need no grant beyond the run's own
 /// namespaces and see only the test's objects.
@@ -78,7 +78,7 @@ impl TrackerSet {
                     if includes_others {
                         let reason = failure.message;
                         let message = format!("watching only the test's own namespaces: {reason}");
-                        findings::warning("other-namespaces", &message);
+                        findings::warning(code::OTHER_NAMESPACES, &message);
                     }
                 }
                 Err(failure) => return Err(failure),

@@ -7,11 +7,11 @@ use kperf_sdk::benchmark::prelude::*;
 use workload::ms;
 
 use super::{StepError, StepRunner};
-use crate::measurements::MeasurementState;
 use crate::phase_plan::StepPlan;
 use crate::test_config::object_templates::{manifest_kind, to_merge_patch};
 use crate::test_config::reconcile_replicas::{BundleAction, Reconciler, Verb};
 use crate::test_config::resolved::TestPhase;
+use crate::{measurements::MeasurementState, names::code};
 
 /// Maximum number of actions submitted to the host in one call.
 const BATCH_SIZE: usize = 50;
@@ -103,7 +103,7 @@ impl StepRunner<'_> {
             problems.extend(failure_message(&outcome));
             if outcome.late > 0 {
                 findings::warning(
-                    "late-actions",
+                    code::LATE_ACTIONS,
                     &format!(
                         "{name}: {} of {} actions started late because the inFlight limit was reached; \
                          the tuning set's rate was not achieved",

@@ -4,9 +4,12 @@ use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
 use workload::{label, ms};
 
-use crate::execute::{Execution, StepError};
 use crate::summary_files::{ApiAvailability, Availability};
 use crate::test_config::decode::{Fields, invalid};
+use crate::{
+    execute::{Execution, StepError},
+    names::{code, metric},
+};
 
 /// Warning shown before the run if the test config requests per-host probes.
 pub(super) const HOST_PROBES_NOTE: &str = "APIAvailability probes only the API server URL that the run connects to; individual control plane hosts \
@@ -95,9 +98,9 @@ fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), StepErr
         label("test", &execution.shared.test.name),
     ];
     let max_outage_ns = counts.longest_not_ready_ns;
-    run::report_metric("api_availability", ready_ratio, "ratio", &labels);
+    run::report_metric(metric::API_AVAILABILITY, ready_ratio, "ratio", &labels);
     run::report_metric(
-        "api_unavailable",
+        metric::API_UNAVAILABLE,
         max_outage_ns as f64 / 1e9,
         "seconds",
         &labels,
@@ -116,7 +119,7 @@ fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), StepErr
             "API server availability was {percent:.2}% over {total} probes, below the threshold of {:.2}%",
             state.min_percent
         );
-        execution.report_problem("threshold-missed", message);
+        execution.report_problem(code::THRESHOLD_MISSED, message);
     }
     Ok(())
 }

@@ -11,9 +11,12 @@ use self::histograms::{
     ApiCall, ApiCallStats, ApiCallThresholds, PrometheusResults, WATCH_LIST, stats_from_histograms,
 };
 use super::prometheus::{label_value, run_query, window_since};
-use crate::execute::{Execution, StepError};
 use crate::summary_files;
 use crate::test_config::decode::Fields;
+use crate::{
+    execute::{Execution, StepError},
+    names::{code, metric},
+};
 
 /// PromQL label matchers that exclude watches and other streaming requests.
 const NON_STREAMING_FILTER: &str =
@@ -142,11 +145,11 @@ impl Execution<'_> {
         }
         let slowest: Vec<String> = stats.iter().take(MAX_LISTED).map(describe_p99).collect();
         let message = format!("{identifier}: slowest calls: {}", slowest.join(", "));
-        findings::info("slowest-calls", &message);
+        findings::info(code::SLOWEST_CALLS, &message);
         for (call, _) in &thresholds.custom {
             if !stats.iter().any(|call_stats| call_stats.call == *call) {
                 let message = format!("{identifier}: customThresholds: no requests matched {call}");
-                findings::warning("unused-threshold", &message);
+                findings::warning(code::UNUSED_THRESHOLD, &message);
             }
         }
         for call_stats in stats
@@ -158,7 +161,7 @@ impl Execution<'_> {
                 "{}, which exceeds the threshold of {threshold}",
                 describe_p99(call_stats)
             );
-            self.report_violation("threshold-exceeded", message, thresholds.are_enforced);
+            self.report_violation(code::THRESHOLD_EXCEEDED, message, thresholds.are_enforced);
         }
         Ok(())
     }
@@ -172,11 +175,21 @@ impl Execution<'_> {
             label("verb", &stats.call.verb),
             label("scope", &stats.call.scope),
         ];
-        run::report_metric("api_calls", stats.count as f64, "requests", &labels);
-        run::report_metric("api_calls_slow", stats.slow as f64, "requests", &labels);
+        run::report_metric(metric::API_CALLS, stats.count as f64, "requests", &labels);
+        run::report_metric(
+            metric::API_CALLS_SLOW,
+            stats.slow as f64,
+            "requests",
+            &labels,
+        );
         for (quantile, ns) in ["0.5", "0.9", "0.99"].into_iter().zip(stats.percentiles_ns) {
             let labels = [&labels[..], &[label("quantile", quantile)]].concat();
-            run::report_metric("api_call_latency", ns as f64 / 1e9, "seconds", &labels);
+            run::report_metric(
+                metric::API_CALL_LATENCY,
+                ns as f64 / 1e9,
+                "seconds",
+                &labels,
+            );
         }
     }
 }

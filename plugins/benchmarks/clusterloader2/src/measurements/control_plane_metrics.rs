@@ -13,9 +13,12 @@ use workload::{
 use super::Selector;
 use super::api_responsiveness::histograms::quantile_ns;
 use super::prometheus::scheduler_latency::{self, ALGORITHM, E2E, EXTENSION_POINT, PREEMPTION};
-use crate::execute::{DefaultNamespaces, Execution, StepError, TrackerSet};
 use crate::summary_files::{LatencyMetric, SchedulingMetrics};
 use crate::test_config::resolved::Test;
+use crate::{
+    execute::{DefaultNamespaces, Execution, StepError, TrackerSet},
+    names::code,
+};
 
 const CONTROL_PLANE_ROLE: &str = "node-role.kubernetes.io/control-plane";
 
@@ -271,7 +274,7 @@ impl SchedulingState {
                     "{identifier}: {METHOD} is skipped because the cluster has no control plane node (ClusterLoader2 \
                      without SSH skips it too); use --prometheus URL to measure it"
                 );
-                findings::info("no-schedulers", &message);
+                findings::info(code::NO_SCHEDULERS, &message);
                 Ok(false)
             }
             Err(failure) => {

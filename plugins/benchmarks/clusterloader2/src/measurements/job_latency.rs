@@ -4,8 +4,11 @@ use kperf_sdk::benchmark::prelude::*;
 use workload::label;
 
 use super::{MINUTE, Selector, milestone_latencies, pod_startup::transition_latencies::Definition};
-use crate::execute::{Execution, StepError, TrackerSet, WaitProgress};
 use crate::test_config::decode::Fields;
+use crate::{
+    execute::{Execution, StepError, TrackerSet, WaitProgress},
+    names::{code, metric},
+};
 
 #[derive(Clone, Debug)]
 pub enum Task {
@@ -18,9 +21,9 @@ pub enum Task {
 
 /// Names of the transitions, with the indices of their two milestones.
 const TRANSITIONS: [(&str, usize, usize); 3] = [
-    ("create_to_start", 0, 1),
-    ("start_to_complete", 1, 2),
-    ("create_to_complete", 0, 2),
+    (metric::CREATE_TO_START.as_str(), 0, 1),
+    (metric::START_TO_COMPLETE.as_str(), 1, 2),
+    (metric::CREATE_TO_COMPLETE.as_str(), 0, 2),
 ];
 
 impl Task {
@@ -86,7 +89,7 @@ async fn gather(
     match result {
         // As in ClusterLoader2, incomplete jobs do not stop the test. The completed jobs are reported.
         Err(StepError::Failed(reason)) => {
-            findings::warning("jobs-incomplete", &format!("{identifier}: {reason}"));
+            findings::warning(code::JOBS_INCOMPLETE, &format!("{identifier}: {reason}"));
         }
         other => other?,
     }

@@ -6,8 +6,11 @@ use kperf_sdk::benchmark::prelude::*;
 use workload::tracked_objects::{capture, objects};
 
 use super::{MINUTE, Selector, milestone_latencies};
-use crate::execute::{Execution, StepError, WaitProgress};
 use crate::test_config::decode::Fields;
+use crate::{
+    execute::{Execution, StepError, WaitProgress},
+    names::{code, metric},
+};
 
 const EXCLUDE_LABEL: &str = "node.kubernetes.io/exclude-from-external-load-balancers";
 
@@ -58,7 +61,12 @@ impl Task {
         let measured: Vec<u64> = latencies.values().flatten().copied().collect();
         let labels = execution.distribution_labels("LoadBalancerNodeSyncLatency", identifier);
         let missing = latencies.len() - measured.len();
-        workload::report_latencies("nodesync_start_to_complete", &labels, &measured, missing);
+        workload::report_latencies(
+            metric::NODESYNC_START_TO_COMPLETE,
+            &labels,
+            &measured,
+            missing,
+        );
         Ok(())
     }
 }
@@ -72,7 +80,7 @@ async fn measure(
     execution.state.node_sync.set(SyncLatencies::new());
     if waiting.is_empty() {
         let message = "LoadBalancerNodeSyncLatency is not measured: no load balancers found";
-        findings::warning("no-load-balancers", message);
+        findings::warning(code::NO_LOAD_BALANCERS, message);
         return Ok(());
     }
     let updates = UpdateEvents::watch(&selector.namespace)?;
@@ -82,7 +90,7 @@ async fn measure(
     let message = format!(
         "excluding node {node} from all load balancers; if the run is killed, undo this with `{undo}`"
     );
-    findings::warning("node-excluded", &message);
+    findings::warning(code::NODE_EXCLUDED, &message);
     let (total, mut latencies) = (waiting.len() as u64, SyncLatencies::new());
     let start_ns = run::now_ns();
     let result = match set_exclude_label(&node, Some("true")) {
@@ -117,7 +125,7 @@ async fn measure(
         let message = format!(
             "node {node} may still be excluded from load balancers ({reason}); run `{undo}`"
         );
-        findings::error("left-behind", &message);
+        findings::error(code::LEFT_BEHIND, &message);
         return result.and(Err(failure.into()));
     }
     result

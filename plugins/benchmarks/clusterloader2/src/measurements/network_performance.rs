@@ -8,9 +8,12 @@ use kperf_sdk::benchmark::prelude::*;
 use workload::{label, ms};
 
 use super::{MINUTE, SEC};
-use crate::execute::{Execution, StepError, WaitProgress};
 use crate::summary_files::{DataItem, PerfData};
 use crate::test_config::decode::{Fields, invalid};
+use crate::{
+    execute::{Execution, StepError, WaitProgress},
+    names::metric,
+};
 
 const METHOD: &str = "NetworkPerformanceMetrics";
 const NAMESPACE: &str = "netperf";
@@ -205,7 +208,7 @@ impl TrafficSpec {
                     &metric_labels,
                 ]
                 .concat();
-                run::report_metric("network_performance", value, unit, &labels);
+                run::report_metric(metric::NETWORK_PERFORMANCE, value, unit, &labels);
                 Some((key.to_owned(), value))
             });
             DataItem {

@@ -6,8 +6,11 @@
 use kperf_sdk::benchmark::prelude::*;
 
 use super::MINUTE;
-use crate::execute::{Execution, StepError, WaitProgress};
 use crate::test_config::decode::{Fields, invalid};
+use crate::{
+    execute::{Execution, StepError, WaitProgress},
+    names::code,
+};
 
 #[derive(Clone, Debug)]
 pub enum Task {
@@ -286,7 +289,7 @@ impl Measurement {
             match error {
                 // The running clients still measure if some clients fail to start.
                 StepError::Failed(reason) => {
-                    findings::warning("clients-missing", &format!("{identifier}: {reason}"));
+                    findings::warning(code::CLIENTS_MISSING, &format!("{identifier}: {reason}"));
                 }
                 error => return Err(error),
             }

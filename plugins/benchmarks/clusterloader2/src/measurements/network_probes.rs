@@ -8,8 +8,11 @@ use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
 
 use super::{MINUTE, SEC, prometheus};
-use crate::execute::{Execution, StepError, WaitProgress};
 use crate::test_config::decode::Fields;
+use crate::{
+    execute::{Execution, StepError, WaitProgress},
+    names::{code, metric},
+};
 
 const NAMESPACE: &str = "probes";
 
@@ -313,12 +316,17 @@ fn gather(
         let message = format!("Prometheus has no samples of {histogram} for the last {window}");
         return Err(StepError::Failed(message));
     };
-    prometheus::report_quantiles("prometheus_latency", &quantiles, identifier, execution);
+    prometheus::report_quantiles(
+        metric::PROMETHEUS_LATENCY,
+        &quantiles,
+        identifier,
+        execution,
+    );
     execution.report_document(method, &prometheus::perf_data(method, &quantiles));
     if threshold_ns > 0
         && let Some(violation) = quantiles.violation(threshold_ns)
     {
-        execution.report_problem("threshold-exceeded", violation);
+        execution.report_problem(code::THRESHOLD_EXCEEDED, violation);
     }
     Ok(())
 }

@@ -3,8 +3,11 @@
 use kperf_sdk::benchmark::prelude::*;
 
 use super::{Selector, pod_startup::transition_latencies::parse_unix_us};
-use crate::execute::{DefaultNamespaces, Execution, StepError, TrackerSet};
 use crate::test_config::decode::Fields;
+use crate::{
+    execute::{DefaultNamespaces, Execution, StepError, TrackerSet},
+    names::code,
+};
 
 /// Determines which OOM kills fail the test.
 #[derive(Clone, Debug)]
@@ -85,11 +88,11 @@ impl OomPolicy {
         });
         execution.report_document("ClusterOOMsTracker", &summary);
         for message in aggregated {
-            execution.report_violation("out-of-memory", message, false);
+            execution.report_violation(code::OUT_OF_MEMORY, message, false);
         }
         for OomKill { node, process, .. } in &summary.failures {
             let message = format!("{process} was OOM-killed on {node}");
-            execution.report_violation("out-of-memory", message, self.is_enforced);
+            execution.report_violation(code::OUT_OF_MEMORY, message, self.is_enforced);
         }
         Ok(())
     }

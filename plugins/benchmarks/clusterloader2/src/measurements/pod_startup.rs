@@ -8,15 +8,18 @@ use kperf_text::time;
 use workload::label;
 
 use self::transition_latencies::{
-    Definition, Latencies, POD_STARTUP, PodSet, PodStartups, ScheduleTimes, TimestampExtractor,
-    is_preexisting, parse_unix_us,
+    Definition, Latencies, PodSet, PodStartups, ScheduleTimes, TimestampExtractor, is_preexisting,
+    parse_unix_us,
 };
 use super::{
     Selector,
     thresholds::{ResolvedThresholds, Thresholds},
 };
-use crate::execute::{self, Execution, StepError};
 use crate::test_config::decode::Fields;
+use crate::{
+    execute::{self, Execution, StepError},
+    names::{code, metric},
+};
 
 /// Maximum number of pods listed in a finding.
 const MAX_LISTED: usize = 10;
@@ -164,7 +167,7 @@ impl Execution<'_> {
                  latency of 0",
                 kperf_text::count(preexisting, "pod")
             );
-            findings::warning("earlier-pods", &message);
+            findings::warning(code::EARLIER_PODS, &message);
         }
         self.report_startup(
             identifier,
@@ -207,7 +210,7 @@ impl Execution<'_> {
         });
         if scheduled_at.is_empty() {
             findings::warning(
-                "no-scheduler-events",
+                code::NO_SCHEDULER_EVENTS,
                 &format!(
                     "no Scheduled events from {scheduler} found, so scheduling times are unknown with latency definition {}; \
                      check that `schedulerName` matches the scheduler; if the events have expired (after an hour), use --set definition={}",
@@ -248,7 +251,7 @@ impl Execution<'_> {
                 if latencies.missing > 0 && set == PodSet::All {
                     incomplete.push(format!("{} ({})", transition.name, latencies.missing));
                 }
-                if transition.name == POD_STARTUP && evaluate_thresholds {
+                if transition.name == metric::POD_STARTUP && evaluate_thresholds {
                     self.evaluate_startup(identifier, set, startups, &latencies, thresholds);
                 }
             }
@@ -260,19 +263,24 @@ impl Execution<'_> {
                 startups.count(PodSet::All),
                 incomplete.join(", ")
             );
-            findings::warning("pods-without-times", &message);
+            findings::warning(code::PODS_WITHOUT_TIMES, &message);
         }
         for (percentile, ns) in thresholds.by_percentile() {
             let labels = [&base[..], &[label("percentile", percentile.to_string())]].concat();
-            run::report_metric("threshold", ns as f64 / 1e9, "seconds", &labels);
+            run::report_metric(metric::THRESHOLD, ns as f64 / 1e9, "seconds", &labels);
         }
         let never_ran = startups.never_ran();
         if never_ran.len() > 0 && evaluate_thresholds {
-            run::report_metric("pods_never_ran", never_ran.len() as f64, "objects", &base);
+            run::report_metric(
+                metric::PODS_NEVER_RAN,
+                never_ran.len() as f64,
+                "objects",
+                &base,
+            );
             let (total, count) = (startups.count(PodSet::All), never_ran.len());
             let listed: Vec<&str> = never_ran.take(MAX_LISTED).collect();
             self.report_problem(
-                "pods-never-ran",
+                code::PODS_NEVER_RAN,
                 format!(
                     "{count} of {total} pods never ran: {}{}",
                     listed.join(", "),
@@ -294,7 +302,7 @@ impl Execution<'_> {
         let name = format!("{}{identifier}", set.prefix());
         if set == PodSet::All {
             findings::info(
-                "worst-pods",
+                code::WORST_PODS,
                 &format!("{name}: {}", format_slowest_pods(startups, latencies)),
             );
             self.results.push(format!(
@@ -308,7 +316,7 @@ impl Execution<'_> {
             set => format!("{} pods: ", set.prefix()),
         };
         for violation in thresholds.violations(latencies) {
-            self.report_problem("threshold-exceeded", format!("{set_prefix}{violation}"));
+            self.report_problem(code::THRESHOLD_EXCEEDED, format!("{set_prefix}{violation}"));
         }
     }
 }
@@ -374,7 +382,7 @@ fn log_latencies(
 ) {
     let name = format!("{}PodStartupLatency", set.prefix());
     kperf_sdk::info!("{name}: {}", format_slowest_pods(startups, latencies));
-    let thresholds_text = if latencies.transition == POD_STARTUP {
+    let thresholds_text = if latencies.transition == metric::POD_STARTUP {
         format!(
             "; thresholds {}, {}, {}",
             go_duration::format(thresholds.perc50_ns),

@@ -13,10 +13,13 @@ use self::{
     container_restarts::AllowedRestarts, generic_query::GenericQueries,
     latency_percentiles::LatencyQuery,
 };
-use crate::execute::{Execution, StepError};
 use crate::measurements::Call;
 use crate::test_config::decode::Fields;
 use crate::test_config::resolved::Test;
+use crate::{
+    execute::{Execution, StepError},
+    names::code,
+};
 
 pub(super) use latency_percentiles::{perf_data, query_recorded_quantiles, report_quantiles};
 
@@ -186,7 +189,7 @@ impl Task {
                 let violations = query.evaluate(method, identifier, &window, execution)?;
                 execution.is_skipped = violations.is_none();
                 for violation in violations.into_iter().flatten() {
-                    execution.report_violation("threshold-exceeded", violation, is_enforced);
+                    execution.report_violation(code::THRESHOLD_EXCEEDED, violation, is_enforced);
                 }
                 Ok(())
             }
@@ -228,7 +231,7 @@ pub(crate) fn warn_if_not_configured(test: &Test) -> Result<(), Failure> {
     let uses_prometheus = !fallback_notes.is_empty() || !dependent.is_empty();
     if uses_prometheus && !is_prometheus_configured()? {
         for note in fallback_notes {
-            findings::warning("measured-otherwise", note);
+            findings::warning(code::MEASURED_OTHERWISE, note);
         }
         for (method, identifier) in dependent {
             let message =

@@ -10,8 +10,11 @@ use super::{
     pod_startup::transition_latencies::Latencies,
     thresholds::Thresholds,
 };
-use crate::execute::{self, Execution, StepError};
 use crate::test_config::decode::Fields;
+use crate::{
+    execute::{self, Execution, StepError},
+    names::{code, metric},
+};
 
 #[derive(Clone, Debug)]
 pub enum Task {
@@ -104,19 +107,19 @@ fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), StepErr
     let labels = execution.distribution_labels("ResourceClaimAllocationLatency", identifier);
     let allocation = from_receive_times(&stamps, 1, 2);
     let missing = stamps.len() - allocation.len();
-    workload::report_latencies("claim_allocation", &labels, &allocation, missing);
+    workload::report_latencies(metric::CLAIM_ALLOCATION, &labels, &allocation, missing);
     if missing > 0 {
         let message = format!(
             "{identifier}: {missing} of {} ResourceClaims are excluded from the percentiles because a timestamp is missing, \
              or their creation and allocation watch events arrived too close together to be timed",
             stamps.len()
         );
-        findings::warning("claims-without-times", &message);
+        findings::warning(code::CLAIMS_WITHOUT_TIMES, &message);
     }
     let after_pod = from_receive_times(&stamps, 0, 1);
     let without_pod = pod_owned_count - after_pod.len();
     workload::report_latencies(
-        "pod_create_to_claim_create",
+        metric::POD_CREATE_TO_CLAIM_CREATE,
         &labels,
         &after_pod,
         without_pod,
@@ -124,14 +127,14 @@ fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), StepErr
     let mut sorted: Vec<(u64, usize)> = allocation.into_iter().zip(0..).collect();
     sorted.sort_unstable();
     let latencies = Latencies {
-        transition: "claim_allocation",
+        transition: metric::CLAIM_ALLOCATION,
         // Some claims may be allocated too quickly to be timed. They count as missing only if no claim could be timed.
         missing: if sorted.is_empty() { missing } else { 0 },
         sorted,
         missing_upper_bounds_ns: Vec::new(),
     };
     for violation in state.thresholds.resolve(5 * MINUTE).violations(&latencies) {
-        execution.report_problem("threshold-exceeded", violation);
+        execution.report_problem(code::THRESHOLD_EXCEEDED, violation);
     }
     Ok(())
 }

@@ -9,9 +9,12 @@ use serde_json::Map;
 use workload::label;
 
 use super::control_plane_metrics::warn_not_measured;
-use crate::execute::{Execution, StepError};
 use crate::test_config::decode::{Fields, invalid};
 use crate::test_config::file_loader::Sources;
+use crate::{
+    execute::{Execution, StepError},
+    names::metric,
+};
 
 pub(super) use kubelet_scraper::KubeletScraper;
 
@@ -140,8 +143,8 @@ impl UsageConfig {
 impl ContainerUsage {
     fn report(&self, percent: usize, identifier: &str, execution: &Execution<'_>) {
         for (name, value, unit) in [
-            ("system_pod_cpu", self.cpu, "cores"),
-            ("system_pod_memory", self.memory as f64, "bytes"),
+            (metric::SYSTEM_POD_CPU, self.cpu, "cores"),
+            (metric::SYSTEM_POD_MEMORY, self.memory as f64, "bytes"),
         ] {
             let labels = [
                 label("measurement", identifier),

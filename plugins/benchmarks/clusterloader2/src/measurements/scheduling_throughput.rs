@@ -4,9 +4,12 @@ use kperf_sdk::benchmark::prelude::*;
 use workload::label;
 
 use super::{SEC, Selector};
-use crate::execute::{self, Execution, StepError};
 use crate::summary_files::SchedulingThroughput;
 use crate::test_config::decode::Fields;
+use crate::{
+    execute::{self, Execution, StepError},
+    names::{code, metric},
+};
 
 #[derive(Clone, Debug)]
 pub enum Task {
@@ -111,7 +114,7 @@ fn gather(
             "{identifier}: throughput may be understated in the incomplete last interval: a wait for pods ended mid-interval, but the interval is counted in full; \
              ClusterLoader2 waits longer and would have completed the interval"
         );
-        findings::info("unfinished-interval", &message);
+        findings::info(code::UNFINISHED_INTERVAL, &message);
     }
     let summary = SchedulingThroughput {
         perc50: nearest_rank(&rates, 50),
@@ -132,7 +135,7 @@ fn gather(
             label("value", name),
         ];
         run::report_metric(
-            "scheduling_throughput",
+            metric::SCHEDULING_THROUGHPUT,
             value,
             "objects-per-second",
             &labels,
@@ -143,7 +146,7 @@ fn gather(
             "peak scheduling throughput is {} pods/s, which is below the threshold of {threshold} pods/s",
             summary.max
         );
-        execution.report_violation("threshold-missed", message, is_enforced);
+        execution.report_violation(code::THRESHOLD_MISSED, message, is_enforced);
     }
     Ok(())
 }

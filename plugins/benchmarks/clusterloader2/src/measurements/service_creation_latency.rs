@@ -7,8 +7,11 @@ use workload::tracked_objects::capture;
 
 use self::prober::ServiceProber;
 use super::{MINUTE, Selector, milestone_latencies};
-use crate::execute::{self, Execution, StepError, WaitProgress};
 use crate::test_config::decode::Fields;
+use crate::{
+    execute::{self, Execution, StepError, WaitProgress},
+    names::code,
+};
 
 /// Indices of the milestones, followed by the index of the first successful probe.
 const CREATE: usize = 0;
@@ -247,7 +250,7 @@ fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), StepErr
     }
     if !has_services {
         let message = format!("{identifier} is not measured: no load balancers found");
-        findings::warning("no-load-balancers", &message);
+        findings::warning(code::NO_LOAD_BALANCERS, &message);
     }
     Ok(())
 }

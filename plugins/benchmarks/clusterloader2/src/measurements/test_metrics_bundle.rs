@@ -10,9 +10,12 @@ use super::{
     oom_tracker,
     resource_usage::{KubeletScraper, UsageConfig},
 };
-use crate::execute::{Execution, StepError};
 use crate::summary_files::{SystemContainer, SystemPod, SystemPodMetrics};
 use crate::test_config::decode::{Fields, invalid};
+use crate::{
+    execute::{Execution, StepError},
+    names::code,
+};
 
 #[derive(Clone, Debug)]
 pub enum Task {
@@ -222,7 +225,7 @@ fn gather_usage(
     let violations = usage.gather(identifier, kubelets, execution)?;
     let is_measured = violations.is_some();
     for violation in violations.into_iter().flatten() {
-        execution.report_problem("resource-constraints", violation);
+        execution.report_problem(code::RESOURCE_CONSTRAINTS, violation);
     }
     Ok(is_measured)
 }
@@ -242,7 +245,7 @@ fn gather(
         (Some(oom_policy), Some(ooms)) => oom_policy.gather(ooms, execution)?,
         // As in ClusterLoader2, the other parts are still gathered.
         (Some(_), None) => {
-            execution.report_problem("step-failed", not_started("clusterOOMsTrackerEnabled"));
+            execution.report_problem(code::STEP_FAILED, not_started("clusterOOMsTrackerEnabled"));
         }
         (None, _) => {}
     }
@@ -256,7 +259,7 @@ fn gather(
     execution.report_document("SystemPodMetrics", &current);
     if limits.are_checked {
         for violation in limits.violations(&current) {
-            execution.report_violation("container-restarts", violation, limits.are_enforced);
+            execution.report_violation(code::CONTAINER_RESTARTS, violation, limits.are_enforced);
         }
     }
     Ok(())

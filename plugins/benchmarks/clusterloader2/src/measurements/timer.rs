@@ -6,10 +6,13 @@ use kperf_sdk::Failure;
 use kperf_sdk::benchmark::{findings, run};
 use workload::label;
 
-use crate::execute::{Execution, StepError};
 use crate::summary_files::{DataItem, PerfData};
 use crate::test_config::decode::Fields;
 use crate::test_config::resolved::Test;
+use crate::{
+    execute::{Execution, StepError},
+    names::{code, metric},
+};
 
 #[derive(Clone, Debug)]
 pub enum Task {
@@ -31,7 +34,7 @@ pub(crate) fn report_timer_difference(test: &Test) {
     if has_method("Timer") && has_method("WaitFor") {
         let message = "Timer: WaitFor measurements end as soon as their objects are ready; ClusterLoader2 polls only every 5 s (30 s for nodes \
                        and generic objects), so its durations are longer by up to one poll interval per wait";
-        findings::info("measured-otherwise", message);
+        findings::info(code::MEASURED_OTHERWISE, message);
     }
 }
 
@@ -84,7 +87,7 @@ fn gather(identifier: &str, execution: &Execution<'_>) {
             label("test", &execution.shared.test.name),
             label("timer", name),
         ];
-        run::report_metric("timer", *seconds, "seconds", &labels);
+        run::report_metric(metric::TIMER, *seconds, "seconds", &labels);
     }
     let summary = PerfData {
         version: "v1".to_owned(),

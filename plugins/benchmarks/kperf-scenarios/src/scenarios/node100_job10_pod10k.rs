@@ -11,6 +11,7 @@ use crate::{
     LoadConfig, Scenario,
     jobs::{self, JobParams},
     load_profile::{READ_MIX_GRANTS, RunnerSize, profile, read_mix, spec},
+    names::metric,
     node_pool::NodePoolConfig,
     scenario_result::{self, WorkloadOutcome},
 };
@@ -96,7 +97,7 @@ impl Scenario for Node100Job10Pod10k {
         let workload = WorkloadOutcome::from_result(wait_for_jobs(&phase, &tracker, config))?;
         let verdict = scenario_result::conclude(&phase, workload)?;
         tracker.report_latency(
-            "job_completion",
+            metric::JOB_COMPLETION,
             &[],
             "created",
             "complete",
@@ -131,8 +132,8 @@ fn wait_for_jobs(
 ) -> Result<String, Failure> {
     jobs::wait_for_milestone(phase, tracker, "complete", config.jobs.into())?;
     let completed = jobs::reached(tracker, "complete");
-    run::report_metric("jobs_begun", f64::from(config.jobs), "objects", &[]);
-    run::report_metric("jobs_completed", completed as f64, "objects", &[]);
+    run::report_metric(metric::JOBS_BEGUN, f64::from(config.jobs), "objects", &[]);
+    run::report_metric(metric::JOBS_COMPLETED, completed as f64, "objects", &[]);
     Ok(format!(
         "{completed} of {} background Jobs completed",
         config.jobs

@@ -8,6 +8,7 @@ use kperf_sdk::random::Random;
 use crate::{
     LoadConfig, Scenario,
     load_profile::{ListOptions, PODS, RunnerSize, profile, quorum_list, spec, stale_list},
+    names::metric,
     node_pool::{NodePoolConfig, pod_spec},
     scenario_result::{self, WorkloadOutcome},
 };
@@ -282,7 +283,7 @@ fn restart_deployments(
             run::progress("Deployment restarts completed", completed, 0);
         }
     }
-    run::report_metric("restarts_completed", completed as f64, "objects", &[]);
+    run::report_metric(metric::RESTARTS_COMPLETED, completed as f64, "objects", &[]);
     Ok(format!(
         "Deployment restarts completed during the load: {completed}"
     ))

@@ -13,6 +13,7 @@ use crate::{
     LoadConfig, Scenario,
     config_maps::ConfigMapSet,
     load_profile::{CONFIG_MAPS, ListOptions, RunnerSize, profile, spec, stale_list},
+    names::metric,
     scenario_result::{self, WorkloadOutcome},
 };
 
@@ -144,8 +145,8 @@ impl Scenario for ReadUpdate {
         // The load and the watches run in the host, so just wait.
         while !phase.ended_within(60_000)? {}
         let events: u64 = watches.iter().map(|watch| watch.counts().events).sum();
-        run::report_metric("watches", watches.len() as f64, "objects", &[]);
-        run::report_metric("watch_events", events as f64, "objects", &[]);
+        run::report_metric(metric::WATCHES, watches.len() as f64, "objects", &[]);
+        run::report_metric(metric::WATCH_EVENTS, events as f64, "objects", &[]);
         let summary = format!(
             "{} background watches received {events} events",
             watches.len()

@@ -1,12 +1,13 @@
 //! Definitions of kube-burner's measurements: the objects and the fields that each one tracks.
 
+use kperf_formats::report_names::MetricName;
 use kperf_sdk::benchmark::prelude::*;
 
 use super::{
     latency_documents::{self, CAPTURES, DocumentSchema},
     network_policy_latency, pvc_resize,
 };
-use crate::config_file::Job;
+use crate::{config_file::Job, names::metric};
 
 const CREATION_TIMESTAMP_PATH: &str = "/metadata/creationTimestamp";
 
@@ -15,7 +16,7 @@ pub(super) struct MeasurementDefinition {
     /// The name in kube-burner's files.
     pub(super) name: &'static str,
     /// Name of the distribution in the report.
-    pub(super) distribution: &'static str,
+    pub(super) distribution: &'static MetricName<'static>,
     api_version: &'static str,
     pub(super) kind: &'static str,
     objects: ObjectFilter,
@@ -61,7 +62,7 @@ const NETWORK_ALLOCATED: &str = "NetworkAllocationSucceededLatency";
 pub(super) const MEASUREMENTS: &[MeasurementDefinition] = &[
     MeasurementDefinition {
         name: "podLatency",
-        distribution: "pod_latency",
+        distribution: metric::POD_LATENCY,
         api_version: "v1",
         kind: "Pod",
         objects: ObjectFilter::Labelled,
@@ -92,7 +93,7 @@ pub(super) const MEASUREMENTS: &[MeasurementDefinition] = &[
     },
     MeasurementDefinition {
         name: "vmiLatency",
-        distribution: "vmi_latency",
+        distribution: metric::VMI_LATENCY,
         api_version: "kubevirt.io/v1",
         kind: "VirtualMachineInstance",
         objects: ObjectFilter::Labelled,
@@ -123,7 +124,7 @@ pub(super) const MEASUREMENTS: &[MeasurementDefinition] = &[
     },
     MeasurementDefinition {
         name: "vmiLatency",
-        distribution: "vmi_latency",
+        distribution: metric::VMI_LATENCY,
         api_version: "v1",
         kind: "Pod",
         objects: ObjectFilter::Launchers,
@@ -140,7 +141,7 @@ pub(super) const MEASUREMENTS: &[MeasurementDefinition] = &[
     },
     MeasurementDefinition {
         name: "vmimLatency",
-        distribution: "vmim_latency",
+        distribution: metric::VMIM_LATENCY,
         api_version: "kubevirt.io/v1",
         kind: "VirtualMachineInstanceMigration",
         objects: ObjectFilter::Labelled,
@@ -203,7 +204,7 @@ pub(super) const MEASUREMENTS: &[MeasurementDefinition] = &[
     },
     MeasurementDefinition {
         name: "jobLatency",
-        distribution: "job_latency",
+        distribution: metric::JOB_LATENCY,
         api_version: "batch/v1",
         kind: "Job",
         objects: ObjectFilter::Labelled,
@@ -226,7 +227,7 @@ pub(super) const MEASUREMENTS: &[MeasurementDefinition] = &[
     },
     MeasurementDefinition {
         name: "pvcLatency",
-        distribution: "pvc_latency",
+        distribution: metric::PVC_LATENCY,
         api_version: "v1",
         kind: "PersistentVolumeClaim",
         objects: ObjectFilter::Labelled,
@@ -254,7 +255,7 @@ pub(super) const MEASUREMENTS: &[MeasurementDefinition] = &[
     },
     MeasurementDefinition {
         name: "dataVolumeLatency",
-        distribution: "dv_latency",
+        distribution: metric::DV_LATENCY,
         api_version: "cdi.kubevirt.io/v1beta1",
         kind: "DataVolume",
         objects: ObjectFilter::Labelled,
@@ -279,7 +280,7 @@ pub(super) const MEASUREMENTS: &[MeasurementDefinition] = &[
     },
     MeasurementDefinition {
         name: "cudnLatency",
-        distribution: "cudn_latency",
+        distribution: metric::CUDN_LATENCY,
         api_version: "k8s.ovn.org/v1",
         kind: "ClusterUserDefinedNetwork",
         objects: ObjectFilter::Labelled,
@@ -296,7 +297,7 @@ pub(super) const MEASUREMENTS: &[MeasurementDefinition] = &[
     },
     MeasurementDefinition {
         name: "nodeLatency",
-        distribution: "node_latency",
+        distribution: metric::NODE_LATENCY,
         api_version: "v1",
         kind: "Node",
         objects: ObjectFilter::All,
@@ -323,7 +324,7 @@ pub(super) const MEASUREMENTS: &[MeasurementDefinition] = &[
     },
     MeasurementDefinition {
         name: "volumeSnapshotLatency",
-        distribution: "vs_latency",
+        distribution: metric::VS_LATENCY,
         api_version: "snapshot.storage.k8s.io/v1",
         kind: "VolumeSnapshot",
         objects: ObjectFilter::InNamespaces,
@@ -340,7 +341,7 @@ pub(super) const MEASUREMENTS: &[MeasurementDefinition] = &[
     },
     MeasurementDefinition {
         name: "serviceLatency",
-        distribution: "svc_latency",
+        distribution: metric::SVC_LATENCY,
         api_version: "v1",
         kind: "Service",
         objects: ObjectFilter::Labelled,

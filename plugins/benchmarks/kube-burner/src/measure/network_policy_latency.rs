@@ -20,6 +20,7 @@ use super::{JobMeasurements, latency_documents, latency_evaluation};
 use crate::{
     config_file::{Threshold, label_text},
     execute::{Execution, JobPlan},
+    names::{code, metric},
 };
 
 pub(super) const NAME: &str = "netpolLatency";
@@ -141,7 +142,7 @@ impl NetworkPolicyLatency {
             let mut labels = measurements.labels();
             labels.push(label("condition", condition));
             workload::report_latencies(
-                "netpol_latency",
+                metric::NETPOL_LATENCY,
                 &labels,
                 &samples_ns,
                 total - samples_ns.len(),
@@ -185,7 +186,7 @@ fn check_enforced(
     match early.len() {
         0 => {}
         count if count == opened.len() => return Err(Failure::new("invalid", message)),
-        _ => findings::warning("not-enforced", &format!("{NAME}: {message}")),
+        _ => findings::warning(code::NOT_ENFORCED, &format!("{NAME}: {message}")),
     }
     Ok(())
 }

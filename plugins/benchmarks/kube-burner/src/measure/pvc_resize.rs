@@ -9,6 +9,7 @@ use super::latency_evaluation;
 use crate::{
     config_file::{Job, Threshold},
     execute::Execution,
+    names::metric,
 };
 
 pub(super) const NAME: &str = "pvcLatency";
@@ -95,7 +96,7 @@ impl PvcResize {
         }
         if !samples_ns.is_empty() {
             let labels = [label("job", job), label("condition", "Resize")];
-            run::report_distribution("pvc_latency", &labels, &samples_ns);
+            run::report_distribution(metric::PVC_LATENCY, &labels, &samples_ns);
         }
         let latency = latency_evaluation::summarise(&samples_ns, total);
         let violations = self.thresholds.iter().filter_map(|threshold| {

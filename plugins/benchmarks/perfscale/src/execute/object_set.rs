@@ -1,7 +1,10 @@
 //! Creates the objects of one workload entry in one iteration, and replaces them during churn.
 
 use kperf_sdk::benchmark::prelude::*;
-use workload::{Group, GroupOptions, Problems, RateLimit, bulk_operations, label, manifest, ms};
+use workload::{
+    Group, GroupOptions, Problems, RateLimit, bulk_operations, label, manifest, ms,
+    names::{code, metric},
+};
 
 use crate::manifest::{ENTRY_LABEL, WORKLOAD_LABEL, entry_name};
 use crate::plan::{ObjectPlan, WorkloadPlan};
@@ -73,13 +76,13 @@ impl<'p> ObjectSet<'p> {
         let outcome = bulk_operations::run_all(&phase_name, pace, count, creations)?;
         self.group.created += outcome.succeeded;
         run::report_metric(
-            "creation-rate",
+            metric::CREATION_RATE,
             outcome.succeeded_per_sec(),
             "objects-per-second",
             self.group.labels(),
         );
         if let Some(message) = bulk_operations::failure_message(&phase_name, &outcome) {
-            problems.add("creation-failed", message);
+            problems.add(code::CREATION_FAILED, message);
         }
         Ok(())
     }
@@ -131,7 +134,7 @@ impl<'p> ObjectSet<'p> {
             cycles += 1;
         }
         run::report_metric(
-            "churn-cycles",
+            metric::CHURN_CYCLES,
             f64::from(cycles),
             "cycles",
             self.group.labels(),

@@ -4,11 +4,9 @@ use std::collections::BTreeSet;
 
 use kperf_sdk::report::Metric;
 use maud::{Markup, html};
+use run_result::network::{CLIENT, PATH, Pair, SERVER, VARIANT, tool_metrics};
 
-use super::{
-    CLIENT, NetworkResults, PATH, Pair, SERVER, VARIANT, display_name, is_tool_metric, label,
-    pair_key,
-};
+use super::{NetworkResults, display_name};
 use crate::{
     table::{Cell, table},
     units::capitalise,
@@ -24,7 +22,7 @@ impl<'a> NetworkResults<'a> {
     pub(crate) fn tables(&self) -> Markup {
         let mut groups: Vec<(&str, &str)> = Vec::new();
         for pair in &self.pairs {
-            let group = (label(pair, PATH), label(pair, VARIANT));
+            let group = (pair.label(PATH), pair.label(VARIANT));
             if !groups.contains(&group) {
                 groups.push(group);
             }
@@ -41,7 +39,7 @@ impl<'a> NetworkResults<'a> {
     /// Renders a client-by-server matrix. Slower pairs are darker.
     fn matrix(&self, path: &str, variant: &str) -> Markup {
         let in_group =
-            |pair: &&Pair<'_>| label(pair, PATH) == path && label(pair, VARIANT) == variant;
+            |pair: &&Pair<'_>| pair.label(PATH) == path && pair.label(VARIANT) == variant;
         let pairs: Vec<&Pair<'_>> = self.pairs.iter().filter(in_group).collect();
         let fastest = pairs.last().and_then(|pair| pair.mean).unwrap_or(0.0);
         let shading = |pair: &Pair<'_>| {
@@ -51,8 +49,7 @@ impl<'a> NetworkResults<'a> {
             format!("--slower: {:.0}%", slowdown * 60.0)
         };
         let workers = self.workers();
-        let has_role =
-            |worker: &&&str, role| pairs.iter().any(|pair| label(pair, role) == **worker);
+        let has_role = |worker: &&&str, role| pairs.iter().any(|pair| pair.label(role) == **worker);
         let clients: Vec<&&str> = workers
             .iter()
             .filter(|worker| has_role(worker, CLIENT))
@@ -81,7 +78,7 @@ impl<'a> NetworkResults<'a> {
                                     th { (client) }
                                     @for server in &servers {
                                         @match pairs.iter().find(|pair| {
-                                            label(pair, CLIENT) == *client && label(pair, SERVER) == **server
+                                            pair.label(CLIENT) == *client && pair.label(SERVER) == **server
                                         }) {
                                             Some(pair) => td style=(shading(pair)) { (self.format_result(pair)) },
                                             None => td {},
@@ -99,8 +96,8 @@ impl<'a> NetworkResults<'a> {
     /// Renders the results grouped by worker placement and traffic path.
     fn placement_table(&self) -> Markup {
         let group_name = |pair: &Pair<'_>| {
-            let placement = label(pair, "placement").replace('_', " ");
-            let parts = [placement, label(pair, PATH).to_owned()];
+            let placement = pair.label("placement").replace('_', " ");
+            let parts = [placement, pair.label(PATH).to_owned()];
             parts
                 .into_iter()
                 .filter(|text| !text.is_empty())
@@ -156,12 +153,7 @@ impl<'a> NetworkResults<'a> {
             (&metric.name, tool_labels.collect())
         };
         let mut columns = Vec::new();
-        for metric in self
-            .report
-            .metrics
-            .iter()
-            .filter(|metric| is_tool_metric(metric))
-        {
+        for metric in tool_metrics(self.report) {
             let column = column(metric);
             if !columns.contains(&column) {
                 columns.push(column);
@@ -184,11 +176,8 @@ impl<'a> NetworkResults<'a> {
                     Cell::count(pair.samples as u64),
                 ];
                 cells.extend(columns.iter().map(|extra_column| {
-                    let found = self.report.metrics.iter().find(|metric| {
-                        metric.name == extra_column.0
-                            && pair_key(&metric.labels) == pair_key(pair.labels)
-                            && column(metric) == *extra_column
-                    });
+                    let mut metrics = pair.metrics.iter().copied();
+                    let found = metrics.find(|&metric| column(metric) == *extra_column);
                     let unit = found.map_or("", |metric| &metric.unit);
                     Cell::value(found.map(|metric| metric.value), unit)
                 }));

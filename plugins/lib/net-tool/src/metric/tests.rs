@@ -1,17 +1,17 @@
 use super::*;
-use crate::ErrorClass;
+use crate::{ErrorClass, names::metric::DURATION_SECONDS};
 
 #[test]
 fn rejects_negative_non_finite_and_duplicate_metrics() {
     let mut metrics = Metrics::default();
     for value in [-1.0, f64::NAN, f64::INFINITY] {
-        let error = metrics.add("duration_seconds", value).unwrap_err();
+        let error = metrics.add(DURATION_SECONDS, value).unwrap_err();
         assert_eq!(error.class, ErrorClass::Malformed);
     }
-    metrics.add("duration_seconds", 0.0).unwrap();
-    assert!(metrics.add("duration_seconds", 1.0).is_err());
+    metrics.add(DURATION_SECONDS, 0.0).unwrap();
+    assert!(metrics.add(DURATION_SECONDS, 1.0).is_err());
     metrics
-        .add_labelled("duration_seconds", 1.0, &[("test", "x")])
+        .add_labelled(DURATION_SECONDS, 1.0, &[("test", "x")])
         .unwrap();
     assert_eq!(metrics.finish().len(), 2);
 }

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use kperf_formats::latency_component::{ADDED_LATENCY, Component, LATENCY_CAUSE};
+use kperf_formats::latency_component::Component;
 use kperf_report::{Metric, Report};
 use kperf_tests::{ProcessOutput, fault_injection::DelayTotals};
 
@@ -83,10 +83,10 @@ impl Diagnosis {
             })
         };
         Self {
-            cause: by_component(LATENCY_CAUSE)
+            cause: by_component("latency_cause")
                 .next()
                 .map(|(component, _)| component),
-            added: by_component(ADDED_LATENCY).collect(),
+            added: by_component("added_latency").collect(),
         }
     }
 

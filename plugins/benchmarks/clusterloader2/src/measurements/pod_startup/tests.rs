@@ -5,7 +5,7 @@ const SEC: u64 = 1_000_000_000;
 #[test]
 fn evaluates_each_percentile_against_its_threshold() {
     let latencies = Latencies {
-        transition: POD_STARTUP,
+        transition: "pod_startup",
         sorted: (1..=10).map(|second| (second * SEC, 0)).collect(),
         missing: 0,
         missing_upper_bounds_ns: Vec::new(),
@@ -30,7 +30,7 @@ fn evaluates_each_percentile_against_its_threshold() {
 #[test]
 fn threshold_fails_if_too_many_latencies_are_unknown() {
     let latencies = |measured: u64, missing| Latencies {
-        transition: POD_STARTUP,
+        transition: "pod_startup",
         sorted: (0..measured).map(|_| (SEC, 0)).collect(),
         missing,
         missing_upper_bounds_ns: Vec::new(),
@@ -68,7 +68,7 @@ fn threshold_fails_if_too_many_latencies_are_unknown() {
 #[test]
 fn empty_pod_set_passes_all_thresholds() {
     let empty = Latencies {
-        transition: POD_STARTUP,
+        transition: "pod_startup",
         sorted: Vec::new(),
         missing: 0,
         missing_upper_bounds_ns: Vec::new(),

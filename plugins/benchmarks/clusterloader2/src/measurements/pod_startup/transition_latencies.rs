@@ -22,11 +22,13 @@
 
 use std::collections::BTreeMap;
 
-use kperf_formats::rfc3339;
+use kperf_formats::{report_names::MetricName, rfc3339};
 use kperf_sdk::benchmark::tracking::Tracked;
 use kperf_sdk::schemars::{self, JsonSchema};
 use kperf_sdk::serde::Deserialize;
 use serde_json::Value;
+
+use crate::names::metric;
 
 /// How the create, schedule, run and watch timestamps are defined.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
@@ -52,9 +54,9 @@ impl Definition {
     }
 
     pub fn transitions(self) -> impl Iterator<Item = &'static Transition> {
-        TRANSITIONS
-            .iter()
-            .filter(move |transition| self == Self::Watch2026 || transition.name != "create_to_run")
+        TRANSITIONS.iter().filter(move |transition| {
+            self == Self::Watch2026 || transition.name != metric::CREATE_TO_RUN
+        })
     }
 }
 
@@ -91,27 +93,41 @@ pub struct Transition {
     to: StartupStage,
 }
 
-/// The transition to which thresholds apply.
-pub const POD_STARTUP: &str = "pod_startup";
-
 const TRANSITIONS: [Transition; 6] = [
     transition(
-        "create_to_schedule",
+        metric::CREATE_TO_SCHEDULE,
         StartupStage::Create,
         StartupStage::Schedule,
     ),
-    transition("schedule_to_run", StartupStage::Schedule, StartupStage::Run),
-    transition("run_to_watch", StartupStage::Run, StartupStage::Watch),
     transition(
-        "schedule_to_watch",
+        metric::SCHEDULE_TO_RUN,
+        StartupStage::Schedule,
+        StartupStage::Run,
+    ),
+    transition(metric::RUN_TO_WATCH, StartupStage::Run, StartupStage::Watch),
+    transition(
+        metric::SCHEDULE_TO_WATCH,
         StartupStage::Schedule,
         StartupStage::Watch,
     ),
-    transition(POD_STARTUP, StartupStage::Create, StartupStage::Watch),
-    transition("create_to_run", StartupStage::Create, StartupStage::Run),
+    transition(
+        metric::POD_STARTUP,
+        StartupStage::Create,
+        StartupStage::Watch,
+    ),
+    transition(
+        metric::CREATE_TO_RUN,
+        StartupStage::Create,
+        StartupStage::Run,
+    ),
 ];
 
-const fn transition(name: &'static str, from: StartupStage, to: StartupStage) -> Transition {
+const fn transition(
+    name: &MetricName<'static>,
+    from: StartupStage,
+    to: StartupStage,
+) -> Transition {
+    let name = name.as_str();
     Transition { name, from, to }
 }
 
@@ -380,14 +396,14 @@ impl PodStartups {
     /// missing latencies.
     pub fn counts(&self, definition: Definition, set: PodSet) -> Vec<PodCount> {
         let total = PodCount {
-            name: "pods",
+            name: metric::PODS,
             transition: None,
             pods: self.count(set),
         };
         let missing = definition
             .transitions()
             .map(|transition| PodCount {
-                name: "pods_without_times",
+                name: metric::PODS_WITHOUT_TIMES,
                 transition: Some(transition.name),
                 pods: self.latencies(transition, set).missing,
             })

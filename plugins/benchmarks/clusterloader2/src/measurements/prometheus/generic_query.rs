@@ -6,9 +6,12 @@ use kperf_sdk::benchmark::prelude::*;
 use workload::label;
 
 use super::{label_value, run_query};
-use crate::execute::{Execution, StepError};
 use crate::summary_files::{DataItem, PerfData};
 use crate::test_config::decode::Fields;
+use crate::{
+    execute::{Execution, StepError},
+    names::{code, metric},
+};
 
 #[derive(Clone, Debug)]
 pub struct GenericQueries {
@@ -74,7 +77,7 @@ impl GenericQueries {
                 if query.require_samples {
                     violations.push(message);
                 } else {
-                    findings::info("no-values", &message);
+                    findings::info(code::NO_VALUES, &message);
                 }
             }
             for sample in samples {
@@ -136,7 +139,7 @@ impl GenericQueries {
         ];
         let dimensions = self.dimensions.iter().zip(dimension_values);
         labels.extend(dimensions.map(|(name, value)| label(name, value)));
-        run::report_metric("prometheus_query", value, &self.unit, &labels);
+        run::report_metric(metric::PROMETHEUS_QUERY, value, &self.unit, &labels);
     }
 }
 

@@ -6,10 +6,13 @@ use kperf_sdk::benchmark::prelude::*;
 use workload::label;
 
 use super::{label_value, run_query};
-use crate::execute::{Execution, StepError};
 use crate::measurements::SEC;
 use crate::summary_files::{DataItem, LatencyMetric, PerfData};
 use crate::test_config::decode::Fields;
+use crate::{
+    execute::{Execution, StepError},
+    names::metric,
+};
 
 const QUANTILES: [f64; 3] = [0.5, 0.9, 0.99];
 
@@ -87,7 +90,7 @@ impl LatencyQuery {
             let message = format!("Prometheus has no data for {subject} in the last {window}");
             return Err(StepError::Failed(message));
         };
-        report_quantiles("prometheus_latency", &latency, identifier, execution);
+        report_quantiles(metric::PROMETHEUS_LATENCY, &latency, identifier, execution);
         match self.component {
             Component::KubeProxy => execution.report_document(method, &perf_data(method, &latency)),
             Component::NodeLocalDns => {

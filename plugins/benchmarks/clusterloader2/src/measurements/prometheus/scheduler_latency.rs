@@ -6,8 +6,11 @@ use workload::label;
 
 use super::latency_percentiles::{query_quantiles, report_quantiles};
 use super::run_query;
-use crate::execute::{Execution, StepError};
 use crate::summary_files::{LatencyMetric, SchedulingMetrics};
+use crate::{
+    execute::{Execution, StepError},
+    names::metric,
+};
 
 /// The scheduler's histograms.
 pub(crate) const E2E: &str = "scheduler_pod_scheduling_sli_duration_seconds";
@@ -75,8 +78,13 @@ pub(crate) fn report(
     execution: &Execution<'_>,
 ) {
     let (e2e, algorithm) = (&summary.e2e_scheduling_latency, &summary.scheduling_latency);
-    report_quantiles("scheduling_e2e", e2e, identifier, execution);
-    report_quantiles("scheduling_algorithm", algorithm, identifier, execution);
+    report_quantiles(metric::SCHEDULING_E2E, e2e, identifier, execution);
+    report_quantiles(
+        metric::SCHEDULING_ALGORITHM,
+        algorithm,
+        identifier,
+        execution,
+    );
     let name = match method {
         "SchedulingMetrics" => method.to_owned(),
         _ => format!("{identifier}_{method}"),
@@ -103,7 +111,12 @@ pub(super) fn evaluate_throughput(
         label("test", &execution.shared.test.name),
         label("value", "max"),
     ];
-    run::report_metric("scheduling_throughput", peak, "objects-per-second", &labels);
+    run::report_metric(
+        metric::SCHEDULING_THROUGHPUT,
+        peak,
+        "objects-per-second",
+        &labels,
+    );
     execution.report_document("SchedulingThroughputPrometheus", &json!({ "max": peak }));
     let violation = format!(
         "peak scheduling throughput is {peak} pods/s, which is below the threshold of {min_throughput} pods/s"

@@ -164,7 +164,7 @@ fn classifies_pods_as_stateless_or_stateful_by_volumes() {
         [3, 2, 1],
         "all, stateless, stateful"
     );
-    let times = |set| latencies_ms(&startups, definition, POD_STARTUP, set);
+    let times = |set| latencies_ms(&startups, definition, "pod_startup", set);
     assert_eq!(times(PodSet::Stateless), (vec![2500], 1));
     assert_eq!(times(PodSet::Stateful), (vec![1000], 0));
 
@@ -259,7 +259,7 @@ fn startup_upper_bound_is_estimated_only_for_pods_first_seen_running() {
 #[test]
 fn percentiles_use_nearest_rank_method() {
     let latencies = |count: u64| Latencies {
-        transition: POD_STARTUP,
+        transition: "pod_startup",
         sorted: (1..=count).map(|ns| (ns, ns as usize)).collect(),
         missing: 0,
         missing_upper_bounds_ns: Vec::new(),
@@ -313,7 +313,7 @@ fn pod_that_succeeded_without_running_event_counts_as_started() {
         assert_eq!(startups.never_ran().len(), 0);
         let mut transitions = definition.transitions();
         let pod_startup = transitions
-            .find(|transition| transition.name == POD_STARTUP)
+            .find(|transition| transition.name == "pod_startup")
             .unwrap();
         let latencies = startups.latencies(pod_startup, PodSet::All);
         assert!(latencies.sorted.is_empty());

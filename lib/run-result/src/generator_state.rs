@@ -1,0 +1,31 @@
+//! Reads the state of the load generator. The report's `verdict` has one value for all causes of invalid measurements.
+
+use kperf_report::{EndState, Finding, LoadGeneratorStatus, Phase, Report};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum GeneratorState {
+    Ok,
+    Degraded,
+    /// The server was too slow for requests to be sent or to succeed, so latency is underestimated.
+    ServerBehind,
+    Saturated,
+    /// A load ended with an error of its generator plugin.
+    Failed,
+}
+
+impl GeneratorState {
+    /// Returns `None` if the verdict is unknown.
+    pub fn of(report: &Report) -> Option<Self> {
+        let has_failed = |phase: &Phase| phase.end_state() == Some(EndState::Failed);
+        let is_from_plugin = |finding: &Finding| finding.code.starts_with("plugin/");
+        let has_failed_plugin =
+            report.phases.iter().any(has_failed) && report.findings.iter().any(is_from_plugin);
+        Some(match report.load_generator_status()? {
+            LoadGeneratorStatus::Ok => Self::Ok,
+            LoadGeneratorStatus::Degraded => Self::Degraded,
+            _ if has_failed_plugin => Self::Failed,
+            _ if report.is_server_behind() => Self::ServerBehind,
+            _ => Self::Saturated,
+        })
+    }
+}

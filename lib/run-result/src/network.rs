@@ -1,0 +1,112 @@
+//! Reads the results of a network benchmark for each pair of workers.
+
+use std::collections::BTreeMap;
+
+use kperf_report::{Labels, Metric, Report, more_is_better};
+
+/// Key in the report's environment that names the main metric, without [`PREFIX`].
+pub const MAIN_METRIC_KEY: &str = "main_metric";
+pub const PREFIX: &str = "network_";
+const CI_SUFFIX: &str = "_ci95";
+pub const CLIENT: &str = "client_worker";
+pub const SERVER: &str = "server_worker";
+pub const PATH: &str = "traffic_path";
+pub const VARIANT: &str = "variant";
+
+/// Two workers, measured over one path with one set of parameters.
+#[derive(Clone, Debug)]
+pub struct Pair<'a> {
+    pub labels: &'a Labels,
+    pub metrics: Vec<&'a Metric>,
+    /// The mean of the main metric.
+    pub mean: Option<f64>,
+    pub unit: &'a str,
+    /// Half-width of the confidence interval of the mean.
+    pub ci_half_width: Option<f64>,
+    pub samples: f64,
+    pub error: Option<&'a str>,
+    pub has_cancelled_samples: bool,
+}
+
+impl<'a> Pair<'a> {
+    /// Returns the pairs in the order of the report.
+    pub fn from_report(report: &'a Report) -> Vec<Self> {
+        let key = |metric: &'a Metric| {
+            ["benchmark", CLIENT, SERVER, PATH, VARIANT].map(|label| metric.label(label))
+        };
+        let mut by_pair: BTreeMap<_, Vec<&Metric>> = BTreeMap::new();
+        let all = report
+            .metrics
+            .iter()
+            .filter(|metric| covers(report, metric));
+        for metric in all.clone() {
+            by_pair.entry(key(metric)).or_default().push(metric);
+        }
+        let main_metric = main_metric(report).map_or("", |metric| &metric.name);
+        let pairs = all.filter_map(|first| {
+            let metrics = by_pair.remove(&key(first))?;
+            let find = |name: &str| metrics.iter().copied().find(|metric| metric.name == name);
+            // A tool may report the metric several times, with different labels. The first is the main value.
+            let mean = find(main_metric);
+            let interval = find(&format!("{main_metric}{CI_SUFFIX}"))
+                .filter(|interval| mean.is_some_and(|mean| mean.labels == interval.labels));
+            let samples = find("network_samples");
+            Some(Self {
+                labels: &samples.unwrap_or(first).labels,
+                mean: mean.map(|mean| mean.value),
+                unit: mean.map_or("", |mean| &mean.unit),
+                ci_half_width: interval.map(|interval| interval.value),
+                samples: samples.map_or(0.0, |samples| samples.value),
+                error: find("network_error").and_then(|error| error.label("class")),
+                has_cancelled_samples: find("network_cancelled_samples").is_some(),
+                metrics,
+            })
+        });
+        pairs.collect()
+    }
+
+    /// Returns the pairs that could not be measured, followed by the others from slowest to fastest.
+    pub fn slowest_first(report: &'a Report) -> Vec<Self> {
+        let speed = |pair: &Self| match pair.mean {
+            None => f64::NEG_INFINITY,
+            Some(mean) if more_is_better(pair.unit) => mean,
+            Some(mean) => -mean,
+        };
+        let mut pairs = Self::from_report(report);
+        pairs.sort_by(|a, b| speed(a).total_cmp(&speed(b)));
+        pairs
+    }
+
+    pub fn label(&self, key: &str) -> &'a str {
+        self.labels.get(key).map_or("", String::as_str)
+    }
+
+    /// Returns the reason why samples are missing.
+    pub fn problem(&self) -> Option<&'a str> {
+        let cancelled = self.has_cancelled_samples.then_some("cancelled");
+        self.error.or(cancelled)
+    }
+}
+
+/// Returns true for a metric of a pair.
+pub fn covers(report: &Report, metric: &Metric) -> bool {
+    metric.name.starts_with(PREFIX)
+        && (report.environment.contains_key(MAIN_METRIC_KEY) || metric.labels.contains_key(CLIENT))
+}
+
+/// Returns the first value of the main metric. Reports of the first release do not name that metric, which comes first.
+pub fn main_metric(report: &Report) -> Option<&Metric> {
+    let name = report.environment.get(MAIN_METRIC_KEY).map(String::as_str);
+    tool_metrics(report).find(|metric| name.is_none() || metric.name.strip_prefix(PREFIX) == name)
+}
+
+/// Returns the means of the values that the tool measured.
+pub fn tool_metrics(report: &Report) -> impl Iterator<Item = &Metric> {
+    report.metrics.iter().filter(move |metric| {
+        let is_status = matches!(
+            metric.name.as_str(),
+            "network_samples" | "network_success" | "network_error" | "network_cancelled_samples"
+        );
+        covers(report, metric) && !metric.name.ends_with(CI_SUFFIX) && !is_status
+    })
+}
