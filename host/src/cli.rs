@@ -20,7 +20,6 @@ use crate::{
 };
 
 pub mod bench;
-pub mod benchmark_flags;
 pub mod capacity_search;
 pub mod cleanup;
 pub mod cluster_connection;
@@ -42,13 +41,13 @@ pub mod node_affinity_flags;
 pub mod node_pool_progress;
 pub mod output_flags;
 pub mod plugin;
-pub mod plugin_config;
 pub mod prometheus_audit;
 pub mod prometheus_flags;
 pub mod report;
 pub mod report_files;
 pub mod rewrite_args;
 pub mod run;
+mod run_flags;
 pub mod runner_group;
 pub mod runner_placement_flags;
 pub mod runner_resource_flags;
@@ -175,8 +174,8 @@ pub fn dispatch(cli: Cli) -> Result<Exit, ExitError> {
     let live = LiveView::new(cli.plain);
     match cli.command {
         Command::Run(args) => run::run(*args, live),
-        Command::Search(args) => capacity_search::run(&args, &live),
-        Command::Bench(args) => bench::run(&args, &live),
+        Command::Search(args) => capacity_search::run(&args, live),
+        Command::Bench(args) => bench::run(&args, live),
         Command::Runner { command } => kperf_runner_command::run(command, live),
         Command::Audit(args) => prometheus_audit::run(&args),
         Command::RunnerGroup(args) => runner_group::run(args, &live),

@@ -5,6 +5,7 @@
 //! | module | responsibility |
 //! | --- | --- |
 //! | [`cli`] | the only module that knows flags; each command turns its flags into one library call |
+//! | [`plan`] | resolves files, variables and flags to one description of a run |
 //! | [`plugin_checks`] | the checks of `plugin test` |
 //! | [`benchmark`] | host services for benchmark plugins |
 //! | [`runner_group`], [`network_benchmark`] | distributed load generation; network benchmarks |
@@ -34,6 +35,7 @@ pub mod input;
 pub mod load_driver;
 pub mod network_benchmark;
 pub mod output;
+pub mod plan;
 pub mod plugin_checks;
 pub mod plugins;
 pub mod process;

@@ -2,4 +2,6 @@
 
 pub mod live_progress;
 pub mod run_exporters;
+pub mod selection;
 pub mod sink;
+pub mod url_redaction;

@@ -196,6 +196,7 @@ const LAYERS: [(&str, &[&str]); 2] = [
         "src",
         &[
             "cli",
+            "plan",
             "plugin_checks",
             "benchmark",
             "runner_group",

@@ -40,20 +40,33 @@ fn start_webhook(kperf: &Kperf, address: &str, target: &[&str]) -> Listener {
     let (host, port) = authority.rsplit_once(':').unwrap();
     let listener = Listener {
         url_host: host.to_owned(),
-        address: listening_address(port.parse().unwrap()),
+        address: listening_address(program.id(), port.parse().unwrap()),
         output: program.stderr(),
     };
     program.kill();
     listener
 }
 
-fn listening_address(port: u16) -> Ipv4Addr {
+/// Other processes may listen on the same port at other addresses.
+fn listening_address(pid: u32, port: u16) -> Ipv4Addr {
     const LISTEN: &str = "0A";
+    let open_files: Vec<String> = fs::read_dir(format!("/proc/{pid}/fd"))
+        .unwrap()
+        .filter_map(|entry| {
+            Some(
+                fs::read_link(entry.ok()?.path())
+                    .ok()?
+                    .display()
+                    .to_string(),
+            )
+        })
+        .collect();
     let sockets = fs::read_to_string("/proc/net/tcp").unwrap();
     let address = sockets.lines().find_map(|line| {
         let fields: Vec<&str> = line.split_whitespace().collect();
         let address = fields[1].strip_suffix(&format!(":{port:04X}"))?;
-        (fields[3] == LISTEN).then(|| u32::from_str_radix(address, 16).unwrap())
+        let is_own = open_files.contains(&format!("socket:[{}]", fields[9]));
+        (fields[3] == LISTEN && is_own).then(|| u32::from_str_radix(address, 16).unwrap())
     });
     address.expect(&sockets).to_ne_bytes().into()
 }

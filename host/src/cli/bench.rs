@@ -8,37 +8,29 @@
 mod args;
 mod schema_flags;
 
-use std::{path::PathBuf, sync::Arc, time::Duration};
+use std::{path::PathBuf, time::Duration};
 
 use anyhow::anyhow;
-use clap::{ArgMatches, Args, FromArgMatches as _};
+use clap::{Args, FromArgMatches as _};
 use kperf_cluster::provisioning::nodepool::KWOK_IMAGE;
-use kperf_runtime::{Plugin, World};
+use kperf_runtime::World;
 
 pub use self::{args::BenchArgs, schema_flags::command};
 pub use crate::plugins::catalog::scenarios;
 use crate::{
-    benchmark::{self, Benchmark, KperfResult, PoolPlacement},
+    benchmark::{KperfResult, PoolPlacement},
     cli::{
-        EngineArgs, TargetArgs,
-        benchmark_flags::BenchmarkArgs,
-        grant_flags::GrantArgs,
-        node_affinity_flags,
-        output_flags::{self, OutputArgs},
-        plugin_config,
-        prometheus_flags::PrometheusArgs,
-        runner_placement_flags::{self, RunnersArgs},
-        server_metrics_flags::ServerArgs,
+        EngineArgs, LoadArgs, node_affinity_flags,
+        run_flags::{AllowArgs, CommonArgs},
     },
-    input::benchmark_file::{self, BenchmarkFile},
-    input::overrides::Overrides,
+    input::overrides::Override,
     output::{live_progress::LiveView, run_exporters::ExportTarget, sink::Destination},
+    plan::{Input, Resolver, Warning, Workload},
     plugins::{Plugins, shorthands, suggest_only},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    run::prepared_run::Job,
 };
 
-pub fn run(args: &BenchArgs, live: &LiveView) -> Result<Exit, ExitError> {
+pub fn run(args: &BenchArgs, live: LiveView) -> Result<Exit, ExitError> {
     let name = &args.scenario;
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
     let manifest = plugins
@@ -64,65 +56,46 @@ pub fn run(args: &BenchArgs, live: &LiveView) -> Result<Exit, ExitError> {
     for flag in schema_flags::ignored_flags(&matches) {
         live.warn(format_args!("--{flag} has no effect on {name}"));
     }
-    let plugin = plugins.load_argument(name).or_exit(Exit::Plugin)?;
-    run_scenario(&plugin, &matches, plugins, live)
+    let flags = BenchFlags::from_arg_matches(&matches).or_exit(Exit::Usage)?;
+    let overrides = schema_flags::to_overrides(&manifest.config_schema, &matches);
+    run_scenario(name, flags, overrides, plugins, live)
 }
 
 fn run_scenario(
-    plugin: &Arc<Plugin>,
-    matches: &ArgMatches,
-    mut plugins: Plugins,
-    live: &LiveView,
+    name: &str,
+    mut flags: BenchFlags,
+    overrides: Vec<Override>,
+    plugins: Plugins,
+    live: LiveView,
 ) -> Result<Exit, ExitError> {
-    let mut common = BenchFlags::from_arg_matches(matches).or_exit(Exit::Usage)?;
-    common.target.treat_empty_kubeconfig_as_in_cluster();
-    let file = common.config.as_deref();
-    let mut overrides = Overrides::parse(&common.sets).or_exit(Exit::Usage)?;
-    overrides
-        .0
-        .extend(schema_flags::to_overrides(plugin, matches));
-    let is_builtin = plugins.is_builtin(plugin);
-    let files = common.benchmark.file_access(file, is_builtin);
-    let BenchmarkFile {
-        config,
-        common: keys,
-    } = benchmark_file::read(plugin, file, &overrides, &files)?;
-    let access = plugin_config::benchmark_access(plugin, is_builtin, &keys, &common.grants)?;
-    let outputs = output_flags::prepare(&common.output, &mut plugins)?;
-    let kperf = prepare_kperf_result(&common, &outputs, &mut plugins)?;
-    let runners = common.runners.placement(&common.target)?;
-    let engine = EngineArgs::defaults(common.seed)?;
-    let mut load = engine.to_engine_config(None)?;
+    flags.common.target.treat_empty_kubeconfig_as_in_cluster();
+    let input = Input::Plugin {
+        name: name.to_owned(),
+        config: flags.config.clone(),
+    };
+    let mut request = flags.common.to_request(
+        input,
+        &LoadArgs::default(),
+        &EngineArgs::defaults(flags.seed)?,
+    )?;
+    flags.allow.add_to(&mut request);
+    request.parameters.sets.0.extend(overrides);
     // kperf's result format lists every error.
-    load.failures = true;
-    load.raw = common.output.raw_data;
-    let target =
-        runner_placement_flags::target(runners.as_ref(), &common.target, common.benchmark.dry_run)?;
-    let flag_thresholds = plugin_config::parse_thresholds("--threshold", &common.thresholds)?;
-    let job = Job {
-        labels: plugin_config::parse_labels(&common.labels)?,
-        server: common.server.scrape_schedule()?,
-        prometheus: common.prometheus.source(&mut plugins)?,
-        timeout: common.benchmark.timeout,
-        thresholds: [keys.thresholds, flag_thresholds].concat(),
-        summary_on_stderr: kperf.destination.is_stdout(),
-        outputs,
-        ..Job::new(target.with_simulator_addons(), access, load, engine.seed()?)
-    };
-    let benchmark = Benchmark {
-        pools: PoolPlacement {
-            affinity: node_affinity_flags::to_map(&common.vc_affinity),
-            kwok_image: common.kwok_image.clone(),
-            timeout: common.nodes_timeout,
-            eks: common.eks,
-        },
-        runners,
-        kperf: Some(kperf),
-        ..common
-            .benchmark
-            .to_benchmark(Arc::clone(plugin), config, file, is_builtin)
-    };
-    benchmark::run(job, benchmark, plugins, live).map(|finished| finished.exit)
+    request.engine.failures = true;
+    let warn = &mut |warning: Warning| live.warn(warning);
+    let mut plan = Resolver::new(&request, plugins, warn).resolve(None)?;
+    if let Workload::Benchmark(benchmark) = &mut plan.workload {
+        let result = prepare_kperf_result(&flags, &plan.job.outputs, &mut plan.plugins)?;
+        plan.job.summary_on_stderr = result.destination.is_stdout();
+        benchmark.kperf = Some(result);
+        benchmark.pools = PoolPlacement {
+            affinity: node_affinity_flags::to_map(&flags.vc_affinity),
+            kwok_image: flags.kwok_image,
+            timeout: flags.nodes_timeout,
+            eks: flags.eks,
+        };
+    }
+    plan.run(live)
 }
 
 /// Flags common to all scenarios. They may appear before or after the scenario name.
@@ -130,37 +103,18 @@ fn run_scenario(
 pub struct BenchFlags {
     /// Scenario configuration file (YAML or JSON).
     ///
-    /// Scenario flags override the file. The top-level keys `thresholds` and `grants` are read by the host.
+    /// Scenario flags override the file. The host reads the common keys, such as `thresholds`.
     #[arg(long, value_name = "FILE", help_heading = "Input")]
     pub config: Option<PathBuf>,
-    /// Set a configuration key, like a scenario flag. Repeatable.
-    #[arg(long = "set", value_name = "KEY=VALUE", help_heading = "Input")]
-    pub sets: Vec<String>,
     #[command(flatten)]
-    pub target: TargetArgs,
-    /// Pass/fail threshold, such as 'response p99 < 1s'.
-    ///
-    /// Thresholds determine the exit code. The syntax is METRIC [QUANTILE] OP LIMIT. Repeatable.
-    #[arg(
-        long = "threshold",
-        value_name = "EXPRESSION",
-        help_heading = "Results"
-    )]
-    pub thresholds: Vec<String>,
+    pub common: CommonArgs,
+    #[command(flatten)]
+    pub allow: AllowArgs,
     /// File for the result in kperf's format [default: stdout].
     ///
     /// Missing directories are created.
     #[arg(long, value_name = "FILE", help_heading = "Results")]
     pub result: Option<PathBuf>,
-    #[command(flatten)]
-    pub output: OutputArgs,
-    /// Label to record in the report. Repeatable.
-    #[arg(long = "label", value_name = "KEY=VALUE", help_heading = "Results")]
-    pub labels: Vec<String>,
-    #[command(flatten)]
-    pub benchmark: BenchmarkArgs,
-    #[command(flatten)]
-    pub runners: RunnersArgs,
     /// Node affinity for kwok, which simulates the virtual nodes: run it on nodes with one of these labels. Unlike in
     /// kperf, there is no default. Repeatable.
     #[arg(
@@ -201,20 +155,14 @@ pub struct BenchFlags {
         hide_short_help = true
     )]
     pub seed: Option<u64>,
-    #[command(flatten)]
-    pub server: ServerArgs,
-    #[command(flatten)]
-    pub prometheus: PrometheusArgs,
-    #[command(flatten)]
-    pub grants: GrantArgs,
 }
 
 fn prepare_kperf_result(
-    common: &BenchFlags,
+    flags: &BenchFlags,
     outputs: &[ExportTarget],
     plugins: &mut Plugins,
 ) -> Result<KperfResult, ExitError> {
-    let destination = common
+    let destination = flags
         .result
         .clone()
         .map_or(Destination::Stdout, Destination::File);
@@ -235,7 +183,7 @@ fn prepare_kperf_result(
             .load(shorthands::KPERF_RESULT)
             .or_exit(Exit::Plugin)?,
         destination,
-        node_affinity: node_affinity_flags::to_map(&common.runners.rg_affinity),
-        raw_data: common.output.raw_data,
+        node_affinity: node_affinity_flags::to_map(&flags.common.placement.rg_affinity),
+        raw_data: flags.common.output.raw_data,
     })
 }

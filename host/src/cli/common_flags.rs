@@ -54,10 +54,15 @@ pub struct ThresholdArgs {
 
 impl ThresholdArgs {
     pub fn parse(&self) -> Result<Vec<ThresholdSpec>, ExitError> {
-        parse_each(&self.thresholds, |text| {
-            ThresholdSpec::parse_for_load(text).with_context(|| flag("--threshold", text))
-        })
+        parse_thresholds(&self.thresholds)
     }
+}
+
+pub fn parse_thresholds(texts: &[String]) -> Result<Vec<ThresholdSpec>, ExitError> {
+    parse_each(texts, |text| {
+        ThresholdSpec::parse(text)
+            .with_context(|| format!("--threshold {}", kperf_text::shell_quote(text)))
+    })
 }
 
 #[derive(Clone, Debug, Default, Args)]

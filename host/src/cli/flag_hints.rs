@@ -36,7 +36,7 @@ const HINTS: &[(&[&str], &str, &str)] = &[
     (&["f", "file", "filename", "config", "c"], "runnergroup", "'--runnergroup FILE' selects the runner group file"),
     (&["f", "file", "filename", "c", "targets", "script"], "profile", "to run a file, pass it without a flag: `kperf-host run FILE`"),
     (&["f", "file", "filename", "c", "profile"], "flat", "'--config FILE' selects the load profile"),
-    (&["runners", "local", "distributed"], "profile", "`kperf-host rg run` distributes a load over runners"),
+    (&["distributed"], "profile", "'--runners N' distributes a load, with '--local' or '--runner-image IMAGE'"),
     (&["tool", "plugin"], "benchmark", "'--benchmark TOOL' selects the measurement tool"),
     (&["json", "j", "format", "output-format", "O"], "output", "'--output json' prints JSON"),
     (&["json", "out", "summary-export", "report", "result", "output-file"], "output-set", "'--output json=FILE' writes the report to a file"),

@@ -8,27 +8,41 @@ use serde_json::json;
 
 use crate::{
     cli::{
-        EngineArgs, LoadArgs, TargetArgs, grant_flags::GrantArgs, server_metrics_flags::ServerArgs,
+        EngineArgs, LoadArgs, TargetArgs,
+        common_flags::ParameterArgs,
+        grant_flags::GrantArgs,
+        run_flags::{CommonArgs, defaults},
+        server_metrics_flags::ServerArgs,
     },
-    input::overrides::Overrides,
     output::{live_progress::LiveView, run_exporters::ExportTarget, sink::Destination},
-    plugins::{Plugins, shorthands},
+    plan::{Input, Resolver, Warning},
+    plugins::shorthands,
     process::exit_code::{Exit, ExitError, OrExit as _},
-    run::{PlannedLoad, prepared_run},
     runner_group::runner_process,
 };
 
-pub fn run(command: RunnerCommand, mut live: LiveView) -> Result<Exit, ExitError> {
+pub fn run(command: RunnerCommand, live: LiveView) -> Result<Exit, ExitError> {
     let mut args = match command {
-        RunnerCommand::Run(args) => args,
+        RunnerCommand::Run(args) => *args,
         RunnerCommand::Pod(args) => return run_pod(*args, live),
     };
     args.target.treat_empty_kubeconfig_as_in_cluster();
-    let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
-    let mut profile =
-        prepared_run::read_profile(&args.config, args.lenient, &Overrides::default(), &live)?;
-    profile.flags = args.load.to_spec();
-    let plugin = plugins
+    let common = CommonArgs {
+        parameters: args.parameters,
+        target: args.target,
+        timeout: args.timeout,
+        server: args.server,
+        grants: args.grants,
+        ..defaults()?
+    };
+    let mut request = common.to_request(Input::Profile(args.config), &args.load, &args.engine)?;
+    request.load.lenient = args.lenient;
+    request.engine.raw = args.raw_data;
+    request.summary_on_stderr = true;
+    let warn = &mut |warning: Warning| live.warn(warning);
+    let mut plan = Resolver::new(&request, request.new_plugins()?, warn).resolve(None)?;
+    let plugin = plan
+        .plugins
         .load(shorthands::KPERF_RESULT)
         .or_exit(Exit::Plugin)?;
     let config = plugin
@@ -37,39 +51,14 @@ pub fn run(command: RunnerCommand, mut live: LiveView) -> Result<Exit, ExitError
             "errorStats": if args.classic_error_stats { "classic" } else { "map" },
         })))
         .or_exit(Exit::Failure)?;
-    let (mut job, specs) = prepared_run::from_profile(
-        &profile,
-        args.engine
-            .to_engine_config(args.load.user_agent.as_deref())?,
-        args.engine.seed()?,
-        args.target.choice().or_exit(Exit::Usage)?,
-        &mut plugins,
-        &live,
-    )?;
-    let load = PlannedLoad {
-        deadline: job.load.deadline,
-        interval: job.load.interval,
-        ..PlannedLoad::new(&specs)
-    };
-    load.check_thresholds(&job.thresholds)
-        .or_exit(Exit::Usage)?;
-    args.grants.add_to(&mut job.access.policy);
-    job.load.raw = args.raw_data;
-    job.server = args.server.scrape_schedule()?;
-    args.load.configure_dashboard(&mut live, &mut job.server);
-    job.summary_on_stderr = true;
-    job.timeout = args.timeout;
-    job.outputs = vec![ExportTarget {
+    plan.job.outputs = vec![ExportTarget {
         name: shorthands::KPERF_RESULT.replace('_', "-"),
         plugin,
         config,
-        destination: args
-            .result
-            .clone()
-            .map_or(Destination::Stdout, Destination::File),
+        destination: args.result.map_or(Destination::Stdout, Destination::File),
         is_builtin: true,
     }];
-    crate::run::run_load(job, &specs, live)
+    plan.run(live)
 }
 
 fn run_pod(args: RunnerPodArgs, live: LiveView) -> Result<Exit, ExitError> {
@@ -160,6 +149,8 @@ pub struct RunnerRunArgs {
     /// Print errorStats in the object format that kperf used until December 2024.
     #[arg(long, hide_short_help = true)]
     pub classic_error_stats: bool,
+    #[command(flatten)]
+    pub parameters: ParameterArgs,
     #[command(flatten)]
     pub load: LoadArgs,
     #[command(flatten)]

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Context as _, anyhow};
-use clap::{Args, Command, FromArgMatches as _, ValueEnum, builder::PossibleValue};
+use clap::{Args, ValueEnum, builder::PossibleValue};
 use http::HeaderValue;
 use jiff::SignedDuration;
 use kperf_engine::{
@@ -17,9 +17,7 @@ use crate::{
         profile::{ClientCount, ContentType, LoadSpec},
         units::parse_rate,
     },
-    output::live_progress::LiveView,
     process::exit_code::{Exit, ExitError, OrExit as _},
-    server_metrics::ServerMetrics,
 };
 
 /// kperf's load flags. Each overrides the value in the profile.
@@ -94,17 +92,6 @@ impl LoadArgs {
             disable_http2: self.disable_http2,
             max_retries: self.max_retries.map(i64::from),
             ..LoadSpec::default()
-        }
-    }
-
-    /// Enables the dashboard if `--live` is set. Server metrics are then scraped every second, unless the user
-    /// configured scraping.
-    pub fn configure_dashboard(&self, live: &mut LiveView, server: &mut ServerMetrics) {
-        if self.live {
-            live.enable_dashboard();
-            if matches!(server, ServerMetrics::BeforeAndAfter { explicit: false }) {
-                *server = ServerMetrics::Periodic(Duration::from_secs(1));
-            }
         }
     }
 
@@ -209,12 +196,9 @@ pub struct EngineArgs {
 impl EngineArgs {
     /// Returns the default flags, for a command that does not expose them.
     pub(super) fn defaults(seed: Option<u64>) -> Result<Self, ExitError> {
-        let command = Self::augment_args(Command::new("engine"));
-        let matches = command.try_get_matches_from(["engine"]);
-        let engine = matches.and_then(|matches| Self::from_arg_matches(&matches));
         Ok(Self {
             seed,
-            ..engine.or_exit(Exit::Failure)?
+            ..super::run_flags::defaults()?
         })
     }
 

@@ -13,8 +13,8 @@ use kperf_results::merge::{self, Merged, Options, merge_all};
 
 use crate::{
     cli::{
+        common_flags::parse_thresholds,
         output_flags::{self, OutputArgs},
-        plugin_config::parse_load_thresholds,
         report_files::expand_paths,
     },
     output::{live_progress::LiveView, run_exporters::Exporters},
@@ -24,7 +24,7 @@ use crate::{
 };
 
 pub fn run(args: &MergeArgs, live: &LiveView) -> Result<Exit, ExitError> {
-    let extra_thresholds = parse_load_thresholds(&args.thresholds)?;
+    let extra_thresholds = parse_thresholds(&args.thresholds)?;
     for spec in &extra_thresholds {
         if let Some(problem) = spec.merged_reports_problem() {
             let flag = kperf_text::flag("--threshold", spec.expression());

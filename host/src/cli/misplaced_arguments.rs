@@ -1,17 +1,39 @@
 //! Detects a plugin or a URL in place of an input file, and an input file in place of a plugin.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use kperf_text::{flag, shell_quote};
 
-use super::usage_errors::{is_url, redact_urls};
 use crate::{
+    output::url_redaction::{is_url, redact_urls},
+    plan::Input,
     plugins::{is_known_name, is_reference},
     process::exit_code::{ExitError, bail_usage},
 };
 
-/// Checks the FILE argument of `command`.
-pub(super) fn check_file(file: &Path, command: &str) -> Result<(), ExitError> {
+/// Checks FILE and `--plugin` of `command`, and combines them with `--config`.
+pub(super) fn to_input(
+    command: &str,
+    files: &[PathBuf],
+    plugin: Option<String>,
+    config: Option<PathBuf>,
+) -> Result<Input, ExitError> {
+    files
+        .iter()
+        .try_for_each(|file| check_file(file, command))?;
+    plugin
+        .iter()
+        .try_for_each(|name| check_plugin(name, command))?;
+    Ok(match plugin {
+        Some(name) if files.is_empty() => Input::Plugin { name, config },
+        plugin => Input::Files {
+            paths: files.to_vec(),
+            plugin,
+        },
+    })
+}
+
+fn check_file(file: &Path, command: &str) -> Result<(), ExitError> {
     let name = file.to_string_lossy();
     if file.exists() && !name.ends_with(".wasm") {
         return Ok(());
@@ -31,8 +53,7 @@ pub(super) fn check_file(file: &Path, command: &str) -> Result<(), ExitError> {
     Ok(())
 }
 
-/// Checks the `--plugin` of `command`.
-pub(super) fn check_plugin(name: &str, command: &str) -> Result<(), ExitError> {
+fn check_plugin(name: &str, command: &str) -> Result<(), ExitError> {
     if name.ends_with(".yaml") || name.ends_with(".yml") {
         bail_usage!(
             "{name} is an input file, not a plugin; use `kperf-host {command} {}`",

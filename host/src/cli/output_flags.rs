@@ -1,26 +1,14 @@
 //! `--output NAME[=DEST]` and `--output-set NAME.KEY=VALUE`.
 
-use std::{
-    convert::Infallible,
-    fs::File,
-    io::Read as _,
-    path::{Path, PathBuf},
-};
+use std::{convert::Infallible, fs::File, io::Read as _, path::Path};
 
-use anyhow::{Context as _, bail};
 use clap::Args;
-use kperf_runtime::World;
-use kperf_text::flag;
-use serde_json::{Map, Value};
 
+pub use crate::output::selection::protect_inputs;
 use crate::{
-    cli::usage_errors::{is_url, redact_urls},
-    output::{
-        run_exporters::ExportTarget,
-        sink::{Destination, is_job_summary},
-    },
-    plugins::{Plugins, is_reference, shorthands, suggest_only},
-    process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
+    output::{run_exporters::ExportTarget, selection::OutputSelection},
+    plugins::{Plugins, shorthands},
+    process::exit_code::ExitError,
 };
 
 /// Output destinations in addition to the terminal.
@@ -48,42 +36,10 @@ pub struct OutputArgs {
 }
 
 impl OutputArgs {
-    /// Returns the outputs for one of several runs. File names get the run's number and name as a suffix, and
-    /// directories get a subdirectory for the run. ConfigMap keys get the number as a prefix. All runs append to the same
-    /// job summary.
-    pub fn for_run(&self, number: usize, run: &str) -> Self {
-        let name: String = Path::new(run)
-            .file_stem()
-            .map_or(run.into(), |stem| stem.to_string_lossy())
-            .replace(|c: char| !c.is_alphanumeric(), "-");
-        let name = format!("{number}-{name}");
-        let rewrite = |output: &String| {
-            let (exporter, destination) = output.split_once('=')?;
-            let path = match Destination::parse(destination).ok()? {
-                Destination::File(path) if is_job_summary(&path) => return None,
-                Destination::File(path) => {
-                    let stem = path.file_stem()?.to_string_lossy();
-                    let file = match path.extension() {
-                        Some(extension) => format!("{stem}-{name}.{}", extension.to_string_lossy()),
-                        None => format!("{stem}-{name}"),
-                    };
-                    path.with_file_name(file).display().to_string()
-                }
-                Destination::Directory(path) => format!("{}/", path.join(&name).display()),
-                Destination::ConfigMap(mut config_map) => {
-                    config_map.key.insert_str(0, &format!("{number}-"));
-                    config_map.to_string()
-                }
-                Destination::Stdout | Destination::Http(_) => return None,
-            };
-            Some(format!("{exporter}={path}"))
-        };
-        let outputs = self.outputs.iter();
-        Self {
-            outputs: outputs
-                .map(|output| rewrite(output).unwrap_or_else(|| output.clone()))
-                .collect(),
-            ..self.clone()
+    pub fn to_selection(&self) -> OutputSelection {
+        OutputSelection {
+            outputs: self.outputs.clone(),
+            settings: self.output_sets.clone(),
         }
     }
 }
@@ -116,233 +72,5 @@ fn is_wasm_file(path: &str) -> bool {
 
 /// Loads the exporters and validates their configurations and destinations.
 pub fn prepare(args: &OutputArgs, plugins: &mut Plugins) -> Result<Vec<ExportTarget>, ExitError> {
-    let mut settings: Vec<Setting<'_>> = args
-        .output_sets
-        .iter()
-        .map(|text| Setting {
-            text,
-            is_used: false,
-        })
-        .collect();
-    let mut outputs = Vec::with_capacity(args.outputs.len());
-    for text in &args.outputs {
-        outputs.push(load_exporter(text, &mut settings, plugins)?);
-    }
-    check_settings(&settings, &outputs).or_exit(Exit::Usage)?;
-    check_destinations(&outputs).or_exit(Exit::Usage)?;
-    Ok(outputs)
+    args.to_selection().prepare(plugins)
 }
-
-/// One `--output-set NAME.KEY=VALUE`.
-struct Setting<'a> {
-    text: &'a str,
-    is_used: bool,
-}
-
-/// Loads an exporter and applies the settings that start with its name.
-fn load_exporter(
-    text: &str,
-    settings: &mut [Setting<'_>],
-    plugins: &mut Plugins,
-) -> Result<ExportTarget, ExitError> {
-    let (name, destination) = text.split_once('=').unwrap_or((text, "-"));
-    if is_url(name) || redact_urls(name) != name {
-        bail_usage!(
-            "{}: expected EXPORTER=URL, for example --output pushgateway=URL",
-            flag("--output", redact_urls(text))
-        );
-    }
-    let output = flag("--output", name);
-    let destination = Destination::parse(destination)
-        .with_context(|| output.clone())
-        .or_exit(Exit::Usage)?;
-    let plugin = plugins
-        .load_argument(name)
-        .map_err(|error| suggest_only(error, |world| world == World::Exporter))
-        .with_context(|| {
-            let is_plugin_name =
-                name.contains(".wasm") || is_reference(name) || !name.contains(['.', '/']);
-            if is_plugin_name || text.contains('=') {
-                return output.clone();
-            }
-            let example = flag("--output", format!("{}={name}", shorthands::REPORT));
-            format!(
-                "{output}: if this is the destination, add the exporter's name, as in {example}"
-            )
-        })
-        .or_exit(Exit::Plugin)?;
-    if plugin.world() != World::Exporter {
-        bail_usage!(
-            "{output}: `{}` is a {}, not an exporter; pass generators and benchmarks to --plugin",
-            plugin.manifest().name,
-            plugin.world()
-        );
-    }
-    let mut config = None;
-    // Settings for a plugin that is loaded from a file may also use the plugin's own name.
-    let names = [name, plugin.manifest().name.as_str()];
-    for setting in settings {
-        let key = names
-            .iter()
-            .find_map(|name| setting.text.strip_prefix(name)?.strip_prefix('.'));
-        let Some(key) = key else { continue };
-        let config = config.get_or_insert_with(|| match plugin.default_config() {
-            Value::Object(config) => config,
-            _ => Map::new(),
-        });
-        assign(config, key)
-            .map_err(redact_error)
-            .with_context(|| flag("--output-set", redact_urls(setting.text)))
-            .or_exit(Exit::Usage)?;
-        setting.is_used = true;
-    }
-    let config = plugin
-        .resolve_config(config.map(Value::Object))
-        .map_err(redact_error)
-        .with_context(|| format!("{output}: invalid configuration (--output-set)"))
-        .or_exit(Exit::Usage)?;
-    Ok(ExportTarget {
-        name: name.to_owned(),
-        is_builtin: plugins.is_builtin(&plugin),
-        plugin,
-        config,
-        destination,
-    })
-}
-
-/// Redacts URLs in an error. Users may mistakenly pass a destination to `--output-set`, whose errors quote the value.
-fn redact_error(error: impl std::fmt::Display) -> anyhow::Error {
-    anyhow::Error::msg(redact_urls(&format!("{error:#}")))
-}
-
-fn check_settings(settings: &[Setting<'_>], outputs: &[ExportTarget]) -> anyhow::Result<()> {
-    let Some(unused) = settings.iter().find(|setting| !setting.is_used) else {
-        return Ok(());
-    };
-    let mut names: Vec<&str> = outputs
-        .iter()
-        .map(|output| output.plugin.manifest().name.as_str())
-        .collect();
-    if names.is_empty() {
-        names.push("the name of an --output");
-    }
-    bail!(
-        "{}: no --output has that name; expected NAME.KEY=VALUE, where NAME is {}",
-        flag("--output-set", redact_urls(unused.text)),
-        names.join(" or ")
-    )
-}
-
-fn check_destinations(outputs: &[ExportTarget]) -> anyhow::Result<()> {
-    let is_stdout = |output: &&ExportTarget| output.destination.is_stdout();
-    let on_stdout = outputs.iter().filter(is_stdout).count();
-    if on_stdout > 1 {
-        bail!(
-            "{on_stdout} outputs write to stdout, but only one may; give the others a destination (--output NAME=FILE)"
-        );
-    }
-    if let Some((first, second)) = find_file_conflict(outputs) {
-        bail!(
-            "{} and {} both write to {}; the second would overwrite the first",
-            flag("--output", &first.name),
-            flag("--output", &second.name),
-            second.destination
-        );
-    }
-    Ok(())
-}
-
-/// Rejects an output whose destination is one of the files that the command reads. `-` stands for standard input.
-pub fn protect_inputs<'a>(
-    outputs: impl IntoIterator<Item = &'a ExportTarget>,
-    inputs: &[PathBuf],
-) -> Result<(), ExitError> {
-    for output in outputs {
-        let Destination::File(path) = &output.destination else {
-            continue;
-        };
-        let destination = normalise_path(path);
-        let is_destination = |input: &PathBuf| match input.to_str() {
-            Some("-") => normalise_path(Path::new("/dev/stdin")) == destination,
-            _ => normalise_path(input) == destination,
-        };
-        if destination.is_file() && inputs.iter().any(is_destination) {
-            bail_usage!(
-                "{} would overwrite the input file {}; choose another destination",
-                flag("--output", &output.name),
-                output.destination
-            );
-        }
-    }
-    Ok(())
-}
-
-fn find_file_conflict(outputs: &[ExportTarget]) -> Option<(&ExportTarget, &ExportTarget)> {
-    let files: Vec<_> = outputs
-        .iter()
-        .filter_map(|output| match &output.destination {
-            Destination::File(path) => Some((output, normalise_path(path))),
-            Destination::ConfigMap(config_map) => Some((output, config_map.to_string().into())),
-            _ => None,
-        })
-        .collect();
-    files
-        .iter()
-        .enumerate()
-        .find_map(|(index, (output, file))| {
-            files
-                .iter()
-                .take(index)
-                .find(|(_, earlier)| earlier == file)
-                .map(|(earlier, _)| (*earlier, *output))
-        })
-}
-
-/// Returns the absolute path, with symlinks resolved as far as it exists, so that `a.json` and `./b/../a.json` compare
-/// equal.
-fn normalise_path(path: &Path) -> PathBuf {
-    let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
-    if let Ok(real) = path.canonicalize() {
-        return real;
-    }
-    match (path.parent(), path.file_name()) {
-        (Some(parent), Some(name)) => normalise_path(parent).join(name),
-        // The path ends in `..`, after a directory that does not exist yet.
-        (Some(parent), None) => {
-            let mut path = normalise_path(parent);
-            path.pop();
-            path
-        }
-        _ => path,
-    }
-}
-
-/// Applies `a.b=VALUE` to an object. VALUE is parsed as JSON if possible, and is a string otherwise.
-pub fn assign(object: &mut Map<String, Value>, setting: &str) -> anyhow::Result<()> {
-    let Some((path, text)) = setting.split_once('=') else {
-        bail!("invalid setting `{setting}`: expected KEY=VALUE");
-    };
-    let value = serde_json::from_str(text).unwrap_or_else(|_| Value::String(text.to_owned()));
-    let mut keys: Vec<&str> = path.split('.').collect();
-    let Some(last) = keys.pop().filter(|last| !last.is_empty()) else {
-        bail!("`{setting}` has an empty key");
-    };
-    let mut current = object;
-    for key in keys {
-        if key.is_empty() {
-            bail!("`{setting}` has an empty key");
-        }
-        current = match current
-            .entry(key)
-            .or_insert_with(|| Value::Object(Map::new()))
-        {
-            Value::Object(inner) => inner,
-            _ => bail!("cannot set `{path}`: `{key}` is not an object"),
-        };
-    }
-    current.insert(last.to_owned(), value);
-    Ok(())
-}
-
-#[cfg(test)]
-mod tests;

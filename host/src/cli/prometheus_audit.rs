@@ -11,8 +11,8 @@ use kperf_results::{
 };
 
 use super::{
+    common_flags::LabelArgs,
     output_flags::{self, OutputArgs},
-    plugin_config::parse_labels,
     prometheus_flags::PrometheusArgs,
 };
 use crate::{
@@ -20,13 +20,19 @@ use crate::{
     plugins::Plugins,
     process::exit_code::{Exit, ExitError, OrExit as _},
     run, run_id,
-    server_metrics::prometheus::{ClientError, QueryResults, Window},
+    server_metrics::prometheus::{ClientError, PrometheusSource, QueryResults, Window},
 };
 
 pub fn run(args: &AuditArgs) -> Result<Exit, ExitError> {
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
-    let source = args.prometheus.source(&mut plugins)?;
-    let source = source
+    let source = args
+        .prometheus
+        .access()
+        .map(|config| {
+            PrometheusSource::new(config, args.prometheus.queries.as_deref(), &mut plugins)
+        })
+        .transpose()
+        .or_exit(Exit::Usage)?
         .filter(|source| !source.queries.queries.is_empty())
         .context("audit requires --prometheus and --queries")
         .or_exit(Exit::Usage)?;
@@ -34,7 +40,7 @@ pub fn run(args: &AuditArgs) -> Result<Exit, ExitError> {
     let facts = RunMetadata {
         run_id: run_id::new(window.start, run_id::random_seed()),
         description: "Prometheus audit of a time window".to_owned(),
-        labels: parse_labels(&args.labels)?,
+        labels: args.labels.parse()?,
         server: source.client_config.url.clone(),
         environment: run::environment(&format!("Prometheus at {}", source.client_config.url)),
         plugins: Vec::new(),
@@ -117,9 +123,8 @@ pub struct AuditArgs {
     pub end: Option<SystemTime>,
     #[command(flatten)]
     pub output: OutputArgs,
-    /// Label to record in the report. Repeatable.
-    #[arg(long = "label", value_name = "KEY=VALUE", help_heading = "Results")]
-    pub labels: Vec<String>,
+    #[command(flatten)]
+    pub labels: LabelArgs,
 }
 
 impl AuditArgs {

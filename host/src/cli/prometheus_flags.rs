@@ -4,11 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-use crate::{
-    plugins::Plugins,
-    process::exit_code::{Exit, ExitError, OrExit as _},
-    server_metrics::prometheus::{ClientConfig, PrometheusSource, Queries},
-};
+use crate::server_metrics::prometheus::ClientConfig;
 
 /// The Prometheus server and the queries to run.
 #[derive(Clone, Debug, Default, Args)]
@@ -68,24 +64,5 @@ impl PrometheusArgs {
             ca_file: self.prometheus_ca_file.clone(),
             insecure_skip_tls_verify: self.prometheus_insecure_skip_tls_verify,
         })
-    }
-
-    /// Returns `None` without `--prometheus`. Without `--queries`, only benchmarks run queries.
-    pub fn source(&self, plugins: &mut Plugins) -> Result<Option<PrometheusSource>, ExitError> {
-        let Some(access) = self.access() else {
-            return Ok(None);
-        };
-        let mut queries = Queries::default();
-        if let Some(file) = &self.queries {
-            queries = Queries::read(file, plugins).or_exit(Exit::Usage)?;
-            for warning in &queries.warnings {
-                let flag = kperf_text::flag("--queries", file.display());
-                tracing::warn!("{flag}: {warning}");
-            }
-        }
-        Ok(Some(PrometheusSource {
-            client_config: access,
-            queries,
-        }))
     }
 }

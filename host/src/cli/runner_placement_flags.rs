@@ -10,7 +10,6 @@ use super::{TargetArgs, node_affinity_flags, runner_resource_flags::RunnerResour
 use crate::{
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     runner_group::Placement,
-    target::TargetChoice,
 };
 
 /// Runner placement. Without these flags, this process generates all the load.
@@ -83,18 +82,5 @@ impl RunnersArgs {
             ),
             _ => None,
         }
-    }
-}
-
-/// Returns the target of the load. Local runners may share a running simulator, whereas the flags alone would start a
-/// new one.
-pub fn target(
-    runners: Option<&Placement>,
-    args: &TargetArgs,
-    is_dry_run: bool,
-) -> Result<TargetChoice, ExitError> {
-    match runners {
-        Some(Placement::Local(local)) => Ok(local.choice().clone()),
-        _ => args.choice_for(is_dry_run),
     }
 }

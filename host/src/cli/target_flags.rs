@@ -113,9 +113,6 @@ pub struct TargetArgs {
     /// Use the context even if it matches a glob in $KPERF_PROTECTED_CONTEXTS (comma-separated).
     #[arg(long, hide_short_help = true)]
     pub allow_protected_context: bool,
-    /// True if a dry run must not query the current context, as for `validate`.
-    #[arg(skip)]
-    pub is_offline: bool,
 }
 
 impl TargetArgs {
@@ -139,15 +136,6 @@ impl TargetArgs {
             });
         }
         self.choice_with_env_token(std::env::var("KPERF_TOKEN").ok())
-    }
-
-    /// Like [`Self::choice`], but a dry run needs no cluster and falls back to the simulator.
-    pub fn choice_for(&self, is_dry_run: bool) -> Result<TargetChoice, ExitError> {
-        if !is_dry_run || self.is_explicit() {
-            return self.choice().or_exit(Exit::Usage);
-        }
-        let implicit = (!self.is_offline).then(|| self.choice().ok()).flatten();
-        Ok(implicit.unwrap_or_else(|| TargetChoice::Sim(Box::default())))
     }
 
     /// Applies a `--kubeconfig` that preceded the subcommand, as kperf allows. A flag after the subcommand takes

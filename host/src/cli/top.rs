@@ -19,6 +19,7 @@ use kperf_results::{
 };
 use kperf_runtime::{DataFiles, Failure, OpenContext, PluginError, failure};
 use kperf_text::file::{self, FileError};
+use serde_json::{Value, json};
 
 use crate::{
     cli::{
@@ -99,15 +100,18 @@ fn summarise(args: &TopArgs) -> Result<TrafficSummary, ExitError> {
         [log] if log != Path::new("-") => log.display().to_string(),
         _ => "the input".to_owned(),
     };
-    let mut config = args.users.to_config();
-    config.insert("log".to_owned(), name.into());
+    let config = args
+        .users
+        .to_overrides()
+        .apply(json!({"log": name}), &Value::Null)
+        .or_exit(Exit::Usage)?;
     let context = OpenContext {
         shards: 1,
         labels: vec![("traffic-summary", args.limit.to_string()).into()],
         files: Some(Arc::new(ConcatenatedFiles(args.logs.clone()))),
         ..OpenContext::default()
     };
-    let generator = Generator::open(&plugin, context, &config.into()).map_err(to_exit_error)?;
+    let generator = Generator::open(&plugin, context, &config).map_err(to_exit_error)?;
     let body = generator
         .templates()
         .first()

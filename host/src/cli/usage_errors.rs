@@ -6,6 +6,7 @@ use std::ffi::OsString;
 use clap::{CommandFactory as _, Parser as _};
 
 use super::{Cli, flag_hints, rewrite_args::normalise_args};
+pub(super) use crate::output::url_redaction::{is_url, redact_urls};
 use crate::{process::exit_code::Exit, terminal};
 
 /// Parses the command line. If there is nothing to run, prints the help or the usage error and returns the exit code.
@@ -63,45 +64,4 @@ fn exporter_with_detached_url(arguments: &[OsString]) -> Option<&str> {
         };
         Some(name.split_once('=').map_or(name, |(name, _)| name))
     })
-}
-
-pub(super) fn is_url(text: &str) -> bool {
-    let scheme = text.split_once("://").unwrap_or_default().0;
-    scheme.eq_ignore_ascii_case("http") || scheme.eq_ignore_ascii_case("https")
-}
-
-/// Reduces each HTTP URL in a text to its scheme, host and port.
-pub(super) fn redact_urls(text: &str) -> String {
-    let words = text.split_inclusive(char::is_whitespace).map(|word| {
-        let lowercase = word.to_ascii_lowercase();
-        let start = ["http://", "https://"]
-            .iter()
-            .filter_map(|scheme| Some(lowercase.find(scheme)? + scheme.len()))
-            .min();
-        let Some((before, tail)) = start.and_then(|start| word.split_at_checked(start)) else {
-            return word.to_owned();
-        };
-        let url = tail.trim_end_matches(|c: char| c.is_whitespace() || matches!(c, '\'' | '`'));
-        let after = tail.strip_prefix(url).unwrap_or_default();
-        let authority = url.split(['/', '?', '#']).next().unwrap_or_default();
-        let host = authority.rsplit('@').next().unwrap_or_default();
-        format!("{before}{host}{after}")
-    });
-    words.collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn redacts_credentials_path_and_query_of_http_urls() {
-        for (text, expected) in [
-            ("a=HTTPS://me:pw@h:1/secret?x=y", "a=HTTPS://h:1"),
-            ("found 'http://h?secret' here\n", "found 'http://h' here\n"),
-            ("oci://h/plugin:1 out/é.json", "oci://h/plugin:1 out/é.json"),
-        ] {
-            assert_eq!(redact_urls(text), expected);
-        }
-    }
 }

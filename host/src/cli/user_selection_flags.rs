@@ -1,9 +1,11 @@
 //! The flags that select the users of an audit log. They add to keys of the plugin's configuration.
 
 use clap::Args;
-use serde_json::{Map, Value};
 
-use crate::input::units::parse_factor;
+use crate::input::{
+    overrides::{Override, Overrides},
+    units::parse_factor,
+};
 
 #[derive(Clone, Debug, Args)]
 pub struct UserSelectionArgs {
@@ -21,33 +23,18 @@ pub struct UserSelectionArgs {
 }
 
 impl UserSelectionArgs {
-    /// Returns the configuration keys that the flags set.
-    pub(super) fn to_config(&self) -> Map<String, Value> {
-        [
-            ("only_users", &self.only_users),
-            ("exclude_users", &self.exclude_users),
-        ]
-        .into_iter()
-        .filter(|(_, users)| !users.is_empty())
-        .map(|(key, users)| (key.to_owned(), users.clone().into()))
-        .collect()
+    pub(super) fn to_overrides(&self) -> Overrides {
+        let flags = [
+            ("only_users", &self.only_users, "--only-user"),
+            ("exclude_users", &self.exclude_users, "--exclude-user"),
+        ];
+        let flags = flags.into_iter().filter(|(_, users, _)| !users.is_empty());
+        Overrides(
+            flags
+                .map(|(key, users, flag)| Override::addition(key, users.clone(), flag))
+                .collect(),
+        )
     }
-}
-
-/// Adds the lists and maps of the flags to those of a configuration.
-pub(super) fn merge_config(mut config: Value, flags: Map<String, Value>) -> Value {
-    if let Some(fields) = config.as_object_mut() {
-        for (key, value) in flags {
-            match (fields.entry(key).or_insert(Value::Null), value) {
-                (Value::Array(configured), Value::Array(users)) => configured.extend(users),
-                (Value::Object(configured), Value::Object(factors)) => configured.extend(factors),
-                (configured, value) if configured.is_null() => *configured = value,
-                // Validation reports the configured value, which has the wrong type.
-                _ => {}
-            }
-        }
-    }
-    config
 }
 
 /// Parses `USER=FACTOR`. The name of a user may contain `=`.

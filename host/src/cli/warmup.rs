@@ -11,21 +11,21 @@ use std::{
 
 use anyhow::anyhow;
 use clap::Args;
-use kperf_cluster::{provisioning::nodepool::KWOK_IMAGE, server_metrics::Scraper};
+use kperf_cluster::{
+    access::authorization_gate::Access, provisioning::nodepool::KWOK_IMAGE, server_metrics::Scraper,
+};
 use kperf_text::TextBuilder;
 use serde_json::{Value, json};
 
 use crate::{
     benchmark::{self, Benchmark, PoolPlacement, eks},
     cli::{
-        EngineArgs, TargetArgs,
-        grant_flags::GrantArgs,
-        node_affinity_flags, plugin_config,
+        EngineArgs, TargetArgs, node_affinity_flags,
         runner_placement_flags::RunnersArgs,
         table::{self, ListFormat},
     },
-    input::common_keys::CommonKeys,
     output::live_progress::LiveView,
+    plan,
     plugins::{Plugins, file_access::FileAccess, shorthands},
     process::{
         blocking_runtime::BlockingRuntime,
@@ -188,12 +188,7 @@ impl WarmupArgs {
                 "nodes": self.nodes, "pods": self.pods, "parallelism": self.parallelism,
             })))
             .or_exit(Exit::Usage)?;
-        let access = plugin_config::benchmark_access(
-            &plugin,
-            true,
-            &CommonKeys::default(),
-            &GrantArgs::default(),
-        )?;
+        let access = Access::for_user_profile(plan::declared_grants(&plugin)?);
         let load = self.engine.to_engine_config(None)?;
         let job = Job {
             summary_on_stderr: self.output != ListFormat::Table,

@@ -69,10 +69,15 @@ impl Override {
             !path.split('.').any(str::is_empty),
             "the setting has an empty key"
         );
-        Ok(Self {
-            value: OverrideValue::Text(text.to_owned()),
-            ..Self::new(path, Value::Null, flag("--set", setting))
-        })
+        Ok(Self::typed(path, text.to_owned(), &flag("--set", setting)))
+    }
+
+    /// The declaration of the key determines the type of `text`.
+    pub fn typed(path: &str, text: String, origin: &str) -> Self {
+        Self {
+            value: OverrideValue::Text(text),
+            ..Self::new(path, Value::Null, origin)
+        }
     }
 
     /// Dots separate the keys of `path`.

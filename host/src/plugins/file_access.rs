@@ -36,6 +36,8 @@ pub struct FileAccess {
     explicit_root: Option<PathBuf>,
     /// The directory that a built-in plugin reads from without `--files`.
     default_root: Option<PathBuf>,
+    /// The directory of the file that names the paths.
+    config_directory: Option<PathBuf>,
     /// A built-in plugin may also read below this directory, by absolute paths.
     working_directory: Option<PathBuf>,
     /// The file that the user passed to `run`. Any plugin may read it by its file name.
@@ -52,6 +54,7 @@ impl FileAccess {
         Self {
             explicit_root: directory.map(Path::to_owned),
             default_root: Some(parent_dir(config.unwrap_or(Path::new("")))),
+            config_directory: config.map(parent_dir),
             working_directory: None,
             input_file: None,
             is_builtin,
@@ -77,6 +80,7 @@ impl FileAccess {
         Self {
             explicit_root: None,
             default_root: None,
+            config_directory: None,
             working_directory: None,
             input_file: None,
             is_builtin: true,
@@ -142,8 +146,14 @@ impl FileAccess {
             return canonicalize(file, label);
         }
         let root = self.root(label)?;
-        let is_plain =
-            |part: Component<'_>| matches!(part, Component::Normal(_) | Component::CurDir);
+        let next_to_config = self.next_to_config(path);
+        // `--files` only widens the access, unless the path names a file relative to that directory.
+        let is_relative_to_root = path.components().all(is_plain) && root.join(path).exists();
+        let is_rebased = self.explicit_root.is_some() && !is_relative_to_root;
+        let path = next_to_config
+            .as_deref()
+            .filter(|_| is_rebased)
+            .unwrap_or(path);
         let absolute_root = std::path::absolute(root).unwrap_or_default();
         // The files of other tools may contain absolute paths.
         let roots = [
@@ -158,12 +168,25 @@ impl FileAccess {
         if path.as_os_str().is_empty() || !path.components().all(is_plain) {
             let mut failure = path_denied(root, label, "is not a relative path without `..`");
             if self.is_builtin {
-                let flag = flag("--files", common_ancestor(&absolute_root, path).display());
+                let flag = flag(
+                    "--files",
+                    common_ancestor(&join_lexically(Path::new("/"), &absolute_root), path)
+                        .display(),
+                );
                 failure.message.push_str(&format!("; {flag} allows it"));
             }
             return Err(failure);
         }
         resolve_below(root, &root.join(path), label)
+    }
+
+    /// Returns the absolute path of an existing file that a built-in plugin's configuration names relative to itself.
+    fn next_to_config(&self, path: &Path) -> Option<PathBuf> {
+        let directory = self
+            .config_directory
+            .as_ref()
+            .filter(|_| self.is_builtin && path.is_relative())?;
+        Some(join_lexically(&directory.canonicalize().ok()?, path)).filter(|path| path.exists())
     }
 
     /// A placeholder path for the profile of a benchmark's load, which is not a file. The load's plugin paths are
@@ -288,6 +311,15 @@ fn resolve_below(root: &Path, path: &Path, label: &str) -> Result<PathBuf, Failu
 
 /// The closest common ancestor of `directory` and `path`, where `path` is relative to `directory`.
 fn common_ancestor(directory: &Path, path: &Path) -> PathBuf {
+    let target = join_lexically(directory, path);
+    let ancestor = directory
+        .ancestors()
+        .find(|ancestor| target.starts_with(ancestor));
+    ancestor.unwrap_or(directory).to_owned()
+}
+
+/// Resolves `..` without following symbolic links.
+fn join_lexically(directory: &Path, path: &Path) -> PathBuf {
     let mut target = directory.to_owned();
     for part in path.components() {
         match part {
@@ -295,9 +327,11 @@ fn common_ancestor(directory: &Path, path: &Path) -> PathBuf {
             part => target.push(part),
         }
     }
-    let mut ancestors = directory.ancestors();
-    let ancestor = ancestors.find(|ancestor| target.starts_with(ancestor));
-    ancestor.unwrap_or(directory).to_owned()
+    target
+}
+
+fn is_plain(part: Component<'_>) -> bool {
+    matches!(part, Component::Normal(_) | Component::CurDir)
 }
 
 fn is_hidden(part: &Component<'_>) -> bool {

@@ -23,9 +23,6 @@ pub fn validate_load(job: &Job, phases: &[PreparedPhase]) -> Result<(), ExitErro
     let (shards, _) = choose_shards(job.load.shards, job.load.conns, phases, is_simulator);
     check_instances(phases, shards)?;
     required_grants::sample_generators(phases)?;
-    if !is_simulator {
-        required_grants::check_grants(phases, &job.access)?;
-    }
     Ok(())
 }
 

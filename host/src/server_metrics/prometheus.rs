@@ -15,7 +15,7 @@ mod le_quantile_matchers;
 mod queries_file;
 
 use std::{
-    path::PathBuf,
+    path::{Path, PathBuf},
     time::{Duration, SystemTime},
 };
 
@@ -27,6 +27,7 @@ use kperf_engine::StopSignal;
 use kperf_report::{EndState, Metric, Report};
 use kperf_results::threshold::ThresholdSpec;
 
+use crate::plugins::Plugins;
 use crate::process::{
     blocking_runtime::BlockingRuntime,
     exit_code::{Exit, ExitError},
@@ -54,6 +55,28 @@ pub struct PrometheusSource {
 }
 
 impl PrometheusSource {
+    /// Without `queries_file`, only benchmarks run queries.
+    pub fn new(
+        client_config: ClientConfig,
+        queries_file: Option<&Path>,
+        plugins: &mut Plugins,
+    ) -> anyhow::Result<Self> {
+        let mut queries = Queries::default();
+        if let Some(file) = queries_file {
+            queries = Queries::read(file, plugins)?;
+            for warning in &queries.warnings {
+                tracing::warn!(
+                    "{}: {warning}",
+                    kperf_text::flag("--queries", file.display())
+                );
+            }
+        }
+        Ok(Self {
+            client_config,
+            queries,
+        })
+    }
+
     /// Sends every query once before a run, so that a typo does not waste the run.
     pub fn check(&self) -> Result<(), ExitError> {
         let checked = block_on(async {

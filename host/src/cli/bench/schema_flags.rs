@@ -5,24 +5,28 @@
 //! itself.
 
 use clap::{Arg, ArgAction, ArgMatches, Args as _, Command, builder::Str, parser::ValueSource};
-use kperf_runtime::{Plugin, Role};
+use kperf_runtime::Role;
 use kperf_text as text;
 use serde_json::{Map, Value};
 
-use crate::input::overrides::Override;
-
 use super::BenchFlags;
-use crate::cli::{
-    help::{self, CommandExt as _},
-    plugin::inspect::default_suffix,
+use crate::{
+    cli::{
+        help::{self, CommandExt as _},
+        plugin::inspect::default_suffix,
+    },
+    input::overrides::Override,
 };
+
+/// Released plugins may have keys with the names of these flags. The flag of `bench` then gets the prefix `host-`.
+const YIELDING_FLAGS: [&str; 2] = ["cleanup", "variables"];
 
 /// Builds the `bench NAME` command from the common flags and the scenario's configuration schema.
 pub fn command(name: &str, summary: &str, schema: &Value) -> Command {
     let common = BenchFlags::augment_args(Command::new("bench"));
     // The schema may come from an untrusted plugin, so sanitise its strings for the terminal.
     let mut flags = schema_flags(&text::sanitise_json(schema));
-    flags.retain(|flag| !has_flag(&common, &flag.long));
+    flags.retain(|flag| YIELDING_FLAGS.contains(&&*flag.long) || !has_flag(&common, &flag.long));
     let usages = flags.iter().map(SchemaFlag::usage_width);
     let help_width = help::description_width(usages.max().unwrap_or_default());
     // Add the scenario's flags first, so that the help lists them first.
@@ -31,6 +35,15 @@ pub fn command(name: &str, summary: &str, schema: &Value) -> Command {
         .args_override_self(true)
         .args(flags.iter().map(|flag| flag.to_arg(help_width)));
     let command = BenchFlags::augment_args(command)
+        .mut_arg("variables", |arg| arg.alias(None))
+        .mut_args(|arg| {
+            let id = arg.get_id().to_string();
+            if YIELDING_FLAGS.contains(&&*id) && flags.iter().any(|flag| flag.long == id) {
+                arg.long(format!("host-{id}"))
+            } else {
+                arg
+            }
+        })
         // Set after adding the flags, because their struct also sets `about`.
         .about(summary.to_owned())
         .long_about(None::<&'static str>)
@@ -91,9 +104,9 @@ fn ignored_flag_id(long: &str) -> String {
 }
 
 /// Returns the values of the scenario flags.
-pub(super) fn to_overrides(plugin: &Plugin, matches: &ArgMatches) -> Vec<Override> {
+pub(super) fn to_overrides(schema: &Value, matches: &ArgMatches) -> Vec<Override> {
     let mut overrides = Vec::new();
-    for flag in schema_flags(&plugin.manifest().config_schema) {
+    for flag in schema_flags(schema) {
         let id = flag.id();
         // A key that collides with a flag of `bench` itself has no scenario flag.
         let is_set = matches.try_contains_id(&id).is_ok()

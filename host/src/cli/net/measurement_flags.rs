@@ -9,10 +9,11 @@ use clap::{
 };
 use kperf_network::{Placement, Selection, Tolerance};
 use kperf_text::flag;
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 use crate::{
-    cli::{output_flags, plugin_config::parse_each},
+    cli::common_flags::parse_each,
+    input::overrides::Overrides,
     network_benchmark::{Axis, Measurement},
     process::exit_code::{Exit, ExitError, OrExit as _},
 };
@@ -123,12 +124,10 @@ pub struct ThresholdArgs {
 impl MeasureArgs {
     /// Converts the flags to a measurement definition.
     pub fn to_measurement(&self) -> Result<Measurement, ExitError> {
-        let mut parameters = Map::new();
-        for set in &self.sets {
-            output_flags::assign(&mut parameters, set)
-                .with_context(|| flag("--set", set))
-                .or_exit(Exit::Usage)?;
-        }
+        let parameters = Overrides::parse(&self.sets)
+            .and_then(|sets| sets.apply(Value::Null, &Value::Null))
+            .or_exit(Exit::Usage)?;
+        let parameters = parameters.as_object().cloned().unwrap_or_default();
         let vary = parse_each(&self.vary, |text| {
             parse_axis(text).with_context(|| flag("--vary", text))
         })?;

@@ -11,7 +11,7 @@ use kperf_network::{
 use kperf_text::flag;
 
 use crate::{
-    cli::plugin_config::parse_each,
+    cli::common_flags::parse_each,
     process::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _},

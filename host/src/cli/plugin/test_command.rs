@@ -16,14 +16,15 @@ use crate::{
     cli::{
         EngineArgs,
         output_flags::{self, OutputArgs},
-        plugin_config::{apply_sets, read_config},
         sim,
     },
     input::{
         duration::parse_seconds_or_duration,
+        overrides::Overrides,
         profile::{ManifestSource, SetupEntry, SetupObjects},
     },
     output::run_exporters::Exporters,
+    plan::generator_config,
     plugin_checks::{self, Checks, Outcome, Simulation, Subject},
     plugins::{Plugins, file_access::FileAccess},
     process::{
@@ -171,11 +172,14 @@ fn read_setup(path: &Path) -> Result<Vec<SetupEntry>, ExitError> {
 /// Builds the configuration from the flags. `None` means the plugin's default configuration.
 fn build_config(args: &TestArgs, plugin: &Plugin) -> Result<Option<Value>, ExitError> {
     let base = match &args.config {
-        Some(path) => read_config(path)?,
+        Some(path) => generator_config::read_file(path)?,
         None if args.sets.is_empty() => return Ok(None),
         None => plugin.default_config(),
     };
-    apply_sets(base, &args.sets).map(Some)
+    Overrides::parse(&args.sets)
+        .and_then(|sets| sets.apply(base, &plugin.manifest().config_schema))
+        .map(Some)
+        .or_exit(Exit::Usage)
 }
 
 fn render_checks(checks: &Checks) -> String {

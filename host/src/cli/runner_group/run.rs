@@ -16,7 +16,7 @@ use super::{
     setup::with_setup,
 };
 use crate::{
-    cli::{cluster_connection::ClusterConnection, node_affinity_flags, plugin_config::parse_each},
+    cli::{cluster_connection::ClusterConnection, common_flags::parse_each, node_affinity_flags},
     input::{overrides::Overrides, profile::GroupFile},
     load_driver::{dry_run_preview::countdown, required_grants},
     output::live_progress::LiveView,

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use super::LaunchArgs;
 use crate::{
-    cli::plugin_config::parse_each,
+    cli::common_flags::parse_each,
     network_benchmark::{Measurement, PreparedMeasurement},
     plugins,
     process::exit_code::{Exit, ExitError, OrExit as _},

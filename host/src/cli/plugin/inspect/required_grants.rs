@@ -12,9 +12,9 @@ use kperf_runtime::Plugin;
 use serde_json::Value;
 
 use crate::{
-    cli::plugin_config::{apply_sets, generator_defaults, read_config},
     input::{benchmark_file, overrides::Overrides, units},
     load_driver::{declared_grants, generator_request_source::WeightedGenerator, required_grants},
+    plan::generator_config,
     plugins::file_access::FileAccess,
     process::exit_code::{Exit, ExitError, OrExit as _},
 };
@@ -28,16 +28,14 @@ pub(super) fn given_config(
     if file.is_none() && sets.is_empty() {
         return Ok(None);
     }
+    let overrides = Overrides::parse(sets).or_exit(Exit::Usage)?;
     if !plugin.world().is_generator() {
-        let overrides = Overrides::parse(sets).or_exit(Exit::Usage)?;
         let files = FileAccess::new(None, file, true);
         return Ok(Some(
             benchmark_file::read(plugin, file, &overrides, &files)?.config,
         ));
     }
-    let base = file.map(read_config).transpose()?;
-    let base = base.unwrap_or_else(|| generator_defaults(plugin, sets));
-    let config = units::resolve_config(plugin, Some(apply_sets(base, sets)?));
+    let config = units::resolve_config(plugin, generator_config::read(plugin, file, &overrides)?);
     config.map(Some).or_exit(Exit::Usage)
 }
 

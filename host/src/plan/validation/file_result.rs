@@ -1,6 +1,6 @@
 //! The result of validating one file, as `validate --output json` prints it.
 
-use std::{fmt::Display, path::Path};
+use std::path::Path;
 
 use serde::Serialize;
 
@@ -10,11 +10,12 @@ use crate::{
         profile::{Problem, ProfileError},
     },
     output::live_progress::LiveView,
+    plan::Warning,
     process::exit_code::ExitError,
 };
 
 #[derive(Debug, Serialize)]
-pub(super) struct FileResult {
+pub struct FileResult {
     file: String,
     valid: bool,
     /// `None` if the format was not detected.
@@ -55,7 +56,7 @@ impl From<&Problem> for Diagnostic {
 }
 
 impl FileResult {
-    pub(super) fn new(file: &Path) -> Self {
+    pub fn new(file: &Path) -> Self {
         Self {
             file: file.display().to_string(),
             valid: false,
@@ -77,19 +78,16 @@ impl FileResult {
     }
 
     /// Prints and records a warning.
-    pub(super) fn warn(&mut self, warning: impl Display, live: &LiveView) {
+    pub(super) fn warn(&mut self, warning: Warning, live: &LiveView) {
         live.warn(&warning);
-        let warning = Diagnostic::without_location(warning.to_string());
-        self.warnings.push(warning);
+        self.warnings.push(match warning {
+            Warning::AtKey(problem) => Diagnostic::from(&problem),
+            Warning::General(message) => Diagnostic::without_location(message),
+        });
     }
 
-    /// Prints and records warnings that have a location.
-    pub(super) fn warn_all(&mut self, problems: &[Problem], live: &LiveView) {
-        live.warn_all(problems);
-        self.warnings.extend(problems.iter().map(Diagnostic::from));
-    }
-
-    pub(super) fn finish(mut self, outcome: &Result<String, ExitError>) -> Self {
+    #[must_use]
+    pub fn finish(mut self, outcome: &Result<String, ExitError>) -> Self {
         match outcome {
             Ok(description) => {
                 self.valid = true;

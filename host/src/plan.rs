@@ -1,0 +1,175 @@
+//! One description of a run, whichever command starts it.
+//!
+//! ```text
+//! RunRequest (as written) → Resolver → RunPlan (a Job and a Workload) → validate | preview | execute
+//! ```
+//!
+//! Resolving reads the files and loads the plugins, and changes nothing in a cluster. A request is never modified, so it
+//! can be resolved again for another run.
+
+mod benchmark;
+pub mod generator_config;
+mod input_file;
+mod load;
+mod multiple_runs;
+mod request;
+mod search;
+mod template_env_vars;
+pub mod validation;
+
+use std::sync::Arc;
+
+use anyhow::Context as _;
+use kperf_cluster::access::authorization_gate::Access;
+use kperf_runtime::{Plugin, World};
+
+use self::input_file::{PluginInput, Source};
+pub use self::{
+    benchmark::declared_grants,
+    load::Load,
+    request::{Input, LoadOptions, Mode, RunRequest, TargetRequest},
+    search::SearchOptions,
+};
+use crate::{
+    benchmark::Benchmark,
+    input::{common_keys::CommonKeys, format_detection::FileKind, profile::Problem},
+    load_driver::setup::Setup,
+    output::live_progress::LiveView,
+    plugins::{Plugins, suggest_only},
+    process::exit_code::{Exit, ExitError, OrExit as _},
+    run::prepared_run::Job,
+    server_metrics::prometheus::PrometheusSource,
+};
+
+/// Resolves and runs a request, which may stand for several runs.
+pub fn run(request: &RunRequest, live: LiveView) -> Result<Exit, ExitError> {
+    let warn = &mut |warning: Warning| live.warn(warning);
+    let mut resolver = Resolver::new(request, request.new_plugins()?, warn);
+    let kind = resolver.detect_input()?;
+    match multiple_runs::split(request, kind.as_ref())? {
+        Some(runs) => multiple_runs::run(runs, &live),
+        None => resolver.resolve(kind)?.run(live),
+    }
+}
+
+/// A validated run.
+pub struct RunPlan {
+    pub job: Job,
+    pub workload: Workload,
+    pub plugins: Plugins,
+}
+
+/// The part that differs between kinds of run.
+pub enum Workload {
+    Load(Box<Load>),
+    Benchmark(Box<Benchmark>),
+}
+
+impl RunPlan {
+    /// Goes as far as the [`Mode`] of the request.
+    pub fn run(self, live: LiveView) -> Result<Exit, ExitError> {
+        match self.workload {
+            Workload::Load(load) => load.run(self.job, self.plugins, live),
+            Workload::Benchmark(benchmark) => {
+                crate::benchmark::run(self.job, *benchmark, self.plugins, &live)
+                    .map(|finished| finished.exit)
+            }
+        }
+    }
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum Warning {
+    #[error("{0}")]
+    AtKey(Problem),
+    #[error("{0}")]
+    General(String),
+}
+
+/// Resolves one request.
+pub struct Resolver<'a> {
+    request: &'a RunRequest,
+    plugins: Plugins,
+    warn: &'a mut dyn FnMut(Warning),
+}
+
+impl<'a> Resolver<'a> {
+    pub fn new(
+        request: &'a RunRequest,
+        plugins: Plugins,
+        warn: &'a mut dyn FnMut(Warning),
+    ) -> Self {
+        Self {
+            request,
+            plugins,
+            warn,
+        }
+    }
+
+    /// `kind` is the format of the request's file, if it has [`Input::Files`].
+    pub fn resolve(mut self, kind: Option<FileKind>) -> Result<RunPlan, ExitError> {
+        let input = match self.source(kind)? {
+            Source::Profile(path) => {
+                let profile = self.read_profile(&path)?;
+                return self.load(profile, load::Schedule::Profile);
+            }
+            Source::Plugin(input) => input,
+        };
+        let plugin = self.load_plugin(&input, |world| {
+            world.is_generator() || world == World::Benchmark
+        })?;
+        if plugin.world() == World::Benchmark {
+            self.benchmark(plugin, &input)
+        } else {
+            self.generator(&plugin, &input)
+        }
+    }
+
+    fn warn_all(&mut self, problems: &[Problem]) {
+        for problem in problems {
+            (self.warn)(Warning::AtKey(problem.clone()));
+        }
+    }
+
+    fn load_plugin(
+        &mut self,
+        input: &PluginInput,
+        is_suitable: fn(World) -> bool,
+    ) -> Result<Arc<Plugin>, ExitError> {
+        self.plugins
+            .load_argument(&input.name)
+            .map_err(|error| suggest_only(error, is_suitable))
+            .with_context(|| kperf_text::flag("--plugin", &input.name))
+            .or_exit(Exit::Plugin)
+    }
+
+    /// Combines the common keys of a file with the flags of the request.
+    fn job(&mut self, common: &CommonKeys, mut setup: Setup) -> Result<Job, ExitError> {
+        let request = self.request;
+        let mut access = Access::for_user_profile([&common.grants[..], &request.grants].concat());
+        access.policy.enforces_baseline = request.enforces_baseline;
+        setup.set_pod_security(&access.policy)?;
+        let outputs = request.outputs.prepare(&mut self.plugins)?;
+        let prometheus = request.prometheus.clone().map(|config| {
+            PrometheusSource::new(config, request.queries_file.as_deref(), &mut self.plugins)
+        });
+        Ok(Job {
+            labels: request.labels.clone(),
+            setup,
+            cleanup: request.cleanup,
+            deletes_load_objects: request.deletes_load_objects,
+            server: request.server,
+            prometheus: prometheus.transpose().or_exit(Exit::Usage)?,
+            timeout: request.timeout,
+            thresholds: [&common.thresholds[..], &request.thresholds].concat(),
+            outputs,
+            summary_on_stderr: request.summary_on_stderr,
+            ..Job::new(
+                request.target()?,
+                access,
+                request.engine.clone(),
+                request.seed,
+            )
+        })
+    }
+}

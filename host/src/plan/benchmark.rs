@@ -1,0 +1,105 @@
+//! The plan of a benchmark. The benchmark controls its own load, so load flags are rejected.
+
+use std::sync::Arc;
+
+use anyhow::Context as _;
+use kperf_cluster::access::grant::Grant;
+use kperf_runtime::Plugin;
+use serde_json::Value;
+
+use super::{Mode, Resolver, RunPlan, Workload, input_file::PluginInput};
+use crate::{
+    benchmark::Benchmark,
+    input::benchmark_file,
+    load_driver::setup::Setup,
+    process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
+    run::prepared_run::Job,
+};
+
+impl Resolver<'_> {
+    pub(super) fn benchmark(
+        mut self,
+        plugin: Arc<Plugin>,
+        input: &PluginInput,
+    ) -> Result<RunPlan, ExitError> {
+        let load = &self.request.load;
+        self.request.check_user_flags(&Value::Null)?;
+        if let Some(flag) = load
+            .flag
+            .or((!load.expect.is_empty()).then_some("--expect"))
+        {
+            bail_usage!(
+                "{flag} applies only to load tests; {} is a benchmark, so configure it with --config and --set",
+                plugin.manifest().name
+            );
+        }
+        let (mut job, config) = self.read_benchmark_file(&plugin, input)?;
+        job.target = job.target.with_simulator_addons();
+        let benchmark = self.new_benchmark(plugin, config, input);
+        Ok(RunPlan {
+            job,
+            workload: Workload::Benchmark(Box::new(benchmark)),
+            plugins: self.plugins,
+        })
+    }
+
+    /// Returns the job, and the plugin's own configuration. A built-in plugin gets the grants that it declares, because the
+    /// user selected it by name. Other plugins get only the user's grants.
+    pub(super) fn read_benchmark_file(
+        &mut self,
+        plugin: &Plugin,
+        input: &PluginInput,
+    ) -> Result<(Job, Value), ExitError> {
+        let is_builtin = self.plugins.is_builtin(plugin);
+        let files = input.files.for_plugin(is_builtin);
+        let mut file = benchmark_file::read(
+            plugin,
+            input.config_file.as_deref(),
+            &input.overrides,
+            &files,
+        )?;
+        if is_builtin {
+            file.common.grants.splice(..0, declared_grants(plugin)?);
+        }
+        let setup = Setup::in_namespace(self.request.namespace.clone());
+        Ok((self.job(&file.common, setup)?, file.config))
+    }
+
+    pub(super) fn new_benchmark(
+        &self,
+        plugin: Arc<Plugin>,
+        config: Value,
+        input: &PluginInput,
+    ) -> Benchmark {
+        let request = self.request;
+        let is_builtin = self.plugins.is_builtin(&plugin);
+        Benchmark {
+            config_file: input.config_file.clone(),
+            keep: request.cleanup.keep,
+            cleanup_timeout: request.cleanup.timeout,
+            allowed_programs: request.allowed_programs.clone(),
+            allowed_urls: request.allowed_urls.clone(),
+            dry_run: request.mode != Mode::Execute,
+            validate_only: request.mode == Mode::Validate,
+            runners: request.placement.clone(),
+            ..Benchmark::new(
+                plugin,
+                config,
+                input.files.for_plugin(is_builtin),
+                is_builtin,
+            )
+        }
+    }
+}
+
+pub fn declared_grants(plugin: &Plugin) -> Result<Vec<Grant>, ExitError> {
+    let manifest = plugin.manifest();
+    let grants: Result<Vec<Grant>, _> = manifest
+        .wanted_grants
+        .iter()
+        .map(|text| text.parse())
+        .collect();
+    grants
+        .with_context(|| manifest.name.clone())
+        .or_exit(Exit::Usage)
+}

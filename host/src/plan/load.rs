@@ -1,0 +1,265 @@
+//! The plan of a load, which this process or a runner group sends.
+
+use std::{path::Path, time::Duration};
+
+use anyhow::{anyhow, ensure};
+use kperf_runtime::Plugin;
+use serde_json::Value;
+
+use super::{
+    Input, Mode, Resolver, RunPlan, Warning, Workload, generator_config, input_file::PluginInput,
+    validation,
+};
+use crate::{
+    input::{
+        overrides::Override,
+        profile::{self, ClientCount, Profile},
+    },
+    load_driver::{
+        phases::PreparedPhase, prepare_phases::prepare_phases, required_grants, setup::Setup,
+    },
+    output::live_progress::LiveView,
+    plugins::{Plugins, file_access::FileAccess},
+    process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
+    run::{self, PlannedLoad, prepared_run::Job},
+    run_id,
+    server_metrics::ServerMetrics,
+};
+
+pub struct Load {
+    phases: Vec<PreparedPhase>,
+    mode: Mode,
+    has_dashboard: bool,
+}
+
+/// The source of a load's send times.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Schedule {
+    Profile,
+    /// As in a replay, the generator schedules its requests, and runs until it has none left.
+    Generator,
+}
+
+impl Load {
+    pub(super) fn run(
+        self,
+        job: Job,
+        _plugins: Plugins,
+        mut live: LiveView,
+    ) -> Result<Exit, ExitError> {
+        match self.mode {
+            Mode::Validate => {}
+            Mode::Preview => run::preview_load(&job, &self.phases)?,
+            Mode::Execute => {
+                if self.has_dashboard {
+                    live.enable_dashboard();
+                }
+                return run::run_load(job, &self.phases, live);
+            }
+        }
+        live.print_message("dry run: the load is valid and was not started");
+        Ok(Exit::Success)
+    }
+}
+
+impl Resolver<'_> {
+    pub(super) fn read_profile(&mut self, path: &Path) -> Result<Profile, ExitError> {
+        let request = self.request;
+        if !request.load.expect.is_empty() {
+            bail_usage!(
+                "{} is a load profile, which does not support --expect; set `expect` in its entries",
+                path.display()
+            );
+        }
+        request.check_user_flags(&Value::Null)?;
+        let overrides = request.parameters.to_overrides().or_exit(Exit::Usage)?;
+        let parsed = profile::read(path, request.load.lenient, &overrides).or_exit(Exit::Usage)?;
+        self.warn_all(&parsed.warnings);
+        let mut profile = parsed.profile;
+        profile.files = Some(FileAccess::new(request.files.as_deref(), Some(path), true));
+        Ok(profile)
+    }
+
+    /// Builds a profile that runs a single generator.
+    pub(super) fn generator_profile(
+        &self,
+        plugin: &Plugin,
+        input: &PluginInput,
+    ) -> Result<Profile, ExitError> {
+        let (request, schema) = (self.request, &plugin.manifest().config_schema);
+        request.check_user_flags(schema)?;
+        let mut overrides = input.overrides.clone();
+        if request.namespace.is_some() && schema["properties"]["namespace"].is_object() {
+            overrides
+                .0
+                .insert(0, Override::new("namespace", "$namespace", "--namespace"));
+        }
+        overrides.0.extend(request.load.users.0.iter().cloned());
+        let config = generator_config::read(plugin, input.config_file.as_deref(), &overrides)?;
+        let mut profile = Profile::for_plugin(&input.name, config);
+        for entry in profile.specs.iter_mut().flat_map(|spec| &mut spec.entries) {
+            entry.expect.clone_from(&request.load.expect);
+        }
+        profile.files = Some(input.files.clone());
+        profile.config_file.clone_from(&input.config_file);
+        Ok(profile)
+    }
+
+    pub(super) fn generator(
+        self,
+        plugin: &Plugin,
+        input: &PluginInput,
+    ) -> Result<RunPlan, ExitError> {
+        let profile = self.generator_profile(plugin, input)?;
+        if matches!(self.request.input, Input::Files { .. }) {
+            self.request.register_credentials();
+        }
+        if !plugin.inspection().arrivals {
+            return self.load(profile, Schedule::Profile);
+        }
+        if self.request.load.spec.rate.is_some() {
+            return Err(rate_not_supported_error(&input.name, plugin)).or_exit(Exit::Usage);
+        }
+        self.load(profile, Schedule::Generator)
+    }
+
+    /// Gives a profile the scope of the run. Call this before its generators are opened.
+    pub(super) fn assign_scope(&self, profile: &mut Profile) {
+        let request = self.request;
+        if request.files.is_some() {
+            request.register_credentials();
+        }
+        profile.scope.run = (request.mode != Mode::Validate).then(run_id::generate);
+        profile.scope.namespace.clone_from(&request.namespace);
+    }
+
+    pub(super) fn load(
+        mut self,
+        mut profile: Profile,
+        schedule: Schedule,
+    ) -> Result<RunPlan, ExitError> {
+        let request = self.request;
+        for (values, flag) in [
+            (&request.allowed_programs, "--allow"),
+            (&request.allowed_urls, "--allow-url"),
+        ] {
+            if !values.is_empty() {
+                bail_usage!("{flag} applies only to benchmarks, not to load tests");
+            }
+        }
+        self.assign_scope(&mut profile);
+        profile.flags = request.load.spec.clone();
+        // A watch occupies its client for minutes, and servers allow about 100 concurrent streams per connection.
+        if schedule == Schedule::Generator
+            && *profile.flags.client.get_or_insert(ClientCount::Fixed(1000)) != ClientCount::Auto
+        {
+            profile.flags.conns.get_or_insert(10);
+        }
+        let resolved = profile.resolve().or_exit(Exit::Usage)?;
+        self.warn_all(&resolved.warnings);
+        let mut job = self.job(&profile.common, Setup::from_profile(&profile)?)?;
+        let mut phases = prepare_phases(&profile, &resolved, &mut self.plugins)?;
+        if schedule == Schedule::Generator
+            && profile.flags.total.is_none()
+            && profile.flags.duration.is_none()
+        {
+            for phase in &mut phases {
+                phase.config.total = None;
+            }
+        }
+        resolved.configure(&mut job.load);
+        job.description.clone_from(&profile.description);
+        job.deletes_load_objects |= profile.cleanup;
+        job.access = job.access.with_run_namespace(profile.created_namespace());
+        job.access.targets_simulator = request.selects_simulator();
+        if request.load.has_dashboard
+            && matches!(
+                job.server,
+                ServerMetrics::BeforeAndAfter { explicit: false }
+            )
+        {
+            job.server = ServerMetrics::Periodic(Duration::from_secs(1));
+        }
+        self.check_load(&job, &profile, &phases)?;
+        let load = Load {
+            phases,
+            mode: request.mode,
+            has_dashboard: request.load.has_dashboard,
+        };
+        Ok(RunPlan {
+            job,
+            workload: Workload::Load(Box::new(load)),
+            plugins: self.plugins,
+        })
+    }
+
+    /// Runs the checks that need no cluster.
+    fn check_load(
+        &mut self,
+        job: &Job,
+        profile: &Profile,
+        phases: &[PreparedPhase],
+    ) -> Result<(), ExitError> {
+        let mode = self.request.mode;
+        let has_runners = self.request.placement.is_some() || self.request.runners.is_some();
+        let mut warn = |message: String| (self.warn)(Warning::General(message));
+        match check_thresholds(job, phases, has_runners) {
+            Err(error)
+                if mode == Mode::Validate && validation::only_warns_about_thresholds(profile) =>
+            {
+                warn(error.to_string())
+            }
+            checked => checked.or_exit(Exit::Usage)?,
+        }
+        // A third-party generator may read the label `namespace`.
+        let is_builtin = phases
+            .iter()
+            .flat_map(|phase| &phase.generators)
+            .all(|generator| generator.is_builtin);
+        if profile.scope.namespace.is_some() && !profile.uses_namespace() && is_builtin {
+            warn("--namespace does not affect the requests of this load; write `$namespace` where they name a namespace".to_owned());
+        }
+        required_grants::warn_about_pod_access(phases, &job.access);
+        // A real run makes the remaining checks when it starts.
+        if mode == Mode::Execute {
+            return Ok(());
+        }
+        run::validate_load(job, phases)?;
+        if !job.access.targets_simulator {
+            match required_grants::check_grants(phases, &job.access) {
+                // `validate` has no `--grant`; the command line of `run` may add the grants.
+                Err(missing) if mode == Mode::Validate => warn(missing.to_string()),
+                checked => checked?,
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Builds the error for `--rate` on a generator that schedules its own requests, with a hint on how to change its pace.
+fn rate_not_supported_error(name: &str, plugin: &Plugin) -> anyhow::Error {
+    let hint = if plugin.manifest().config_schema["properties"]["speed"].is_object() {
+        "use --speed instead, for example --speed 0.1 for a tenth of the speed".to_owned()
+    } else {
+        format!("see `kperf-host plugin inspect {name}` for its settings")
+    };
+    anyhow!("--rate is not supported: plugin {name} schedules its own requests; {hint}")
+}
+
+/// Rejects thresholds on metrics that the run will not measure, before any load is sent.
+fn check_thresholds(job: &Job, phases: &[PreparedPhase], has_runners: bool) -> anyhow::Result<()> {
+    ensure!(
+        job.prometheus
+            .as_ref()
+            .is_none_or(|source| !source.queries.queries.is_empty()),
+        "--prometheus requires --queries FILE for a load test; only benchmarks have their own queries"
+    );
+    let load = PlannedLoad {
+        deadline: job.load.deadline,
+        interval: job.load.interval,
+        has_queries: job.prometheus.is_some(),
+        has_runners,
+        ..PlannedLoad::new(phases)
+    };
+    load.check_thresholds(&job.thresholds)
+}

@@ -1,0 +1,101 @@
+//! Several runs from one command: one per file, or one per test of a suite.
+
+use std::path::Path;
+
+use anyhow::{Context as _, anyhow};
+
+use super::{Input, RunRequest, input_file::relative_path};
+use crate::{
+    input::format_detection::{FileKind, SuiteTest},
+    output::live_progress::LiveView,
+    plugins::file_access::FileAccess,
+    process::{
+        exit_code::{Exit, ExitError, OrExit as _},
+        shutdown,
+    },
+};
+
+/// Executes the runs in order, each with its own result files. A failed threshold does not stop later runs. Returns the
+/// highest exit code.
+pub(super) fn run(runs: Vec<(String, RunRequest)>, live: &LiveView) -> Result<Exit, ExitError> {
+    let mut worst = Exit::Success;
+    let has_siblings = runs.len() > 1;
+    for (number, (name, mut request)) in (1..).zip(runs) {
+        if has_siblings {
+            request.outputs = request.outputs.for_run(number, &name);
+        }
+        live.print_message(&format!("{name}:"));
+        let exit = super::run(&request, LiveView::new(live.is_plain()))?;
+        worst = worst.max(exit);
+        if shutdown::is_requested() && has_siblings {
+            return Ok(worst.max(Exit::Interrupted));
+        }
+        if !matches!(exit, Exit::Success | Exit::NotPassed | Exit::Output) {
+            break;
+        }
+    }
+    Ok(worst)
+}
+
+/// Splits a request into one run per file or per test of a suite. Returns `None` for a single run.
+pub(super) fn split(
+    request: &RunRequest,
+    kind: Option<&FileKind>,
+) -> Result<Option<Vec<(String, RunRequest)>>, ExitError> {
+    let Input::Files { paths, plugin } = &request.input else {
+        return Ok(None);
+    };
+    let for_file = |file: &Path| RunRequest {
+        input: Input::Files {
+            paths: vec![file.to_owned()],
+            plugin: plugin.clone(),
+        },
+        ..request.clone()
+    };
+    let ([file], Some(FileKind::Suite { tests, is_builtin })) = (paths.as_slice(), kind) else {
+        let runs = paths
+            .iter()
+            .map(|file| (file.display().to_string(), for_file(file)));
+        return Ok((paths.len() > 1).then(|| runs.collect()));
+    };
+    if !is_builtin {
+        check_third_party_suite(request, tests)
+            .with_context(|| file.display().to_string())
+            .or_exit(Exit::Usage)?;
+    }
+    let runs = tests.iter().cloned().map(|test| {
+        let mut request = for_file(&test.file);
+        // The tests of a suite differ in their overrides, so these take precedence over the user's variables.
+        request
+            .parameters
+            .variable_files
+            .extend(test.variable_files);
+        // The label becomes the test's name in the JUnit report, unless the user overrides it.
+        request
+            .labels
+            .splice(..0, test.name.clone().map(|name| ("test".to_owned(), name)));
+        (
+            test.name.unwrap_or_else(|| test.file.display().to_string()),
+            request,
+        )
+    });
+    Ok(Some(runs.collect()))
+}
+
+/// The plugin's declaration selects the values of a suite that are paths, so the plugin must be allowed to read
+/// each of these files itself.
+fn check_third_party_suite(request: &RunRequest, tests: &[SuiteTest]) -> anyhow::Result<()> {
+    let directory = request.files.as_deref().context(
+        "the suite of a third-party plugin requires --files DIR, a directory that contains the files of all tests",
+    )?;
+    request.register_credentials();
+    let files = FileAccess::new(Some(directory), None, false);
+    for test in tests {
+        for path in std::iter::once(&test.file).chain(&test.variable_files) {
+            files
+                .read(&relative_path(path, directory)?)
+                .map_err(|failure| anyhow!(failure.message))?;
+        }
+    }
+    Ok(())
+}

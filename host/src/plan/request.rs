@@ -1,0 +1,153 @@
+//! A run as the user wrote it. No file has been read yet.
+
+use std::{path::PathBuf, time::Duration};
+
+use kperf_cluster::access::grant::Grant;
+use kperf_engine::config::EngineConfig;
+use kperf_formats::status_pattern::StatusPattern;
+use kperf_results::threshold::ThresholdSpec;
+
+use crate::{
+    input::{
+        overrides::{Overrides, Parameters},
+        profile::LoadSpec,
+    },
+    output::selection::OutputSelection,
+    plugins::Plugins,
+    process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
+    run::cleanup::CleanupOptions,
+    runner_group::Placement,
+    server_metrics::{ServerMetrics, prometheus::ClientConfig},
+    target::TargetChoice,
+};
+
+/// Most fields hold the flag of the same name, and end up in the [`Job`](crate::run::prepared_run::Job).
+#[derive(Clone)]
+pub struct RunRequest {
+    pub input: Input,
+    pub parameters: Parameters,
+    pub mode: Mode,
+    pub target: TargetRequest,
+    pub namespace: Option<String>,
+    pub load: LoadOptions,
+    pub engine: EngineConfig,
+    pub seed: Option<u64>,
+    pub timeout: Option<Duration>,
+    /// `None` means that this process sends the loads.
+    pub placement: Option<Placement>,
+    /// The number of runners that share each load.
+    pub runners: Option<u32>,
+    pub thresholds: Vec<ThresholdSpec>,
+    pub server: ServerMetrics,
+    pub prometheus: Option<ClientConfig>,
+    pub queries_file: Option<PathBuf>,
+    pub cleanup: CleanupOptions,
+    pub deletes_load_objects: bool,
+    pub labels: Vec<(String, String)>,
+    pub outputs: OutputSelection,
+    /// Whether standard output is reserved for the command's own data.
+    pub summary_on_stderr: bool,
+    pub grants: Vec<Grant>,
+    pub enforces_baseline: bool,
+    pub files: Option<PathBuf>,
+    pub allowed_programs: Vec<String>,
+    pub allowed_urls: Vec<String>,
+    pub plugin_memory_mib: Option<u64>,
+}
+
+#[derive(Clone, Debug)]
+pub enum Input {
+    /// Files whose format is detected, among the file types of `plugin` if one is named.
+    Files {
+        paths: Vec<PathBuf>,
+        plugin: Option<String>,
+    },
+    Profile(PathBuf),
+    Plugin {
+        name: String,
+        config: Option<PathBuf>,
+    },
+}
+
+/// How far a run goes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Mode {
+    /// `validate`: contacts no cluster.
+    Validate,
+    /// `--dry-run`: only reads from the cluster.
+    Preview,
+    Execute,
+}
+
+#[derive(Clone, Debug)]
+pub struct TargetRequest {
+    /// A missing target is reported after the errors in files and plugins, and only if the run needs one.
+    pub choice: Result<TargetChoice, String>,
+    /// Whether a flag selects the target.
+    pub is_explicit: bool,
+}
+
+/// The flags that apply only to loads.
+#[derive(Clone, Debug, Default)]
+pub struct LoadOptions {
+    /// Overrides the values of the profile.
+    pub spec: LoadSpec,
+    /// The name of a flag that sets `spec` or `has_dashboard`, for error messages.
+    pub flag: Option<&'static str>,
+    pub has_dashboard: bool,
+    pub expect: Vec<StatusPattern>,
+    /// Selects and scales the users of an audit log.
+    pub users: Overrides,
+    pub lenient: bool,
+}
+
+impl RunRequest {
+    pub fn new_plugins(&self) -> Result<Plugins, ExitError> {
+        let plugins = self
+            .plugin_memory_mib
+            .map_or_else(Plugins::new, Plugins::with_memory);
+        Ok(plugins
+            .or_exit(Exit::Failure)?
+            .sending_load(self.mode == Mode::Execute))
+    }
+
+    pub(super) fn target(&self) -> Result<TargetChoice, ExitError> {
+        // Local runners share a running simulator, whereas the flags alone would start a new one.
+        if let Some(Placement::Local(local)) = &self.placement {
+            return Ok(local.choice().clone());
+        }
+        match (&self.target.choice, self.mode) {
+            (_, Mode::Validate) => Ok(TargetChoice::Sim(Box::default())),
+            (Ok(choice), _) => Ok(choice.clone()),
+            (Err(_), Mode::Preview) if !self.target.is_explicit => {
+                Ok(TargetChoice::Sim(Box::default()))
+            }
+            (Err(reason), _) => bail_usage!("{reason}"),
+        }
+    }
+
+    /// Returns whether `--sim` is set. A dry run that only falls back to the simulator is intended for a real cluster.
+    pub(super) fn selects_simulator(&self) -> bool {
+        matches!(self.target.choice, Ok(TargetChoice::Sim(_)))
+    }
+
+    /// Registers the run's credentials before the first plugin is opened. Plugins may read files immediately, and files
+    /// that contain credentials must be withheld from them. Errors are reported later, when the credentials are used.
+    pub(super) fn register_credentials(&self) {
+        if let Ok(target) = &self.target.choice {
+            target.read_credentials().ok();
+        }
+        if let Some(prometheus) = &self.prometheus {
+            prometheus.authorization().ok();
+        }
+    }
+
+    /// Fails if users are selected or scaled, and the configuration with this schema has no keys for that.
+    pub(super) fn check_user_flags(&self, schema: &serde_json::Value) -> Result<(), ExitError> {
+        let mut users = self.load.users.0.iter();
+        match users.find(|item| schema["properties"].get(item.key()).is_none()) {
+            Some(item) => bail_usage!("{} applies only to the replay of an audit log", item.origin),
+            None => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,275 @@
+//! The plan of a capacity search. The built-in `search` benchmark performs the search; this module only configures it.
+
+use std::{
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use anyhow::{Context as _, ensure};
+use kperf_results::threshold::ThresholdSpec;
+use kperf_runtime::World;
+use kperf_text::file::{self, Kind};
+use serde_json::{Value, json};
+
+use super::{
+    Input, LoadOptions, Mode, Resolver, RunPlan, Workload, declared_grants, generator_config,
+};
+use crate::{
+    input::{
+        common_keys::CommonKeys,
+        profile::{self, ClientCount, Profile},
+    },
+    load_driver::{kind_discovery, object_hints, setup::Setup},
+    plugins::shorthands,
+    process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
+    run::{
+        PlannedLoad,
+        prepared_run::{self, Job},
+    },
+};
+
+/// Upper bound on the duration of a step, including its warm-up and cleanup.
+const MAX_STEP_DURATION: Duration = Duration::from_secs(300);
+/// The same bound with `--grow`, where virtual nodes have 30 minutes to become ready.
+const MAX_GROWTH_STEP_DURATION: Duration = Duration::from_secs(2100);
+
+/// The flags of `search` that other runs do not have.
+#[derive(Clone, Debug)]
+pub struct SearchOptions {
+    pub from: f64,
+    pub to: f64,
+    pub precision_percent: f64,
+    pub step: Duration,
+    pub grow: Option<PathBuf>,
+    pub condition: Option<String>,
+}
+
+/// The workload of each step.
+enum StepWorkload {
+    /// `--grow` alone.
+    None,
+    /// A load profile without its common keys.
+    Requests(Value),
+    /// A pod manifest.
+    Pods(Value),
+    /// An operator file without its common keys.
+    Operator(Value),
+}
+
+impl Resolver<'_> {
+    pub fn search(mut self, options: &SearchOptions) -> Result<RunPlan, ExitError> {
+        let request = self.request;
+        let search = self
+            .plugins
+            .load(shorthands::SEARCH)
+            .or_exit(Exit::Plugin)?;
+        options
+            .check_load_flags(&request.load)
+            .or_exit(Exit::Usage)?;
+        let file = match &request.input {
+            Input::Files { paths, .. } => paths.first().map(PathBuf::as_path),
+            Input::Profile(path) => Some(path.as_path()),
+            Input::Plugin { config, .. } => config.as_deref(),
+        };
+        let (mut job, workload) = self.step_workload(file, options)?;
+        // The thresholds apply to each step, not to the whole run.
+        let thresholds = std::mem::take(&mut job.thresholds);
+        let expressions: Vec<&str> = thresholds.iter().map(ThresholdSpec::expression).collect();
+        let mut config = json!({
+            "limits": expressions, "from": options.from, "to": options.to, "precision": options.precision_percent / 100.0,
+            "stepSeconds": options.step.as_secs().max(1), "runners": request.runners.unwrap_or(1),
+            "clients": request.load.spec.client.and_then(ClientCount::fixed),
+            "connections": request.load.spec.conns, "timeoutSeconds": request.timeout.map(|timeout| timeout.as_secs()),
+        });
+        let mut input = self.named_plugin(shorthands::SEARCH, file)?;
+        // An operator file has the grants and the keys of its own plugin.
+        if !matches!(workload, StepWorkload::Operator(_)) {
+            job.access
+                .policy
+                .grants
+                .splice(..0, declared_grants(&search)?);
+            input.config_file = None;
+        }
+        match workload {
+            StepWorkload::None => {}
+            StepWorkload::Requests(profile) => config["profile"] = profile,
+            StepWorkload::Pods(pod) => config["pod"] = pod,
+            StepWorkload::Operator(file) => config["operator"] = file,
+        }
+        let mut max_step_duration = MAX_STEP_DURATION;
+        if let Some(grow) = &options.grow {
+            config["grow"] = options.grow_config(grow)?;
+            max_step_duration = MAX_GROWTH_STEP_DURATION;
+        }
+        job.timeout = request.timeout.map(|timeout| timeout + max_step_duration);
+        let config = search.resolve_config(Some(config)).or_exit(Exit::Usage)?;
+        let benchmark = self.new_benchmark(search, config, &input);
+        Ok(RunPlan {
+            job,
+            workload: Workload::Benchmark(Box::new(benchmark)),
+            plugins: self.plugins,
+        })
+    }
+
+    fn step_workload(
+        &mut self,
+        file: Option<&Path>,
+        options: &SearchOptions,
+    ) -> Result<(Job, StepWorkload), ExitError> {
+        let request = self.request;
+        if let Input::Plugin { name, .. } = &request.input {
+            let input = self.named_plugin(name, file)?;
+            let plugin = self.load_plugin(&input, World::is_generator)?;
+            return self.request_steps(self.generator_profile(&plugin, &input)?, options);
+        }
+        // The reader of profiles reports a malformed file.
+        let content = file
+            .and_then(|path| generator_config::read_file(path).ok())
+            .unwrap_or_default();
+        let workload = match (file, request.load.flag) {
+            (Some(path), _) if content.get("operator").is_some() => {
+                return self.operator_steps(path, options);
+            }
+            (Some(path), _) if content["kind"] != "Pod" => {
+                let profile = self.read_profile(path)?;
+                return self.request_steps(profile, options);
+            }
+            (Some(_), Some(flag)) => bail_usage!(
+                "{flag} applies only to load profiles and generators; this file is a pod manifest, so the search varies the pod creation rate"
+            ),
+            (Some(_), None) if options.grow.is_some() => bail_usage!(
+                "with --grow, FILE must be a load profile, not a pod manifest: FILE is the load that runs at each step"
+            ),
+            (Some(_), None) => StepWorkload::Pods(content),
+            (None, Some(flag)) => bail_usage!(
+                "{flag} requires a load: specify a load profile, or a generator with --plugin"
+            ),
+            (None, None) => StepWorkload::None,
+        };
+        if !request
+            .parameters
+            .to_overrides()
+            .or_exit(Exit::Usage)?
+            .is_empty()
+        {
+            bail_usage!(
+                "--set and --variables require --plugin, a load profile or an operator file"
+            );
+        }
+        let setup = Setup::in_namespace(request.namespace.clone());
+        Ok((self.job(&CommonKeys::default(), setup)?, workload))
+    }
+
+    fn operator_steps(
+        &mut self,
+        path: &Path,
+        options: &SearchOptions,
+    ) -> Result<(Job, StepWorkload), ExitError> {
+        let unsupported = [
+            self.request.load.flag,
+            options.grow.as_ref().map(|_| "--grow"),
+            (self.request.runners > Some(1)).then_some("--runners"),
+        ];
+        if let Some(flag) = unsupported.into_iter().flatten().next() {
+            bail_usage!(
+                "{flag} does not apply to an operator file: the search varies the rate at which this process creates the objects"
+            );
+        }
+        let input = self.named_plugin(shorthands::SEARCH_OPERATOR, Some(path))?;
+        let plugin = self.plugins.load(&input.name).or_exit(Exit::Plugin)?;
+        let (job, config) = self.read_benchmark_file(&plugin, &input)?;
+        Ok((job, StepWorkload::Operator(config)))
+    }
+
+    fn request_steps(
+        &mut self,
+        mut profile: Profile,
+        options: &SearchOptions,
+    ) -> Result<(Job, StepWorkload), ExitError> {
+        let request = self.request;
+        if let Some(spec) = profile.specs.iter().find(|spec| !spec.stages.is_empty()) {
+            let location = profile.location(&format!("{}.stages", spec.path));
+            bail_usage!(
+                "{location}: a search sets the rate and the duration of each step itself; remove `stages`, or run the ramp with `kperf-host run`"
+            );
+        }
+        // The search scales the clients itself, so `client: auto` needs no rate here.
+        for spec in &mut profile.specs {
+            spec.client.take_if(|count| *count == ClientCount::Auto);
+        }
+        self.assign_scope(&mut profile);
+        // Validate the profile here, because errors from the plugin cannot include line numbers.
+        let (_, phases) = prepared_run::check_profile(&profile, &mut self.plugins)?;
+        let job = self.job(&profile.common, Setup::from_profile(&profile)?)?;
+        // With `--grow`, steps have more metrics than those of the load.
+        if options.grow.is_none() {
+            let load = PlannedLoad {
+                deadline: job.load.deadline,
+                interval: job.load.interval,
+                has_runners: request.placement.is_some(),
+                ..PlannedLoad::new(&phases)
+            };
+            load.check_thresholds(&job.thresholds)
+                .or_exit(Exit::Usage)?;
+        }
+        object_hints::warn_about_repetition(&phases, true);
+        if request.mode == Mode::Execute {
+            kind_discovery::check(&phases, &job.target, job.setup.defined_kinds())?;
+        }
+        profile.flags = request.load.spec.clone();
+        let resolved = profile.resolve().or_exit(Exit::Usage)?;
+        profile.common.setup.clear();
+        profile.common.grants.clear();
+        let text = profile.to_yaml(&resolved).or_exit(Exit::Failure)?;
+        let profile = profile::yaml_to_json(&text).or_exit(Exit::Failure)?;
+        Ok((job, StepWorkload::Requests(profile)))
+    }
+}
+
+impl SearchOptions {
+    /// Rejects load flags for values that the search controls.
+    fn check_load_flags(&self, load: &LoadOptions) -> anyhow::Result<()> {
+        ensure!(
+            load.spec.rate.is_none() || self.grow.is_some(),
+            "--rate is supported only with --grow: the search varies the rate; use --from and --to to set its range"
+        );
+        ensure!(
+            load.spec.total.is_none(),
+            "--total is not supported: each step sends enough requests to evaluate the thresholds; use --step to set the minimum step duration"
+        );
+        ensure!(
+            load.spec.duration.is_none(),
+            "--duration is not supported: use --step for the minimum step duration, or --timeout to limit the whole search"
+        );
+        ensure!(
+            !load.has_dashboard,
+            "--live is not supported: a search prints one line per step; use `kperf-host run --live --rate N` to watch a single rate"
+        );
+        Ok(())
+    }
+
+    /// Builds the plugin's `grow` configuration.
+    fn grow_config(&self, grow: &Path) -> Result<Value, ExitError> {
+        let is_object = !["nodes", "watchers"].map(Path::new).contains(&grow);
+        if !is_object && self.condition.is_some() {
+            bail_usage!("--condition requires an object manifest as the value of --grow");
+        }
+        if grow == Path::new("nodes") {
+            return Ok(json!({"nodes": {}}));
+        }
+        if grow == Path::new("watchers") {
+            return Ok(json!({"watchers": {"version": "v1", "resource": "pods"}}));
+        }
+        let text = file::read(grow, Kind::PROFILE)
+            .context("--grow: expected `nodes`, `watchers` or an object manifest")
+            .or_exit(Exit::Usage)?;
+        let manifest = profile::yaml_to_json(&text).or_exit(Exit::Usage)?;
+        if !manifest["kind"].is_string() || !manifest["apiVersion"].is_string() {
+            bail_usage!(
+                "{}: expected the manifest of a single object, with `apiVersion` and `kind`",
+                grow.display()
+            );
+        }
+        Ok(json!({"objects": {"manifest": manifest, "condition": self.condition}}))
+    }
+}

@@ -1,0 +1,146 @@
+//! Validates a file of any format without a cluster.
+
+mod file_result;
+
+use std::path::Path;
+
+use anyhow::anyhow;
+use kperf_results::threshold::ThresholdSpec;
+
+pub use self::file_result::FileResult;
+use super::{Input, Resolver, RunRequest, Warning, load::Schedule};
+use crate::{
+    input::{
+        format_detection::{FileKind, detect_file_kind, with_article},
+        profile::{self, LoadSpec, Profile},
+    },
+    output::live_progress::LiveView,
+    process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
+    runner_group::{GroupOptions, prepare},
+    server_metrics::prometheus::Queries,
+    terminal,
+};
+
+/// Validates a file with the flags of `request`, and returns a short description of it. With `show`, prints the normal form of
+/// a profile.
+pub fn validate(
+    file: &Path,
+    request: &RunRequest,
+    show: bool,
+    result: &mut FileResult,
+    live: &LiveView,
+) -> Result<String, ExitError> {
+    let kind = detect_file_kind(file).or_exit(Exit::Usage)?;
+    result.set_kind(&kind);
+    let request = &RunRequest {
+        input: Input::Files {
+            paths: vec![file.to_owned()],
+            plugin: None,
+        },
+        ..request.clone()
+    };
+    let warn = &mut |warning: Warning| result.warn(warning, live);
+    let resolver = Resolver::new(request, request.new_plugins()?, warn);
+    let check = |name: &str, exit| match exit {
+        Exit::Success => Ok(()),
+        exit => Err(anyhow!("invalid {name}: the dry run failed")).or_exit(exit),
+    };
+    let dry_run_view = LiveView::new(live.is_plain());
+    match &kind {
+        FileKind::Profile => resolver.validate_profile(file, show),
+        FileKind::RunnerGroup => resolver.validate_runner_group(file),
+        FileKind::Rules => resolver.validate_queries(file),
+        FileKind::Suite { tests, .. } => {
+            check("suite", super::run(request, dry_run_view)?)?;
+            Ok(format!(
+                "a suite of {}",
+                kperf_text::count(tests.len(), "test")
+            ))
+        }
+        FileKind::Workload(workload) => {
+            let name = workload.file_type.name.clone();
+            check(&name, resolver.resolve(Some(kind))?.run(dry_run_view)?)?;
+            Ok(with_article(&name))
+        }
+    }
+}
+
+impl Resolver<'_> {
+    fn validate_profile(mut self, file: &Path, show: bool) -> Result<String, ExitError> {
+        let profile = self.read_profile(file)?;
+        self.load(profile.clone(), Schedule::Profile)?;
+        if show {
+            let resolved = profile.resolve().or_exit(Exit::Usage)?;
+            terminal::write_data(&profile.to_yaml(&resolved).or_exit(Exit::Failure)?)?;
+        }
+        let entries: usize = profile.specs.iter().map(|spec| spec.entries.len()).sum();
+        Ok(format!(
+            "{}, {}",
+            kperf_text::count(profile.specs.len(), "spec"),
+            kperf_text::count_as(entries, "request entry", "request entries")
+        ))
+    }
+
+    fn validate_runner_group(mut self, file: &Path) -> Result<String, ExitError> {
+        let overrides = self
+            .request
+            .parameters
+            .to_overrides()
+            .or_exit(Exit::Usage)?;
+        let group = profile::read_group(file, self.request.load.lenient, &overrides)
+            .or_exit(Exit::Usage)?;
+        self.warn_all(&group.warnings);
+        // The flags of `rg run` may supply the image and the grants later.
+        let options = GroupOptions {
+            image: Some(group.image.clone().unwrap_or_else(|| "image".to_owned())),
+            is_simulator: true,
+            ..GroupOptions::default()
+        };
+        prepare(group.clone(), "group", options, &mut self.plugins)?.in_namespace("default")?;
+        let request = RunRequest {
+            runners: Some(group.count),
+            ..self.request.clone()
+        };
+        Resolver::new(&request, self.plugins, self.warn).load(group.profile, Schedule::Profile)?;
+        Ok(format!(
+            "a runner group with {}, for `kperf-host rg run --runnergroup`",
+            kperf_text::count(group.count, "runner")
+        ))
+    }
+
+    fn validate_queries(mut self, file: &Path) -> Result<String, ExitError> {
+        if !self
+            .request
+            .parameters
+            .to_overrides()
+            .or_exit(Exit::Usage)?
+            .is_empty()
+        {
+            bail_usage!(
+                "{} has no variables, so --set and --variables do not apply",
+                file.display()
+            );
+        }
+        let queries = Queries::read(file, &mut self.plugins).or_exit(Exit::Usage)?;
+        for warning in queries.warnings {
+            (self.warn)(Warning::General(warning));
+        }
+        Ok("Prometheus queries, for `kperf-host audit --queries`".to_owned())
+    }
+}
+
+/// Returns whether a threshold that can never pass is only a warning. Earlier releases accept such a threshold, so the
+/// exit code stays 0 for every profile that those releases can read.
+pub(super) fn only_warns_about_thresholds(profile: &Profile) -> bool {
+    let has_new_keys = |spec: &LoadSpec| {
+        let has_entry_keys = spec
+            .entries
+            .iter()
+            .any(|entry| entry.name.is_some() || !entry.expect.is_empty());
+        spec.shapes_arrivals() || spec.uses_iteration_keys() || has_entry_keys
+    };
+    let has_new_syntax = |threshold: &ThresholdSpec| !threshold.options().is_empty();
+    profile.common.setup.is_empty()
+        && !profile.specs.iter().any(has_new_keys)
+        && !profile.common.thresholds.iter().any(has_new_syntax)
+}
