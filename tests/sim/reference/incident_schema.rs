@@ -12,11 +12,7 @@ pub(super) fn top_level() -> Value {
     properties["disruptions"]["items"] = reference("disruption");
     properties["periods"]["anyOf"] = json!([reference("periods")]);
     properties["disposable"]["type"] = json!("boolean");
-    let either = |keys: [&str; 2]| json!({"oneOf": keys.map(|key| json!({"required": [key]}))});
-    schema["allOf"] = json!([
-        either(["loads", "quiet"]),
-        either(["disruptions", "happens"])
-    ]);
+    schema["oneOf"] = json!([{"required": ["loads"]}, {"required": ["quiet"]}]);
     schema
 }
 
