@@ -30,7 +30,6 @@ mod backoff;
 mod compiled_spec;
 mod error;
 mod field_extractor;
-mod field_path;
 mod line_splitter;
 mod list_watch_request;
 mod milestone_check;
@@ -47,7 +46,6 @@ mod watch_reader;
 mod watcher;
 
 pub use error::TrackError;
-pub use field_path::{Path, PathError};
 pub use object_store::{Counts, LineError, ObjectStore};
 pub use options::TrackOptions;
 pub use spec::{Check, Milestone, Op, TrackSpec};

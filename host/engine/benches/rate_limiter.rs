@@ -44,6 +44,7 @@ fn source() -> SourceFactory {
     Arc::new(|_| {
         Ok(Box::new(EndlessSource(vec![Template {
             needs_path: false,
+            needs_user: false,
             series: "GET /".into(),
             method: Method::GET,
             path: http::uri::PathAndQuery::from_static("/"),

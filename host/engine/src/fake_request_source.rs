@@ -11,6 +11,7 @@ use crate::request::*;
 pub(crate) fn template(name: &str) -> Template {
     Template {
         needs_path: false,
+        needs_user: false,
         series: name.to_owned(),
         method: Method::GET,
         path: PathAndQuery::try_from(format!("/{name}")).unwrap(),

@@ -13,8 +13,8 @@ use std::{cell::RefCell, fmt, rc::Rc, sync::Arc, time::Instant};
 
 use http::HeaderValue;
 use kperf_request::{
-    Batch, ExpectedStatuses, MalformedBatch, NextStep, Outcomes, Source, SourceError, StepOutcome,
-    Template,
+    Batch, ExpectedStatuses, IMPERSONATE_USER, MalformedBatch, NextStep, Outcomes, Source,
+    SourceError, StepOutcome, Template,
 };
 use kperf_runtime::{
     GeneratorInstance, Label, OpenContext, Phase, Plugin, PluginError, SourceHandle, wit,
@@ -139,16 +139,17 @@ impl Generator {
     #[must_use]
     pub fn impersonates(&self) -> bool {
         self.templates().iter().any(|template| {
-            template_validation::ALLOWED_IMPERSONATION_HEADERS
-                .iter()
-                .any(|name| template.headers.contains_key(*name))
+            template.needs_user
+                || template_validation::ALLOWED_IMPERSONATION_HEADERS
+                    .iter()
+                    .any(|name| template.headers.contains_key(*name))
         })
     }
 
     /// Makes all requests impersonate `user`.
     pub fn impersonate(&mut self, user: &HeaderValue) {
         for template in self.templates_mut() {
-            template.headers.insert("impersonate-user", user.clone());
+            template.headers.insert(IMPERSONATE_USER, user.clone());
         }
     }
 

@@ -5,7 +5,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::{HeaderName, HeaderValue};
 use kperf_request::{
-    Batch, HEADER_PREFIX, HeaderColumn, MalformedBatch, NextStep, Outcomes, Template, redaction,
+    Batch, HEADER_PREFIX, HeaderColumn, IMPERSONATE_USER, MalformedBatch, NextStep, Outcomes,
+    Template, redaction,
 };
 use kperf_runtime::{
     Limits,
@@ -68,7 +69,40 @@ pub(crate) fn from_wit(
     for column in wit_batch.extra {
         add_extra_column(&mut batch, column, templates)?;
     }
+    if templates.iter().any(|template| template.needs_user) {
+        resolve_users(&mut batch, templates)?;
+    }
     Ok(batch)
+}
+
+/// Ensures that exactly the requests whose templates need a user have one. A request without its user would have the
+/// permissions of the kubeconfig.
+fn resolve_users(batch: &mut Batch, templates: &[Template]) -> Result<(), MalformedBatch> {
+    let column = batch
+        .headers
+        .iter_mut()
+        .find(|column| column.name == IMPERSONATE_USER);
+    let mut users = column.into_iter().flat_map(|column| &mut column.values);
+    for index in 0..batch.count as usize {
+        let template = batch.template.get(index).copied().unwrap_or_default();
+        let template = templates
+            .get(template as usize)
+            .filter(|template| template.needs_user);
+        match (template, users.next().filter(|user| !user.is_empty())) {
+            (None, None) => {}
+            (Some(template), Some(user)) if !user.as_bytes().trim_ascii().is_empty() => {
+                if template.headers.contains_key(IMPERSONATE_USER) {
+                    *user = HeaderValue::from_static("");
+                }
+            }
+            _ => {
+                return Err(MalformedBatch(format!(
+                    "request {index} must set the header `{IMPERSONATE_USER}` if, and only if, its template has the hint `user-per-request`"
+                )));
+            }
+        }
+    }
+    Ok(())
 }
 
 /// Maximum think time before a step. A larger value probably has the wrong unit.
@@ -143,7 +177,9 @@ fn add_extra_column(
     let Ok(name) = HeaderName::try_from(name) else {
         return invalid("has an invalid header name".to_owned());
     };
-    if is_reserved_header(&name) {
+    // The grant is checked for the templates, so a template must declare the impersonation.
+    let is_user = name == IMPERSONATE_USER && templates.iter().any(|template| template.needs_user);
+    if is_reserved_header(&name) && !is_user {
         return invalid("sets a header that is reserved for kperf-host".to_owned());
     }
     if TEMPLATE_ONLY_HEADERS.contains(&name.as_str()) {
@@ -174,7 +210,10 @@ fn add_extra_column(
         };
         let template = batch.template.get(index).copied().unwrap_or_default();
         let template = templates.get(template as usize);
-        if end > start && template.is_some_and(|template| template.headers.contains_key(&name)) {
+        if end > start
+            && !is_user
+            && template.is_some_and(|template| template.headers.contains_key(&name))
+        {
             return invalid(format!(
                 "sets a header of request {index} that its template also sets; set it in only one place"
             ));

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use http::{HeaderName, HeaderValue, Method, uri::PathAndQuery};
+use kperf_formats::json_pointer;
 use kperf_request::{ExchangeKind, ExpectedStatuses, HEADER_PREFIX, Template, redaction};
 use kperf_runtime::{Label, Limits, wit};
 use kperf_text::one_line;
@@ -88,6 +89,7 @@ fn validate(template: wit::Template) -> Result<Template, String> {
     redaction::register_query(&template.path);
     Ok(Template {
         needs_path: template.path.is_empty(),
+        needs_user: hint("user-per-request").is_some_and(|hint| hint.value == "true"),
         path: match &*template.path {
             "" => PathAndQuery::from_static("/"),
             text => path(text)?,
@@ -200,7 +202,7 @@ fn parse_captures(pointers: Vec<String>) -> Result<Vec<String>, String> {
     pointers
         .into_iter()
         .map(|pointer| match pointer.strip_prefix(HEADER_PREFIX) {
-            None if is_json_pointer(&pointer) => Ok(pointer),
+            None if json_pointer::parse_lenient(&pointer).is_some() => Ok(pointer),
             None => Err(format!(
                 "the capture `{}` is neither a JSON pointer (RFC 6901) nor `{HEADER_PREFIX}NAME`",
                 one_line(&pointer, 100)
@@ -215,15 +217,6 @@ fn parse_captures(pointers: Vec<String>) -> Result<Vec<String>, String> {
                 }),
         })
         .collect()
-}
-
-/// RFC 6901, section 3: each segment follows a `/`, and `~` occurs only as `~0` or `~1`.
-fn is_json_pointer(text: &str) -> bool {
-    (text.is_empty() || text.starts_with('/'))
-        && text
-            .split('~')
-            .skip(1)
-            .all(|rest| rest.starts_with('0') || rest.starts_with('1'))
 }
 
 #[cfg(test)]

@@ -32,6 +32,8 @@ pub struct Template {
     pub path: PathAndQuery,
     /// True if there is no default path, so that each request must supply a path.
     pub needs_path: bool,
+    /// True if each request must supply the header [`IMPERSONATE_USER`]. A user in `headers` takes precedence.
+    pub needs_user: bool,
     /// Headers of all requests with this template, in addition to the target's headers.
     pub headers: HeaderMap,
     /// Default request body.
@@ -47,6 +49,9 @@ pub struct Template {
     /// The name of the workflow that these requests are steps of; see [`Source::advance`].
     pub workflow: Option<String>,
 }
+
+/// The header with the user whom a request impersonates.
+pub const IMPERSONATE_USER: &str = "impersonate-user";
 
 /// Prefix that marks a header in a list of values to capture, as in `header:retry-after`.
 pub const HEADER_PREFIX: &str = "header:";

@@ -9,6 +9,9 @@ pub const ARRIVAL_PERIOD: &str = "arrival_period";
 /// Metric of a phase: its length, extended to the last successful response.
 pub const COMPLETION_PERIOD: &str = "completion_period";
 
+/// Setting of a phase that is one of the concurrent `loads` of a profile.
+pub const CONCURRENT: &str = "concurrent";
+
 /// Rates are shown separately if the lower is below this fraction of the higher.
 const MIN_EQUAL_RATIO: f64 = 0.95;
 
@@ -89,21 +92,44 @@ pub fn rate(
     count: impl Fn(&Phase) -> u64,
     period_ns: impl Fn(&Phase) -> u64,
 ) -> f64 {
+    let total = phases
+        .iter()
+        .map(|phase| count(phase))
+        .fold(0, u64::saturating_add);
+    per_second(total, covered_ns(phases, period_ns))
+}
+
+/// Returns whether the phase is one of the concurrent `loads` of a profile.
+pub fn is_concurrent(phase: &Phase) -> bool {
+    phase.setting(CONCURRENT).is_some()
+}
+
+/// The total length of phases. The time of a profile's concurrent loads counts once.
+pub fn total_length_ns<'a>(phases: impl IntoIterator<Item = &'a Phase>) -> u64 {
+    let (concurrent, sequential): (Vec<&Phase>, Vec<&Phase>) =
+        phases.into_iter().partition(|phase| is_concurrent(phase));
+    let concurrent_ns = covered_ns(&concurrent, |phase| phase.length_ns);
+    sequential
+        .iter()
+        .map(|phase| phase.length_ns)
+        .fold(concurrent_ns, u64::saturating_add)
+}
+
+fn covered_ns(phases: &[&Phase], period_ns: impl Fn(&Phase) -> u64) -> u64 {
     let mut phases = phases.to_vec();
     phases.sort_by_key(|phase| phase.start_unix_us);
-    let (mut total, mut covered_ns, mut covered_until_ns) = (0_u64, 0_u64, 0_u64);
+    let (mut covered_ns, mut covered_until_ns) = (0_u64, 0_u64);
     for phase in phases {
         let (start_ns, length_ns) = (phase.start_unix_us.saturating_mul(1000), period_ns(phase));
-        let overlap_ns = if has_gaps(phase) {
+        let overlap_ns = if has_gaps(phase) && !is_concurrent(phase) {
             0
         } else {
             covered_until_ns.saturating_sub(start_ns)
         };
-        total = total.saturating_add(count(phase));
         covered_ns = covered_ns.saturating_add(length_ns.saturating_sub(overlap_ns));
         covered_until_ns = covered_until_ns.max(start_ns.saturating_add(length_ns));
     }
-    per_second(total, covered_ns)
+    covered_ns
 }
 
 pub fn arrival_ns(phase: &Phase) -> u64 {

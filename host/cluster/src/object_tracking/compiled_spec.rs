@@ -1,9 +1,10 @@
 //! A compiled spec: all its paths merged into one tree, so that each object is parsed once, and the checks on the
 //! extracted values.
 
+use kperf_formats::json_pointer::{self, Selector};
+
 use super::{
     error::TrackError,
-    field_path::{Path, Segment},
     milestone_check::{CompiledCheck, ExpectedValue, Predicate},
     spec::{Check, Milestone, Op, TrackSpec},
 };
@@ -238,15 +239,11 @@ impl Plan {
 
     /// Returns the slot for a path, allocating it if necessary. Equal paths share a slot.
     fn slot_for(&mut self, path: &str) -> Result<usize, String> {
-        let path: Path = path
-            .parse()
-            .map_err(|error: super::field_path::PathError| error.to_string())?;
-        let node = path
-            .segments
+        let node = json_pointer::parse(path)?
             .iter()
-            .fold(&mut self.root, |node, segment| match segment {
-                Segment::Field(name) => node.field_child(name),
-                Segment::Select { key, value } => node.selected_child(key, value),
+            .fold(&mut self.root, |node, segment| match &segment.selector {
+                None => node.field_child(&segment.token),
+                Some(Selector { key, value }) => node.selected_child(key, value),
             });
         Ok(*node.slot.get_or_insert_with(|| {
             self.slot_count += 1;

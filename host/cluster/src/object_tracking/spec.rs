@@ -54,7 +54,7 @@ pub struct Milestone {
 
 #[derive(Clone, Debug)]
 pub struct Check {
-    /// See [`super::Path`]. A null field counts as absent.
+    /// See [`kperf_formats::json_pointer`]. A null field counts as absent.
     pub path: String,
     pub op: Op,
     /// Null for operators that take no value.

@@ -3,13 +3,14 @@
 //! Only the captured values are stored, and the rest of the body is ignored once all of them are known. Capturing is
 //! therefore cheap even if many clients read large lists. A pointer is resolved once its value has been read, or once
 //! the object or array that would contain the value has ended. If the body is truncated, the values captured so far
-//! remain valid.
+//! remain valid. A list selector buffers one element at a time, until an element matches.
 //!
 //! The JSON is not validated, only split into values. A protobuf body yields only some fields of `metadata`, and other
 //! bodies yield no values.
 
 use std::rc::Rc;
 
+use kperf_formats::json_pointer::{self, Segment};
 use serde_json::Value;
 
 use super::watch_event_counter::protobuf;
@@ -27,8 +28,8 @@ pub(crate) const MAX_POINTERS: usize = 32;
 /// The headers and JSON pointers to capture from the responses to one template.
 #[derive(Debug, Default)]
 pub(crate) struct CapturePointers {
-    /// Unescaped tokens of each pointer; empty for a header.
-    tokens: Vec<Vec<String>>,
+    /// The segments of each pointer; empty for a header.
+    tokens: Vec<Vec<Segment>>,
     /// Names of headers, each with its index in the template's list of captures.
     headers: Vec<(usize, String)>,
 }
@@ -37,7 +38,7 @@ pub(crate) struct CapturePointers {
 type PointerSet = u32;
 
 impl CapturePointers {
-    /// Parses RFC 6901 pointers and header names. On error, returns the first string that is neither.
+    /// Parses JSON pointers and header names. On error, returns the first string that is neither.
     pub(crate) fn parse(pointers: &[String]) -> Result<Self, String> {
         let header_name = |pointer: &String| Some(pointer.strip_prefix(HEADER_PREFIX)?.to_owned());
         let headers = pointers
@@ -48,14 +49,7 @@ impl CapturePointers {
             if header_name(pointer).is_some() {
                 return Ok(Vec::new());
             }
-            if !pointer.is_empty() && !pointer.starts_with('/') {
-                return Err(pointer.clone());
-            }
-            Ok(pointer
-                .split('/')
-                .skip(1)
-                .map(|token| token.replace("~1", "/").replace("~0", "~"))
-                .collect())
+            json_pointer::parse_lenient(pointer).ok_or_else(|| pointer.clone())
         };
         Ok(Self {
             tokens: pointers.iter().map(parse).collect::<Result<_, _>>()?,
@@ -70,11 +64,28 @@ impl CapturePointers {
     /// The index of `/metadata/resourceVersion`.
     pub(crate) fn resource_version_index(&self) -> Option<usize> {
         let mut pointers = self.tokens.iter();
-        pointers.position(|tokens| tokens == &["metadata", "resourceVersion"])
+        pointers.position(|tokens| {
+            tokens
+                .iter()
+                .map(|segment| &segment.token)
+                .eq(["metadata", "resourceVersion"])
+        })
+    }
+
+    /// The pointers in a set whose segment at `depth` satisfies `predicate`.
+    fn filter(
+        &self,
+        set: PointerSet,
+        depth: usize,
+        predicate: impl Fn(&Segment) -> bool,
+    ) -> PointerSet {
+        self.iter_set(set)
+            .filter(|(_, tokens)| tokens.get(depth).is_some_and(&predicate))
+            .fold(0, |set, (index, _)| set | 1 << index)
     }
 
     /// The pointers in a set, each with its index.
-    fn iter_set(&self, set: PointerSet) -> impl Iterator<Item = (usize, &[String])> {
+    fn iter_set(&self, set: PointerSet) -> impl Iterator<Item = (usize, &[Segment])> {
         let tokens = self.tokens.iter().map(Vec::as_slice).enumerate();
         tokens.filter(move |(index, _)| set & (1 << index) != 0)
     }
@@ -211,8 +222,8 @@ impl Capture {
         let pointers = Rc::clone(&self.pointers);
         for (index, tokens) in pointers.iter_set(self.unresolved) {
             if let [parent, name] = tokens
-                && parent == "metadata"
-                && let Some(text) = protobuf::metadata_text(&self.buffer, name)
+                && parent.token == "metadata"
+                && let Some(text) = protobuf::metadata_text(&self.buffer, &name.token)
             {
                 self.store(index, &text.into());
                 self.unresolved &= !(1 << index);
@@ -303,18 +314,30 @@ impl Capture {
         };
         let depth = self.path.len() - 1;
         self.pointers
-            .iter_set(container.wanted & self.unresolved)
-            .filter(|(_, tokens)| tokens.get(depth).is_some_and(|expected| expected == token))
-            .fold(0, |set, (index, _)| set | 1 << index)
+            .filter(container.wanted & self.unresolved, depth, |segment| {
+                segment.token == token
+            })
+    }
+
+    /// Unresolved pointers whose segment for the current array satisfies `predicate`. Empty outside of an array.
+    fn selecting(&self, predicate: impl Fn(&Segment) -> bool) -> PointerSet {
+        match self.path.split_last() {
+            Some((array, parents)) if array.is_array => {
+                self.pointers
+                    .filter(array.wanted & self.unresolved, parents.len(), predicate)
+            }
+            _ => 0,
+        }
     }
 
     /// Reads the first byte of a value.
     fn start_value(&mut self, wanted: PointerSet, byte: u8) {
         let depth = self.path.len();
-        let is_captured = self
-            .pointers
-            .iter_set(wanted)
-            .any(|(_, tokens)| tokens.len() == depth);
+        let is_captured = self.selecting(|segment| segment.selector.is_some()) != 0
+            || self
+                .pointers
+                .iter_set(wanted)
+                .any(|(_, tokens)| tokens.len() == depth);
         if wanted != 0 && !is_captured && matches!(byte, b'{' | b'[') {
             self.path.push(Container {
                 is_array: byte == b'[',
@@ -366,14 +389,17 @@ impl Capture {
     }
 
     /// Handles the end of a value. Pointers into a captured value are resolved within it.
-    fn end_value(&mut self, state: ValueState) {
+    fn end_value(&mut self, mut state: ValueState) {
         if state.is_captured
             && let Ok(value) = serde_json::from_slice::<Value>(&self.buffer)
         {
+            state.wanted |= self.selecting(|segment| segment.selects(&value));
             let depth = self.path.len();
             let pointers = Rc::clone(&self.pointers);
             for (index, tokens) in pointers.iter_set(state.wanted) {
-                if let Some(target) = lookup(&value, tokens.get(depth..).unwrap_or_default()) {
+                if let Some(target) =
+                    json_pointer::lookup(&value, tokens.get(depth..).unwrap_or_default())
+                {
                     self.store(index, target);
                 }
             }
@@ -405,14 +431,6 @@ impl Capture {
             self.buffer.push(byte);
         }
     }
-}
-
-fn lookup<'a>(value: &'a Value, tokens: &[String]) -> Option<&'a Value> {
-    tokens.iter().try_fold(value, |value, token| match value {
-        Value::Object(map) => map.get(token),
-        Value::Array(list) => list.get(token.parse::<usize>().ok()?),
-        _ => None,
-    })
 }
 
 #[cfg(test)]

@@ -115,13 +115,16 @@ impl Templates {
     pub(crate) fn prepare(&mut self, origin: &Origin, base: &HeaderMap, target: &HeaderMap) {
         let prepare = |entry: &ValidatedTemplate| {
             let template = &entry.template;
-            let has_user = template.headers.contains_key("impersonate-user");
+            let has_user = template
+                .headers
+                .contains_key(kperf_request::IMPERSONATE_USER);
             let mut headers = base.clone();
             for overrides in [&template.headers, target] {
                 for name in overrides.keys() {
                     // As with `kubectl --as` and `--as-group`, a load's user and groups take precedence over the
                     // kubeconfig.
-                    let is_impersonation = has_user && name.as_str().starts_with("impersonate-");
+                    let is_impersonation = (has_user || template.needs_user)
+                        && name.as_str().starts_with("impersonate-");
                     if is_impersonation && headers.contains_key(name) {
                         continue;
                     }
@@ -130,6 +133,9 @@ impl Templates {
                         headers.append(name.clone(), value.clone());
                     }
                 }
+            }
+            if template.needs_user && !has_user {
+                headers.remove(kperf_request::IMPERSONATE_USER);
             }
             let head = RequestHead::new(origin, &template.method, &headers);
             if let Ok(host) = HeaderValue::from_str(origin.authority.as_str()) {

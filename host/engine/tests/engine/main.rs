@@ -71,6 +71,7 @@ impl Source for RepeatingSource {
 fn template(path: &'static str) -> Template {
     Template {
         needs_path: false,
+        needs_user: false,
         series: format!("GET {path}"),
         method: Method::GET,
         path: path.parse().unwrap(),

@@ -184,3 +184,28 @@ fn validates_order_count_and_range_of_scheduled_send_times() {
             .contains("2^53")
     );
 }
+
+#[test]
+fn requests_have_a_user_exactly_if_their_template_declares_it() {
+    let mut templates = templates();
+    templates[0].needs_user = true;
+    for (lengths, text, is_valid) in [
+        ([1, 0], "a", true),
+        ([1, 1], "ab", false),
+        ([0, 0], "", false),
+        ([1, 0], " ", false),
+    ] {
+        let mut batch = batch();
+        batch.extra.push(Column {
+            name: "header:impersonate-user".to_owned(),
+            numbers: lengths.into(),
+            text: text.into(),
+        });
+        assert_eq!(
+            from_wit(batch, 2, &templates, &Limits::default()).is_ok(),
+            is_valid,
+            "{text:?}"
+        );
+    }
+    assert!(from_wit(batch(), 2, &templates, &Limits::default()).is_err());
+}

@@ -7,6 +7,7 @@ use super::*;
 fn template(method: Method, path: &'static str) -> Template {
     Template {
         needs_path: false,
+        needs_user: false,
         series: format!("{method} {path}"),
         method,
         path: http::uri::PathAndQuery::from_static(path),

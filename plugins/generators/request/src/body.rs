@@ -2,12 +2,13 @@
 
 use std::{collections::BTreeMap, io::Read as _};
 
+use kperf_formats::json_pointer;
 use kperf_sdk::generator::prelude::*;
 
 use crate::{
     config::{conceal, invalid, key_of, nest},
     encoding::Encoding,
-    field_edits::{Edit, parse_pointer},
+    field_edits::Edit,
     pattern::{CaptureError, Format, Generated, Iteration, Pattern},
     scope::{Origin, Piece, Scope},
 };
@@ -144,7 +145,7 @@ impl Body {
         let mut bytes = 0;
         for (pointer, value) in set {
             let key = format!("set.{pointer}");
-            let tokens = parse_pointer(pointer).filter(|tokens| !tokens.is_empty());
+            let tokens = json_pointer::parse_lenient(pointer).filter(|tokens| !tokens.is_empty());
             let tokens = tokens
                 .ok_or_else(|| invalid(&key, "expected a JSON pointer such as `/spec/replicas`"))?;
             let pattern = compile_json(value, scope).map_err(|failure| nest(&key, &failure))?;

@@ -75,7 +75,7 @@ pub(crate) struct StepConfig {
     #[serde(flatten)]
     pub(crate) request: RequestConfig,
     /// Variables to set from the response. A value is a JSON pointer such as `/metadata/name`, `""` for the whole body,
-    /// or `header:NAME`.
+    /// or `header:NAME`. In a pointer, `[key=value]` selects an element of a list.
     #[serde(default)]
     pub(crate) capture: BTreeMap<String, String>,
     /// Conditions on captured variables, such as `{phase: {equals: Running}}`. The workflow fails unless all hold.

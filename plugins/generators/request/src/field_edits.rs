@@ -1,5 +1,6 @@
 //! The key `set`: changes fields while a captured object is copied into a request.
 
+use kperf_formats::json_pointer::Segment;
 use serde_json::Value;
 
 use crate::{
@@ -18,47 +19,47 @@ pub(crate) enum Edit {
 }
 
 pub(crate) struct ChildEdit {
-    /// A key, an index, or `-` for a new last element.
-    token: String,
+    /// A key, an index, a list selector, or `-` for a new last element.
+    segment: Segment,
     /// The token as a JSON string.
     key: String,
     index: Option<usize>,
     edit: Edit,
 }
 
-/// Splits an RFC 6901 pointer into its unescaped tokens.
-pub(crate) fn parse_pointer(pointer: &str) -> Option<Vec<String>> {
-    let mut escapes = pointer.split('~').skip(1);
-    let is_valid = (pointer.is_empty() || pointer.starts_with('/'))
-        && escapes.all(|rest| rest.starts_with(['0', '1']));
-    let tokens = pointer.split('/').skip(1);
-    is_valid.then(|| {
-        tokens
-            .map(|token| token.replace("~1", "/").replace("~0", "~"))
-            .collect()
-    })
+impl ChildEdit {
+    fn matches_element(&self, index: usize, json: &[u8]) -> bool {
+        if self.segment.selector.is_none() {
+            return self.index == Some(index);
+        }
+        serde_json::from_slice(json).is_ok_and(|element| self.segment.selects(&element))
+    }
 }
 
 impl Edit {
-    pub(crate) fn insert(&mut self, tokens: &[String], value: Pattern) -> Result<(), &'static str> {
-        if tokens.len() > MAX_DEPTH {
+    pub(crate) fn insert(
+        &mut self,
+        segments: &[Segment],
+        value: Pattern,
+    ) -> Result<(), &'static str> {
+        if segments.len() > MAX_DEPTH {
             return Err("the pointer has more than 64 segments");
         }
-        match (&mut *self, tokens.split_first()) {
+        match (&mut *self, segments.split_first()) {
             (Self::Children(edits), None) if edits.is_empty() => {
                 *self = Self::Replace(value);
                 Ok(())
             }
-            (Self::Children(edits), Some((token, rest))) => {
-                if let Some(child) = edits.iter_mut().find(|child| child.token == *token) {
+            (Self::Children(edits), Some((segment, rest))) => {
+                if let Some(child) = edits.iter_mut().find(|child| child.segment == *segment) {
                     return child.edit.insert(rest, value);
                 }
                 let mut edit = Self::Children(Vec::new());
                 edit.insert(rest, value)?;
                 edits.push(ChildEdit {
-                    token: token.clone(),
-                    key: Value::from(token.as_str()).to_string(),
-                    index: token.parse().ok(),
+                    segment: segment.clone(),
+                    key: Value::from(segment.token.as_str()).to_string(),
+                    index: segment.token.parse().ok(),
                     edit,
                 });
                 Ok(())
@@ -82,7 +83,9 @@ impl Edit {
         let is_array = match json {
             [b'[', ..] => true,
             [b'{', ..] => false,
-            b"null" => edits.iter().any(|child| child.token == "-"),
+            b"null" => edits
+                .iter()
+                .any(|child| child.segment.token == "-" || child.segment.selector.is_some()),
             _ => return Err(CaptureError::Invalid(slot)),
         };
         let json = if json == b"null" { &[] } else { json };
@@ -92,7 +95,9 @@ impl Edit {
         out.push(if is_array { b'[' } else { b'{' });
         while let Some(mut value) = children.next() {
             let position = if is_array {
-                pending.iter().position(|child| child.index == Some(length))
+                pending
+                    .iter()
+                    .position(|child| child.matches_element(length, value))
             } else {
                 let key = value;
                 out.extend_from_slice(key);
@@ -101,7 +106,7 @@ impl Edit {
                 let key = to_text(key);
                 pending
                     .iter()
-                    .position(|child| *child.token.as_bytes() == *key)
+                    .position(|child| *child.segment.token.as_bytes() == *key)
             };
             match position.map(|position| pending.remove(position)) {
                 Some(child) => child.edit.render(value, slot, iteration, out)?,
@@ -114,7 +119,7 @@ impl Edit {
             if !is_array {
                 out.extend_from_slice(child.key.as_bytes());
                 out.push(b':');
-            } else if child.token != "-" {
+            } else if child.segment.token != "-" {
                 return Err(CaptureError::Invalid(slot));
             }
             child.edit.render(b"null", slot, iteration, out)?;

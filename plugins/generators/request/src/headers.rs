@@ -11,6 +11,7 @@ use crate::{
     scope::Scope,
 };
 
+pub(crate) const IMPERSONATE_USER: &str = "impersonate-user";
 /// Headers that the host sets. It also rejects them, but cannot report their line in the profile.
 const RESERVED: [&str; 14] = [
     "authorization",
@@ -29,12 +30,11 @@ const RESERVED: [&str; 14] = [
     "upgrade",
 ];
 /// Headers that only a template can set.
-const CONSTANT_ONLY: [&str; 6] = [
+const CONSTANT_ONLY: [&str; 5] = [
     "accept",
     "accept-encoding",
     "content-type",
     "impersonate-group",
-    "impersonate-user",
     "user-agent",
 ];
 
@@ -60,7 +60,7 @@ impl Headers {
                 return Err(error("not a valid header name"));
             }
             if RESERVED.contains(&name.as_str())
-                || name.starts_with("impersonate-") && !is_constant_only
+                || name.starts_with("impersonate-") && !is_constant_only && name != IMPERSONATE_USER
             {
                 return Err(error(
                     "this header is reserved for kperf-host; credentials come from the kubeconfig",

@@ -119,6 +119,14 @@ impl Pattern {
         }
     }
 
+    /// Returns the slot of the first captured variable.
+    pub(crate) fn first_capture(&self) -> Option<usize> {
+        self.0.iter().find_map(|segment| match segment {
+            Segment::Captured(slot, _) => Some(*slot),
+            _ => None,
+        })
+    }
+
     /// The length without the variables that differ between iterations.
     pub(crate) fn constant_len(&self) -> usize {
         let lengths = self.0.iter().map(|segment| match segment {

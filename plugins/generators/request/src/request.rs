@@ -8,7 +8,7 @@ use crate::{
     body::{Body, Document},
     config::{PatchType, RequestConfig, Verb, invalid, validate_name},
     endpoint::Endpoint,
-    headers::{Headers, scalar_text},
+    headers::{Headers, IMPERSONATE_USER, scalar_text},
     pattern::{CaptureError, Iteration, Pattern},
     run_label::{self, Creation},
     scope::Scope,
@@ -87,6 +87,13 @@ impl Request {
         for (name, value) in headers.constant {
             template = template.header(name, value);
         }
+        if headers
+            .variable
+            .iter()
+            .any(|(name, _)| name == IMPERSONATE_USER)
+        {
+            template = template.hint("user-per-request", "true");
+        }
         if let Some(body) = body.as_ref().and_then(Body::as_constant) {
             template = template.body(body);
         }
@@ -129,8 +136,15 @@ impl Request {
             body.render(iteration, text)?;
         }
         let mut start = text.len();
-        for (_, value) in &self.headers {
+        for (name, value) in &self.headers {
+            let offset = text.len();
             value.render(iteration, text)?;
+            if name == IMPERSONATE_USER
+                && text.iter().skip(offset).all(u8::is_ascii_whitespace)
+                && let Some(slot) = value.first_capture()
+            {
+                return Err(CaptureError::Invalid(slot));
+            }
             header_ends.push(text.len());
         }
         let part = |start: usize, end: usize| text.get(start..end).unwrap_or_default();

@@ -2,6 +2,7 @@
 //!
 //! Cleanup deletes what has the label, so the label must never reach an object that the run did not create.
 
+use kperf_formats::json_pointer::Segment;
 use kperf_sdk::generator::prelude::*;
 
 use crate::{
@@ -120,7 +121,10 @@ pub(crate) fn wrap(body: Body, created_by: Option<usize>, scope: &Scope) -> Resu
     let mut value = Pattern::default();
     value.push_str(&Value::from(scope.run.as_str()).to_string());
     let mut label = Edit::Children(Vec::new());
-    label.insert(&["metadata", "labels", RUN_LABEL].map(str::to_owned), value)?;
+    label.insert(
+        &["metadata", "labels", RUN_LABEL].map(Segment::field),
+        value,
+    )?;
     Ok(Body::Labelled {
         body: Box::new(body),
         label,

@@ -226,16 +226,7 @@ impl fmt::Display for Readiness {
 
 /// The host parses a path only when a tracker starts, which is after the setup.
 fn check_pointer(key: &str, path: &str) -> Result<(), Failure> {
-    let has_valid_escapes = path
-        .split('~')
-        .skip(1)
-        .all(|rest| rest.starts_with(['0', '1']));
-    let has_valid_selectors = path.split("/[").skip(1).all(|rest| {
-        let selector = rest.split_once("]/").map(|(selector, _)| selector);
-        let selector = selector.or(rest.strip_suffix(']'));
-        selector.is_some_and(|selector| selector.find('=') > Some(0))
-    });
-    if path.starts_with('/') && has_valid_escapes && has_valid_selectors {
+    if kperf_formats::json_pointer::parse(path).is_ok_and(|segments| !segments.is_empty()) {
         return Ok(());
     }
     let message =

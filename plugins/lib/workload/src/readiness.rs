@@ -168,30 +168,7 @@ fn check_path(path: &str) -> Result<(), String> {
             "{path:?} is not a field path: it must start with /, as in /status/phase"
         ));
     }
-    // A value in brackets may contain slashes.
-    let mut rest = path;
-    while let Some(segment) = rest.strip_prefix('/') {
-        if let Some(inner) = segment.strip_prefix('[') {
-            let Some((selector, after)) = inner.split_once(']') else {
-                return Err(format!("{path:?}: missing ]"));
-            };
-            if selector
-                .split_once('=')
-                .is_none_or(|(key, _)| key.is_empty())
-            {
-                return Err(format!(
-                    "{path:?}: a list element must be selected with [key=value], as in [type=Ready]"
-                ));
-            }
-            if !after.is_empty() && !after.starts_with('/') {
-                return Err(format!("{path:?}: expected / after ]"));
-            }
-            rest = after;
-        } else {
-            rest = segment.find('/').map_or("", |end| segment.split_at(end).1);
-        }
-    }
-    Ok(())
+    kperf_formats::json_pointer::parse(path).map(drop)
 }
 
 /// A point in an object's lifecycle.

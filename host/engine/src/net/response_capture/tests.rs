@@ -162,3 +162,17 @@ fn captures_metadata_of_protobuf_objects_and_lists() {
     assert_eq!(scan(&["/metadata/continue"], list), r#"["c"]"#);
     assert_eq!(scan(&["/metadata/uid"], "kind: Node\n"), "[null]");
 }
+
+#[test]
+fn list_selector_captures_from_first_matching_element() {
+    let text =
+        r#"{"c":[1,{"v":"a","k":"x"},{"v":"b","k":"y/z","p":[{"n":80}]},{"v":"c","k":"x"}],"d":2}"#;
+    let pointers = [
+        "/c/[k=x]/v",
+        "/c/[k=y/z]/p/[n=80]",
+        "/c/[k=no]",
+        "/c/3/v",
+        "/d",
+    ];
+    assert_eq!(scan(&pointers, text), r#"["a",{"n":80},null,"c",2]"#);
+}

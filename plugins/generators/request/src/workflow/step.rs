@@ -2,13 +2,12 @@
 
 use std::{ops::RangeInclusive, time::Duration};
 
-use kperf_formats::go_duration;
+use kperf_formats::{go_duration, json_pointer};
 use kperf_sdk::generator::prelude::*;
 
 use crate::{
     check::Check,
     config::{RetryConfig, StepConfig, invalid, nest},
-    field_edits::parse_pointer,
     headers::is_header_name,
     json_slices::children,
     pattern::Pattern,
@@ -148,7 +147,7 @@ fn parse_selectors(config: &StepConfig) -> Result<Vec<String>, Failure> {
     }
     let parse = |(variable, selector): (&String, &String)| match selector.strip_prefix("header:") {
         Some(name) if is_header_name(name) => Ok(selector.to_ascii_lowercase()),
-        None if parse_pointer(selector).is_some() => Ok(selector.clone()),
+        None if json_pointer::parse_lenient(selector).is_some() => Ok(selector.clone()),
         _ => Err(invalid(
             &format!("capture.{variable}"),
             "expected a JSON pointer such as `/metadata/name`, \"\" for the whole body, or `header:NAME`",

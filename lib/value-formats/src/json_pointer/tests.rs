@@ -1,13 +1,16 @@
 use super::*;
 
 fn field(name: &str) -> Segment {
-    Segment::Field(name.into())
+    Segment::field(name)
 }
 
 fn select(key: &str, value: &str) -> Segment {
-    Segment::Select {
-        key: key.into(),
-        value: value.into(),
+    Segment {
+        token: format!("[{key}={value}]"),
+        selector: Some(Selector {
+            key: key.into(),
+            value: value.into(),
+        }),
     }
 }
 
@@ -32,9 +35,7 @@ fn parses_fields_escapes_and_element_selectors() {
         ("/[k=]", vec![select("k", "")]),
         ("/items/0", vec![field("items"), field("0")]),
     ] {
-        let path: Path = text.parse().unwrap();
-        assert_eq!(path.segments, segments, "{text}");
-        assert_eq!(path.to_string(), text);
+        assert_eq!(parse(text).unwrap(), segments, "{text}");
     }
 }
 
@@ -48,11 +49,20 @@ fn parse_errors_include_path_and_expected_syntax() {
         ("/c/[Ready]/x", "[key=value]"),
         ("/c/[=Ready]", "[key=value]"),
     ] {
-        let error = text.parse::<Path>().expect_err(text).to_string();
+        let error = parse(text).expect_err(text);
         assert!(
             error.contains(part) && error.contains(&format!("{text:?}")),
             "{error}"
         );
     }
-    assert!("/a".repeat(65).parse::<Path>().is_err());
+    assert!(parse(&"/a".repeat(65)).is_err());
+}
+
+#[test]
+fn brackets_are_literal_in_object_keys() {
+    let value = serde_json::json!({"[a=b]": {"[c]": 1}});
+    let segments = parse_lenient("/[a=b]/[c]").unwrap();
+    assert_eq!(lookup(&value, &segments).unwrap(), 1);
+    assert!(lookup(&value, &parse("/[a=b]").unwrap()).is_some());
+    assert_eq!(parse_lenient("/a~2"), None);
 }
