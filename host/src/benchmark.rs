@@ -18,6 +18,7 @@ mod impact_and_diagnosis;
 mod kperf_bench_output;
 mod object_tracking;
 mod plugin_execution;
+mod plugin_thresholds;
 mod progress;
 mod prometheus;
 mod result_recorder;
@@ -127,10 +128,9 @@ pub fn run(
     plugins: Plugins,
     live: &LiveView,
 ) -> Result<FinishedRun, ExitError> {
-    // Prometheus queries add metrics, which can have any name.
-    if job.prometheus.is_none() {
-        threshold_validation::check(&benchmark.plugin, &job.thresholds).or_exit(Exit::Usage)?;
-    }
+    threshold_validation::PlannedBenchmark::new(&benchmark.plugin, &job)
+        .check_thresholds(&job.thresholds)
+        .or_exit(Exit::Usage)?;
     grant_preflight::check(&job, &benchmark, live)?;
     let stop = StopSignal::new();
     signals::install(&stop);

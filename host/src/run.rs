@@ -18,7 +18,7 @@ pub mod server_warnings;
 pub mod signals;
 mod start;
 mod threshold_evaluation;
-mod threshold_validation;
+pub mod threshold_validation;
 
 pub use self::{
     applied_setup::{AppliedSetup, apply_setup},

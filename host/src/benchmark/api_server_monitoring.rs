@@ -26,7 +26,7 @@ use self::sampler::Sampler;
 use super::{
     checkpoints::{Checkpoints, Span},
     host_state::{Host, unless_stopped},
-    result_recorder::Recorder,
+    plugin_thresholds::PluginThresholds,
 };
 use crate::{
     diagnosis::Window,
@@ -108,7 +108,7 @@ pub(super) fn acquire_handle_permit(
 pub(super) struct Servers {
     target: Target,
     stop: StopSignal,
-    recorder: Arc<Recorder>,
+    thresholds: PluginThresholds,
     /// Empty until the first scrape.
     scraper: OnceCell<Scraper>,
     readings: Arc<Semaphore>,
@@ -120,11 +120,11 @@ pub(super) struct Servers {
 }
 
 impl Servers {
-    pub(super) fn new(target: Target, stop: StopSignal, recorder: Arc<Recorder>) -> Self {
+    pub(super) fn new(target: Target, stop: StopSignal, thresholds: PluginThresholds) -> Self {
         Self {
             target,
             stop,
-            recorder,
+            thresholds,
             scraper: OnceCell::new(),
             readings: Arc::new(Semaphore::new(MAX_READINGS)),
             needs_samples: AtomicBool::new(false),
@@ -201,8 +201,8 @@ impl ReadingHandle for Reading {
         self.servers.prepare_for(&thresholds);
         let metrics = to_report_metrics(&self.observations().await?);
         self.servers
-            .recorder
-            .evaluate_thresholds(&part, &thresholds, metrics)
+            .thresholds
+            .evaluate(&part, &thresholds, metrics)
     }
 
     async fn measures(&self) -> Result<Vec<Measure>, Failure> {
@@ -221,7 +221,7 @@ impl ReadingHandle for Reading {
         if !changes.is_complete() {
             let message = "server-side request counts are incomplete: API server instances were added, removed, restarted or \
                            unreachable during the measurement";
-            let recorder = &self.servers.recorder;
+            let recorder = &self.servers.thresholds.recorder;
             recorder.add_finding(Severity::Warning, "servers-incomplete", message.to_owned());
         }
         Ok(latency_rows(&changes))

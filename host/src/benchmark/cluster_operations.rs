@@ -1,6 +1,7 @@
 //! `kperf:benchmark/cluster`: namespaces, single and bulk object operations, webhooks and background calls.
 
 pub(super) mod background_call;
+mod bulk_intervals;
 mod bulk_operation;
 mod dry_run_bulk;
 mod url_fetch;

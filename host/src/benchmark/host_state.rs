@@ -26,12 +26,14 @@ use super::{
     cluster_operations::{background_call::CallLimits, webhook::WebhookLimits},
     dry_run_preview::Declarations,
     is_own_simulator,
+    plugin_thresholds::PluginThresholds,
     progress::ProgressDisplay,
     result_recorder::Recorder,
     run_context::local_programs::Programs,
     server_version,
     settings::Settings,
     stalled_waits::StalledWaits,
+    threshold_validation::PlannedBenchmark,
     virtual_nodes::AddedPools,
 };
 use crate::{
@@ -67,6 +69,7 @@ pub(super) struct Host {
     pub(super) declared: Arc<Mutex<Declarations>>,
     pub(super) call_limits: CallLimits,
     pub(super) loads: BackgroundLoads,
+    pub(super) thresholds: PluginThresholds,
     pub(super) pools: AddedPools,
     pub(super) programs: Programs,
     pub(super) servers: Arc<Servers>,
@@ -109,7 +112,13 @@ impl Host {
         let programs = Programs::new(allowed, &run.target.config, stop.clone())
             .context("cannot write a kubeconfig for the programs permitted by --allow")
             .or_exit(Exit::Failure)?;
-        let servers = Servers::new(target.clone(), stop.clone(), Arc::clone(&recorder));
+        let loads = BackgroundLoads::new(run, plugins, stop);
+        let thresholds = PluginThresholds {
+            planned: PlannedBenchmark::new(&benchmark.plugin, &run.job),
+            live: loads.thresholds.clone(),
+            recorder: Arc::clone(&recorder),
+        };
+        let servers = Servers::new(target.clone(), stop.clone(), thresholds.clone());
         let probes = Probes::new(cluster.client().clone());
         // Pass no grants here: `with_access` sets the gate.
         let session = Session::new(cluster, id, Vec::new(), epoch, stop.clone())
@@ -130,7 +139,8 @@ impl Host {
             webhook_limits: WebhookLimits::default(),
             declared: Arc::default(),
             call_limits: CallLimits::default(),
-            loads: BackgroundLoads::new(run, plugins, stop),
+            loads,
+            thresholds,
             pools: AddedPools::default(),
             programs,
             servers: Arc::new(servers),

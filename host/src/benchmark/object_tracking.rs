@@ -1,6 +1,7 @@
 //! `kperf:benchmark/tracking`: starts the trackers of `kperf_cluster::object_tracking` for a plugin, and converts their records.
 
 mod latency;
+mod latency_monitor;
 mod spec;
 
 use std::{
@@ -25,6 +26,7 @@ use kperf_runtime::{
     failure,
 };
 
+use self::latency_monitor::LatencyMonitors;
 use super::{
     cluster_operations::{to_api_scope, to_selection},
     host_state::{Host, to_plugin_failure, unless_stopped},
@@ -71,6 +73,7 @@ impl TrackingHost for Host {
             resource,
             selection: to_selection(&options.of, to_api_scope(options.within.clone())),
             stalls: Arc::clone(&self.stalls),
+            monitors: LatencyMonitors::new(self.loads.thresholds.clone(), self.epoch),
             session: Arc::clone(&self.session),
             recorder: Arc::clone(&self.recorder),
             progress: Arc::clone(&self.progress),
@@ -241,6 +244,7 @@ struct PluginTracker {
     resource: Arc<Resource>,
     selection: Arc<Selection>,
     stalls: Arc<StalledWaits>,
+    monitors: LatencyMonitors,
     session: Arc<Session>,
     recorder: Arc<Recorder>,
     progress: Arc<ProgressDisplay>,
@@ -319,7 +323,8 @@ impl TrackerHandle for PluginTracker {
         let timeout = Duration::from_millis(timeout_ms);
         let wait = unless_stopped(
             self.session.stop(),
-            self.named.wait(&milestone, count, timeout),
+            self.monitors
+                .unless_aborted(self.named.wait(&milestone, count, timeout)),
         );
         if self.named.is_deletion(&milestone) {
             return wait.await;
@@ -420,6 +425,17 @@ impl TrackerHandle for PluginTracker {
         })
     }
 
+    fn monitor_latency(
+        &self,
+        name: String,
+        part: Option<String>,
+        request: &str,
+        milestone: &str,
+        planned: u64,
+    ) -> Result<(), Failure> {
+        self.start_monitor(name, part, request, milestone, planned)
+    }
+
     fn report_objects(&self) {
         let milestone = |name: &String| report::Milestone {
             name: name.clone(),
@@ -445,6 +461,7 @@ impl TrackerHandle for PluginTracker {
     }
 
     fn stop(&self) {
+        self.monitors.stop();
         self.named.tracker.request_stop();
         self.progress.remove_tracker(&self.named);
     }

@@ -1,8 +1,6 @@
 //! Records the results that a benchmark reports while it runs. The host stores them, so none are lost if the benchmark
 //! fails later.
 
-mod thresholds;
-
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use kperf_engine::{phase_result::EndReason, request::redaction::redact_output};

@@ -75,8 +75,11 @@ impl RunHost for Host {
 
     async fn judge(&self, part: String, thresholds: Vec<String>) -> Result<Vec<Judged>, Failure> {
         self.servers.prepare_for(&thresholds);
-        self.recorder
-            .evaluate_thresholds(&part, &thresholds, Vec::new())
+        self.thresholds.evaluate(&part, &thresholds, Vec::new())
+    }
+
+    async fn monitor(&self, part: String, thresholds: Vec<String>) -> Result<(), Failure> {
+        self.thresholds.monitor(part, &thresholds)
     }
 
     async fn seconds(&self, part: String) -> Vec<Second> {

@@ -1,40 +1,136 @@
-//! Rejects thresholds that can match no result of a benchmark, before the benchmark starts.
+//! Rejects thresholds that can match no result of a benchmark, and options that cannot have an effect.
+
+use std::time::Duration;
 
 use anyhow::bail;
-use kperf_results::threshold::ThresholdSpec;
+use kperf_results::threshold::{SERVER_METRICS, ThresholdSpec};
 use kperf_runtime::Plugin;
 
-use super::retry_report;
-use crate::terminal::did_you_mean::closest_match;
+use crate::{
+    run::{
+        prepared_run::Job,
+        threshold_validation::{distributions, window_problem},
+    },
+    terminal::did_you_mean::closest_match,
+};
 
-/// Fails if the plugin declares its results, and a threshold names neither one of them nor a result of the host.
-pub(super) fn check(plugin: &Plugin, thresholds: &[ThresholdSpec]) -> anyhow::Result<()> {
-    let results = &plugin.manifest().declarations.results;
-    if results.is_empty() {
-        return Ok(());
+/// The metrics that the host adds to a benchmark's report, other than those of loads and servers.
+const HOST_RESULTS: [&str; 10] = [
+    "api_retries",
+    "baseline_latency",
+    "latency_cause",
+    "longest_runner",
+    "objects_created",
+    "objects_remaining",
+    "objects_untracked",
+    "objects_without_times",
+    "runner*",
+    "start_skew",
+];
+
+/// A benchmark, as far as it determines which results exist.
+#[derive(Clone, Debug)]
+pub(super) struct PlannedBenchmark {
+    /// Empty if the plugin does not declare its results. A final `*` stands for any text.
+    results: Vec<String>,
+    live_results: Vec<String>,
+    interval: Duration,
+    /// Whether Prometheus queries add metrics, which can have any name.
+    has_queries: bool,
+}
+
+impl PlannedBenchmark {
+    pub(super) fn new(plugin: &Plugin, job: &Job) -> Self {
+        let declarations = &plugin.manifest().declarations;
+        let normalise =
+            |names: &[String]| names.iter().map(|name| name.replace('-', "_")).collect();
+        Self {
+            results: normalise(&declarations.results),
+            live_results: normalise(&declarations.live_results),
+            interval: job.load.interval,
+            has_queries: job.prometheus.is_some(),
+        }
     }
-    for threshold in thresholds {
-        let name = threshold
-            .unknown_load_metric()
-            .map(|name| name.replace('-', "_"));
-        let is_unknown =
-            |name: &String| !results.contains(name) && name != retry_report::API_RETRIES;
-        let Some(name) = name.filter(is_unknown) else {
-            continue;
-        };
-        let hint = closest_match(&name, results.iter().map(String::as_str)).map_or_else(
-            || format!("it measures {}", results.join(", ")),
-            |closest| format!("did you mean `{closest}`?"),
-        );
-        let location = threshold
-            .location()
-            .map_or_else(String::new, |location| format!("{location}: "));
-        bail!(
-            "{location}the threshold `{}` can never pass: the benchmark does not measure `{}`; {}",
-            kperf_text::line(threshold.expression()),
-            kperf_text::line(&name),
-            kperf_text::line(&hint)
-        );
+
+    pub(super) fn check_thresholds(&self, thresholds: &[ThresholdSpec]) -> anyhow::Result<()> {
+        for threshold in thresholds {
+            let location = threshold
+                .location()
+                .map_or_else(String::new, |location| format!("{location}: "));
+            let expression = kperf_text::line(threshold.expression());
+            let name = threshold
+                .metric_name()
+                .unwrap_or_default()
+                .replace('-', "_");
+            if let Some(problem) = self.metric_problem(threshold, &name) {
+                bail!(
+                    "{location}the threshold `{expression}` can never pass: {}",
+                    kperf_text::line(&problem)
+                );
+            }
+            if let Some(problem) = self.options_problem(threshold, &name) {
+                bail!(
+                    "{location}the threshold `{expression}` is not supported: {}",
+                    kperf_text::line(&problem)
+                );
+            }
+        }
+        Ok(())
     }
-    Ok(())
+
+    fn metric_problem(&self, threshold: &ThresholdSpec, name: &str) -> Option<String> {
+        if threshold.is_load_threshold() {
+            return None;
+        }
+        if threshold.load().is_some() {
+            return Some(format!(
+                "a load does not measure `{name}`; {}",
+                self.hint(name)
+            ));
+        }
+        let declared = self.results.iter().map(String::as_str);
+        let is_known = declared
+            .chain(HOST_RESULTS)
+            .chain(SERVER_METRICS)
+            .any(|known| {
+                known
+                    .strip_suffix('*')
+                    .map_or(known == name, |prefix| name.starts_with(prefix))
+            });
+        let may_exist =
+            is_known || self.results.is_empty() || self.has_queries && !threshold.has_statistic();
+        (!may_exist).then(|| {
+            format!(
+                "the benchmark does not measure `{name}`; {}",
+                self.hint(name)
+            )
+        })
+    }
+
+    fn hint(&self, name: &str) -> String {
+        let mut candidates: Vec<&str> = distributions().chain(SERVER_METRICS).collect();
+        candidates.extend(self.results.iter().map(String::as_str));
+        match closest_match(name, candidates) {
+            Some(closest) if closest != name => format!("did you mean `{closest}`?"),
+            _ if self.results.is_empty() => {
+                "docs/reference/metrics.md lists all metrics".to_owned()
+            }
+            _ => format!("the whole run measures {}", self.results.join(", ")),
+        }
+    }
+
+    fn options_problem(&self, threshold: &ThresholdSpec, name: &str) -> Option<String> {
+        if threshold.options().is_empty() || !threshold.is_on_objects() {
+            return window_problem(threshold, self.interval);
+        }
+        if !self.live_results.iter().any(|live| live == name) {
+            return Some(format!(
+                "`{name}` is not available during this benchmark, so it cannot abort the run"
+            ));
+        }
+        let label = threshold.required_labels().next()?;
+        Some(format!(
+            "`{name}` has no labels during the run; remove `{label}` or the abort"
+        ))
+    }
 }

@@ -26,8 +26,13 @@ struct State {
     specs: Vec<ThresholdSpec>,
     monitor: Monitor,
     /// The parts of a benchmark, such as the steps of a search, whose thresholds do not affect the rest of the run.
-    parts: BTreeMap<String, Monitor>,
-    part_specs: Vec<ThresholdSpec>,
+    parts: BTreeMap<String, Monitored>,
+}
+
+#[derive(Debug)]
+struct Monitored {
+    specs: Vec<ThresholdSpec>,
+    monitor: Monitor,
 }
 
 impl LiveThresholds {
@@ -43,7 +48,6 @@ impl LiveThresholds {
             specs: specs.to_vec(),
             monitor: Monitor::new(specs, interval),
             parts: BTreeMap::new(),
-            part_specs: Vec::new(),
         };
         Self {
             state: Arc::new(Mutex::new(state)),
@@ -68,11 +72,11 @@ impl LiveThresholds {
 
     /// Monitors a part of the run. An abort ends only that part.
     pub fn add_part(&self, part: String, specs: Vec<ThresholdSpec>) {
-        let mut state = self.state.lock();
-        state
+        let monitor = Monitor::new(&specs, self.interval);
+        self.state
+            .lock()
             .parts
-            .insert(part, Monitor::new(&specs, self.interval));
-        state.part_specs.extend(specs);
+            .insert(part, Monitored { specs, monitor });
     }
 
     /// The thresholds that decide the result of the run.
@@ -85,7 +89,14 @@ impl LiveThresholds {
     #[must_use]
     pub fn specs(&self) -> Vec<ThresholdSpec> {
         let state = self.state.lock();
-        [&state.specs[..], &state.part_specs].concat()
+        let of_parts = state.parts.values().flat_map(|part| &part.specs);
+        state.specs.iter().chain(of_parts).cloned().collect()
+    }
+
+    /// The planned length of an interval.
+    #[must_use]
+    pub fn interval(&self) -> Duration {
+        self.interval
     }
 
     /// True if a threshold needs the intervals of the loads.
@@ -114,13 +125,13 @@ impl LiveThresholds {
     #[must_use]
     pub fn monitors(&self, distribution: &str, part: Option<&str>) -> bool {
         let state = self.state.lock();
-        let part = part.and_then(|part| state.parts.get(part));
+        let part = part.and_then(|part| Some(&state.parts.get(part)?.monitor));
         part.into_iter()
             .chain([&state.monitor])
             .any(|monitor| monitor.monitors(distribution))
     }
 
-    /// Evaluates an incomplete distribution. Returns true if a threshold has just aborted the part.
+    /// Evaluates an incomplete distribution. Returns true if a threshold has aborted the part.
     #[must_use]
     pub fn observe_objects(
         &self,
@@ -133,7 +144,9 @@ impl LiveThresholds {
             self.stop.stop();
         }
         part.and_then(|part| state.parts.get_mut(part))
-            .is_some_and(|monitor| monitor.observe_objects(progress, elapsed))
+            .is_some_and(|part| {
+                part.monitor.observe_objects(progress, elapsed) || part.monitor.has_aborted()
+            })
     }
 
     /// True if a threshold has aborted the run.
@@ -167,16 +180,17 @@ impl LiveThresholds {
         threshold::add_load_distributions(report, phases, specs, &kind_of);
     }
 
-    /// Adds the results from during a part to a report of that part. Returns false if the part is not monitored.
-    pub fn add_part_results(&self, part: &str, report: &mut Report) -> bool {
-        let Some(monitor) = self.state.lock().parts.get(part).cloned() else {
-            return false;
+    /// Adds the results from during a part to a report of that part. Returns the thresholds that were monitored.
+    pub fn add_part_results(&self, part: &str, report: &mut Report) -> Vec<ThresholdSpec> {
+        let state = self.state.lock();
+        let Some(part) = state.parts.get(part) else {
+            return Vec::new();
         };
-        if monitor.has_aborted() {
+        if part.monitor.has_aborted() {
             report.ended = EndState::Interrupted.to_string();
         }
-        monitor.finish(report);
-        true
+        part.monitor.clone().finish(report);
+        part.specs.clone()
     }
 }
 
@@ -202,8 +216,11 @@ impl LoadFeed {
             run.stop.stop();
         }
         let part = state.parts.get_mut(&interval.phase);
-        let aborts_part = part
-            .is_some_and(|monitor| monitor.observe(interval, &kind_of, !self.stop.is_stopped()));
+        let can_abort = !self.stop.is_stopped();
+        let aborts_part = part.is_some_and(|part| {
+            part.monitor.observe(interval, &kind_of, can_abort)
+                || can_abort && part.monitor.has_aborted()
+        });
         if aborts_part {
             self.stop.stop();
         }

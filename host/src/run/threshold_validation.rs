@@ -37,7 +37,7 @@ const DEFAULT_DEADLINE: Duration = Duration::from_secs(60);
 const DEFAULT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The subjects of thresholds that take a statistic.
-fn distributions() -> impl Iterator<Item = &'static str> {
+pub(crate) fn distributions() -> impl Iterator<Item = &'static str> {
     ["response", "service", "errors"]
         .into_iter()
         .chain(LOAD_DISTRIBUTIONS)
@@ -113,7 +113,7 @@ impl<'a> PlannedLoad<'a> {
 
     /// Fails if a threshold can never have a value, or has options that this load does not support.
     pub fn check_thresholds(&self, thresholds: &[ThresholdSpec]) -> anyhow::Result<()> {
-        let names = LazyCell::new(|| self.names());
+        let names = LazyCell::new(|| self.names(None));
         for threshold in thresholds {
             let location = threshold
                 .location()
@@ -123,7 +123,13 @@ impl<'a> PlannedLoad<'a> {
                 bail!("{location}the threshold `{expression}` is not supported: {problem}");
             }
             let problem = match threshold.metric_name() {
-                Some(_) if self.has_queries => None,
+                Some(_)
+                    if self.has_queries
+                        && !threshold.has_statistic()
+                        && threshold.load().is_none() =>
+                {
+                    None
+                }
                 Some(name) => self.metric_problem(threshold, &name.replace('-', "_")),
                 None => series_label_problem(threshold),
             };
@@ -131,8 +137,13 @@ impl<'a> PlannedLoad<'a> {
                 Some(name) if !is_series_counter(name) => threshold.is_on_workflows(),
                 _ => threshold.selected_name().is_some(),
             };
-            let problem =
-                problem.or_else(|| has_name.then(|| names.as_ref()?.problem(threshold))?);
+            let problem = problem
+                .or_else(|| self.load_problem(threshold))
+                .or_else(|| match threshold.load() {
+                    _ if !has_name => None,
+                    None => names.as_ref()?.problem(threshold),
+                    load => self.names(load)?.problem(threshold),
+                });
             if let Some(problem) = problem {
                 bail!("{location}the threshold `{expression}` can never pass: {problem}");
             }
@@ -147,10 +158,21 @@ impl<'a> PlannedLoad<'a> {
         {
             return Some(problem.to_owned());
         }
-        (threshold.options().window? < self.interval).then(|| {
+        window_problem(threshold, self.interval)
+    }
+
+    fn load_problem(&self, threshold: &ThresholdSpec) -> Option<String> {
+        let wanted = threshold.load()?;
+        let names: BTreeSet<String> = self
+            .phases
+            .iter()
+            .map(|phase| phase.config.name.clone())
+            .collect();
+        (!names.contains(wanted)).then(|| {
             format!(
-                "the window is shorter than one interval ({}); lengthen the window, or lower --interval",
-                kperf_text::seconds(self.interval.as_secs_f64())
+                "the run has no load named \"{}\"; {}",
+                kperf_text::line(wanted),
+                list_closest(wanted, &names)
             )
         })
     }
@@ -190,11 +212,14 @@ impl<'a> PlannedLoad<'a> {
         Some(format!("`{name}` has no label `{label}`; {REFERENCE}"))
     }
 
-    /// The names of all series and workflows. `None` if they are not known in advance: a third-party generator may choose other names
+    /// The series and workflows of one load or of all. `None` if they are not known in advance: a third-party generator may choose other names
     /// in each thread, and a generator that cannot be opened is reported by the run.
-    fn names(&self) -> Option<Names> {
+    fn names(&self, load: Option<&str>) -> Option<Names> {
         let mut names = Names::default();
         for (number, phase) in (0..).zip(self.phases) {
+            if load.is_some_and(|load| load != phase.config.name) {
+                continue;
+            }
             if !phase.generators.iter().all(|entry| entry.is_builtin) {
                 return None;
             }
@@ -223,6 +248,15 @@ impl<'a> PlannedLoad<'a> {
         }
         Some(names)
     }
+}
+
+pub(crate) fn window_problem(threshold: &ThresholdSpec, interval: Duration) -> Option<String> {
+    (threshold.options().window? < interval).then(|| {
+        format!(
+            "the window is shorter than one interval ({}); lengthen the window, or lower --interval",
+            kperf_text::seconds(interval.as_secs_f64())
+        )
+    })
 }
 
 fn describe_unknown_metric(name: &str) -> String {

@@ -34,6 +34,7 @@ use crate::{
 };
 
 use pacing::Pacing;
+pub use recorder::RecentRequests;
 use recorder::Recorder;
 pub use run_to_completion::perform_all;
 
@@ -194,13 +195,13 @@ impl Shared {
         Some((permit, is_late))
     }
 
-    /// Returns the reason why no more actions can be pushed.
-    fn stop_reason(&self) -> ApiFailure {
-        self.recorder
-            .lock()
-            .error
-            .clone()
-            .unwrap_or_else(ApiFailure::interrupted)
+    /// Returns the result of a push to a bulk that has stopped.
+    fn stopped_push(&self) -> Result<(), ApiFailure> {
+        match self.recorder.lock().error.clone() {
+            Some(error) => Err(error),
+            None if self.halt.is_stopped() => Ok(()),
+            None => Err(ApiFailure::interrupted()),
+        }
     }
 }
 
@@ -250,6 +251,21 @@ impl Bulk {
         Arc::downgrade(&self.shared.unfinished)
     }
 
+    /// Starts to record the requests for an observer too.
+    pub fn recent_requests(&self) -> RecentRequests {
+        self.shared
+            .recorder
+            .lock()
+            .recent
+            .get_or_insert_default()
+            .clone()
+    }
+
+    /// The signal that ends this bulk without an error. The actions that have not started are then discarded.
+    pub fn end_signal(&self) -> &StopSignal {
+        &self.shared.halt
+    }
+
     /// Queues actions. Waits while 1000 actions are queued, or while the run's unfinished actions occupy 256 MiB. Fails
     /// with the error that ended the bulk.
     pub async fn push(&self, actions: Vec<Action>) -> Result<(), ApiFailure> {
@@ -264,7 +280,7 @@ impl Bulk {
                 }
             }
             if self.shared.is_stopped() {
-                return Err(self.shared.stop_reason());
+                return self.shared.stopped_push();
             }
             // Count the action before waiting, so that actions that never start are reported.
             self.shared.recorder.lock().actions += 1;
@@ -272,12 +288,12 @@ impl Bulk {
             let memory = Arc::clone(&self.shared.session.action_memory);
             let memory_permit = tokio::select! {
                             biased;
-                            () = self.shared.stopped() => return Err(self.shared.stop_reason()),
+                            () = self.shared.stopped() => return self.shared.stopped_push(),
             acquired = memory.acquire_many_owned(action.size_kib()) => acquired,
                         };
             // The semaphore is never closed.
             let Ok(memory_permit) = memory_permit else {
-                return Err(self.shared.stop_reason());
+                return self.shared.stopped_push();
             };
             if self
                 .queue
@@ -288,7 +304,7 @@ impl Bulk {
                 .await
                 .is_err()
             {
-                return Err(self.shared.stop_reason());
+                return self.shared.stopped_push();
             }
         }
         Ok(())
@@ -319,6 +335,9 @@ impl Bulk {
             ));
         }
         let mut recorder = std::mem::take(&mut *shared.recorder.lock());
+        if recorder.error.is_none() && shared.halt.is_stopped() {
+            recorder.actions = recorder.started_actions;
+        }
         let has_unstarted = recorder.started_actions < recorder.actions;
         if recorder.error.is_none() && (has_unstarted || shared.session.stop().is_stopped()) {
             recorder.error = Some(ApiFailure::interrupted());

@@ -157,7 +157,7 @@ impl ThresholdSpec {
 
     /// Replaces a preset with one threshold for each kind of call in the report. Without any call the preset remains,
     /// and has no samples.
-    pub(crate) fn expand(&self, report: &Report) -> Vec<Self> {
+    pub fn expand(&self, report: &Report) -> Vec<Self> {
         let report = &*self.scope(report);
         let calls = self
             .selector()

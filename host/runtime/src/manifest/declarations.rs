@@ -21,6 +21,8 @@ pub struct Declarations {
     pub grants: Option<Result<Vec<String>, String>>,
     /// `x-results`: the names of all metrics and distributions that a benchmark reports. Empty if undeclared.
     pub results: Vec<String>,
+    /// `x-live-results`: the distributions that a benchmark passes to `tracker.monitor-latency`.
+    pub live_results: Vec<String>,
     /// `x-shares-schedule`: each instance of a generator returns only its own part of the arrival times.
     pub shares_schedule: bool,
     /// `x-common-keys`. Without it, the host reads only `thresholds` and `grants` from a benchmark's file.
@@ -90,6 +92,7 @@ impl Declarations {
             order: schema["x-order"].as_u64(),
             grants: schema.get("x-grants").map(grant_patterns),
             results: strings(&schema["x-results"]).unwrap_or_default(),
+            live_results: strings(&schema["x-live-results"]).unwrap_or_default(),
             shares_schedule: schema["x-shares-schedule"] == true,
             common_keys: CommonKeysOptIn::parse(&schema["x-common-keys"]),
             query_files: QueryFiles {

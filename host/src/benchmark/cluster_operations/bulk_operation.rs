@@ -15,7 +15,7 @@ use kperf_runtime::{
     failure,
 };
 
-use super::parse_patch_type;
+use super::{bulk_intervals::BulkIntervals, parse_patch_type};
 use crate::benchmark::{
     host_state::{Host, to_plugin_failure},
     result_recorder::Recorder,
@@ -30,6 +30,7 @@ pub(super) struct RunningBulk {
     bulk: Bulk,
     options: BulkOptions,
     recorder: Arc<Recorder>,
+    _intervals: Option<Arc<BulkIntervals>>,
 }
 
 impl RunningBulk {
@@ -45,6 +46,7 @@ impl RunningBulk {
         let bulk = Bulk::start(&host.session, &session_options).map_err(to_plugin_failure)?;
         host.progress.add_bulk(&options.name, bulk.unfinished());
         Ok(Self {
+            _intervals: BulkIntervals::start(&bulk, &options.name, &host.loads.thresholds),
             bulk,
             options,
             recorder: Arc::clone(&host.recorder),

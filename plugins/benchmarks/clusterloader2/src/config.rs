@@ -28,6 +28,15 @@ use crate::measurements::pod_startup::transition_latencies::Definition;
         "suite": {"name": "identifier", "file": "configPath", "variables": "overridePaths"},
     },
 ]))]
+#[schemars(extend("x-results" = [
+    "pod_startup", "create_to_schedule", "schedule_to_run", "run_to_watch", "schedule_to_watch", "create_to_run",
+    "pods", "pods_without_times", "pods_never_ran", "threshold", "create_to_start", "start_to_complete",
+    "create_to_complete", "create_to_available_*", "create_to_assigned_*", "assigned_to_available_*", "delete_*",
+    "nodesync_start_to_complete", "claim_allocation", "pod_create_to_claim_create", "api_availability",
+    "api_unavailable", "api_calls", "api_calls_slow", "api_call_latency", "scheduling_throughput", "scheduling_e2e",
+    "scheduling_algorithm", "prometheus_latency", "prometheus_query", "system_pod_cpu", "system_pod_memory",
+    "network_performance", "timer", "case",
+]))]
 pub struct Config {
     /// Path to a ClusterLoader2 test config, relative to the configuration file's directory. Template paths are
     /// relative to the test config. If omitted, `workload` defines the pods to create.

@@ -27,6 +27,10 @@ const MAX_SAFE_BYTES: u64 = 256 << 20;
     {"name": "incident", "keys": ["incident", "loads"], "variables": "variables"},
     {"name": "incident", "keys": ["incident", "quiet"], "variables": "variables"},
 ], "$defs" = nested_schemas()))]
+#[schemars(extend("x-results" = [
+    "incident_begin", "incident_end", "incident_slowdown", "incident_degraded", "impact_latency", "impact_error_ratio",
+    "impact_never_sent", "impact_longest_gap", "incident_recovery", "latency_threshold",
+]))]
 pub(crate) struct Config {
     /// A short description of the incident.
     incident: String,
@@ -397,10 +401,25 @@ impl MeasuredLoad {
             ("limits", spec.remove("limits")),
         )?;
         let thresholds_key = format!("{key}.{written}");
+        let mut thresholds = thresholds.unwrap_or_else(|| json!([]));
+        // The host evaluates options and presets. It gets the whole list, because an error threshold affects the others.
+        let is_plain = |item: &Value| {
+            item.as_str()
+                .is_some_and(|text| thresholds::comparison(text) == text.trim())
+        };
+        if thresholds
+            .as_array()
+            .is_some_and(|items| !items.iter().all(is_plain))
+        {
+            spec.insert(
+                "thresholds".to_owned(),
+                std::mem::replace(&mut thresholds, json!([])),
+            );
+        }
         reject_length_keys(key, &spec, &["duration", "total", "stages"])?;
         Ok(Self {
             name,
-            thresholds: deserialize_at(&thresholds_key, thresholds.unwrap_or_else(|| json!([])))?,
+            thresholds: deserialize_at(&thresholds_key, thresholds)?,
             thresholds_key,
             spec,
         })

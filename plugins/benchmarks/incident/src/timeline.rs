@@ -13,7 +13,9 @@ use crate::{
 const SECOND_NS: u64 = 1_000_000_000;
 
 /// The phase names of a measured load, as they appear in the report.
-const PERIOD_NAMES: [&str; 3] = ["before", "during", "after"];
+const PERIOD_NAMES: [&str; 3] = ["before", DURING, "after"];
+/// The period to which the thresholds of a measured load apply.
+const DURING: &str = "during";
 /// How long the first and the last scrape may take.
 const SCRAPE_TIMEOUT_MS: u64 = 15_000;
 /// The baseline's server metrics are scraped this many seconds before the incident, which may stall the server.
@@ -287,6 +289,9 @@ fn phase_spec(spec: &Map<String, Value>, name: Option<&str>, seconds: u64) -> Va
     }
     if let Some(name) = name {
         spec.insert("name".to_owned(), name.into());
+        if name != DURING {
+            spec.remove("thresholds");
+        }
     }
     if spec.get("stages").is_none_or(Value::is_null) {
         spec.insert("duration".to_owned(), seconds.into());

@@ -1,4 +1,4 @@
-//! Adds a scenario's role to its configuration schema. Several scenarios share one configuration type.
+//! Adds a scenario's role and results to its configuration schema. Several scenarios share one configuration type.
 
 use std::borrow::Cow;
 
@@ -6,6 +6,15 @@ use kperf_sdk::benchmark::prelude::*;
 use schemars::{Schema, SchemaGenerator};
 
 use crate::Scenario;
+
+const RESULTS: [&str; 6] = [
+    "job_completion",
+    "jobs_begun",
+    "jobs_completed",
+    "restarts_completed",
+    "watches",
+    "watch_events",
+];
 
 #[derive(Deserialize)]
 #[serde(crate = "kperf_sdk::serde", transparent, bound = "")]
@@ -18,6 +27,7 @@ impl<S: Scenario> JsonSchema for ScenarioConfig<S> {
 
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
         let mut schema = S::Config::json_schema(generator);
+        schema.insert("x-results".to_owned(), json!(RESULTS));
         if let Some(order) = S::ORDER {
             schema.insert("x-role".to_owned(), "scenario".into());
             schema.insert("x-order".to_owned(), order.into());

@@ -21,6 +21,12 @@ use serde_json::{Map, Value};
         "working_directory": "workingDirectory",
     },
 ]))]
+#[schemars(extend("x-results" = [
+    "pod_latency", "job_latency", "node_latency", "svc_latency", "pvc_latency", "vs_latency", "dv_latency",
+    "vmi_latency", "vmim_latency", "cudn_latency", "netpol_latency", "job_start", "job_elapsed", "job_problems",
+    "creation_rate", "operations", "step_start", "step_elapsed", "churn_cycles", "churn_start", "churn_end",
+    "sent_to_*", "created_to_*", "deletion", "watch_events", "watch_reconnects",
+]))]
 pub struct Config {
     /// Path of the kube-burner configuration file. Template paths are relative to its directory or to
     /// `workingDirectory`.

@@ -25,6 +25,9 @@ use crate::validated_workload::Workload;
         "environment": {"names": ["DOCKER_PREFIX", "DOCKER_TAG"], "into": "environment"},
     },
 ]))]
+#[schemars(extend("x-results" = [
+    "creation_rate", "churn_cycles", "sent_to_*", "created_to_*", "deletion", "watch_events", "watch_reconnects",
+]))]
 pub struct Config {
     /// Rate limit shared by all requests.
     #[serde(default)]

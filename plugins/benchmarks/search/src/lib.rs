@@ -37,6 +37,13 @@ use rate_bisection::{RateSearch, StepOutcome};
 /// The configuration of a capacity search. Set one of `profile`, `pod` and `operator`.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
+#[schemars(extend("x-results" = [
+    "pod_startup", "reached", "highest_rate", "lowest_rate_missed", "highest_count", "lowest_count_missed",
+    "search_step", "create_to_ready", "update_to_reconciled", "delete_to_gone", "reconcile_throughput",
+    "controller_cpu", "controller_cpu_per_object", "controller_peak_memory", "controller_peak_queue_depth",
+    "controller_queue_wait", "controller_queue_retries", "controller_reconciles", "controller_reconcile_errors",
+    "controller_requests_per_object", "latency_threshold",
+], "x-live-results" = ["pod_startup", "create_to_ready", "update_to_reconciled"]))]
 pub struct Config {
     /// A load profile with exactly one spec. The search overrides its rate, total and duration, and treats its clients
     /// and connections as minimums.
@@ -304,9 +311,10 @@ fn search_growth(
     )
 }
 
-/// Validates the syntax of the thresholds before any load is sent, and records their limits.
+/// Validates the thresholds before any load is sent, and records their limits.
 fn register_thresholds(thresholds: &[String]) -> Result<(), Failure> {
-    run::judge("", thresholds, None)?;
+    run::judge("", thresholds, None)
+        .map_err(|failure| Failure::invalid_config("limits", failure.message))?;
     thresholds::report_latency_thresholds(thresholds, None);
     Ok(())
 }
@@ -419,6 +427,7 @@ fn search(
             suffix => format!("{rate}{suffix}{attempt_suffix}"),
         };
         run::progress(&format!("{rate} {unit}{attempt_suffix}"), 0, 0);
+        run::monitor(&name, &config.limits)?;
         let result = match budget.measure(planned_ns, || run_step(rate, &name)) {
             Ok(result) => result,
             // If a lower rate passed, an error at this rate means that the server has reached its capacity. Otherwise

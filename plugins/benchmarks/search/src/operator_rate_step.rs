@@ -86,7 +86,7 @@ impl OperatorSteps {
         checkpoint()?;
         let evaluation = evaluate(name, &self.thresholds, &["response p50"], reading.as_ref())?;
         let is_complete = measurement.problems.is_empty();
-        evaluation.ensure_measured(is_complete)?;
+        evaluation.ensure_measured(is_complete && !measurement.is_aborted)?;
 
         let create = measurement.create;
         let median = evaluation.values.first().copied().flatten();
@@ -125,7 +125,7 @@ impl OperatorSteps {
                 symptom,
                 mean_time_to_ready: create
                     .mean_seconds
-                    .filter(|_| is_complete && is_slow_to_ready),
+                    .filter(|_| is_complete && !measurement.is_aborted && is_slow_to_ready),
             },
         })
     }

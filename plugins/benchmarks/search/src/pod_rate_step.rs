@@ -113,21 +113,24 @@ impl PodWorkload {
             &TrackerOptions::new(name, kind.clone(), scope.clone())
                 .milestone(Milestone::new("ready").when(Check::condition("Ready"))),
         )?;
+        tracker.monitor_latency(STARTUP_METRIC, Some(name), "create", "ready", pods)?;
         let created = self.create(rate, name, pods)?;
         let pending = created.succeeded.saturating_sub(ready_count(&tracker));
-        let all_started = match tracker.wait("ready", created.succeeded, WAIT_TIMEOUT_MS) {
-            Err(failure) if failure.code == "timeout" => false,
-            result => {
-                result?;
-                true
-            }
-        };
+        let (has_timed_out, is_aborted) =
+            match tracker.wait("ready", created.succeeded, WAIT_TIMEOUT_MS) {
+                Err(failure) if failure.code == "timeout" => (true, false),
+                Err(failure) if failure.code == "aborted" => (false, true),
+                result => {
+                    result?;
+                    (false, false)
+                }
+            };
         let labels = [Label::from(("part", name))];
         let startup =
             tracker.report_latency(STARTUP_METRIC, &labels, "sent", "ready", clock::RECEIVED)?;
         checkpoint()?;
         let evaluation = evaluate(name, &self.thresholds, &["response p50"], reading.as_ref())?;
-        evaluation.ensure_measured(startup.count > 0)?;
+        evaluation.ensure_measured(startup.count > 0 && !is_aborted)?;
         let mut failures = Vec::new();
         if created.failed > 0 {
             let first_error = created.messages.first().map_or("", String::as_str);
@@ -138,7 +141,7 @@ impl PodWorkload {
         }
         let median = evaluation.values.first().copied().flatten();
         failures.extend(self.creation_rate.check(&created, rate, median));
-        if !all_started {
+        if has_timed_out {
             failures.push(format!(
                 "{} of {pods} pods did not start within {} s; check that the cluster has capacity for them",
                 created.succeeded.saturating_sub(ready_count(&tracker)),
@@ -147,7 +150,7 @@ impl PodWorkload {
         }
         failures.extend(evaluation.failures.iter().cloned());
         // Even if pods start in time, the creates may be too slow.
-        let is_create_failure = all_started
+        let is_create_failure = !has_timed_out
             && !failures.is_empty()
             && !evaluation
                 .failed_thresholds
@@ -164,7 +167,7 @@ impl PodWorkload {
         tracker.stop();
         self.delete(&kind, &scope)?;
         Ok(StepResult {
-            is_final: !all_started,
+            is_final: has_timed_out,
             failures,
             evidence: Evidence {
                 part: name.to_owned(),
@@ -173,7 +176,8 @@ impl PodWorkload {
                     (true, 0) => Symptom::SlowRequests,
                     (true, _) => Symptom::FailedRequests,
                 },
-                mean_time_to_ready: all_started.then_some(startup.mean_ns / 1e9),
+                mean_time_to_ready: (!has_timed_out && !is_aborted)
+                    .then_some(startup.mean_ns / 1e9),
             },
         })
     }

@@ -2,7 +2,7 @@
 
 use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
-use thresholds::{evaluate, start_reading};
+use thresholds::{comparison, evaluate, has_options, start_reading};
 
 use crate::{
     Config, StepResult,
@@ -173,7 +173,7 @@ impl RequestWorkload {
         }
         let reading = start_reading(&self.thresholds);
         let outcome = load.wait()?;
-        if !outcome.is_completed() {
+        if !outcome.is_completed() && !self.was_aborted(&outcome, name)? {
             let message = format!(
                 "the load of step {name} ended early ({}): {}",
                 outcome.ended, outcome.reason
@@ -182,7 +182,9 @@ impl RequestWorkload {
         }
         checkpoint()?;
         let evaluation = evaluate(name, &self.thresholds, &STEP_EXPRESSIONS, reading.as_ref())?;
-        evaluation.ensure_measured(matches!(evaluation.values.last(), Some(Some(_))))?;
+        evaluation.ensure_measured(
+            outcome.is_completed() && matches!(evaluation.values.last(), Some(Some(_))),
+        )?;
         let backlog = Backlog::new(&evaluation.values, rate, seconds as f64);
         let mut failures = evaluation.failures;
         if failures.is_empty() && self.has_unfinished_iterations(name)? {
@@ -207,6 +209,16 @@ impl RequestWorkload {
             failures,
             is_final: false,
         })
+    }
+
+    /// Returns whether a threshold ended the load of a step.
+    fn was_aborted(&self, outcome: &load::Outcome, step: &str) -> Result<bool, Failure> {
+        // Every other cause of an early end has a reason.
+        if !outcome.reason.is_empty() {
+            return Ok(false);
+        }
+        let failed = evaluate(step, &self.thresholds, &[], None)?.failed_thresholds;
+        Ok(failed.iter().any(|threshold| has_options(threshold)))
     }
 
     /// Returns whether a step has unfinished iterations that count against none of the user's thresholds.
@@ -261,7 +273,7 @@ impl RequestWorkload {
 
 /// Splits a threshold such as `response p99 <= 1s` into `response`, `p99` and `1s`.
 fn tokens(threshold: &str) -> impl Iterator<Item = &str> {
-    let parts = threshold.split(|c: char| c.is_whitespace() || "<>=".contains(c));
+    let parts = comparison(threshold).split(|c: char| c.is_whitespace() || "<>=".contains(c));
     parts.filter(|word| !word.is_empty())
 }
 

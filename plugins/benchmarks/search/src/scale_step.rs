@@ -79,6 +79,15 @@ impl<'c> GrowthWorkload<'c> {
                 "must have a `rate`: a search with `grow` keeps the request rate constant";
             return Err(Failure::invalid_config("profile", message));
         }
+        if load.is_none()
+            && config
+                .limits
+                .iter()
+                .any(|threshold| thresholds::has_options(threshold))
+        {
+            let message = "with `grow`, a window or an abort requires a load; add a load profile, or remove the option";
+            return Err(Failure::invalid_config("limits", message));
+        }
         Ok(Self {
             grow,
             load,

@@ -29,6 +29,8 @@ pub struct Measurement {
     pub create: StageResult,
     /// One sentence for each reason why objects are missing. Empty if the controller reconciled every change.
     pub problems: Vec<String>,
+    /// True if a threshold ended the step of a search early.
+    pub is_aborted: bool,
 }
 
 /// The `$index` of each object, by namespace and name.
@@ -55,6 +57,7 @@ pub(crate) fn run(
             .map(|endpoint| Scraper::start(endpoint, workload.start_unix_us))
             .transpose()?,
         problems: Vec::new(),
+        is_aborted: false,
     };
     let create = run_stages(workload, &mut stages, indices, &batch);
     let labels = stages.labels();
@@ -65,6 +68,7 @@ pub(crate) fn run(
     Ok(Measurement {
         create: create?,
         problems: stages.problems,
+        is_aborted: stages.is_aborted,
     })
 }
 
@@ -87,7 +91,9 @@ fn run_stages(
     let created = stages.observe(&stage, creates)?;
     let create = stages.report(&stage, &created)?;
 
-    if let Some(patch) = &workload.update {
+    if let Some(patch) = &workload.update
+        && !stages.is_aborted
+    {
         let ready = created
             .objects
             .iter()

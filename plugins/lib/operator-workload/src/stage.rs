@@ -38,6 +38,14 @@ impl Write {
         }
     }
 
+    fn distribution(self) -> &'static str {
+        match self {
+            Self::Create => CREATE_TO_READY,
+            Self::Update => UPDATE_TO_RECONCILED,
+            Self::Delete => DELETE_TO_GONE,
+        }
+    }
+
     /// The state that the controller should bring about.
     fn goal(self) -> &'static str {
         match self {
@@ -76,6 +84,8 @@ pub(crate) struct Stages<'a> {
     pub(crate) scraper: Option<Scraper<'a>>,
     /// One sentence for each reason why objects are missing.
     pub(crate) problems: Vec<String>,
+    /// True once a threshold has ended the step of a search.
+    pub(crate) is_aborted: bool,
 }
 
 pub(crate) struct Stage {
@@ -147,6 +157,16 @@ impl Stages<'_> {
             .cloned()
             .collect();
         let tracker = Tracker::start(&options)?;
+        let write = stage.write;
+        // An abort must not cut the deletions of a step short, because the next step needs an idle controller.
+        let part = self.part.filter(|_| write != Write::Delete);
+        tracker.monitor_latency(
+            write.distribution(),
+            part,
+            write.verb(),
+            &stage.milestone.name,
+            self.count,
+        )?;
         let mut pending = 0;
         let requests = self.send(stage.write, operations).and_then(|requests| {
             pending = count_pending(&tracker, stage.write, requests.succeeded);
@@ -226,6 +246,10 @@ impl Stages<'_> {
             ) {
                 Err(failure) if failure.code == "timeout" && remaining_ms > WAIT_SLICE_MS => {}
                 Err(failure) if failure.code == "timeout" => return Ok(()),
+                Err(failure) if failure.code == "aborted" => {
+                    self.is_aborted = true;
+                    return self.wait_until_seen(tracker, written);
+                }
                 Err(failure) => return Err(failure),
                 Ok(()) => {
                     // The tracker's count includes other objects. It is read first, so that the target is never too high.
@@ -242,6 +266,17 @@ impl Stages<'_> {
                 }
             }
         }
+    }
+
+    /// Waits until the watch has observed the objects, so that they can be deleted.
+    fn wait_until_seen(&self, tracker: &Tracker, written: u64) -> Result<(), Failure> {
+        let deadline_ns = run::now_ns().saturating_add(self.timeout_ns);
+        while (written_objects(tracker, Write::Create).count() as u64) < written
+            && run::now_ns() < deadline_ns
+        {
+            run::sleep(WAIT_SLICE_MS)?;
+        }
+        Ok(())
     }
 
     fn process_scrapes(&mut self) -> Result<(), Failure> {
@@ -262,7 +297,7 @@ impl Stages<'_> {
             .objects
             .iter()
             .partition(|object| object.stamp().is_some());
-        if !late.is_empty() {
+        if !late.is_empty() && (!self.is_aborted || stage.write == Write::Delete) {
             self.problems.push(format!(
                 "{} of {} objects were not {goal} {} after the last {verb}: {}",
                 late.len(),
@@ -331,17 +366,7 @@ impl Stages<'_> {
     pub(crate) fn report_latencies(&self, write: Write, latencies_ns: &[u64]) {
         let labels = self.labels();
         let missing = (self.count as usize).saturating_sub(latencies_ns.len());
-        match write {
-            Write::Create => {
-                workload::report_latencies(CREATE_TO_READY, &labels, latencies_ns, missing)
-            }
-            Write::Update => {
-                workload::report_latencies(UPDATE_TO_RECONCILED, &labels, latencies_ns, missing)
-            }
-            Write::Delete => {
-                workload::report_latencies(DELETE_TO_GONE, &labels, latencies_ns, missing)
-            }
-        }
+        workload::report_latencies(write.distribution(), &labels, latencies_ns, missing);
     }
 }
 

@@ -8,6 +8,31 @@ use kperf_text::Amount;
 
 use crate::names::metric;
 
+const API_SLOS_PRESET: &str = "kubernetes-api-slos";
+/// The strictest threshold of [`API_SLOS_PRESET`].
+const SINGLE_OBJECT_SLO: &str = "api_call_latency p99 <= 1s";
+
+/// Returns the position of the window or the abort that follows the comparison.
+fn options_start(threshold: &str) -> Option<usize> {
+    let bound_start = threshold.rfind(['<', '>', '=']).unwrap_or(0);
+    let offsets = ["over", "abort"].map(|keyword| threshold.get(bound_start..)?.find(keyword));
+    Some(bound_start + offsets.into_iter().flatten().min()?)
+}
+
+/// Returns true if the threshold has a window or an abort.
+pub fn has_options(threshold: &str) -> bool {
+    options_start(threshold).is_some()
+}
+
+/// Returns the threshold without its options. A preset becomes its strictest threshold.
+pub fn comparison(threshold: &str) -> &str {
+    let comparison = options_start(threshold).and_then(|end| threshold.get(..end));
+    match comparison.unwrap_or(threshold).trim() {
+        API_SLOS_PRESET => SINGLE_OBJECT_SLO,
+        comparison => comparison,
+    }
+}
+
 pub struct Evaluation {
     /// A message for each threshold that failed.
     pub failures: Vec<String>,
@@ -75,9 +100,12 @@ pub fn evaluate(
         .unwrap_or(0.0);
     let pairs = thresholds.iter().zip(threshold_results);
     let failures = pairs.filter(|(_, result)| !result.passed);
+    // A window or a kind of API call also lacks a value if all of its requests failed.
+    let may_lack_value =
+        |threshold: &str| error_ratio > 0.0 && comparison(threshold) != threshold.trim();
     let mut unmeasured = failures
         .clone()
-        .filter(|(_, result)| result.measured.is_none());
+        .filter(|(threshold, result)| result.measured.is_none() && !may_lack_value(threshold));
     let is_on_latency = |(threshold, result): (&String, &run::Judged)| {
         result.unit == "seconds" && !is_within_limit(threshold, result)
     };
@@ -107,7 +135,7 @@ const ERROR_RATIO_EXPRESSION: &str = "errors ratio";
 
 /// True if the measured value alone would have passed an upper bound.
 fn is_within_limit(threshold: &str, result: &run::Judged) -> bool {
-    threshold.contains('<')
+    comparison(threshold).contains('<')
         && result
             .measured
             .is_some_and(|value| value < parse_bound(threshold))
@@ -139,7 +167,7 @@ fn describe_failure(threshold: &str, result: &run::Judged, error_ratio: f64) -> 
 pub fn report_latency_thresholds(thresholds: &[String], load: Option<&str>) {
     for threshold in thresholds {
         let bound = parse_bound(threshold);
-        let has_time_unit = threshold.trim_end().ends_with(['s', 'm', 'h']);
+        let has_time_unit = comparison(threshold).ends_with(['s', 'm', 'h']);
         if has_time_unit && bound.is_finite() {
             let labels = [("expression", threshold.as_str())].into_iter();
             let labels = labels.chain(load.map(|load| ("load", load)));
@@ -151,7 +179,10 @@ pub fn report_latency_thresholds(thresholds: &[String], load: Option<&str>) {
 
 /// Returns the bound of a threshold in its base unit, or NaN if it cannot be parsed.
 fn parse_bound(threshold: &str) -> f64 {
-    let bound = threshold.rsplit(['<', '>', '=']).next().unwrap_or_default();
+    let bound = comparison(threshold)
+        .rsplit(['<', '>', '='])
+        .next()
+        .unwrap_or_default();
     let bound = bound.replace(' ', "");
     let percent = bound
         .strip_suffix('%')
@@ -174,6 +205,13 @@ mod tests {
             ("response p99 < 1s", 1.004, "seconds", "1.004s"),
             ("response p99 <= 20 ms", 0.5, "seconds", "500ms"),
             ("errors ratio <= 0.1%", 0.001_002, "ratio", "0.1002%"),
+            (
+                "response p99 < 1s over 5m abort",
+                1.004,
+                "seconds",
+                "1.004s",
+            ),
+            ("kubernetes-api-slos abort", 1.004, "seconds", "1.004s"),
             ("achieved_rate >= 950", 949.99, "", "949.99"),
         ] {
             let result = run::Judged {

@@ -2,6 +2,7 @@
 
 use std::{
     collections::BTreeMap,
+    sync::Arc,
     time::{Duration, Instant, SystemTime},
 };
 
@@ -10,6 +11,7 @@ use kperf_engine::{
     phase_result::{Counters, EndReason, PhaseResult, Series, counter},
     request::SourceError,
 };
+use parking_lot::Mutex;
 
 use super::{BulkOutcome, pacing::Pacing};
 use crate::{
@@ -23,8 +25,22 @@ const MAX_MESSAGES: usize = 20;
 const MAX_CLASSES: usize = 64;
 const OTHER_CLASSES: &str = "unknown/other";
 
+/// The requests of a bulk that have finished since they were last taken.
+#[derive(Clone, Debug, Default)]
+pub struct RecentRequests(Arc<Mutex<Recorder>>);
+
+impl RecentRequests {
+    pub fn take(&self) -> Vec<Series> {
+        std::mem::take(&mut *self.0.lock())
+            .series
+            .into_values()
+            .collect()
+    }
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Recorder {
+    pub(super) recent: Option<RecentRequests>,
     /// The scheduled start of the first action.
     pub(super) start: Option<(Instant, SystemTime)>,
     last_response: Option<Instant>,
@@ -56,6 +72,9 @@ impl Recorder {
         scheduled: Instant,
         is_late: bool,
     ) {
+        if let Some(recent) = &self.recent {
+            recent.0.lock().record_sent(outcome, scheduled, is_late);
+        }
         let ns_since = |from: Instant| {
             let time = outcome.completed_at.saturating_duration_since(from);
             u64::try_from(time.as_nanos()).unwrap_or(u64::MAX)
@@ -87,6 +106,9 @@ impl Recorder {
 
     /// Records an operation that was not sent. It is counted in a separate series, because its request is unknown.
     pub(super) fn record_unsent(&mut self, failure: &ApiFailure) {
+        if let Some(recent) = &self.recent {
+            recent.0.lock().record_unsent(failure);
+        }
         self.record_failure("not sent", failure);
     }
 
