@@ -10,3 +10,4 @@ pub mod overrides;
 pub mod profile;
 pub mod query_formats;
 pub mod units;
+pub mod variables;

@@ -23,7 +23,7 @@ mod significance;
 use kperf_report::{Finding, Metric, Outcome, Report};
 
 pub use self::{
-    comparability::SETTING_PREFIX,
+    comparability::{SETTING_PREFIX, VARIABLE_PREFIX},
     formatting::percent,
     history::{Change, History, Run, Trend, history},
     metric_extraction::Measure,

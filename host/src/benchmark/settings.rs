@@ -10,8 +10,7 @@ use kperf_results::compare::SETTING_PREFIX;
 use parking_lot::Mutex;
 use serde_json::Value;
 
-/// Enough to detect a change, and too few to identify a secret by trying candidates.
-const FINGERPRINT_DIGITS: usize = 4;
+use crate::input::variables::fingerprint;
 
 #[derive(Default)]
 pub(super) struct Settings {
@@ -54,8 +53,4 @@ fn describe(value: &Value, run_id: &str) -> String {
             fingerprint(&value.to_string().replace(run_id, "$run"))
         }
     }
-}
-
-fn fingerprint(text: &str) -> String {
-    format!("hash {:.FINGERPRINT_DIGITS$}", sha256(text.as_bytes()))
 }

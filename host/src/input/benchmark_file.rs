@@ -1,24 +1,28 @@
 //! Splits the file of a benchmark into the common keys and the plugin's own configuration.
 
-use std::{collections::BTreeMap, path::Path};
+use std::path::Path;
 
-use anyhow::{Context as _, anyhow};
-use kperf_runtime::{ConfigError, Plugin};
+use anyhow::{Context as _, anyhow, bail, ensure};
+use kperf_runtime::{CommonKeysOptIn, ConfigError, Plugin};
 use kperf_text::file::{self, Kind};
-use serde::Deserialize;
-use serde_json::Value;
+use kperf_variables::{Variables, used_in};
+use serde_json::{Map, Value};
 
 use super::{
-    common_keys::CommonKeys,
+    common_keys::{COMMON_KEYS, CommonKeys},
     file_types::file_types,
+    keys::key_names,
     overrides::{Overrides, read_yaml},
     profile::{Document, FieldReader, ProfileError},
     units,
+    variables::{Format, ResolvedVariables},
 };
 use crate::{
     plugins::file_access::FileAccess,
     process::exit_code::{Exit, ExitError, OrExit as _},
 };
+
+const MAX_MANIFEST_BYTES: u64 = 32 << 20;
 
 #[derive(Clone, Debug)]
 pub struct BenchmarkFile {
@@ -27,66 +31,207 @@ pub struct BenchmarkFile {
     pub common: CommonKeys,
 }
 
-/// The schema keyword `x-common-keys`. Without it, the host reads only `thresholds` and `grants`.
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct OptIn {
-    /// Maps other names to the common keys that they stand for.
-    aliases: BTreeMap<String, String>,
-}
-
 /// Reads the user's file, or else the plugin's default configuration, and applies the overrides. The default
 /// configuration cannot set common keys.
 pub fn read(
     plugin: &Plugin,
     file: Option<&Path>,
     overrides: &Overrides,
-    _files: &FileAccess,
+    files: &FileAccess,
 ) -> Result<BenchmarkFile, ExitError> {
-    let BenchmarkFile { config, common } = match file {
-        Some(file) => split(plugin, file).or_exit(Exit::Usage)?,
-        None => BenchmarkFile {
-            config: plugin.default_config(),
-            common: CommonKeys::default(),
-        },
-    };
-    let config = overrides
-        .apply(config, &plugin.manifest().config_schema)
+    let document = file
+        .map(|file| read_document(plugin, file))
+        .transpose()
         .or_exit(Exit::Usage)?;
+    let parts = match &plugin.manifest().declarations.common_keys {
+        Some(opt_in) => {
+            let document = document.unwrap_or_else(|| default_document(plugin, opt_in));
+            split_all_keys(document, plugin, opt_in, overrides, files)
+        }
+        None => split_host_keys(document.as_ref(), plugin, overrides),
+    };
+    let BenchmarkFile { config, common } = parts.or_exit(Exit::Usage)?;
     let config = units::resolve_config(plugin, Some(config))
         .map_err(|error| add_error_locations(error, file, overrides))
         .or_exit(Exit::Usage)?;
     Ok(BenchmarkFile { config, common })
 }
 
-fn split(plugin: &Plugin, file: &Path) -> anyhow::Result<BenchmarkFile> {
-    let keyword = plugin.manifest().config_schema.get("x-common-keys");
-    let opt_in = keyword
-        .map(OptIn::deserialize)
-        .transpose()
-        .context("invalid `x-common-keys`")?;
-    let document = read_document(plugin, file)?;
-    let mut config = document.to_json().map_err(ProfileError::from)?;
-    let written_name = |key| {
-        let mut aliases = opt_in.as_ref()?.aliases.iter();
-        let alias =
-            aliases.find(|(alias, name)| *name == key && document.value.get(alias).is_some());
-        Some(alias.map_or(key, |(alias, _)| alias.as_str()))
+/// Without `x-common-keys`, all overrides, and all keys except `thresholds` and `grants`, belong to the plugin.
+fn split_host_keys(
+    document: Option<&Document>,
+    plugin: &Plugin,
+    overrides: &Overrides,
+) -> anyhow::Result<BenchmarkFile> {
+    let written_name = |key| matches!(key, "thresholds" | "grants").then_some(key);
+    let mut file = match document {
+        Some(document) => split(document, ResolvedVariables::default(), written_name)?,
+        None => BenchmarkFile {
+            config: plugin.default_config(),
+            common: CommonKeys::default(),
+        },
     };
-    let mut reader = FieldReader::new(&document, false);
-    let common = CommonKeys::read(&mut reader, written_name);
-    if !reader.problems.is_empty() {
-        return Err(ProfileError::new(reader.problems).into());
-    }
-    if let Some(keys) = config.as_object_mut() {
-        for key in ["thresholds", "grants"]
+    file.config = overrides.apply(file.config, &plugin.manifest().config_schema)?;
+    Ok(file)
+}
+
+fn split_all_keys(
+    mut document: Document,
+    plugin: &Plugin,
+    opt_in: &CommonKeysOptIn,
+    overrides: &Overrides,
+    files: &FileAccess,
+) -> anyhow::Result<BenchmarkFile> {
+    let schema = &plugin.manifest().config_schema;
+    let own_keys = schema["properties"]
+        .as_object()
+        .into_iter()
+        .flatten()
+        .map(|(key, _)| key.as_str());
+    let setup_key = setup_key(&document, opt_in, overrides)?;
+    let format = Format {
+        keys: own_keys
+            .chain(key_names(COMMON_KEYS))
+            .chain([setup_key])
+            .collect(),
+        schema,
+        setup_key,
+        templates: &opt_in.templates,
+    };
+    let written = document.to_json().map_err(ProfileError::from)?;
+    let variables = format.resolve(&mut document, overrides)?;
+    // An override may also define a variable that the file or its manifests use without declaring it.
+    variables.check_undeclared(|name| {
+        let entries = document.value[setup_key]
+            .as_sequence()
             .into_iter()
-            .chain(written_name("setup"))
-        {
-            keys.remove(key);
-        }
+            .flatten();
+        let own_paths = opt_in.manifest_files.keys().map(|key| &document.value[key]);
+        let paths = entries.map(|entry| &entry["file"]).chain(own_paths);
+        let mut texts = paths
+            .filter_map(|path| files.read(path.as_str()?).ok())
+            .chain([written.to_string()]);
+        texts.any(|text| used_in(&text, &variables.values).contains(name))
+    })?;
+    let mut file = split(&document, variables, |key| {
+        Some(if key == "setup" { setup_key } else { key })
+    })?;
+    if let Value::Object(config) = &mut file.config {
+        complete_templates(config, &file.common, opt_in, files)?;
     }
-    Ok(BenchmarkFile { config, common })
+    Ok(file)
+}
+
+/// Returns `setup`, or the alias that the file or an override uses instead.
+fn setup_key<'a>(
+    document: &Document,
+    opt_in: &'a CommonKeysOptIn,
+    overrides: &Overrides,
+) -> Result<&'a str, ProfileError> {
+    let is_set = |key: &str| {
+        let is_variable = document.value["variables"].get(key).is_some();
+        document.value.get(key).is_some()
+            || !is_variable && overrides.0.iter().any(|item| item.key() == key)
+    };
+    match opt_in
+        .aliases
+        .iter()
+        .find(|(alias, key)| *key == "setup" && is_set(alias))
+    {
+        Some((alias, _)) if is_set("setup") => {
+            let message = format!("`{alias}` is an alias of `setup`; use only one of them");
+            Err(document.problem(alias, message).into())
+        }
+        Some((alias, _)) => Ok(alias),
+        None => Ok("setup"),
+    }
+}
+
+/// `written_name` returns the name that a common key has in the document, or `None` if the key belongs to the plugin.
+fn split<'a>(
+    document: &Document,
+    variables: ResolvedVariables,
+    written_name: impl Fn(&'a str) -> Option<&'a str>,
+) -> Result<BenchmarkFile, ProfileError> {
+    let mut reader = FieldReader::new(document, false);
+    let common = CommonKeys::read(&mut reader, variables, &written_name);
+    if !reader.problems.is_empty() {
+        return Err(ProfileError::new(reader.problems));
+    }
+    let mut config = match document.to_json()? {
+        Value::Null => Map::new(),
+        Value::Object(config) => config,
+        _ => {
+            return Err(document
+                .problem("", "the configuration is not a mapping of keys to values")
+                .into());
+        }
+    };
+    for key in COMMON_KEYS.iter().filter_map(|key| written_name(key.name)) {
+        config.remove(key);
+    }
+    Ok(BenchmarkFile {
+        config: config.into(),
+        common,
+    })
+}
+
+/// Adds the manifests of the files that the configuration names, and the variables that only the plugin can evaluate.
+fn complete_templates(
+    config: &mut Map<String, Value>,
+    common: &CommonKeys,
+    opt_in: &CommonKeysOptIn,
+    files: &FileAccess,
+) -> anyhow::Result<()> {
+    let variables = Variables::declared(common.variables.clone());
+    for (file_key, key) in &opt_in.manifest_files {
+        let Some(Value::String(path)) = config.get(file_key) else {
+            continue;
+        };
+        let location = common.location(file_key);
+        ensure!(
+            config.get(key).is_none_or(Value::is_null),
+            "{location}: set either `{key}` or `{file_key}`"
+        );
+        let manifest = read_manifest(path, files, &variables).context(location)?;
+        let manifest = if opt_in.templates.contains(key) {
+            variables.substitute_in_template(&manifest)
+        } else {
+            variables.substitute_declared(&manifest)
+        };
+        config.insert(key.clone(), manifest);
+    }
+    let per_object = variables.per_object_values();
+    if !opt_in.templates.is_empty() && !per_object.is_empty() {
+        config.insert("variables".to_owned(), per_object.into());
+    }
+    Ok(())
+}
+
+fn read_manifest(path: &str, files: &FileAccess, variables: &Variables) -> anyhow::Result<Value> {
+    let text = files
+        .read(path)
+        .map_err(|failure| anyhow!(failure.message))?;
+    let documents = yaml::documents(&text).with_context(|| format!("{path} is not valid YAML"))?;
+    let Ok([manifest]) = <[Value; 1]>::try_from(documents) else {
+        bail!("{path} must have exactly one manifest; put other objects into `setup`");
+    };
+    ensure!(
+        variables.rendered_size(&manifest, 0) <= MAX_MANIFEST_BYTES,
+        "{path} is larger than {} MiB with its variables substituted",
+        MAX_MANIFEST_BYTES >> 20
+    );
+    Ok(manifest)
+}
+
+fn default_document(plugin: &Plugin, opt_in: &CommonKeysOptIn) -> Document {
+    let mut config = plugin.default_config();
+    if let Value::Object(keys) = &mut config {
+        keys.retain(|name, _| {
+            !opt_in.aliases.contains_key(name) && COMMON_KEYS.iter().all(|key| key.name != name)
+        });
+    }
+    Document::from_json(&config, Path::new(&plugin.manifest().name))
 }
 
 /// A configuration that is also the input file of another tool is parsed by the rules of that tool.

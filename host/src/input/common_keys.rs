@@ -7,12 +7,30 @@ use kperf_cluster::access::grant::Grant;
 use kperf_results::threshold::ThresholdSpec;
 use serde_json::{Map, Value};
 
-use super::profile::{Document, FieldReader, Problem, SetupEntry};
+use super::{
+    keys::{Key, keys},
+    profile::{Document, FieldReader, Problem, SETUP_KEYS, SetupEntry, THRESHOLD_KEYS},
+    variables::ResolvedVariables,
+};
+
+/// The top-level keys that all input files have.
+pub const COMMON_KEYS: &[Key] = keys! {
+    /// Values for `$NAME` anywhere in the file. Override a value with `--set NAME=VALUE`.
+    "variables": Map(&Any);
+    /// Objects that are created in order before the measurement, and deleted after it.
+    "setup": List(&Mapping(SETUP_KEYS));
+    /// Pass/fail thresholds: expressions such as `response p99 < 1s`, or mappings with options.
+    "thresholds": List(&AnyOf(&[String, Mapping(THRESHOLD_KEYS)]));
+    /// API requests that third-party plugins may send, as `VERBS:RESOURCE[.GROUP][@NAMESPACE]`, such as `list:pods`.
+    "grants": NonEmptyList(&String);
+};
 
 #[derive(Clone, Debug, Default)]
 pub struct CommonKeys {
     /// The values of the variables, including overrides.
     pub variables: Map<String, Value>,
+    /// The variables as entries of the report's `environment`, without secrets.
+    pub variable_facts: Vec<(String, String)>,
     /// The objects to create before the measurement. Their manifests still refer to the variables.
     pub setup: Vec<SetupEntry>,
     pub thresholds: Vec<ThresholdSpec>,
@@ -27,6 +45,7 @@ impl CommonKeys {
     /// in the document, or `None` if the key belongs to a plugin.
     pub(super) fn read<'a>(
         reader: &mut FieldReader<'_>,
+        variables: ResolvedVariables,
         written_name: impl Fn(&'a str) -> Option<&'a str>,
     ) -> Self {
         let document = reader.document;
@@ -34,7 +53,8 @@ impl CommonKeys {
             return Self::default();
         };
         Self {
-            variables: Map::new(),
+            variables: variables.values,
+            variable_facts: variables.facts,
             setup: written_name("setup").map_or_else(Vec::new, |key| reader.setup(top, key)),
             thresholds: reader.thresholds("", top),
             grants: reader.grants(top),

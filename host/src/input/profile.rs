@@ -37,7 +37,7 @@ use jiff::SignedDuration;
 use kperf_engine::config::{ArrivalProcess, Stage};
 use kperf_formats::status_pattern::StatusPattern;
 use kperf_text::file::{self, Kind};
-pub use parse::{COMMON_KEYS, PROFILE_KEYS, SPEC_KEYS};
+pub use parse::{PROFILE_KEYS, SPEC_KEYS};
 pub use request_entry::{PLUGIN_KEYS, WORKFLOW_KEYS, request_keys};
 pub use request_kind::{REQUEST_KINDS, RequestKind};
 pub use run_scope::RunScope;
@@ -50,7 +50,12 @@ pub(super) use yaml_document::Document;
 pub use yaml_document::{from_yaml, yaml_to_json};
 pub(super) use yaml_fields::FieldReader;
 
-use super::{common_keys::CommonKeys, overrides::Overrides};
+use super::{
+    common_keys::{COMMON_KEYS, CommonKeys},
+    keys::key_names,
+    overrides::Overrides,
+    variables,
+};
 use crate::plugins::{file_access::FileAccess, lockfile::Lock};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -279,15 +284,27 @@ pub struct ParsedProfile {
 pub fn read(
     path: &Path,
     lenient: bool,
-    _overrides: &Overrides,
+    overrides: &Overrides,
 ) -> Result<ParsedProfile, ProfileError> {
-    parse(&file::read(path, Kind::PROFILE)?, path, lenient)
+    parse_with_overrides(&file::read(path, Kind::PROFILE)?, path, lenient, overrides)
 }
 
 /// Parses a profile. `file` is used in messages and as the base of plugin paths. With `lenient`, unknown keys cause a
 /// warning instead of an error.
 pub fn parse(text: &str, file: &Path, lenient: bool) -> Result<ParsedProfile, ProfileError> {
-    parse::from_document(Document::parse(text, file, lenient)?, lenient)
+    parse_with_overrides(text, file, lenient, &Overrides::default())
+}
+
+fn parse_with_overrides(
+    text: &str,
+    file: &Path,
+    lenient: bool,
+    overrides: &Overrides,
+) -> Result<ParsedProfile, ProfileError> {
+    let mut document = Document::parse(text, file, lenient)?;
+    let keys = key_names(&[PROFILE_KEYS, COMMON_KEYS].concat());
+    let variables = variables::resolve_load(&mut document, overrides, keys)?;
+    parse::from_document(document, variables, lenient)
 }
 
 impl Profile {

@@ -3,10 +3,9 @@
 use std::fs;
 
 use kperf_host::{
+    input::common_keys::COMMON_KEYS,
     input::keys::key_names,
-    input::profile::{
-        COMMON_KEYS, GROUP_KEYS, PROFILE_KEYS, REQUEST_KINDS, SPEC_KEYS, request_keys,
-    },
+    input::profile::{GROUP_KEYS, PROFILE_KEYS, REQUEST_KINDS, SPEC_KEYS, request_keys},
     network_benchmark::Measurement,
     plugins::{lockfile::LockEntry, plugin_index::PublishedPlugin},
     server_metrics::prometheus::QueriesFile,

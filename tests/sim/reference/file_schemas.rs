@@ -1,7 +1,7 @@
 //! Generates the self-contained JSON Schemas in `docs/schemas/`.
 
 use kperf_host::{
-    input::profile::COMMON_KEYS, network_benchmark::Measurement,
+    input::common_keys::COMMON_KEYS, network_benchmark::Measurement,
     server_metrics::prometheus::QueriesFile,
 };
 use kperf_sdk::config::schema;

@@ -8,6 +8,8 @@ use super::metric_extraction::{Measure, loads, observations};
 
 /// The prefix of the entries in a report's `environment` that describe the configuration of a benchmark.
 pub const SETTING_PREFIX: &str = "setting/";
+/// The prefix of the entries that hold the values of a file's variables.
+pub const VARIABLE_PREFIX: &str = "variable/";
 
 /// Settings of a phase that the user chooses. All other settings are derived from these.
 const SETTINGS: [&str; 13] = [
@@ -58,6 +60,11 @@ pub(super) fn differences(before: &[&Report], after: &[&Report]) -> Vec<Finding>
             for key in benchmark_keys.iter().filter(|_| !values.is_empty()) {
                 let value = values.get(key).unwrap_or(&"none");
                 record(&mut settings, (*key).to_owned(), side, value);
+            }
+            for (key, value) in &report.environment {
+                if let Some(name) = key.strip_prefix(VARIABLE_PREFIX) {
+                    record(&mut settings, format!("variable {name}"), side, value);
+                }
             }
             for peak in observations(report)
                 .iter()

@@ -14,17 +14,10 @@ use super::{
     yaml_document::Document,
     yaml_fields::{FieldReader, get_non_null},
 };
-use crate::input::common_keys::CommonKeys;
 use crate::input::keys::{Key, keys};
-
-/// The top-level keys that all input files have.
-pub const COMMON_KEYS: &[Key] = keys! {
-    /// Objects that are created in order before the measurement, and deleted after it.
-    "setup": List(&Mapping(super::SETUP_KEYS));
-    /// Pass/fail thresholds: expressions such as `response p99 < 1s`, or mappings with options.
-    "thresholds": List(&AnyOf(&[String, Mapping(super::THRESHOLD_KEYS)]));
-    /// API requests that third-party plugins may send, as `VERBS:RESOURCE[.GROUP][@NAMESPACE]`, such as `list:pods`.
-    "grants": NonEmptyList(&String);
+use crate::input::{
+    common_keys::{COMMON_KEYS, CommonKeys},
+    variables::ResolvedVariables,
 };
 
 /// The top-level keys of a profile, apart from the common keys.
@@ -77,6 +70,7 @@ pub const SPEC_KEYS: &[Key] = keys! {
 
 pub(super) fn from_document(
     document: Document,
+    variables: ResolvedVariables,
     lenient: bool,
 ) -> Result<ParsedProfile, ProfileError> {
     let mut reader = FieldReader::new(&document, lenient);
@@ -88,7 +82,7 @@ pub(super) fn from_document(
         ),
         _ => Default::default(),
     };
-    let common = CommonKeys::read(&mut reader, Some);
+    let common = CommonKeys::read(&mut reader, variables, Some);
     let FieldReader {
         problems, warnings, ..
     } = reader;

@@ -14,8 +14,12 @@ use super::{
     yaml_document::Document,
     yaml_fields::{FieldReader, get_non_null, to_string_list},
 };
-use crate::input::keys::{Key, keys};
-use crate::input::overrides::Overrides;
+use crate::input::{
+    common_keys::COMMON_KEYS,
+    keys::{Key, key_names, keys},
+    overrides::Overrides,
+    variables,
+};
 
 /// The top-level keys of a runner group file.
 pub const GROUP_KEYS: &[Key] = keys! {
@@ -111,9 +115,13 @@ pub fn parse_group(
     text: &str,
     file: &Path,
     lenient: bool,
-    _overrides: &Overrides,
+    overrides: &Overrides,
 ) -> Result<GroupFile, ProfileError> {
-    let document = Document::parse(text, file, lenient)?;
+    let mut document = Document::parse(text, file, lenient)?;
+    move_common_keys_to_top(&mut document)?;
+    let keys = key_names(&[GROUP_KEYS, COMMON_KEYS].concat());
+    let variables = variables::resolve_load(&mut document, overrides, keys)?;
+    move_common_keys_to_profile(&mut document);
     let mut reader = FieldReader::new(&document, lenient);
     let settings = reader.group_settings(&document);
     let FieldReader {
@@ -123,7 +131,7 @@ pub fn parse_group(
     } = reader;
     let profile = document
         .subdocument("loadProfile")
-        .map(|subdocument| parse::from_document(subdocument, lenient));
+        .map(|subdocument| parse::from_document(subdocument, variables, lenient));
     let profile = match profile {
         Some(Ok(parsed)) => {
             warnings.extend(parsed.warnings);
@@ -143,6 +151,44 @@ pub fn parse_group(
             ..settings
         }),
         _ => Err(ProfileError::new(problems)),
+    }
+}
+
+/// The common keys that may be either at the top level or in `loadProfile`. The grants of both places add up.
+fn movable_keys() -> impl Iterator<Item = &'static str> {
+    COMMON_KEYS
+        .iter()
+        .map(|key| key.name)
+        .filter(|name| *name != "grants")
+}
+
+/// Overrides address the common keys at the top level, as in every other file.
+fn move_common_keys_to_top(document: &mut Document) -> Result<(), Problem> {
+    for key in movable_keys() {
+        let profile = document
+            .value
+            .get_mut("loadProfile")
+            .and_then(Yaml::as_mapping_mut);
+        if let Some(value) = profile.and_then(|profile| profile.remove(key))
+            && let Some(top) = document.value.as_mapping_mut()
+            && top.insert(key.into(), value).is_some()
+        {
+            return Err(document.problem(key, "is also set in `loadProfile`; remove one of them"));
+        }
+    }
+    Ok(())
+}
+
+fn move_common_keys_to_profile(document: &mut Document) {
+    for key in movable_keys() {
+        if let Some(value) = document
+            .value
+            .as_mapping_mut()
+            .and_then(|top| top.remove(key))
+            && let Some(Yaml::Mapping(profile)) = document.value.get_mut("loadProfile")
+        {
+            profile.insert(key.into(), value);
+        }
     }
 }
 

@@ -40,6 +40,13 @@ impl Profile {
             top.insert("warmUp".into(), write_duration(warm_up));
         }
         if !self.common.setup.is_empty() {
+            // Only the manifests of the set-up still refer to the variables.
+            if !self.common.variables.is_empty() {
+                top.insert(
+                    "variables".into(),
+                    serde_yaml::to_value(&self.common.variables)?,
+                );
+            }
             let entries: Vec<_> = self.common.setup.iter().map(SetupEntry::to_json).collect();
             top.insert("setup".into(), serde_yaml::to_value(entries)?);
         }

@@ -1,0 +1,166 @@
+//! The common key `variables`: applies `--set` to a file, and substitutes the variables before any other key is read.
+
+mod report_facts;
+mod substitution;
+
+use serde_json::{Map, Value};
+
+pub use self::report_facts::fingerprint;
+use super::{
+    overrides::{Override, Overrides},
+    profile::{Document, Problem, ProfileError},
+};
+use crate::terminal::did_you_mean::closest_match;
+
+/// How much larger a file may become by substitution.
+const MAX_GROWTH_BYTES: u64 = 32 << 20;
+
+/// The properties of a file format that affect overrides and substitution.
+pub(super) struct Format<'a> {
+    /// The top-level keys, including the common keys.
+    pub(super) keys: Vec<&'a str>,
+    /// The schema of a plugin's own keys, or null.
+    pub(super) schema: &'a Value,
+    /// The name that `setup` has in the file.
+    pub(super) setup_key: &'a str,
+    /// The keys that a plugin renders again for each object.
+    pub(super) templates: &'a [String],
+}
+
+#[derive(Default)]
+pub(super) struct ResolvedVariables {
+    pub(super) values: Map<String, Value>,
+    pub(super) facts: Vec<(String, String)>,
+    /// The names that only an override defines, each with the error for a misspelling.
+    undeclared: Vec<(String, Problem)>,
+}
+
+impl ResolvedVariables {
+    /// Rejects the first undeclared name for which `is_allowed` returns false.
+    pub(super) fn check_undeclared(
+        &self,
+        is_allowed: impl Fn(&str) -> bool,
+    ) -> Result<(), ProfileError> {
+        let unknown = self.undeclared.iter().find(|(name, _)| !is_allowed(name));
+        unknown.map_or(Ok(()), |(_, problem)| Err(problem.clone().into()))
+    }
+}
+
+/// Resolves a profile or a runner group file, whose top-level keys are `keys`.
+pub(super) fn resolve_load(
+    document: &mut Document,
+    overrides: &Overrides,
+    keys: Vec<&str>,
+) -> Result<ResolvedVariables, ProfileError> {
+    let format = Format {
+        keys,
+        schema: &Value::Null,
+        setup_key: "setup",
+        templates: &[],
+    };
+    let variables = format.resolve(document, overrides)?;
+    variables.check_undeclared(|_| false)?;
+    Ok(variables)
+}
+
+impl Format<'_> {
+    /// Applies the overrides to the document, and substitutes its variables.
+    pub(super) fn resolve(
+        &self,
+        document: &mut Document,
+        overrides: &Overrides,
+    ) -> Result<ResolvedVariables, ProfileError> {
+        if overrides.is_empty() && document.value.get("variables").is_none() {
+            return Ok(ResolvedVariables::default());
+        }
+        let file = document.to_json()?;
+        let flag_problem = |message: String| Problem {
+            position: None,
+            ..document.problem("", message)
+        };
+        let declared = read_values(&file, document)?;
+        let overrides = Overrides(
+            overrides
+                .0
+                .iter()
+                .map(|item| self.qualify(item, &file))
+                .collect(),
+        );
+        let mut undeclared = Vec::new();
+        for item in overrides.0.iter().filter(|item| item.key() == "variables") {
+            if let Some(name) = item
+                .path
+                .get(1)
+                .filter(|name| !declared.contains_key(*name))
+            {
+                let problem = flag_problem(self.unknown_name(name, &declared));
+                if kperf_variables::validate_name(name).is_err() {
+                    return Err(problem.into());
+                }
+                undeclared.push((name.clone(), problem));
+            }
+        }
+        let file = overrides
+            .apply(file, self.schema)
+            .map_err(|error| flag_problem(format!("{error:#}")))?;
+        let values = read_values(&file, document)?;
+        if substitution::growth_bytes(&file, &values) > MAX_GROWTH_BYTES {
+            let message = format!(
+                "substituting the variables adds more than {} MiB to the file",
+                MAX_GROWTH_BYTES >> 20
+            );
+            return Err(document.problem("variables", message).into());
+        }
+        document.update(&substitution::substitute_file(&file, &values, self));
+        Ok(ResolvedVariables {
+            facts: report_facts::describe(&file, &values),
+            values,
+            undeclared,
+        })
+    }
+
+    /// Moves an override below `variables`, unless it names a key.
+    fn qualify(&self, item: &Override, file: &Value) -> Override {
+        let name = item.key();
+        let is_key = match file["variables"].as_object() {
+            // A plugin's setting takes precedence over a variable of the same name, unless it has the variable's value.
+            Some(declared) if declared.contains_key(name) && name != "variables" => {
+                let types = &self.schema["properties"][name]["type"];
+                let is_setting = !types.is_null() && types != "array" && types[0] != "array";
+                is_setting
+                    && !kperf_variables::used_in(&file[name].to_string(), declared).contains(name)
+            }
+            _ => self.keys.contains(&name) || file.get(name).is_some(),
+        };
+        if is_key {
+            item.clone()
+        } else {
+            item.clone().below("variables")
+        }
+    }
+
+    fn unknown_name(&self, name: &str, declared: &Map<String, Value>) -> String {
+        let names: Vec<&str> = declared.keys().map(String::as_str).collect();
+        let hint = match closest_match(name, names.iter().chain(&self.keys).copied()) {
+            Some(closest) if closest != name => format!("did you mean `{closest}`?"),
+            _ if names.is_empty() => {
+                "the file has no `variables`, and no top-level key of this name".to_owned()
+            }
+            _ => format!("the file declares {}", names.join(", ")),
+        };
+        format!("cannot set the unknown variable `{name}`; {hint}")
+    }
+}
+
+fn read_values(file: &Value, document: &Document) -> Result<Map<String, Value>, Problem> {
+    let values = match &file["variables"] {
+        Value::Null => Map::new(),
+        Value::Object(values) => values.clone(),
+        _ => return Err(document.problem("variables", "must be a mapping from names to values")),
+    };
+    for name in values.keys() {
+        kperf_variables::validate_name(name)
+            .map_err(|message| document.problem(&format!("variables.{name}"), message))?;
+    }
+    Ok(values)
+}

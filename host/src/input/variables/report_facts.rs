@@ -1,0 +1,102 @@
+//! Describes the variables in the report. A value that may be a secret is replaced by its fingerprint.
+
+use std::collections::BTreeMap;
+
+use kperf_cluster::api::chunked_payload::sha256;
+use kperf_engine::request::redaction::names_credential;
+use kperf_results::compare::VARIABLE_PREFIX;
+use serde_json::{Map, Value};
+
+/// Enough to detect a change, and too few to identify a secret by trying candidates.
+const FINGERPRINT_DIGITS: usize = 4;
+const MAX_TEXT_BYTES: usize = 100;
+/// A longer run of letters and digits is probably a token.
+const MAX_WORD_BYTES: usize = 19;
+/// A version or an amount has few letters: `v1.30`, `1m30s`, `600/min`.
+const MAX_AMOUNT_LETTERS: usize = 3;
+/// The keys below which credentials commonly appear.
+const SENSITIVE_KEYS: [&str; 8] = [
+    "args",
+    "body",
+    "command",
+    "env",
+    "headers",
+    "query",
+    "stringData",
+    "url",
+];
+
+pub fn fingerprint(text: &str) -> String {
+    format!("hash {:.FINGERPRINT_DIGITS$}", sha256(text.as_bytes()))
+}
+
+/// Returns one entry of the report's `environment` for each variable. `file` is not substituted yet.
+pub(super) fn describe(file: &Value, values: &Map<String, Value>) -> Vec<(String, String)> {
+    let mut uses = BTreeMap::new();
+    find_uses(file, false, values, &mut uses);
+    let describe = |(name, value): (&String, &Value)| {
+        let is_safe = match (value, uses.get(name.as_str())) {
+            (Value::Null | Value::Bool(_) | Value::Number(_), _) => true,
+            (Value::String(text), Some(false)) => is_plain(text),
+            // Only the files that this file names can use the variable, and they may contain Secrets.
+            (Value::String(text), None) => is_plain(text) && is_amount(text),
+            _ => false,
+        };
+        let text = kperf_variables::to_text(value.clone());
+        let text = if is_safe && !names_credential(name) {
+            text
+        } else {
+            fingerprint(&text)
+        };
+        (format!("{VARIABLE_PREFIX}{name}"), text)
+    };
+    values.iter().map(describe).collect()
+}
+
+/// Records for each variable in `value` whether any of its uses is in a sensitive place.
+fn find_uses<'a>(
+    value: &'a Value,
+    is_sensitive: bool,
+    values: &Map<String, Value>,
+    uses: &mut BTreeMap<&'a str, bool>,
+) {
+    match value {
+        Value::String(text) => {
+            let has_query_or_user = text.contains(['?', '@']);
+            for name in kperf_variables::used_in(text, values) {
+                *uses.entry(name).or_default() |= is_sensitive || has_query_or_user;
+            }
+        }
+        Value::Array(items) => {
+            for item in items {
+                find_uses(item, is_sensitive, values, uses);
+            }
+        }
+        Value::Object(entries) => {
+            let may_be_secret = value["kind"]
+                .as_str()
+                .is_some_and(|kind| kind == "Secret" || kind.contains('$'));
+            for (key, child) in entries {
+                // The variables of a request pass a value on under another name.
+                let is_sensitive_key = key == "variables"
+                    || key == "data" && may_be_secret
+                    || SENSITIVE_KEYS.contains(&key.as_str())
+                    || names_credential(key);
+                find_uses(child, is_sensitive || is_sensitive_key, values, uses);
+            }
+        }
+        _ => {}
+    }
+}
+
+fn is_plain(text: &str) -> bool {
+    let is_word =
+        |word: &str| word.len() <= MAX_WORD_BYTES && word.chars().all(char::is_alphanumeric);
+    text.len() <= MAX_TEXT_BYTES && text.split([' ', '-', '_', '.', '/', ':', '%']).all(is_word)
+}
+
+fn is_amount(text: &str) -> bool {
+    text.trim_start_matches('v')
+        .starts_with(|c: char| c.is_ascii_digit())
+        && text.matches(char::is_alphabetic).count() <= MAX_AMOUNT_LETTERS
+}
