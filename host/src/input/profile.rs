@@ -33,6 +33,7 @@ pub use client_count::ClientCount;
 pub use diagnostic::{KeyError, Problem, ProfileError};
 pub use flags_and_defaults::{MAX_AUTO_CLIENTS, MAX_CLIENTS, MAX_CONNS, ResolvedProfile};
 use http::HeaderValue;
+use kperf_results::threshold::ThresholdSpec;
 use jiff::SignedDuration;
 use kperf_engine::config::{ArrivalProcess, Stage};
 use kperf_formats::status_pattern::StatusPattern;
@@ -150,11 +151,21 @@ pub struct LoadSpec {
     pub max_retries: Option<i64>,
     /// The request mix. At least one entry has non-zero shares.
     pub entries: Vec<RequestSpec>,
+    /// As written. The profile's common keys have these thresholds too, each restricted to the phase.
+    pub thresholds: Vec<ThresholdSpec>,
     /// The key path in the profile, such as `specs[0]`.
     pub path: String,
 }
 
 impl LoadSpec {
+    /// Returns the name of the phase, if this is the spec at `index` of `count` specs.
+    fn phase_name(&self, index: usize, count: usize) -> String {
+        self.name.clone().unwrap_or_else(|| match count {
+            1 => "load".to_owned(),
+            _ => format!("load-{}", index + 1),
+        })
+    }
+
     /// Returns whether the spec has `stages` or `arrivals`.
     pub fn shapes_arrivals(&self) -> bool {
         !self.stages.is_empty() || self.arrivals.is_some()

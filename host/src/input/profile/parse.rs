@@ -64,6 +64,8 @@ pub const SPEC_KEYS: &[Key] = keys! {
     "disableHTTP2": Boolean, default("false");
     /// Maximum number of retries after a 429 or 5xx response with `Retry-After`.
     "maxRetries": Integer, default("0");
+    /// Thresholds on the requests of this phase alone, in the form of the top-level `thresholds`.
+    "thresholds": List(&AnyOf(&[String, Mapping(super::THRESHOLD_KEYS)]));
     /// The request mix.
     "requests": NonEmptyList(&Named("request")), required();
 };
@@ -82,7 +84,8 @@ pub(super) fn from_document(
         ),
         _ => Default::default(),
     };
-    let common = CommonKeys::read(&mut reader, variables, Some);
+    let mut common = CommonKeys::read(&mut reader, variables, Some);
+    common.thresholds.extend(reader.load_thresholds(&specs));
     let FieldReader {
         problems, warnings, ..
     } = reader;
@@ -196,6 +199,7 @@ impl FieldReader<'_> {
             disable_http2: self.boolean(path, map, "disableHTTP2"),
             max_retries: self.integer(path, map, "maxRetries"),
             entries: self.entries(path, map),
+ thresholds: self.thresholds(path, map),
             path: path.to_owned(),
         };
         Some(spec)
