@@ -228,6 +228,7 @@ fn invalid_thresholds_are_rejected_with_their_line() {
             r#"status_409{name="other"} < 1"#,
             r#"no request named "other""#,
         ),
+        (r#"failed < 1 in "laod""#, r#"no load named "laod""#),
         ("workflow p99 < 1s", "the load has no workflows"),
         (
             "{expression: server_cpu < 1, window: 5s}",
@@ -252,20 +253,54 @@ fn invalid_thresholds_are_rejected_with_their_line() {
 }
 
 #[test]
-fn searches_and_benchmarks_reject_windows() {
+fn thresholds_of_a_spec_apply_to_that_spec() {
     let kperf = kperf!();
-    kperf.write(
-        "p.yaml",
-        &profile("total: 1", GET, &["{expression: failed < 1, window: 5s}"]),
+    let workflow = "{name: w, steps: [{name: get, path: /api/v1/nodes/node-1}]}";
+    let profile = format!(
+        "version: 1\nspecs:\n\
+         - {{name: a, total: 2, requests: [{workflow}], thresholds: [sent == 2, workflow count == 2]}}\n\
+         - {{total: 3, requests: [{workflow}], thresholds: [sent == 2, workflow count == 3, kubernetes-api-slos]}}\n"
     );
-    let benchmark = [
-        "run",
-        "--plugin=pod_startup_latency",
-        "--sim",
-        "--threshold=errors ratio < 1% abort",
-    ];
-    for command in [&["search", "p.yaml", "--sim"][..], &benchmark] {
-        let output = kperf.run(command).assert_exit_code(2);
-        output.assert_stderr_contains(&["apply only to load tests"]);
+    for (flags, case) in [
+        (&[][..], "local"),
+        (&["--runners=1", "--local"], "distributed"),
+    ] {
+        run(&kperf, &profile, flags).assert_exit_code(3);
+        kperf
+            .run(&["merge", "r.json", "--output=json=m.json"])
+            .assert_exit_code(3);
+        for report in [kperf.json("r.json"), kperf.json("m.json")] {
+            let results = thresholds(&report);
+            let expected = [
+                (r#"sent == 2 in "a""#, true),
+                (r#"workflow count == 2 in "a""#, true),
+                (r#"sent == 2 in "load-2""#, false),
+                (r#"workflow count == 3 in "load-2""#, true),
+            ];
+            assert_eq!(results[..4], expected, "{case}");
+            assert_eq!(
+                results[4].0,
+                r#"api_call_latency{verb="GET",resource="nodes"} p99 <= 1s in "load-2""#
+            );
+            assert!(report["thresholds"][4]["measured"].is_number(), "{case}");
+        }
     }
+}
+
+#[test]
+fn thresholds_of_a_spec_that_never_ran_do_not_pass() {
+    let kperf = kperf!();
+    let spec =
+        format!("rate: 5, duration: 1h, conns: 1, client: 5, contentType: json, requests: [{GET}]");
+    let profile = format!(
+        "version: 1\nspecs:\n- {{{spec}, thresholds: [sent < 2 abort]}}\n- {{{spec}, thresholds: [errors count == 0]}}\n"
+    );
+    run(&kperf, &profile, &[]).assert_exit_code(3);
+    assert_eq!(
+        thresholds(&kperf.json("r.json")),
+        [
+            (r#"sent < 2 abort in "load-1""#, false),
+            (r#"errors count == 0 in "load-2""#, false)
+        ]
+    );
 }

@@ -10,6 +10,7 @@ mod attacks;
 mod audit_log_users;
 mod backward_compatibility;
 mod basic_load;
+mod benchmark_thresholds;
 mod benchmarks;
 mod breakdown_outputs;
 mod builtin_plugin_names;

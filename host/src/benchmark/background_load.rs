@@ -23,7 +23,10 @@ use kperf_engine::{
     histogram::TimeHistogram,
     phase_result::{Interval, counter},
 };
-use kperf_results::report_builder::MeasuredPhase;
+use kperf_results::{
+    report_builder::MeasuredPhase,
+    threshold::{ParseError, ThresholdSpec},
+};
 use kperf_runtime::{
     Failure, async_trait,
     benchmark::{LoadHandle, LoadHost, LoadOutcome, Second},
@@ -93,6 +96,8 @@ struct LoadRequest {
     base_path: PathBuf,
     profile: Profile,
     resolved: ResolvedProfile,
+    /// The thresholds of the specs, with the names that their phases have in the run.
+    thresholds: Vec<ThresholdSpec>,
     runners: u32,
 }
 
@@ -123,6 +128,9 @@ impl LoadHost for Host {
         let start = async {
             let request = self.parse_load_request(name, profile, runners.max(1))?;
             self.provide_namespace(&request.profile).await?;
+            for threshold in &request.thresholds {
+                self.loads.thresholds.add(threshold.clone());
+            }
             match &self.benchmark.runners {
                 Some(placement) => self.start_group(placement, request).await,
                 None => self.start_thread(&request).await,
@@ -162,7 +170,11 @@ impl Host {
                 PluginRef::Name(name) => files.check_name(name)?,
             }
         }
+        let thresholds =
+            run_thresholds(&name, &profile).map_err(|error| invalid_load(&name, error))?;
+        self.thresholds.check(&thresholds)?;
         Ok(LoadRequest {
+            thresholds,
             name,
             text,
             base_path,
@@ -323,10 +335,15 @@ fn parse_profile(
         .profile
         .resolve()
         .map_err(|error| invalid_load(name, error))?;
-    if !parsed.profile.common.thresholds.is_empty() {
+    let in_specs = parsed
+        .profile
+        .specs
+        .iter()
+        .flat_map(|spec| &spec.thresholds);
+    if parsed.profile.common.thresholds.len() > in_specs.count() {
         return Err(invalid_load(
             name,
-            "a plugin's profile cannot contain thresholds, because they apply to the whole run; set them in the benchmark's configuration",
+            "a plugin's profile cannot contain top-level thresholds, because they apply to the whole run; set them in a spec, or in the benchmark's configuration",
         ));
     }
     if !parsed.profile.common.setup.is_empty() {
@@ -342,6 +359,16 @@ fn parse_profile(
         ));
     }
     Ok((parsed.profile, resolved))
+}
+
+fn run_thresholds(load: &str, profile: &Profile) -> Result<Vec<ThresholdSpec>, ParseError> {
+    let thresholds = profile.specs.iter().enumerate().flat_map(|(index, spec)| {
+        let phase = phase_name(load, spec.name.as_deref(), index, profile.specs.len() > 1);
+        spec.thresholds
+            .iter()
+            .map(move |threshold| threshold.in_load(&phase))
+    });
+    thresholds.collect()
 }
 
 fn phase_name(load: &str, spec: Option<&str>, index: usize, is_multi_phase: bool) -> String {

@@ -72,8 +72,12 @@ impl Resolver<'_> {
             Input::Plugin { config, .. } => config.as_deref(),
         };
         let (mut job, workload) = self.step_workload(file, options)?;
-        // The thresholds apply to each step, not to the whole run.
-        let thresholds = std::mem::take(&mut job.thresholds);
+        // The thresholds apply to each step, not to the whole run. A step has only one load.
+        let thresholds: Vec<_> = job
+            .thresholds
+            .drain(..)
+            .map(|threshold| threshold.without_load())
+            .collect();
         let expressions: Vec<&str> = thresholds.iter().map(ThresholdSpec::expression).collect();
         let mut config = json!({
             "limits": expressions, "from": options.from, "to": options.to, "precision": options.precision_percent / 100.0,

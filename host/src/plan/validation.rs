@@ -139,7 +139,8 @@ pub(super) fn only_warns_about_thresholds(profile: &Profile) -> bool {
             .any(|entry| entry.name.is_some() || !entry.expect.is_empty());
         spec.shapes_arrivals() || spec.uses_iteration_keys() || has_entry_keys
     };
-    let has_new_syntax = |threshold: &ThresholdSpec| !threshold.options().is_empty();
+    let has_new_syntax =
+        |threshold: &ThresholdSpec| !threshold.options().is_empty() || threshold.load().is_some();
     profile.common.setup.is_empty()
         && !profile.specs.iter().any(has_new_keys)
         && !profile.common.thresholds.iter().any(has_new_syntax)

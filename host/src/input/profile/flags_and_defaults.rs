@@ -76,10 +76,7 @@ impl Profile {
         for (index, spec) in self.specs.iter().enumerate() {
             let spec_conns = resolver.conns(spec);
             resolver.warn_if_kperf_is_slower(spec, *conns.get_or_insert(spec_conns));
-            let name = spec.name.clone().unwrap_or_else(|| match self.specs.len() {
-                1 => "load".to_owned(),
-                _ => format!("load-{}", index + 1),
-            });
+            let name = spec.phase_name(index, self.specs.len());
             if phases.iter().any(|phase: &PhaseConfig| phase.name == name) {
                 let message = format!("duplicate spec name: {name}");
                 resolver.add_problem(spec, "name", false, message);

@@ -199,7 +199,7 @@ impl FieldReader<'_> {
             disable_http2: self.boolean(path, map, "disableHTTP2"),
             max_retries: self.integer(path, map, "maxRetries"),
             entries: self.entries(path, map),
- thresholds: self.thresholds(path, map),
+            thresholds: self.thresholds(path, map),
             path: path.to_owned(),
         };
         Some(spec)

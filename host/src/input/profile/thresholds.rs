@@ -5,6 +5,7 @@ use kperf_results::threshold::{API_SLOS_PRESET, Options, ThresholdSpec};
 use serde_yaml::{Mapping, Value as Yaml};
 
 use super::{
+    LoadSpec,
     source_map::{item_path, key_path},
     yaml_fields::{FieldReader, get_non_null},
 };
@@ -19,7 +20,7 @@ pub const THRESHOLD_KEYS: &[Key] = keys! {
     "preset": Enum(&[API_SLOS_PRESET]), one_of();
     /// The threshold must hold in every sliding window of this length, in seconds or with a unit (`30s`).
     "window": Duration;
-    /// Ends the run when the threshold fails, with its report and exit code 3.
+    /// Ends the run when the threshold fails, with its report and exit code 3. In a search, ends the step.
     "abortOnFail": Boolean, default("false");
     /// With `abortOnFail`, how long the load runs before it can be aborted.
     "delayAbortEval": Duration, default("0");
@@ -46,8 +47,24 @@ impl FieldReader<'_> {
         }
     }
 
+    /// Returns the thresholds of all specs, each restricted to its phase.
+    pub(super) fn load_thresholds(&mut self, specs: &[LoadSpec]) -> Vec<ThresholdSpec> {
+        let mut thresholds = Vec::new();
+        for (index, spec) in specs.iter().enumerate() {
+            for threshold in &spec.thresholds {
+                match threshold.in_load(&spec.phase_name(index, specs.len())) {
+                    Ok(threshold) => thresholds.push(threshold),
+                    Err(error) => {
+                        self.add_problem(&key_path(&spec.path, "thresholds"), error.to_string())
+                    }
+                }
+            }
+        }
+        thresholds
+    }
+
     fn threshold(&mut self, path: &str, item: &Yaml) -> Option<ThresholdSpec> {
-        let threshold = ThresholdSpec::parse_for_load(&self.threshold_expression(path, item)?)
+        let threshold = ThresholdSpec::parse(&self.threshold_expression(path, item)?)
             .map_err(|error| self.add_problem(path, error.to_string()))
             .ok()?;
         Some(threshold.with_location(self.document.problem(path, "").location()))

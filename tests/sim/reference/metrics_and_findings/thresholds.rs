@@ -3,11 +3,13 @@
 use std::collections::BTreeSet;
 
 use kperf_results::threshold::{self, LOAD_METRICS, SERVER_LABELS, SERVER_METRICS, ThresholdSpec};
+use kperf_tests::kperf;
 
 use super::{
     model::{Location, METRICS, Metric, is_instance, metrics},
     sample_report,
 };
+use crate::reference::builtin_plugins;
 
 /// Stands for one counter per HTTP status.
 const STATUS_COUNTER: &str = "status_NNN";
@@ -95,4 +97,59 @@ fn example_thresholds_fit_their_metrics() {
             assert_eq!(spec.unit_mismatch(unit), None, "{example}");
         }
     }
+}
+
+#[test]
+fn benchmarks_declare_exactly_their_registered_metrics() {
+    for plugin in builtin_plugins::of_kind("benchmark") {
+        let sources: &[&str] = match plugin.name {
+            "incident" => &["incident"],
+            "kube_burner" => &["kube-burner", "workload"],
+            "kubevirt_density" => &["perfscale", "workload"],
+            "operator" => &["operator-workload"],
+            "pod_startup_latency" => &["clusterloader2"],
+            "search" => &["search", "operator-workload"],
+            _ => &["kperf-scenarios"],
+        };
+        let is_reported = |metric: &Metric| match metric.name() {
+            "latency_threshold" => matches!(plugin.name, "incident" | "search"),
+            // The host accepts this name in every benchmark.
+            "objects_without_times" => false,
+            _ => metric
+                .by()
+                .iter()
+                .any(|source| sources.contains(&source.as_str())),
+        };
+        let registered: BTreeSet<String> = metrics()
+            .filter(is_reported)
+            .map(|metric| {
+                metric
+                    .name()
+                    .replace("ORIGIN", "sent")
+                    .replace("STATE", "*")
+                    .replace("TYPE", "*")
+            })
+            .collect();
+        let declared = serde_json::from_value(plugin.schema["x-results"].clone()).ok();
+        assert_eq!(declared, Some(registered), "{}", plugin.name);
+    }
+}
+
+#[test]
+fn benchmarks_accept_thresholds_on_every_metric_of_the_host() {
+    let flags: Vec<String> = metrics()
+        .filter(|metric| metric.by().iter().any(|source| source == "host"))
+        .filter(|metric| metric.section.reported_in.is_some() && !metric.is_in(Location::Intervals))
+        .filter(|metric| !metric.name().starts_with("network_"))
+        .map(|metric| {
+            format!(
+                "--threshold={} {} >= 0",
+                metric.name().replace(STATUS_COUNTER, "status_409"),
+                statistic(metric)
+            )
+        })
+        .collect();
+    let mut args = vec!["bench", "list_configmaps", "--sim", "--dry-run"];
+    args.extend(flags.iter().map(String::as_str));
+    kperf!().run(&args).assert_exit_code(0);
 }
