@@ -293,7 +293,11 @@ impl CoreCountScraper {
 fn run_facts(run: &Run, host: &Host, run_info: &RunInfo) -> RunMetadata {
     let plugins = [&*host.benchmark.plugin].into_iter();
     let mut facts = run.facts(plugins, host.server_version.clone());
-    let settings = host.settings.to_facts(&host.benchmark.config, &run.id);
+    let settings = host.settings.to_facts(
+        &host.benchmark.config,
+        &host.benchmark.plugin.manifest().config_schema,
+        &run.id,
+    );
     facts.environment.extend(settings);
     run_info.add_to(&mut facts.environment);
     if !run_info.description.is_empty() {

@@ -1,5 +1,6 @@
 //! The load driver: turns the specs of a profile into phases and runs them on the engine.
 
+pub mod concurrent_loads;
 pub mod declared_grants;
 pub mod dry_run_preview;
 pub mod generator_request_source;

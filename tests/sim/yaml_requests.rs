@@ -201,3 +201,59 @@ quiet:
         .assert_exit_code(2)
         .assert_stderr_contains(&["undefined variable `nmae`"]);
 }
+
+#[test]
+fn list_selectors_work_in_capture_and_set() {
+    let pod = "{apiVersion: v1, kind: Pod, metadata: {name: p}, spec: {containers: [{name: a, image: one}, {name: b, image: two}]}}";
+    let [a, b] = ["a", "b"].map(|name| format!("'/spec/containers/[name={name}]/image'"));
+    let create = format!("{{verb: create, manifest: {pod}, capture: {{pod: '', old: {b}}}}}");
+    let update = format!(
+        "{{verb: update, manifest: $pod, set: {{{b}: $old-new, /metadata/resourceVersion: ''}}, \
+         capture: {{a: {a}, b: {b}}}, check: {{a: {{equals: one}}, b: {{equals: two-new}}}}}}"
+    );
+    let report = Cluster::start().run(
+        "total: 1",
+        &format!("{{name: w, steps: [{create}, {update}]}}"),
+    );
+    assert_eq!(
+        kperf_tests::report_assertions::metric(&report, "workflow_error_ratio", &[]),
+        Some(0.0)
+    );
+}
+
+#[test]
+fn each_iteration_can_impersonate_another_user() {
+    let kperf = kperf!();
+    let server = kperf.start_sim(&["--audit-log", "audit.log"]);
+    let cli = ClusterCli {
+        kperf: &kperf,
+        kubeconfig: server.kubeconfig(),
+    };
+    let load = |name: &str, keys: &str| {
+        let request =
+            format!("{{path: {MAPS}, headers: {{Impersonate-User: tenant-{name}$index}}}}");
+        format!("  - {{total: 2, {keys}, requests: [{{request: {request}}}]}}\n")
+    };
+    let loads = [
+        load("a", "disableHTTP2: false"),
+        load("b", "disableHTTP2: true"),
+        load("c", "as: tenant-fixed"),
+    ];
+    kperf.write("p.yaml", &format!("version: 1\nloads:\n{}", loads.concat()));
+    let read_log = || std::fs::read_to_string(kperf.path("audit.log")).unwrap();
+    let denied = cli.run("run p.yaml");
+    assert!(
+        denied.stderr.contains("impersonate:users"),
+        "{}",
+        denied.stderr
+    );
+    assert!(!read_log().contains("tenant-"));
+    cli.run("run p.yaml --grant impersonate:users")
+        .assert_exit_code(0);
+    let log = read_log();
+    let users: BTreeSet<&str> = log
+        .split('"')
+        .filter_map(|text| text.strip_prefix("tenant-"))
+        .collect();
+    assert_eq!(users, BTreeSet::from(["a0", "a1", "b0", "b1", "fixed"]));
+}

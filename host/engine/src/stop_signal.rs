@@ -47,6 +47,12 @@ impl StopSignal {
         self.escalate(StopState::Aborted);
     }
 
+    /// Applies the calls that `other` has received so far.
+    pub fn follow(&self, other: &Self) {
+        let state = *other.state.borrow();
+        self.escalate(state);
+    }
+
     /// True if [`StopSignal::end`], [`StopSignal::stop`] or [`StopSignal::abort`] was called.
     #[must_use]
     pub fn is_stopped(&self) -> bool {

@@ -13,8 +13,8 @@ use kperf_engine::{
 };
 use kperf_formats::finding_subjects;
 use kperf_report::{self as report, EndState, LoadGeneratorStatus, Metric};
-use run_result::rates::Rates;
 pub(crate) use run_result::rates::per_second;
+use run_result::rates::{Rates, total_length_ns};
 
 pub use self::measured_phase::MeasuredPhase;
 pub(crate) use self::{
@@ -96,7 +96,7 @@ pub fn build(
     phases: &[MeasuredPhase],
     results: ExtraResults,
 ) -> report::Report {
-    let phases_length_ns: u64 = phases.iter().map(|phase| phase.report.length_ns).sum();
+    let phases_length_ns = total_length_ns(phases.iter().map(|phase| &phase.report));
     let series =
         series_aggregation::sum_by_name(phases.iter().flat_map(|phase| &phase.report.series));
     let overall = SeriesSum::total("overall", &series);
@@ -115,8 +115,9 @@ pub fn build(
     }
     let generator_status = phases.iter().map(|phase| phase.generator_status).max();
     let ended = results.ended.as_ref().map(end_state).or_else(|| {
-        let mut states = phases.iter().filter_map(|phase| phase.report.end_state());
-        states.find(|state| *state != EndState::Completed)
+        // A failed load interrupts its concurrent loads.
+        let states = phases.iter().filter_map(|phase| phase.report.end_state());
+        states.max_by_key(|state| (*state == EndState::Failed, *state != EndState::Completed))
     });
     let mut metrics = Vec::new();
     if !phases.is_empty() {

@@ -19,7 +19,7 @@ use std::{
 use kperf_cluster::Session;
 use kperf_engine::{
     StopSignal,
-    config::{EngineConfig, Growth, PhaseConfig, Target},
+    config::{EngineConfig, Growth, PhaseConfig},
     histogram::TimeHistogram,
     phase_result::{Interval, counter},
 };
@@ -49,7 +49,7 @@ use crate::{
     input::profile::{self, PluginRef, Profile, ResolvedProfile},
     load_driver::{
         kind_discovery::{self, UnknownKind},
-        phases::{PhaseListener, PhaseRunner, PreparedPhase},
+        phases::{LoadSettings, PhaseListener, PhaseRunner, PreparedPhase},
         prepare_phases::prepare_phases,
     },
     output::{live_progress::LiveView, run_exporters::IntervalSender},
@@ -63,7 +63,8 @@ use crate::{
 const MAX_PROFILE_BYTES: usize = 1 << 20;
 
 pub(super) struct BackgroundLoads {
-    engine: EngineSettings,
+    engine: LoadSettings,
+    feed: IntervalSender,
     plugins: Arc<Mutex<Plugins>>,
     limits: LoadLimits,
     pub(super) classes: Arc<SeriesClasses>,
@@ -73,18 +74,6 @@ pub(super) struct BackgroundLoads {
     started: AtomicU32,
     threads: Mutex<Vec<(StopSignal, JoinHandle<()>)>>,
     groups: Mutex<Vec<(StopSignal, tokio::task::JoinHandle<GroupCleanup>)>>,
-}
-
-/// The engine settings for loads that this process sends.
-#[derive(Clone)]
-struct EngineSettings {
-    target: Target,
-    /// Describes the origin of the target, for messages.
-    description: String,
-    in_process_server: bool,
-    config: EngineConfig,
-    seed: u64,
-    feed: IntervalSender,
 }
 
 /// A load that the plugin has requested.
@@ -201,7 +190,8 @@ impl Host {
         let load = InProcessLoad {
             name: request.name.clone(),
             specs,
-            engine: EngineSettings {
+            feed: loads.feed.clone(),
+            engine: LoadSettings {
                 config,
                 seed: loads.next_seed().1,
                 ..loads.engine.clone()
@@ -252,14 +242,8 @@ impl BackgroundLoads {
     pub(super) fn new(run: &Run, plugins: Plugins, stop: &StopSignal) -> Self {
         let classes = Arc::default();
         Self {
-            engine: EngineSettings {
-                target: run.target.server.clone(),
-                description: run.target.description.clone(),
-                in_process_server: run.target.in_process_server(),
-                config: run.job.load.clone(),
-                seed: run.seed,
-                feed: run.exporters.interval_sender(),
-            },
+            engine: run.load_settings(),
+            feed: run.exporters.interval_sender(),
             plugins: Arc::new(Mutex::new(plugins)),
             limits: LoadLimits::default(),
             thresholds: LiveThresholds::new(
@@ -276,12 +260,10 @@ impl BackgroundLoads {
         }
     }
 
-    /// Returns the index and seed of the run's next load. Each load has its own seed, so that it does not repeat the
-    /// object names of another load.
+    /// Returns the index and seed of the run's next load.
     fn next_seed(&self) -> (u32, u64) {
         let index = self.started.fetch_add(1, Ordering::Relaxed);
-        let seed = self.engine.seed.wrapping_add(index.into());
-        (index, seed & ((1 << 53) - 1))
+        (index, self.engine.for_load(index).seed)
     }
 
     fn prepare(
@@ -358,6 +340,12 @@ fn parse_profile(
             "a plugin's profile cannot contain grants; only the user can grant access, with --grant",
         ));
     }
+    if parsed.profile.order == profile::PhaseOrder::Concurrent {
+        return Err(invalid_load(
+            name,
+            "a plugin's profile cannot contain several `loads`; a benchmark starts each load itself",
+        ));
+    }
     Ok((parsed.profile, resolved))
 }
 
@@ -393,7 +381,8 @@ fn scale_by_runners(plan: &mut PhaseConfig, runners: u32) {
 struct InProcessLoad {
     name: String,
     specs: Vec<PreparedPhase>,
-    engine: EngineSettings,
+    engine: LoadSettings,
+    feed: IntervalSender,
     stop: StopSignal,
     session: Arc<Session>,
     recorder: Arc<Recorder>,
@@ -410,6 +399,7 @@ impl InProcessLoad {
             name,
             specs,
             engine,
+            feed,
             stop,
             session,
             recorder,
@@ -423,17 +413,7 @@ impl InProcessLoad {
             Exit::Target => failure("unreachable", failed.to_string()),
             _ => invalid_load(&name, failed),
         })?;
-        let connected = PhaseRunner::connect(
-            &engine.target,
-            &engine.description,
-            engine.in_process_server,
-            &specs,
-            engine.config,
-            session.run().as_str(),
-            engine.seed,
-            Arc::clone(session.gate()),
-            &stop,
-        );
+        let connected = PhaseRunner::connect(&engine, &specs, Arc::clone(session.gate()), &stop);
         let runner = connected.map_err(|failed| match failed.exit {
             Exit::Interrupted => interrupted(),
             _ => failure("unreachable", failed.to_string()),
@@ -442,7 +422,7 @@ impl InProcessLoad {
         runner.warm_up(&specs, &stop, &mut |interval| request_log.add(interval));
         let mut listener = IntervalListener {
             stop: stop.clone(),
-            feed: engine.feed,
+            feed,
             thresholds: thresholds.feed(&stop),
             started_tx: Some(started_tx),
             phase: Arc::default(),

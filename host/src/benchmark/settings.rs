@@ -10,6 +10,8 @@ use kperf_results::compare::SETTING_PREFIX;
 use parking_lot::Mutex;
 use serde_json::Value;
 
+use crate::input::overrides::key_aliases;
+
 use crate::input::variables::fingerprint;
 
 #[derive(Default)]
@@ -23,8 +25,14 @@ impl Settings {
         self.file_digests.lock().insert(sha256(text.as_bytes()));
     }
 
-    /// Returns one fact for each top-level key of `config`, and one for all files.
-    pub(super) fn to_facts(&self, config: &Value, run_id: &str) -> Vec<(String, String)> {
+    /// Returns one fact for each top-level key of `config`, and one for all files. A key with an alias is recorded under the
+    /// alias, which is its name in earlier reports.
+    pub(super) fn to_facts(
+        &self,
+        config: &Value,
+        schema: &Value,
+        run_id: &str,
+    ) -> Vec<(String, String)> {
         let digests: String = self.file_digests.lock().iter().cloned().collect();
         let files = if digests.is_empty() {
             "none".to_owned()
@@ -36,7 +44,13 @@ impl Settings {
             .into_iter()
             .flatten()
             .filter(|(_, value)| !value.is_null())
-            .map(|(key, value)| (key.as_str(), describe(value, run_id)))
+            .map(|(key, value)| {
+                let alias = key_aliases(schema).find(|(_, standard)| standard == key);
+                (
+                    alias.map_or(key.as_str(), |(alias, _)| alias),
+                    describe(value, run_id),
+                )
+            })
             .chain([("input_files", files)])
             .map(|(key, value)| (format!("{SETTING_PREFIX}{key}"), value))
             .collect()

@@ -149,6 +149,18 @@ impl Override {
         }
     }
 
+    /// If the top-level key has an alias, uses the spelling that `config` has.
+    fn respell(&self, config: &Value, schema: &Value) -> Self {
+        let mut item = self.clone();
+        let other = key_aliases(schema)
+            .flat_map(|(alias, key)| [(alias, key), (key, alias)])
+            .find(|(typed, other)| *typed == self.key() && !config[other].is_null());
+        if let Some((key, (_, other))) = item.path.first_mut().zip(other) {
+            other.clone_into(key);
+        }
+        item
+    }
+
     fn assign(&self, config: &mut Value, value: Value) -> anyhow::Result<()> {
         let mut current = config;
         let mut parent = "the configuration".to_owned();
@@ -229,11 +241,19 @@ impl Overrides {
             .map(|item| item.value(&config, schema))
             .collect();
         for (item, value) in self.0.iter().zip(values) {
-            item.assign(&mut config, value)
+            item.respell(&config, schema)
+                .assign(&mut config, value)
                 .with_context(|| item.origin.clone())?;
         }
         Ok(config)
     }
+}
+
+/// Returns each top-level key of a schema that is an alias, with the key that it stands for.
+pub fn key_aliases(schema: &Value) -> impl Iterator<Item = (&str, &str)> {
+    let properties = schema["properties"].as_object().into_iter().flatten();
+    properties
+        .filter_map(|(alias, property)| Some((alias.as_str(), property["x-alias-of"].as_str()?)))
 }
 
 /// Returns false for a string that stands for a number: `20s`, `600/m`, `5%`, `auto` or `$rate`.

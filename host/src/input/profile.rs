@@ -31,7 +31,9 @@ use std::{
 
 pub use client_count::ClientCount;
 pub use diagnostic::{KeyError, Problem, ProfileError};
-pub use flags_and_defaults::{MAX_AUTO_CLIENTS, MAX_CLIENTS, MAX_CONNS, ResolvedProfile};
+pub use flags_and_defaults::{
+    Connections, MAX_AUTO_CLIENTS, MAX_CLIENTS, MAX_CONNS, ResolvedProfile,
+};
 use http::HeaderValue;
 use jiff::SignedDuration;
 use kperf_engine::config::{ArrivalProcess, Stage};
@@ -99,6 +101,25 @@ impl ContentType {
     }
 }
 
+/// How the specs of a profile run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PhaseOrder {
+    /// `specs`, or `loads` with a single entry.
+    Sequential,
+    /// Several `loads`.
+    Concurrent,
+}
+
+impl PhaseOrder {
+    /// The key of the list in a profile.
+    pub fn key(self) -> &'static str {
+        match self {
+            Self::Sequential => "specs",
+            Self::Concurrent => "loads",
+        }
+    }
+}
+
 /// A load profile as written.
 #[derive(Clone, Debug)]
 pub struct Profile {
@@ -113,8 +134,9 @@ pub struct Profile {
     pub cleanup: bool,
     /// The run ID and, if the run does not create it, the namespace. Set by the command that runs the profile.
     pub scope: RunScope,
-    /// Never empty.
+    /// The entries of `specs` or `loads`. Never empty.
     pub specs: Vec<LoadSpec>,
+    pub order: PhaseOrder,
     /// Values from command-line flags. They override the spec, and are only allowed if there is a single spec.
     pub flags: LoadSpec,
     /// The files that plugins may read. `None` means the files in the profile's directory.
@@ -335,6 +357,7 @@ impl Profile {
                 entries: vec![entry],
                 ..LoadSpec::default()
             }],
+            order: PhaseOrder::Sequential,
             flags: LoadSpec::default(),
             files: None,
             config_file: None,

@@ -19,7 +19,7 @@ use kperf_engine::{
 use kperf_results::report_builder::MeasuredPhase;
 
 use crate::{
-    input::profile::{ContentType, arrivals_name},
+    input::profile::{Connections, ContentType, arrivals_name},
     load_driver::generator_request_source::{self, PhaseContext, WeightedGenerator},
     process::exit_code::{Exit, ExitError, OrExit as _},
     server_metrics::request_labels::{self, SeriesClasses},
@@ -29,7 +29,8 @@ use crate::{
 mod shard_count;
 mod watch_stream_usage;
 
-pub use shard_count::{check_instances, choose_shards, supports_sharding};
+use shard_count::choose_shards;
+pub use shard_count::{check_instances, check_shards, supports_sharding};
 
 /// A phase that is ready to run: its configuration and its loaded generators.
 #[derive(Clone, Debug)]
@@ -38,6 +39,42 @@ pub struct PreparedPhase {
     /// How long to send the same load before measuring starts.
     pub warm_up: Option<Duration>,
     pub generators: Vec<WeightedGenerator>,
+    /// Set if the phase is one of several concurrent loads.
+    pub own_connections: Option<Connections>,
+}
+
+/// Groups the phases that run sequentially on the same connections.
+pub(super) fn split_into_loads(phases: &[PreparedPhase]) -> impl Iterator<Item = &[PreparedPhase]> {
+    phases.chunk_by(|_, next| next.own_connections.is_none())
+}
+
+fn own_connections(load: &[PreparedPhase]) -> Option<Connections> {
+    load.first()?.own_connections
+}
+
+/// The settings of a run for the loads that this process sends.
+#[derive(Clone)]
+pub struct LoadSettings {
+    pub target: Target,
+    /// Describes the origin of the target, for messages.
+    pub description: String,
+    /// If true, half of the cores are left to the simulator.
+    pub in_process_server: bool,
+    pub config: EngineConfig,
+    pub run_id: String,
+    /// Below 2^53.
+    pub seed: u64,
+}
+
+impl LoadSettings {
+    /// Each load has its own seed, so that it does not repeat the object names of another load.
+    #[must_use]
+    pub fn for_load(&self, index: u32) -> Self {
+        Self {
+            seed: self.seed.wrapping_add(index.into()) & ((1 << 53) - 1),
+            ..self.clone()
+        }
+    }
 }
 
 /// Receives progress events while phases run.
@@ -80,29 +117,32 @@ pub struct PhaseRunner {
 }
 
 impl PhaseRunner {
-    /// Opens the connections. With `in_process_server`, half of the cores are left to the simulator. `gate` checks the
-    /// requests of untrusted plugins. `stop` cancels the attempt.
-    #[allow(
-        clippy::too_many_arguments,
-        reason = "the arguments are unrelated settings of the run"
-    )]
+    /// Opens the connections. `gate` checks the requests of untrusted plugins. `stop` cancels the attempt.
     pub fn connect(
-        target: &Target,
-        description: &str,
-        in_process_server: bool,
+        settings: &LoadSettings,
         phases: &[PreparedPhase],
-        mut config: EngineConfig,
-        run_id: &str,
-        seed: u64,
         gate: Arc<Gate>,
         stop: &StopSignal,
     ) -> Result<Self, ExitError> {
+        let LoadSettings {
+            target,
+            description,
+            ..
+        } = settings;
+        let mut config = settings.config.clone();
+        if let Some(connections) = own_connections(phases) {
+            connections.configure(&mut config);
+        }
         if target.tls.is_none() {
             // HTTP/2 is only negotiated in the TLS handshake.
             config.protocol = Protocol::Http1;
         }
-        let (shards, shards_reason) =
-            choose_shards(config.shards, config.conns, phases, in_process_server);
+        let (shards, shards_reason) = choose_shards(
+            config.shards,
+            config.conns,
+            phases,
+            settings.in_process_server,
+        );
         check_instances(phases, shards)?;
         config.shards = Some(shards);
         config.conns = config.conns.max(shards);
@@ -131,8 +171,8 @@ impl PhaseRunner {
             engine,
             config,
             shards_reason,
-            run_id: run_id.to_owned(),
-            seed,
+            run_id: settings.run_id.clone(),
+            seed: settings.seed,
             gate,
             classes: None,
             start_at: None,
@@ -168,7 +208,10 @@ impl PhaseRunner {
             let config = PhaseConfig {
                 // Generators name objects after their phase. With the same name, the first phase would find that its
                 // objects already exist.
-                name: "warm-up".to_owned(),
+                name: match first.own_connections {
+                    Some(_) => format!("{} warm-up", first.config.name),
+                    None => "warm-up".to_owned(),
+                },
                 total: None,
                 duration: first.warm_up,
                 ..first.config.clone()
@@ -241,7 +284,10 @@ impl PhaseRunner {
             server_warnings::pending().insert(warning);
         }
         let health = self_check(&result, phase_config, self.config.tick);
-        let settings = self.settings(phase_config, &result);
+        let mut settings = self.settings(phase_config, &result);
+        if phase.own_connections.is_some() {
+            settings.push((run_result::rates::CONCURRENT.to_owned(), true.to_string()));
+        }
         let measured = MeasuredPhase::new(&result, &settings, &health);
         listener.on_end(&measured);
         measured

@@ -103,9 +103,11 @@ pub fn prepare_phases(
         let warm_up = profile
             .warm_up
             .map(|warm_up| warm_up.min(max_warm_up.unwrap_or(warm_up)));
+        let own_connections = resolved.load_connections.get(phases.len()).copied();
         phases.push(PreparedPhase {
             config: config.clone(),
-            warm_up: warm_up.filter(|_| phases.is_empty()),
+            warm_up: warm_up.filter(|_| phases.is_empty() || own_connections.is_some()),
+            own_connections,
             generators,
         });
     }

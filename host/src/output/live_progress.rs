@@ -1,8 +1,9 @@
 //! Live progress on standard error: a progress bar on a terminal, a full-screen dashboard with `--live`, or else one
 //! line per interval.
 
-use std::{fmt::Display, time::Duration};
+use std::{collections::BTreeMap, fmt::Display, time::Duration};
 
+use indicatif::MultiProgress;
 use kperf_cluster::server_metrics::BoundSide;
 use kperf_engine::{
     config::{Pacing, PhaseConfig},
@@ -38,17 +39,23 @@ struct IntervalSummary {
     response_time: TimeHistogram,
 }
 
-/// Shows the progress of the current phase.
+/// Shows the progress of the running phases.
 #[derive(Debug)]
 pub struct LiveView {
     on_terminal: bool,
     is_silent: bool,
     wants_dashboard: bool,
     dashboard: Option<Dashboard>,
+    bars: MultiProgress,
+    /// The running phases, by name.
+    phases: BTreeMap<String, PhaseProgress>,
+}
+
+#[derive(Debug, Default)]
+struct PhaseProgress {
     bar: Option<Bar>,
     /// Iterations, which `total` counts.
     started: u64,
-    failed: u64,
     elapsed: Duration,
 }
 
@@ -60,10 +67,8 @@ impl LiveView {
             is_silent: false,
             wants_dashboard: false,
             dashboard: None,
-            bar: None,
-            started: 0,
-            failed: 0,
-            elapsed: Duration::ZERO,
+            bars: MultiProgress::new(),
+            phases: BTreeMap::new(),
         }
     }
 
@@ -87,7 +92,11 @@ impl LiveView {
 
     /// Prints a message, above the progress bar if there is one.
     pub fn print_message(&self, text: &str) {
-        match &self.bar {
+        match self
+            .phases
+            .values()
+            .find_map(|progress| progress.bar.as_ref())
+        {
             Some(bar) => bar.print_message(text),
             None if self.is_silent => {}
             None => print_message(text),
@@ -108,9 +117,10 @@ impl LiveView {
     }
 
     pub fn start_phase(&mut self, phase: &PhaseConfig) {
-        self.started = 0;
-        self.failed = 0;
-        self.elapsed = Duration::ZERO;
+        let progress = self.phases.entry(phase.name.clone()).or_default();
+        if let Some(dashboard) = &mut self.dashboard {
+            return dashboard.state.add_phase(phase);
+        }
         if !self.on_terminal {
             return;
         }
@@ -125,12 +135,12 @@ impl LiveView {
             (None, Some(duration)) => u64::try_from(duration.as_millis()).ok(),
             (None, None) => None,
         };
-        let bar = Bar::new("{prefix} [{bar:30}] {percent:>3}% {msg}");
+        let bar = Bar::in_group(&self.bars, "{prefix} [{bar:30}] {percent:>3}% {msg}");
         if let Some(length) = length {
             bar.set_total(length);
         }
         bar.set_name(&phase.name);
-        self.bar = Some(bar);
+        progress.bar = Some(bar);
     }
 
     pub fn show_interval(&mut self, phase: &PhaseConfig, interval: &Interval) {
@@ -138,9 +148,10 @@ impl LiveView {
         let failed: u64 = interval.series.iter().map(|series| series.failed).sum();
         let follow_ups = interval.counters.get(counter::FOLLOW_UP_STEPS);
         let started = sent.saturating_sub(follow_ups.copied().unwrap_or(0));
-        self.started += started;
-        self.failed += failed;
-        self.elapsed += interval.length;
+        let progress = self.phases.entry(phase.name.clone()).or_default();
+        progress.started += started;
+        progress.elapsed += interval.length;
+        let elapsed = progress.elapsed;
         let mut response_time = TimeHistogram::default();
         for series in &interval.series {
             response_time.add(&series.response_time);
@@ -148,7 +159,7 @@ impl LiveView {
         let rate = sent as f64 / interval.length.as_secs_f64().max(1e-9);
         if let Some(dashboard) = &mut self.dashboard {
             let summary = IntervalSummary {
-                elapsed: self.elapsed,
+                elapsed,
                 rate,
                 sent,
                 response_time,
@@ -161,8 +172,7 @@ impl LiveView {
         let iteration_rate = started as f64 / interval.length.as_secs_f64().max(1e-9);
         let mut text = format!("{iteration_rate:>9.0}/s");
         if let Pacing::Staged(stages) = &phase.pacing {
-            let planned =
-                stages.count_by(self.elapsed) - stages.count_by(self.elapsed - interval.length);
+            let planned = stages.count_by(elapsed) - stages.count_by(elapsed - interval.length);
             text.push_str(&format!(
                 "  plan {:>5.0}/s",
                 planned / interval.length.as_secs_f64().max(1e-9)
@@ -191,12 +201,12 @@ impl LiveView {
                 text.push_str(&format!(", {failed} failed"));
             }
         }
-        match &self.bar {
+        match &progress.bar {
             Some(bar) => {
                 let done = if phase.total.is_some() {
-                    self.started
+                    progress.started
                 } else {
-                    u64::try_from(self.elapsed.as_millis()).unwrap_or(u64::MAX)
+                    u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX)
                 };
                 bar.set_done(done);
                 bar.set_text(&text);
@@ -204,7 +214,7 @@ impl LiveView {
             None => self.print_message(&format!(
                 "{} {:>5.0}s  {text}  {} in flight",
                 phase.name,
-                self.elapsed.as_secs_f64(),
+                elapsed.as_secs_f64(),
                 interval.in_flight
             )),
         }
@@ -246,10 +256,12 @@ impl LiveView {
         }
     }
 
-    pub fn end_phase(&mut self) {
-        self.dashboard = None;
-        if let Some(bar) = self.bar.take() {
+    pub fn end_phase(&mut self, name: &str) {
+        if let Some(bar) = self.phases.remove(name).and_then(|progress| progress.bar) {
             bar.finish();
+        }
+        if self.phases.is_empty() {
+            self.dashboard = None;
         }
     }
 }

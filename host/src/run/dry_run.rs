@@ -7,7 +7,7 @@ use crate::{
     load_driver::{
         dry_run_preview::{self, Preview},
         kind_discovery::{self, UnknownKind},
-        phases::{PreparedPhase, check_instances, choose_shards},
+        phases::{PreparedPhase, check_shards},
         required_grants,
     },
     output::run_exporters::ExportTarget,
@@ -20,8 +20,7 @@ use crate::{
 pub fn validate_load(job: &Job, phases: &[PreparedPhase]) -> Result<(), ExitError> {
     job.outputs.iter().try_for_each(ExportTarget::check)?;
     let is_simulator = job.access.targets_simulator;
-    let (shards, _) = choose_shards(job.load.shards, job.load.conns, phases, is_simulator);
-    check_instances(phases, shards)?;
+    check_shards(job.load.shards, job.load.conns, phases, is_simulator)?;
     required_grants::sample_generators(phases)?;
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! Runs a load test: opens the connections, then runs the phases sequentially.
+//! Runs a load test: opens the connections, then runs the loads.
 
 use std::{
     collections::BTreeMap,
@@ -20,9 +20,10 @@ use kperf_results::{
 use super::{AppliedSetup, FinishedRun, LiveThresholds, LoadFeed, Run};
 use crate::{
     load_driver::{
+        concurrent_loads::ConcurrentLoads,
         dry_run_preview::countdown,
         kind_discovery::{self, UnknownKind},
-        phases::{PhaseListener, PhaseRunner, PreparedPhase},
+        phases::{PhaseListener, PreparedPhase},
         preflight, required_grants,
     },
     output::{live_progress::LiveView, run_exporters::IntervalSender},
@@ -112,14 +113,14 @@ pub fn run_load_with(
         run.job.server,
         &run.job.thresholds,
     );
-    let mut runner = connect(&run, phases, &gate, stop)?;
+    let mut runner = ConcurrentLoads::connect(&run.load_settings(), phases, &gate, stop)?;
     if let Some(observer) = &mut observer {
         observer.wait_until_ready();
     }
     drop(setup);
-    if let Some(warm_up) = phases.first().and_then(|phase| phase.warm_up) {
+    if let Some(warm_up) = phases.iter().filter_map(|phase| phase.warm_up).max() {
         live.print_message(&format!("warming up for {} s", warm_up.as_secs_f64()));
-        runner.warm_up(phases, stop, &mut |_| {});
+        runner.warm_up(stop);
         if let Some(observer) = &observer {
             observer.exclude_earlier_requests();
         }
@@ -128,7 +129,7 @@ pub fn run_load_with(
         let connected = Instant::now();
         run.start = (member.ready)()?;
         if connected.elapsed() > MAX_IDLE_TIME {
-            runner = connect(&run, phases, &gate, stop)?;
+            runner = ConcurrentLoads::connect(&run.load_settings(), phases, &gate, stop)?;
         }
         runner = runner.starting_at(Some(run.start));
     }
@@ -151,9 +152,8 @@ pub fn run_load_with(
         stop,
     };
     let start = SystemTime::now();
-    let (measured_phases, timed_out_after) = run_with_timeout(run.job.timeout, stop, || {
-        runner.run(phases, stop, &mut listener)
-    });
+    let (measured_phases, timed_out_after) =
+        run_with_timeout(run.job.timeout, stop, || runner.run(stop, &mut listener));
     drop(listener);
     let end = SystemTime::now();
     // A timeout or an abort applies only to the load. The final scrape and the Prometheus queries run in full.
@@ -266,25 +266,6 @@ fn build_gate(job: &Job) -> Arc<Gate> {
     Arc::new(gate)
 }
 
-fn connect(
-    run: &Run,
-    phases: &[PreparedPhase],
-    gate: &Arc<Gate>,
-    stop: &StopSignal,
-) -> Result<PhaseRunner, ExitError> {
-    PhaseRunner::connect(
-        &run.target.server,
-        &run.target.description,
-        run.target.in_process_server(),
-        phases,
-        run.job.load.clone(),
-        &run.id,
-        run.seed,
-        Arc::clone(gate),
-        stop,
-    )
-}
-
 fn build_report(
     facts: &RunMetadata,
     phases: &[MeasuredPhase],
@@ -388,6 +369,6 @@ impl PhaseListener for ProgressListener<'_> {
 
     fn on_end(&mut self, phase: &MeasuredPhase) {
         self.feeds.remove(&phase.report.name);
-        self.live.end_phase();
+        self.live.end_phase(&phase.report.name);
     }
 }

@@ -12,7 +12,7 @@ use crate::{
         profile::{self, Profile, ResolvedProfile},
     },
     load_driver::{
-        phases::{PreparedPhase, check_instances, choose_shards},
+        phases::{PreparedPhase, check_shards},
         prepare_phases::prepare_phases,
         setup::Setup,
     },
@@ -148,7 +148,6 @@ pub fn check_profile(
     let resolved = profile.resolve().or_exit(Exit::Usage)?;
     Setup::from_profile(profile)?;
     let phases = prepare_phases(profile, &resolved, plugins)?;
-    let (shards, _) = choose_shards(None, resolved.conns, &phases, false);
-    check_instances(&phases, shards)?;
+    check_shards(None, resolved.conns, &phases, false)?;
     Ok((resolved, phases))
 }

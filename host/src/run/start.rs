@@ -10,6 +10,7 @@ use kperf_results::{
 use kperf_runtime::Plugin;
 
 use crate::{
+    load_driver::phases::LoadSettings,
     load_driver::required_grants,
     output::{live_progress::LiveView, run_exporters::Exporters},
     process::exit_code::ExitError,
@@ -98,6 +99,17 @@ impl Run {
                 .collect(),
             plugins: describe_plugins(plugins),
             start: self.start,
+        }
+    }
+
+    pub fn load_settings(&self) -> LoadSettings {
+        LoadSettings {
+            target: self.target.server.clone(),
+            description: self.target.description.clone(),
+            in_process_server: self.target.in_process_server(),
+            config: self.job.load.clone(),
+            run_id: self.id.clone(),
+            seed: self.seed,
         }
     }
 }

@@ -12,7 +12,8 @@ pub const SETTING_PREFIX: &str = "setting/";
 pub const VARIABLE_PREFIX: &str = "variable/";
 
 /// Settings of a phase that the user chooses. All other settings are derived from these.
-const SETTINGS: [&str; 13] = [
+const SETTINGS: [&str; 14] = [
+    run_result::rates::CONCURRENT,
     "rate",
     "stages",
     "arrivals",

@@ -6,7 +6,10 @@ use kperf_report::{
     Distribution, EndState, Finding, Labels, LoadGeneratorStatus, Metric, Phase, Plugin, Report,
     SCHEMA, Threshold,
 };
-use run_result::{InvalidMeasurement, rates::Rates};
+use run_result::{
+    InvalidMeasurement,
+    rates::{Rates, total_length_ns},
+};
 
 use super::{
     Merged,
@@ -171,8 +174,7 @@ impl Accumulator {
         let names: Vec<&str> = phases.iter().map(|phase| phase.name.as_str()).collect();
         let series = sum_by_name(phases.iter().flat_map(|phase| &phase.series));
         let overall = SeriesSum::total("overall", &series);
-        let lengths = phases.iter().map(|phase| phase.length_ns);
-        let phases_length_ns = lengths.fold(0, u64::saturating_add);
+        let phases_length_ns = total_length_ns(&phases);
         let mut metrics = Vec::new();
         let merged_phases = Vec::from_iter(&phases);
         if !phases.is_empty() {

@@ -43,13 +43,12 @@ impl RunnerSummary {
     /// The start offset stays 0 until all reports have been read.
     pub(super) fn new(name: &str, report: &Report) -> Self {
         let first = report.phases.first();
-        let lengths = report.phases.iter().map(|phase| phase.length_ns);
         Self {
             name: name.to_owned(),
             run_id: report.run_id.clone(),
             start_unix_us: first.map_or(report.start_unix_us, |phase| phase.start_unix_us),
             start_offset_ns: 0,
-            length_ns: lengths.fold(0, u64::saturating_add),
+            length_ns: run_result::rates::total_length_ns(&report.phases),
             sent: report.overall.sent,
             failed: report.overall.failed,
             p99_ns: report.overall.response_time.quantile_ns(0.99),

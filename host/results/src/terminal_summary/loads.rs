@@ -117,6 +117,13 @@ pub(super) fn write_totals(report: &Report, out: &mut Layout) {
     };
     let mut fields = request_fields(report, overall, out);
     fields.extend(load.map(|load| rate_fields(load, out)).unwrap_or_default());
+    if report.phases.iter().any(rates::is_concurrent) {
+        let rate = describe_rates(Rates::from_report(report));
+        fields.push(Field::new(
+            "Rate",
+            format!("{rate} ({} concurrent loads)", report.phases.len()),
+        ));
+    }
     fields.push(generator_counter_field(report, out));
     out.fields(&fields);
     // The loads of a benchmark differ on purpose, so their combined latency means little.
@@ -225,14 +232,17 @@ fn describe_class(report: &Report, class: &str) -> String {
     format!("HTTP {status} ({meaning})")
 }
 
-fn rate_fields(load: &Phase, out: &Layout) -> Vec<Field> {
-    let received = load.overall.received_bytes;
-    let rates = Rates::from_phases(&[load]);
-    let mut rate = format!(
+fn describe_rates(rates: Rates) -> String {
+    format!(
         "{}, {} received",
         rates.describe(|rate| format!("{} req/s", number_format::rate(rate))),
         number_format::value(rates.received_bytes, "bytes-per-second")
-    );
+    )
+}
+
+fn rate_fields(load: &Phase, out: &Layout) -> Vec<Field> {
+    let received = load.overall.received_bytes;
+    let mut rate = describe_rates(Rates::from_phases(&[load]));
     if let Some(iterations) = load.metric(workflow::ITERATION_RATE) {
         rate = format!("{} iterations/s, {rate}", number_format::rate(iterations));
     }

@@ -32,6 +32,13 @@ pub(super) fn unknown_format(types: &[PluginFileType], head: &FileHead, path: &P
             MAX_DOCUMENT_BYTES >> 20
         );
     }
+    if head.has_key("loads")
+        && let Some(hint) = missing_key(types, head)
+    {
+        return format!(
+            "cannot detect the format of {path}; a load profile also needs `version: 1`, and {hint}"
+        );
+    }
     if let Some(hint) = missing_key(types, head).or_else(|| misspelt_key(types, head)) {
         return format!("cannot detect the format of {path}; {hint}");
     }
@@ -89,6 +96,9 @@ fn supported(types: &[PluginFileType]) -> impl Iterator<Item = &FileType> {
 /// Describes each type by its keys. Types without keys come last.
 fn describe(types: &[PluginFileType]) -> Vec<String> {
     let mut types: Vec<_> = supported(types).collect();
+    // A second declaration with the same first key only accepts an alias.
+    types
+        .dedup_by(|next, first| next.name == first.name && next.keys.first() == first.keys.first());
     types.sort_by_key(|file_type| file_type.keys.is_empty());
     types
         .into_iter()

@@ -3,14 +3,14 @@
 //! The rules are those of kperf's runner. Defaults apply only to the first spec, so later specs must be complete.
 //! Connections, content type and HTTP version come from the first spec. Flags are only allowed if there is a single
 //! spec. A spec with `client: auto`, `stages`, `arrivals`, `request` or `steps` always gets defaults, and adds clients
-//! on demand.
+//! on demand. Each entry of `loads` is resolved like a first spec.
 
 use std::{ops::RangeInclusive, time::Duration};
 
 use kperf_engine::config::{ArrivalProcess, EngineConfig, Growth, Pacing, PhaseConfig, Protocol};
 
 use super::{
-    ClientCount, ContentType, LoadSpec, Profile,
+    ClientCount, ContentType, LoadSpec, PhaseOrder, Profile,
     diagnostic::{Problem, ProfileError},
     source_map,
 };
@@ -35,19 +35,47 @@ pub(super) const MAX_DURATION: Duration = Duration::from_secs(100 * 365 * 24 * 3
 /// A profile with all flags and defaults applied.
 #[derive(Clone, Debug)]
 pub struct ResolvedProfile {
-    /// Number of connections, shared by all phases.
+    /// Number of connections, shared by sequential phases.
     pub conns: u32,
     pub content_type: ContentType,
     pub disable_http2: bool,
-    /// One phase per spec. The phases run sequentially.
+    /// The connections of each concurrent load. Empty for sequential phases.
+    pub load_connections: Vec<Connections>,
+    /// One phase per spec.
     pub phases: Vec<PhaseConfig>,
     pub warnings: Vec<Problem>,
 }
 
+/// The settings of a connection pool.
+#[derive(Clone, Copy, Debug)]
+pub struct Connections {
+    pub count: u32,
+    pub content_type: ContentType,
+    pub disable_http2: bool,
+}
+
 impl ResolvedProfile {
+    /// The connections that the phase with this index uses.
+    pub(super) fn connections(&self, phase: usize) -> Connections {
+        self.load_connections
+            .get(phase)
+            .copied()
+            .unwrap_or(Connections {
+                count: self.conns,
+                content_type: self.content_type,
+                disable_http2: self.disable_http2,
+            })
+    }
+
     /// Applies the profile's connection settings to `config`.
     pub fn configure(&self, config: &mut EngineConfig) {
-        config.conns = self.conns;
+        self.connections(0).configure(config);
+    }
+}
+
+impl Connections {
+    pub fn configure(self, config: &mut EngineConfig) {
+        config.conns = self.count;
         config.accept = self.content_type.accept();
         config.protocol = if self.disable_http2 {
             Protocol::Http1
@@ -62,8 +90,11 @@ impl Profile {
     /// line, in kperf's wording.
     pub fn resolve(&self) -> Result<ResolvedProfile, ProfileError> {
         if self.specs.len() > 1 && self.flags != LoadSpec::default() {
-            let message = "CLI flag overrides are not allowed when config has multiple specs; remove the load flags and set the values in each spec";
-            return Err(self.problem("specs", message).into());
+            let key = self.order.key();
+            let message = format!(
+                "CLI flag overrides are not allowed when config has multiple {key}; remove the load flags and set the values in each spec"
+            );
+            return Err(self.problem(key, message).into());
         }
         let mut resolver = Resolver {
             profile: self,
@@ -72,6 +103,7 @@ impl Profile {
             warnings: Vec::new(),
         };
         let mut conns = None;
+        let mut load_connections = Vec::new();
         let mut phases = Vec::with_capacity(self.specs.len());
         for (index, spec) in self.specs.iter().enumerate() {
             let spec_conns = resolver.conns(spec);
@@ -82,7 +114,23 @@ impl Profile {
                 resolver.add_problem(spec, "name", false, message);
             }
             phases.push(resolver.phase(name, spec));
-            resolver.is_first = false;
+            match self.order {
+                PhaseOrder::Sequential => resolver.is_first = false,
+                PhaseOrder::Concurrent => load_connections.push(Connections {
+                    count: spec_conns,
+                    content_type: spec.content_type.unwrap_or(ContentType::Json),
+                    disable_http2: spec.disable_http2.unwrap_or(false),
+                }),
+            }
+        }
+        if load_connections
+            .iter()
+            .map(|connections| connections.count)
+            .sum::<u32>()
+            > MAX_CONNS
+        {
+            let message = format!("all loads together must have at most {MAX_CONNS} connections");
+            resolver.problems.push(self.problem("loads", message));
         }
         let Resolver {
             problems, warnings, ..
@@ -99,6 +147,7 @@ impl Profile {
             conns,
             content_type: content_type.unwrap_or(ContentType::Json),
             disable_http2: disable_http2.unwrap_or(false),
+            load_connections,
             phases,
             warnings,
         })
@@ -107,7 +156,7 @@ impl Profile {
 
 struct Resolver<'a> {
     profile: &'a Profile,
-    /// Whether the current spec is the first. Only the first spec gets defaults.
+    /// Whether the current spec is the first on its connections. Only the first spec gets defaults.
     is_first: bool,
     problems: Vec<Problem>,
     warnings: Vec<Problem>,
@@ -199,7 +248,8 @@ impl Resolver<'_> {
             }
             (None, Some(count)) => count == ClientCount::Auto,
         };
-        let conns = specs.first().and_then(|first| first.conns);
+        let first = specs.first().filter(|_| !self.is_first);
+        let conns = first.unwrap_or(spec).conns;
         if !is_on_demand {
             Growth::Fixed
         } else if flags.conns.is_some() || conns.is_some_and(|count| count != 0) {

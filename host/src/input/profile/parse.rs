@@ -7,8 +7,8 @@ use jiff::SignedDuration;
 use serde_yaml::{Mapping, Value as Yaml};
 
 use super::{
-    ClientCount, ContentType, LoadSpec, MAX_CLIENTS, MAX_CONNS, ParsedProfile, Profile, RunScope,
-    STAGE_KEYS,
+    ClientCount, ContentType, LoadSpec, MAX_CLIENTS, MAX_CONNS, ParsedProfile, PhaseOrder, Profile,
+    RunScope, STAGE_KEYS,
     diagnostic::ProfileError,
     source_map,
     yaml_document::Document,
@@ -20,18 +20,23 @@ use crate::input::{
     variables::ResolvedVariables,
 };
 
+/// Each load has its own threads.
+const MAX_LOADS: usize = 64;
+
 /// The top-level keys of a profile, apart from the common keys.
 pub const PROFILE_KEYS: &[Key] = keys! {
     /// The version of the format.
     "version": Version(1), required();
     /// Free text, which is copied to the report.
     "description": String;
-    /// How long to send the first spec before the measurement starts, in seconds or with a unit (`30s`).
+    /// How long to send the first spec, or all `loads`, before the measurement starts, in seconds or with a unit (`30s`).
     "warmUp": Duration, default("0");
     /// Deletes the objects that the load created, also outside the run's namespace, at the end of the run.
     "cleanup": Boolean, default("false");
     /// The phases, which run in order.
     "specs": NonEmptyList(&Named("spec")), one_of();
+    /// Up to 64 loads that run concurrently, each on its own connections.
+    "loads": NonEmptyList(&Named("spec")), one_of();
     /// Legacy form of `specs`, with a single spec.
     "spec": Named("spec"), one_of(), deprecated();
 };
@@ -46,6 +51,8 @@ pub const SPEC_KEYS: &[Key] = keys! {
     "rate": Rate, default("0");
     /// Up to 1000 linear ramps of an open loop, each from the previous rate. Excludes `total` and `duration`.
     "stages": NonEmptyList(&Mapping(STAGE_KEYS));
+    /// Ends the `stages` after this time, even in the middle of a ramp.
+    "maxDuration": Duration;
     /// How an open loop spaces its requests: evenly, or with random, exponentially distributed gaps.
     "arrivals": Enum(&["uniform", "poisson"]), default("uniform");
     /// Number of requests. Defaults to 1000 if there is no `duration`.
@@ -99,6 +106,10 @@ pub(super) fn from_document(
             warm_up,
             cleanup,
             scope: RunScope::default(),
+            order: match document.value.get("loads").and_then(Yaml::as_sequence) {
+                Some(loads) if loads.len() > 1 => PhaseOrder::Concurrent,
+                _ => PhaseOrder::Sequential,
+            },
             specs,
             flags: LoadSpec::default(),
             files: None,
@@ -135,6 +146,9 @@ impl FieldReader<'_> {
             self.add_problem("version", "version should be 1");
         }
         let description = self.string("", top, "description").unwrap_or_default();
+        if let Some(loads) = get_non_null(top, "loads") {
+            return (description, self.loads(top, loads));
+        }
         let specs = match (get_non_null(top, "specs"), get_non_null(top, "spec")) {
             (Some(_), Some(_)) => {
                 self.add_problem(
@@ -143,13 +157,7 @@ impl FieldReader<'_> {
                 );
                 Vec::new()
             }
-            (Some(Yaml::Sequence(items)), None) => items
-                .iter()
-                .enumerate()
-                .filter_map(|(index, value)| {
-                    self.spec(&source_map::item_path("specs", index), value)
-                })
-                .collect(),
+            (Some(Yaml::Sequence(items)), None) => self.specs("specs", items),
             (Some(_), None) => {
                 self.add_problem("specs", "must be a list of specs");
                 return (description, Vec::new());
@@ -161,6 +169,32 @@ impl FieldReader<'_> {
             self.add_problem("specs", "specs must be provided");
         }
         (description, specs)
+    }
+
+    fn loads(&mut self, top: &Mapping, value: &Yaml) -> Vec<LoadSpec> {
+        if get_non_null(top, "specs")
+            .or(get_non_null(top, "spec"))
+            .is_some()
+        {
+            self.add_problem("loads", "a profile has either `specs`, which run in order, or `loads`, which run concurrently; remove one of them");
+        }
+        match value {
+            Yaml::Sequence(items) if (1..=MAX_LOADS).contains(&items.len()) => {
+                self.specs("loads", items)
+            }
+            _ => {
+                self.add_problem("loads", format!("must be a list of 1 to {MAX_LOADS} loads"));
+                Vec::new()
+            }
+        }
+    }
+
+    fn specs(&mut self, key: &str, items: &[Yaml]) -> Vec<LoadSpec> {
+        items
+            .iter()
+            .enumerate()
+            .filter_map(|(index, value)| self.spec(&source_map::item_path(key, index), value))
+            .collect()
     }
 
     fn warm_up(&mut self, top: &Mapping) -> Option<Duration> {
@@ -185,11 +219,12 @@ impl FieldReader<'_> {
             return None;
         };
         self.check_keys(path, map, SPEC_KEYS);
+        let rate = self.rate(path, map, "rate");
         let spec = LoadSpec {
             name: self.string(path, map, "name"),
             user: self.user(path, map),
-            rate: self.rate(path, map, "rate"),
-            stages: self.stages(path, map),
+            rate,
+            stages: self.stages(path, map, rate),
             arrivals: self.arrivals(path, map),
             total: self.integer(path, map, "total"),
             duration: self.spec_duration(path, map),

@@ -58,16 +58,16 @@ impl Profile {
             .iter()
             .zip(&resolved.phases)
             .enumerate()
-            .map(|(index, (spec, phase))| write_spec(resolved, index == 0, spec, phase))
+            .map(|(index, (spec, phase))| write_spec(resolved, index, spec, phase))
             .collect::<Result<_, _>>()?;
-        top.insert("specs".into(), Yaml::Sequence(specs));
+        top.insert(self.order.key().into(), Yaml::Sequence(specs));
         serde_yaml::to_string(&Yaml::Mapping(top))
     }
 }
 
 fn write_spec(
     resolved: &ResolvedProfile,
-    is_first: bool,
+    index: usize,
     spec: &LoadSpec,
     phase: &PhaseConfig,
 ) -> Result<Yaml, serde_yaml::Error> {
@@ -78,18 +78,25 @@ fn write_spec(
         }
     }
     write_schedule(&mut map, spec, phase);
+    let connections = resolved.connections(index);
+    let opens_shared_connections = index == 0 && resolved.load_connections.is_empty();
     // Connections are added on demand only if `conns` is missing.
     let adds_connections = |phase: &PhaseConfig| phase.growth == Growth::ClientsAndConnections;
-    if !(adds_connections(phase) || is_first && resolved.phases.iter().any(adds_connections)) {
-        map.insert("conns".into(), resolved.conns.into());
+    if !(adds_connections(phase)
+        || opens_shared_connections && resolved.phases.iter().any(adds_connections))
+    {
+        map.insert("conns".into(), connections.count.into());
     }
     if phase.growth == Growth::Fixed {
         map.insert("client".into(), phase.clients.into());
     } else if spec.client.is_some() || !spec.extends_kperf() || !phase.pacing.is_open_loop() {
         map.insert("client".into(), ClientCount::AUTO.into());
     }
-    map.insert("contentType".into(), resolved.content_type.as_str().into());
-    map.insert("disableHTTP2".into(), resolved.disable_http2.into());
+    map.insert(
+        "contentType".into(),
+        connections.content_type.as_str().into(),
+    );
+    map.insert("disableHTTP2".into(), connections.disable_http2.into());
     map.insert("maxRetries".into(), phase.max_retries.into());
     let requests = spec
         .entries

@@ -48,7 +48,27 @@ impl FieldReader<'_> {
         found
     }
 
-    pub(super) fn stages(&mut self, path: &str, map: &Mapping) -> Vec<Stage> {
+    /// Reads `stages`, and cuts them off at `maxDuration`.
+    pub(super) fn stages(
+        &mut self,
+        path: &str,
+        map: &Mapping,
+        start_rate: Option<f64>,
+    ) -> Vec<Stage> {
+        let mut stages = self.stage_list(path, map);
+        if let Some(max_duration) = self.duration(path, map, "maxDuration") {
+            if get_non_null(map, "stages").is_none() {
+                self.add_problem(
+                    &key_path(path, "maxDuration"),
+                    "requires `stages`; use `duration` for a constant rate",
+                );
+            }
+            truncate(&mut stages, start_rate.unwrap_or(0.0), max_duration);
+        }
+        stages
+    }
+
+    fn stage_list(&mut self, path: &str, map: &Mapping) -> Vec<Stage> {
         let path = key_path(path, "stages");
         match get_non_null(map, "stages") {
             None => Vec::new(),
@@ -96,6 +116,22 @@ impl FieldReader<'_> {
             duration: duration?,
             rate_per_sec,
         })
+    }
+}
+
+/// Shortens the stages to `remaining`, without changing the slope of the last ramp.
+fn truncate(stages: &mut Vec<Stage>, mut rate: f64, mut remaining: Duration) {
+    for (index, stage) in stages.iter_mut().enumerate() {
+        if stage.duration > remaining {
+            stage.rate_per_sec =
+                rate + (stage.rate_per_sec - rate) * remaining.div_duration_f64(stage.duration);
+            stage.duration = remaining;
+        }
+        rate = stage.rate_per_sec;
+        remaining -= stage.duration;
+        if remaining.is_zero() {
+            return stages.truncate(index + 1);
+        }
     }
 }
 

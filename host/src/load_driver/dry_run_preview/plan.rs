@@ -44,7 +44,8 @@ fn format_phase(phase: &PreparedPhase, samples: &[Sample]) -> Vec<String> {
         Some(sample) => describe_self_scheduled(phase, sample, unit),
         None => describe_paced(phase, unit),
     };
-    let mut lines = vec![format!("phase {}", phase.config.name)];
+    let kind = phase.own_connections.map_or("phase", |_| "concurrent load");
+    let mut lines = vec![format!("{kind} {}", phase.config.name)];
     let width = counted.len().max(MIN_TITLE_WIDTH);
     let mut add_field = |title: &str, texts: &[String]| {
         for (index, text) in texts.iter().enumerate() {

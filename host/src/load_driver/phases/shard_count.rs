@@ -8,13 +8,13 @@ use kperf_generator::SharedInstances;
 use kperf_runtime::{OpenContext, Plugin};
 use tracing::subscriber::NoSubscriber;
 
-use super::PreparedPhase;
+use super::{PreparedPhase, own_connections, split_into_loads};
 use crate::process::exit_code::{Exit, ExitError};
 
 /// Returns the number of sending threads, and the reason for that number. The number exceeds `conns` only if all phases
 /// open connections on demand.
 #[must_use]
-pub fn choose_shards(
+pub(super) fn choose_shards(
     requested: Option<u32>,
     conns: u32,
     phases: &[PreparedPhase],
@@ -74,6 +74,22 @@ pub fn choose_shards(
         "one per core".to_owned()
     };
     (shards, reason)
+}
+
+/// Checks that the plugin instances of each load can be opened on the threads that the load would use.
+pub fn check_shards(
+    requested: Option<u32>,
+    conns: u32,
+    phases: &[PreparedPhase],
+    in_process_server: bool,
+) -> Result<(), ExitError> {
+    split_into_loads(phases).try_for_each(|load| {
+        let conns = own_connections(load).map_or(conns, |connections| connections.count);
+        check_instances(
+            load,
+            choose_shards(requested, conns, load, in_process_server).0,
+        )
+    })
 }
 
 /// Returns false if every thread would send all requests of the plugin. That is the case if the plugin has its own

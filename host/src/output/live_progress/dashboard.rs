@@ -24,23 +24,36 @@ use crate::terminal::full_screen::{FullScreen, recent_lines};
 const MAX_POINTS: usize = 120;
 /// Height of the panels below the charts, including their borders.
 const PANEL_HEIGHT: u16 = 8;
+const LOAD_COLOURS: [Color; 5] = [
+    Color::Green,
+    Color::Red,
+    Color::Blue,
+    Color::Yellow,
+    Color::Cyan,
+];
 
 #[derive(Debug, Default)]
 pub(super) struct DashboardState {
     phase: String,
     /// The length of the phase as text, such as `of 60 s`.
     length_label: String,
-    /// Chart points at the end of each interval: request rate, and p50 and p99 of the response time.
-    rates: Vec<(f64, f64)>,
-    p50: Vec<(f64, f64)>,
-    p99: Vec<(f64, f64)>,
+    loads: BTreeMap<String, LoadState>,
     status: String,
     sent: u64,
     errors: BTreeMap<String, u64>,
     /// Notable events, with their times.
     events: Vec<String>,
-    is_stalled: bool,
     servers: Mutex<BTreeMap<String, String>>,
+}
+
+#[derive(Debug, Default)]
+struct LoadState {
+    /// Chart points at the end of each interval: request rate, and p50 and p99 of the response time.
+    rates: Vec<(f64, f64)>,
+    p50: Vec<(f64, f64)>,
+    p99: Vec<(f64, f64)>,
+    in_flight: u64,
+    is_stalled: bool,
 }
 
 impl DashboardState {
@@ -57,6 +70,17 @@ impl DashboardState {
         }
     }
 
+    /// Adds a concurrent load.
+    pub(super) fn add_phase(&mut self, phase: &PhaseConfig) {
+        self.phase = format!(
+            "{} {}, {}",
+            self.phase,
+            self.length_label,
+            line(&phase.name)
+        );
+        self.length_label = Self::new(phase).length_label;
+    }
+
     pub(super) fn record_interval(&mut self, interval: &Interval, summary: &IntervalSummary) {
         let elapsed = summary.elapsed.as_secs_f64();
         let push = |curve: &mut Vec<(f64, f64)>, value: f64| {
@@ -65,16 +89,21 @@ impl DashboardState {
             }
             curve.push((elapsed, value));
         };
-        push(&mut self.rates, summary.rate);
-        for (curve, q) in [(&mut self.p50, 0.5), (&mut self.p99, 0.99)] {
+        let name = line(&interval.phase);
+        let in_flight: u64 = self.loads.values().map(|load| load.in_flight).sum();
+        let load = self.loads.entry(name.clone()).or_default();
+        let in_flight = in_flight - load.in_flight + interval.in_flight;
+        load.in_flight = interval.in_flight;
+        push(&mut load.rates, summary.rate);
+        for (curve, q) in [(&mut load.p50, 0.5), (&mut load.p99, 0.99)] {
             if let Some(ns) = summary.response_time.quantile(q) {
                 push(curve, ns as f64);
             }
         }
         self.sent += summary.sent;
         self.status = format!(
-            "{elapsed:.0} s, {} requests sent, {} in flight",
-            self.sent, interval.in_flight
+            "{elapsed:.0} s, {} requests sent, {in_flight} in flight",
+            self.sent
         );
         for name in [counter::LATE, counter::DROPPED] {
             if let Some(count) = interval.counters.get(name).filter(|count| **count > 0) {
@@ -98,14 +127,15 @@ impl DashboardState {
             }
         }
         let is_stalled = !has_responses && interval.in_flight > 0;
-        if is_stalled != self.is_stalled {
+        if is_stalled != load.is_stalled {
             let event = if is_stalled {
                 "no responses"
             } else {
                 "responses resumed"
             };
-            self.events.push(format!("{elapsed:.0} s: {event}"));
-            self.is_stalled = is_stalled;
+            self.events
+                .push(format!("{elapsed:.0} s: {event} ({name})"));
+            load.is_stalled = is_stalled;
         }
     }
 
@@ -129,15 +159,25 @@ impl DashboardState {
             points,
             colour,
         };
-        let curves = [
-            curve("p50", &self.p50, Color::Blue),
-            curve("p99", &self.p99, Color::Red),
-        ];
-        draw_curves(frame, latency, "Response time", &curves, |ns| {
-            time(ns as u64)
-        });
-        let curves = [curve("req/s", &self.rates, Color::Green)];
-        draw_curves(frame, rates, "Requests", &curves, |rate| {
+        let (mut latency_curves, mut rate_curves) = (Vec::new(), Vec::new());
+        let is_single = self.loads.len() <= 1;
+        for ((name, load), colour) in self.loads.iter().zip(LOAD_COLOURS.into_iter().cycle()) {
+            if is_single {
+                latency_curves.push(curve("p50", &load.p50, Color::Blue));
+                latency_curves.push(curve("p99", &load.p99, Color::Red));
+                rate_curves.push(curve("req/s", &load.rates, colour));
+            } else {
+                latency_curves.push(curve(name, &load.p99, colour));
+                rate_curves.push(curve(name, &load.rates, colour));
+            }
+        }
+        let title = if is_single {
+            "Response time"
+        } else {
+            "Response time p99"
+        };
+        draw_curves(frame, latency, title, &latency_curves, |ns| time(ns as u64));
+        draw_curves(frame, rates, "Requests", &rate_curves, |rate| {
             format!("{rate:.0}")
         });
         let columns = [

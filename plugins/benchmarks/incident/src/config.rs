@@ -436,7 +436,7 @@ impl Disruption {
     ) -> Result<Self, Failure> {
         let (name, mut fields) = take_name(key, value)?;
         let kind = if fields.contains_key("requests") {
-            reject_length_keys(key, &fields, &["duration", "total"])?;
+            reject_length_keys(key, &fields, &["duration", "total", "maxDuration"])?;
             DisruptionKind::Load(fields)
         } else if fields.contains_key("manifest") {
             DisruptionKind::Objects(Objects::new(key, fields.into(), template, variables)?)

@@ -293,9 +293,13 @@ fn phase_spec(spec: &Map<String, Value>, name: Option<&str>, seconds: u64) -> Va
             spec.remove("thresholds");
         }
     }
-    if spec.get("stages").is_none_or(Value::is_null) {
-        spec.insert("duration".to_owned(), seconds.into());
-    }
+    let has_stages = spec.get("stages").is_some_and(|stages| !stages.is_null());
+    let length_key = if has_stages {
+        "maxDuration"
+    } else {
+        "duration"
+    };
+    spec.insert(length_key.to_owned(), seconds.into());
     spec.into()
 }
 

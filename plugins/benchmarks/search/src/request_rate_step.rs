@@ -77,7 +77,8 @@ impl RequestWorkload {
         let spec = match specs.map(Vec::as_slice) {
             Some([spec]) => spec,
             _ => {
-                let message = "a search requires a profile with exactly one entry in `specs`";
+                let message =
+                    "a search requires a profile with exactly one entry in `specs` or `loads`";
                 return Err(Failure::invalid_config("profile", message));
             }
         };

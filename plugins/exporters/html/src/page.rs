@@ -2,6 +2,7 @@
 
 use kperf_sdk::report::Report;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
+use run_result::rates::is_concurrent;
 use run_result::{Breakdown, workflow::Workflow};
 
 use crate::{
@@ -221,7 +222,10 @@ fn reproduction_details(report: &Report) -> Markup {
                 @for plugin in &report.plugins {
                     dt { (plugin.world) } dd { (plugin.name) " " (plugin.version) ", SHA-256 " code { (plugin.sha256) } }
                 }
-                @if let Some(phase) = report.phases.first() {
+                @for phase in report.phases.iter().filter(|phase| is_concurrent(phase)) {
+                    @for (name, text) in &phase.settings { dt { (phase.name) ": " (name) } dd { (text) } }
+                }
+                @if let Some(phase) = report.phases.first().filter(|phase| !is_concurrent(phase)) {
                     @for (name, text) in &phase.settings { dt { (name) } dd { (text) } }
                 }
                 @for (name, text) in report.labels.iter().chain(&report.environment) { dt { (name) } dd { (text) } }

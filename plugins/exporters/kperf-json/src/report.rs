@@ -198,16 +198,11 @@ fn phase_report(phase: &report::Phase, server: &str, style: ErrorStatsFormat) ->
 fn aggregated(run: &report::Report, server: &str, style: ErrorStatsFormat) -> KperfReport {
     let latency_stats =
         |kind| LatencyStats::new(kind, &run.phases, &run.overall, &run.series, server);
-    let length_ns = run
-        .phases
-        .iter()
-        .map(|phase| u128::from(phase.length_ns))
-        .sum::<u128>();
     KperfReport {
         total: run.phases.iter().map(total).fold(0, u64::saturating_add),
         duration: go_duration::format(
             max_runner_duration_ns(&run.metrics)
-                .unwrap_or_else(|| u64::try_from(length_ns).unwrap_or(u64::MAX)),
+                .unwrap_or_else(|| run_result::rates::total_length_ns(&run.phases)),
         ),
         errors: run
             .phases
