@@ -421,6 +421,14 @@
       severity: [warning]
       meaning: "The clocks of the runners differ by more than 2 s."
       fix: "Synchronise the nodes."
+    - code: runner-group/estimated-abort
+      severity: [warning]
+      meaning: "An aborting threshold failed on the requests of single runners, which stopped the load. The group was large, or the API server did not respond."
+      fix: "If the threshold passed on the data of the whole group, use a longer window or fewer runners."
+    - code: runner-group/lost-intervals
+      severity: [warning]
+      meaning: "The launcher did not receive all intervals of the runners, so windows were evaluated as on stored reports."
+      fix: "See the runners' logs. If the intervals do not fit into a ConfigMap, raise `--interval` or use fewer runners."
     - code: runner-group/raw-data
       severity: [warning]
       meaning: "Raw samples did not fit into a runner's report."

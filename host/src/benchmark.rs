@@ -94,6 +94,8 @@ pub struct Benchmark {
     pub pools: PoolPlacement,
     /// Where runner groups run. `None` means that this process sends the loads.
     pub runners: Option<Placement>,
+    /// The number of runners that share each load. With `None`, the plugin chooses the number.
+    pub split_between: Option<u32>,
     /// Writes a result in kperf's format in addition to the other outputs.
     pub kperf: Option<KperfResult>,
 }
@@ -116,6 +118,7 @@ impl Benchmark {
             cleanup_timeout: Duration::from_secs(300),
             pools: PoolPlacement::default(),
             runners: None,
+            split_between: None,
             kperf: None,
         }
     }

@@ -13,6 +13,7 @@ mod input_file;
 mod load;
 mod multiple_runs;
 mod request;
+mod runner_groups;
 mod search;
 mod template_env_vars;
 pub mod validation;
@@ -28,6 +29,7 @@ pub use self::{
     benchmark::declared_grants,
     load::Load,
     request::{Input, LoadOptions, Mode, RunRequest, TargetRequest},
+    runner_groups::GroupRequest,
     search::SearchOptions,
 };
 use crate::{

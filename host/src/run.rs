@@ -25,7 +25,7 @@ pub use self::{
     dry_run::{preview_load, validate_load},
     finish::{FinishedRun, conclude_and_export, print_and_export},
     live_thresholds::{LiveThresholds, LoadFeed},
-    load_test::{GroupMember, Role, run_load, run_load_with},
+    load_test::{GroupMember, Role, run_load, run_load_with, timeout_finding},
     remaining_objects::REMAINING_OBJECTS,
     start::{Run, describe_plugins, environment},
     threshold_evaluation::evaluate_thresholds,

@@ -7,10 +7,17 @@
 //! in each pod or process: pod (unpack, connect, wait for the others, run, deliver the report)
 //! ```
 //!
-//! `kperf_pods` defines the messages between runners and their Kubernetes objects. All functions here may be called
-//! from async code, except [`prepare`], which compiles plugins, and [`runner_process`], which is a separate process.
+//! `kperf_pods` defines the messages between runners and their Kubernetes objects. A [`Launcher`] drives these steps
+//! for a load test, and blocks. A benchmark calls them itself, from async code; only [`prepare`] blocks, because it compiles plugins.
 
+mod completion;
+mod coordination;
+mod deletion;
+mod group_setup;
+mod launcher;
+mod load_split;
 mod local_processes;
+mod lookup;
 mod placement;
 mod prepare_group;
 mod resources;
@@ -18,8 +25,15 @@ mod result;
 pub mod runner_process;
 mod running_group;
 mod spec_uri;
+mod tombstone;
 
+pub use completion::{Supervision, report_results};
+pub use coordination::{Coordinator, LOST_INTERVALS, PhaseEvent, StreamSummary};
+pub use deletion::{delete_groups, describe_kept_group};
+pub use launcher::{Launcher, MAX_LOCAL_RUNNERS, Site, run_distributed};
+pub use load_split::check_split;
 pub use local_processes::{LocalTarget, start_locally};
+pub use lookup::{connect, find_groups};
 pub use placement::Placement;
 pub use prepare_group::{Group, GroupOptions, KindSource, prepare};
 pub use resources::{ResourceList, ResourceOverrides};
@@ -27,8 +41,25 @@ pub use result::{GroupResult, RunnerStatus};
 pub use running_group::{RunningGroup, delete_group, start_in_cluster};
 pub use spec_uri::{SpecUri, SpecUriError};
 
+/// A group name has at most 40 bytes. The remaining bytes identify the run and the load.
+const MAX_NAME_PREFIX_BYTES: usize = 26;
+
+/// Returns a group name that is unique across loads and runs.
+pub(crate) fn unique_name(load: &str, run: &str, index: u32) -> String {
+    let run_suffix = run.rsplit('-').next().unwrap_or_default();
+    let run_suffix: String = run_suffix.chars().take(6).collect();
+    let name = format!(
+        "{}-{run_suffix}",
+        to_name_prefix(load, MAX_NAME_PREFIX_BYTES, "load")
+    );
+    match index {
+        0 => name,
+        index => format!("{name}-{index}"),
+    }
+}
+
 /// Converts text to a valid prefix of a Kubernetes name. Returns `fallback` if the text has no letter.
-pub(crate) fn to_name_prefix(text: &str, max_bytes: usize, fallback: &str) -> String {
+fn to_name_prefix(text: &str, max_bytes: usize, fallback: &str) -> String {
     let text = text.to_lowercase();
     let name: String = text
         .chars()

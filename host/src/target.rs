@@ -86,6 +86,27 @@ impl RunTarget {
     }
 }
 
+pub struct ClusterConnection {
+    /// Calls on the cluster must run in `runtime`.
+    pub cluster: Cluster,
+    pub runtime: BlockingRuntime,
+    /// Keeps the simulator alive if it is the target.
+    pub resolved: RunTarget,
+}
+
+impl ClusterConnection {
+    /// Resolves the target and creates a client. Sends no requests.
+    pub fn open(choice: &TargetChoice, runtime: BlockingRuntime) -> Result<Self, ExitError> {
+        let resolved = resolve(choice)?;
+        let cluster = resolved.cluster(&runtime).or_exit(Exit::Target)?;
+        Ok(Self {
+            cluster,
+            runtime,
+            resolved,
+        })
+    }
+}
+
 /// Name of the context in the kubeconfig that the simulator writes.
 const SIMULATOR_CONTEXT: &str = "kperf-sim";
 

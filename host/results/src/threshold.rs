@@ -57,7 +57,7 @@ pub use load_metric_names::{
 };
 pub use load_scope::add_load_distributions;
 pub(crate) use monitor::evaluate_stored_intervals;
-pub use monitor::{ABORTED, LoadId, Monitor, ObjectProgress};
+pub use monitor::{ABORTED, LoadId, Monitor, ObjectProgress, parse_counters};
 pub use options::Options;
 pub use parse::ParseError;
 pub use server_metric_names::{SERVER_LABELS, SERVER_METRICS};

@@ -5,6 +5,7 @@ mod handle;
 mod late_start;
 mod limits;
 mod runner_groups;
+mod standby;
 
 use std::{
     path::{Path, PathBuf},
@@ -39,6 +40,7 @@ use self::{
     handle::{RunningLoad, load_outcome},
     limits::{LoadLimits, Senders},
     runner_groups::GroupCleanup,
+    standby::StandbyLoads,
 };
 use super::{
     checkpoints::RequestLog,
@@ -56,6 +58,7 @@ use crate::{
     plugins::Plugins,
     process::{blocking_runtime::BlockingRuntime, exit_code::Exit},
     run::{LiveThresholds, LoadFeed, Run},
+    runner_group::check_split,
     server_metrics::request_labels::SeriesClasses,
 };
 
@@ -73,6 +76,7 @@ pub(super) struct BackgroundLoads {
     /// The number of loads started so far.
     started: AtomicU32,
     threads: Mutex<Vec<(StopSignal, JoinHandle<()>)>>,
+    standby: Mutex<StandbyLoads>,
     groups: Mutex<Vec<(StopSignal, tokio::task::JoinHandle<GroupCleanup>)>>,
 }
 
@@ -101,7 +105,12 @@ impl LoadHost for Host {
             Senders::for_placement,
         );
         // Use fresh limits, so that running loads are not counted and this load reserves nothing.
-        LoadLimits::default().acquire(&request.name, request.runners, senders)?;
+        let runners = self.benchmark.split_between.unwrap_or(request.runners);
+        LoadLimits::default().acquire(&request.name, runners, senders)?;
+        if self.benchmark.split_between.is_some() {
+            check_split(&specs, runners).map_err(|error| invalid_load(&request.name, error))?;
+            self.loads.standby.lock().announce(&request);
+        }
         self.declare_load(request.name, specs);
         Ok(())
     }
@@ -257,6 +266,7 @@ impl BackgroundLoads {
             started: AtomicU32::new(0),
             threads: Mutex::default(),
             groups: Mutex::default(),
+            standby: Mutex::default(),
         }
     }
 

@@ -135,6 +135,14 @@ impl Host {
 
     fn finished_phases(&self, part: &str) -> Result<Vec<MeasuredPhase>, Failure> {
         let (phases, _) = self.recorder.part(part);
+        if phases.is_empty()
+            && self.benchmark.split_between.is_some()
+            && self.recorder.expects_phase(part)
+        {
+            let message =
+                format!("`{part}` has ended, but its runners report only at the end of the load");
+            return Err(failure("pending", message));
+        }
         if phases.is_empty() {
             let message = format!("no load or bulk named `{part}` has finished");
             return Err(failure("not-found", message));

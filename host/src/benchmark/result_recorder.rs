@@ -128,6 +128,8 @@ pub(crate) struct Recorder(Mutex<RecorderState>);
 struct RecorderState {
     results: ExtraResults,
     phases: Vec<MeasuredPhase>,
+    /// The phases that runners have ended. Their reports arrive at the end of the load.
+    expected_phases: BTreeSet<String>,
     run_info: RunInfo,
     subjects: Subjects,
     /// The subject of the plugin's next finding.
@@ -283,6 +285,14 @@ impl Recorder {
         if state.admit(fits) {
             state.phases.push(phase);
         }
+    }
+
+    pub(crate) fn expect_phase(&self, name: &str) {
+        self.0.lock().expected_phases.insert(name.to_owned());
+    }
+
+    pub(crate) fn expects_phase(&self, name: &str) -> bool {
+        self.0.lock().expected_phases.contains(name)
     }
 
     pub(crate) fn set_description(&self, text: String) {

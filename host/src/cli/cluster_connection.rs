@@ -1,8 +1,8 @@
 //! Cluster access for commands that manage objects and generate no load.
 
-use kperf_cluster::api::Cluster;
 use kperf_engine::StopSignal;
 
+pub use crate::target::ClusterConnection;
 use crate::{
     cli::TargetArgs,
     process::{
@@ -10,16 +10,7 @@ use crate::{
         exit_code::{Exit, ExitError, OrExit as _},
     },
     run::signals,
-    target::{self, RunTarget},
 };
-
-pub struct ClusterConnection {
-    /// Calls on the cluster must run in `runtime`.
-    pub cluster: Cluster,
-    pub runtime: BlockingRuntime,
-    /// Keeps the simulator alive if it is the target.
-    pub resolved: RunTarget,
-}
 
 /// Resolves the target and creates a client. Sends no requests.
 pub fn connect(
@@ -27,13 +18,7 @@ pub fn connect(
     runtime: BlockingRuntime,
 ) -> Result<ClusterConnection, ExitError> {
     let choice = args.choice().or_exit(Exit::Usage)?;
-    let resolved = target::resolve(&choice)?;
-    let cluster = resolved.cluster(&runtime).or_exit(Exit::Target)?;
-    Ok(ClusterConnection {
-        cluster,
-        runtime,
-        resolved,
-    })
+    ClusterConnection::open(&choice, runtime)
 }
 
 /// Like [`connect`], but also returns a stop signal that Ctrl-C triggers.

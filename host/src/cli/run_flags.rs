@@ -153,7 +153,10 @@ impl LoadRunArgs {
         if self.runners > Some(1) && request.placement.is_none() {
             bail_usage!("--runners requires --local or --runner-image");
         }
-        request.runners = self.runners.filter(|_| request.placement.is_some());
+        request.runners = request
+            .placement
+            .as_ref()
+            .map(|_| self.runners.unwrap_or(1));
         request.namespace.clone_from(&self.namespace);
         request.load.lenient = self.lenient;
         request.plugin_memory_mib = Some(self.plugin_memory);

@@ -8,24 +8,22 @@ use kperf_pods::runner_group::{FlowControl, NAMESPACE};
 use super::runner_resource_flags::RunnerResourceArgs;
 use crate::{
     cli::{
-        TargetArgs, grant_flags::GrantArgs, output_flags::OutputArgs,
-        server_metrics_flags::ServerArgs, table::ListFormat,
+        TargetArgs,
+        common_flags::{CleanupArgs, LabelArgs, ParameterArgs, ThresholdArgs},
+        grant_flags::GrantArgs,
+        output_flags::OutputArgs,
+        server_metrics_flags::ServerArgs,
+        table::ListFormat,
     },
     output::live_progress::LiveView,
     plugins::shorthands,
-    process::exit_code::{Exit, ExitError},
+    process::exit_code::{Exit, ExitError, OrExit as _},
+    runner_group::{MAX_LOCAL_RUNNERS, connect, delete_groups},
+    target::ClusterConnection,
 };
 
-mod delete;
-mod lookup;
-mod results;
 mod run;
-mod setup;
 mod status;
-mod tombstone;
-
-/// Maximum number of local processes per group.
-const MAX_LOCAL_RUNNERS: u32 = 1000;
 
 pub fn run(args: RunnerGroupArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let mut command = args.command;
@@ -38,10 +36,16 @@ pub fn run(args: RunnerGroupArgs, live: &LiveView) -> Result<Exit, ExitError> {
     target.set_default_kubeconfig(args.kubeconfig);
     target.treat_empty_kubeconfig_as_in_cluster();
     match command {
-        RunnerGroupCommand::Run(args) => run::run(&args, live),
+        RunnerGroupCommand::Run(args) => run::run(*args, live),
         RunnerGroupCommand::Status(args) => status::run(&args),
-        RunnerGroupCommand::Result(args) => results::run(&args, live),
-        RunnerGroupCommand::Delete(args) => delete::run(&args, live),
+        RunnerGroupCommand::Result(args) => run::result(*args, live),
+        RunnerGroupCommand::Delete(args) => delete_groups(
+            &args.place.connect()?,
+            &args.place.namespace,
+            &args.groups,
+            args.timeout,
+            live,
+        ),
     }
 }
 
@@ -78,6 +82,12 @@ pub struct LocationArgs {
     pub namespace: String,
     #[command(flatten)]
     pub target: TargetArgs,
+}
+
+impl LocationArgs {
+    fn connect(&self) -> Result<ClusterConnection, ExitError> {
+        connect(&self.target.choice().or_exit(Exit::Usage)?)
+    }
 }
 
 #[derive(Debug, Args)]
@@ -158,6 +168,14 @@ pub struct RunArgs {
     #[command(flatten)]
     pub server: ServerArgs,
     #[command(flatten)]
+    pub parameters: ParameterArgs,
+    #[command(flatten)]
+    pub thresholds: ThresholdArgs,
+    #[command(flatten)]
+    pub labels: LabelArgs,
+    #[command(flatten)]
+    pub cleanup: CleanupArgs,
+    #[command(flatten)]
     pub grants: GrantArgs,
 }
 
@@ -226,10 +244,9 @@ pub struct DeleteArgs {
     pub place: LocationArgs,
 }
 
-/// Returns the outputs for one group: replaces `{group}` in destinations with its name, and defaults `kperf-json` to
-/// the flat format that kperf prints for groups.
-fn outputs_for_group(args: &OutputArgs, group: &str) -> OutputArgs {
-    let mut sets = args.output_sets.clone();
+/// Defaults `kperf-json` to the flat format that kperf prints for groups.
+fn with_flat_kperf_json(mut args: OutputArgs) -> OutputArgs {
+    let sets = &mut args.output_sets;
     for text in &args.outputs {
         let name = text.split_once('=').map_or(text.as_str(), |(name, _)| name);
         let format = format!("{name}.format=");
@@ -239,15 +256,7 @@ fn outputs_for_group(args: &OutputArgs, group: &str) -> OutputArgs {
             sets.push(format + "flat");
         }
     }
-    OutputArgs {
-        outputs: args
-            .outputs
-            .iter()
-            .map(|text| text.replace("{group}", group))
-            .collect(),
-        output_sets: sets,
-        ..args.clone()
-    }
+    args
 }
 
 #[cfg(test)]
@@ -262,7 +271,7 @@ mod tests {
                 output_sets: sets.iter().map(|text| (*text).to_owned()).collect(),
                 ..OutputArgs::default()
             };
-            outputs_for_group(&args, "g").output_sets
+            with_flat_kperf_json(args).output_sets
         };
         assert_eq!(sets(&["kperf-json=a"], &[]), ["kperf-json.format=flat"]);
         assert_eq!(sets(&["kperf_json"], &[]), ["kperf_json.format=flat"]);

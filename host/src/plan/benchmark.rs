@@ -35,7 +35,8 @@ impl Resolver<'_> {
         }
         let (mut job, config) = self.read_benchmark_file(&plugin, input)?;
         job.target = job.target.with_simulator_addons();
-        let benchmark = self.new_benchmark(plugin, config, input);
+        let mut benchmark = self.new_benchmark(plugin, config, input);
+        benchmark.split_between = self.request.runners;
         Ok(RunPlan {
             job,
             workload: Workload::Benchmark(Box::new(benchmark)),

@@ -23,13 +23,25 @@ use crate::{
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     run::{self, PlannedLoad, prepared_run::Job},
     run_id,
+    runner_group::{Placement, check_split, run_distributed},
     server_metrics::ServerMetrics,
 };
 
 pub struct Load {
     phases: Vec<PreparedPhase>,
     mode: Mode,
-    has_dashboard: bool,
+    senders: Senders,
+}
+
+enum Senders {
+    ThisProcess {
+        has_dashboard: bool,
+    },
+    Runners {
+        profile: Box<Profile>,
+        placement: Placement,
+        count: u32,
+    },
 }
 
 /// The source of a load's send times.
@@ -44,14 +56,24 @@ impl Load {
     pub(super) fn run(
         self,
         job: Job,
-        _plugins: Plugins,
+        plugins: Plugins,
         mut live: LiveView,
     ) -> Result<Exit, ExitError> {
-        match self.mode {
-            Mode::Validate => {}
-            Mode::Preview => run::preview_load(&job, &self.phases)?,
-            Mode::Execute => {
-                if self.has_dashboard {
+        match (self.mode, self.senders) {
+            (Mode::Validate, _) => {}
+            (Mode::Preview, _) => run::preview_load(&job, &self.phases)?,
+            (
+                Mode::Execute,
+                Senders::Runners {
+                    profile,
+                    placement,
+                    count,
+                },
+            ) => {
+                return run_distributed(job, *profile, placement, count, plugins, &live);
+            }
+            (Mode::Execute, Senders::ThisProcess { has_dashboard }) => {
+                if has_dashboard {
                     live.enable_dashboard();
                 }
                 return run::run_load(job, &self.phases, live);
@@ -181,10 +203,25 @@ impl Resolver<'_> {
             job.server = ServerMetrics::Periodic(Duration::from_secs(1));
         }
         self.check_load(&job, &profile, &phases)?;
+        let has_dashboard = request.load.has_dashboard;
+        let senders = match request.placement.clone().zip(request.runners) {
+            None => Senders::ThisProcess { has_dashboard },
+            Some(_) if has_dashboard => bail_usage!(
+                "--live cannot be used with runners; remove it, or run `kperf-host top` meanwhile"
+            ),
+            Some((placement, count)) => {
+                check_split(&phases, count)?;
+                Senders::Runners {
+                    profile: Box::new(profile),
+                    placement,
+                    count,
+                }
+            }
+        };
         let load = Load {
             phases,
             mode: request.mode,
-            has_dashboard: request.load.has_dashboard,
+            senders,
         };
         Ok(RunPlan {
             job,

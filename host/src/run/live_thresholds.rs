@@ -85,12 +85,15 @@ impl LiveThresholds {
         self.state.lock().specs.clone()
     }
 
-    /// The thresholds of the run and of its parts.
+    /// The thresholds of the run, and those of its parts, each restricted to its part.
     #[must_use]
     pub fn specs(&self) -> Vec<ThresholdSpec> {
         let state = self.state.lock();
-        let of_parts = state.parts.values().flat_map(|part| &part.specs);
-        state.specs.iter().chain(of_parts).cloned().collect()
+        let of_parts = state
+            .parts
+            .iter()
+            .flat_map(|(name, part)| part.specs.iter().filter_map(|spec| spec.in_load(name).ok()));
+        state.specs.iter().cloned().chain(of_parts).collect()
     }
 
     /// The planned length of an interval.

@@ -55,6 +55,9 @@ pub struct GroupMember<'a> {
     pub environment: Vec<(String, String)>,
     /// Called once all connections are open. Waits for the other runners, and returns the common start time.
     pub ready: &'a mut dyn FnMut() -> Result<SystemTime, ExitError>,
+    /// Passes the intervals on to the launcher, together with `classes`.
+    pub listener: Option<&'a mut dyn PhaseListener>,
+    pub classes: Arc<SeriesClasses>,
 }
 
 /// Whether this process sends the whole load or a part of it.
@@ -133,18 +136,22 @@ pub fn run_load_with(
         }
         runner = runner.starting_at(Some(run.start));
     }
-    let classes = Arc::new(SeriesClasses::default());
+    let (classes, launcher, live_specs) = match &mut role {
+        Role::Standalone => (Arc::default(), None, &run.job.thresholds[..]),
+        Role::Runner(member) => (Arc::clone(&member.classes), member.listener.take(), &[][..]),
+    };
     let thresholds = LiveThresholds::new(
-        &run.job.thresholds,
+        live_specs,
         run.job.load.interval,
         Arc::clone(&classes),
         stop,
     );
-    if observer.is_some() || thresholds.needs_classes() {
+    if observer.is_some() || launcher.is_some() || !run.job.thresholds.is_empty() {
         runner = runner.with_classes(Arc::clone(&classes));
     }
     let mut listener = ProgressListener {
         live: &mut live,
+        launcher,
         intervals: run.exporters.interval_sender(),
         observer: observer.as_ref(),
         thresholds: &thresholds,
@@ -188,7 +195,8 @@ pub fn run_load_with(
         access_finding,
         timed_out_after,
     );
-    thresholds.add_to_report(&mut report, &measured_phases);
+    thresholds.add_distributions(&mut report, &measured_phases, &run.job.thresholds);
+    thresholds.add_results(&mut report);
     // A runner only measures for the thresholds of its group.
     run.job.thresholds.retain(|_| role.is_standalone());
     let cleanup = applied.finish(&run, &mut report, &live);
@@ -287,7 +295,7 @@ fn build_report(
     report
 }
 
-fn timeout_finding(timeout: Duration) -> report::Finding {
+pub fn timeout_finding(timeout: Duration) -> report::Finding {
     report::Finding::error(
         TIMED_OUT,
         format!(
@@ -326,7 +334,8 @@ fn run_with_timeout<T>(
     })
 }
 
-struct ProgressListener<'a> {
+struct ProgressListener<'a, 'member> {
+    launcher: Option<&'member mut dyn PhaseListener>,
     live: &'a mut LiveView,
     intervals: IntervalSender,
     observer: Option<&'a Observer>,
@@ -336,8 +345,11 @@ struct ProgressListener<'a> {
     stop: &'a StopSignal,
 }
 
-impl PhaseListener for ProgressListener<'_> {
+impl PhaseListener for ProgressListener<'_, '_> {
     fn on_start(&mut self, phase: &PhaseConfig) {
+        if let Some(launcher) = &mut self.launcher {
+            launcher.on_start(phase);
+        }
         self.live.start_phase(phase);
         self.feeds
             .insert(phase.name.clone(), self.thresholds.feed(self.stop));
@@ -361,6 +373,9 @@ impl PhaseListener for ProgressListener<'_> {
             self.live
                 .print_message("a threshold failed: aborting the run");
         }
+        if let Some(launcher) = &mut self.launcher {
+            launcher.on_interval(phase, interval);
+        }
     }
 
     fn on_warning(&mut self, text: &str) {
@@ -368,6 +383,9 @@ impl PhaseListener for ProgressListener<'_> {
     }
 
     fn on_end(&mut self, phase: &MeasuredPhase) {
+        if let Some(launcher) = &mut self.launcher {
+            launcher.on_end(phase);
+        }
         self.feeds.remove(&phase.report.name);
         self.live.end_phase(&phase.report.name);
     }

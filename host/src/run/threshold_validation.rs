@@ -30,7 +30,7 @@ use crate::{
 
 const REFERENCE: &str = "docs/reference/metrics.md lists all metrics";
 const MAX_LISTED_SERIES: usize = 5;
-/// The default of `--deadline`, which runners always use.
+/// The default of `--deadline`.
 const DEFAULT_DEADLINE: Duration = Duration::from_secs(60);
 
 /// The default of `--interval`.
@@ -152,12 +152,6 @@ impl<'a> PlannedLoad<'a> {
     }
 
     fn options_problem(&self, threshold: &ThresholdSpec) -> Option<String> {
-        if let Some(problem) = threshold
-            .merged_reports_problem()
-            .filter(|_| self.has_runners)
-        {
-            return Some(problem.to_owned());
-        }
         window_problem(threshold, self.interval)
     }
 

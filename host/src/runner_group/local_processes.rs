@@ -15,7 +15,6 @@ use anyhow::{Context as _, anyhow};
 use kperf_cluster::TargetSource;
 use kperf_engine::StopSignal;
 use kperf_pods::{DirectoryStore, PodState, Store, runner_group::Plan};
-use kperf_results::threshold::ThresholdSpec;
 use kperf_sim::Sim;
 use nix::{
     sys::signal::{Signal, kill},
@@ -29,8 +28,7 @@ use crate::{
         atomic_file::write_private,
         exit_code::{Exit, ExitError, OrExit as _},
     },
-    server_metrics::{Observer, ServerMetrics},
-    target::{self, ALLOW_PROTECTED_FLAG, ClusterChoice, TargetChoice},
+    target::{ALLOW_PROTECTED_FLAG, ClusterChoice, TargetChoice},
 };
 
 /// Prefix of a group's temporary directory.
@@ -97,25 +95,6 @@ impl LocalTarget {
             choice,
             sim: None,
         })
-    }
-
-    /// Starts scraping the metrics of the runners' target.
-    pub fn observe(
-        &self,
-        mode: ServerMetrics,
-        thresholds: &[ThresholdSpec],
-    ) -> Result<Option<Observer>, ExitError> {
-        if mode == ServerMetrics::Off {
-            return Ok(None);
-        }
-        let resolved = target::resolve(&self.choice)?;
-        let in_process = self.sim.is_some();
-        Ok(Observer::start(
-            &resolved.server,
-            in_process,
-            mode,
-            thresholds,
-        ))
     }
 
     pub fn is_simulator(&self) -> bool {

@@ -8,12 +8,12 @@ use kperf_cluster::{
     RunId,
     access::{authorization_gate::Access, grant::Grant, policy::Policy},
 };
-use kperf_engine::config::Target;
-use kperf_pods::runner_group::{Bundle, Component, FlowControl, GroupSpec, Plan};
+use kperf_engine::config::{EngineConfig, Target};
+use kperf_pods::runner_group::{Bundle, Component, EngineSettings, FlowControl, GroupSpec, Plan};
 
 use kperf_results::threshold::{API_SLOS_PRESET, ThresholdSpec};
 
-use super::resources::ResourceOverrides;
+use super::{check_split, resources::ResourceOverrides};
 use crate::{
     input::profile::{GroupFile, Profile},
     load_driver::{
@@ -58,6 +58,9 @@ pub struct GroupOptions {
     pub seed: Option<u64>,
     /// Overrides the file's `count`.
     pub count: Option<u32>,
+    /// See [`Plan::total_load`].
+    pub total_load: Option<u32>,
+    pub engine: Option<EngineConfig>,
     /// The access of the benchmark that starts the group; the benchmark's host checks [`Group::grants`]. `None` if the
     /// user starts the group, in which case the user's grants restrict third-party plugins.
     pub access: Option<Access>,
@@ -195,6 +198,13 @@ pub fn prepare(
     let mut plan = Plan::new(&name, run.as_str(), count, seed);
     plan.description.clone_from(&file.profile.description);
     plan.thresholds = file.profile.common.threshold_expressions();
+    if let Some(multiple) = options.total_load {
+        check_split(&phases, count.div_ceil(multiple))?;
+    }
+    plan.environment
+        .clone_from(&file.profile.common.variable_facts);
+    plan.total_load = options.total_load;
+    plan.engine = options.engine.as_ref().map(EngineSettings::from_config);
     plan.access = access;
     components.extend(collect_data_files(&files, &mut plan)?);
     plan.owner_run = setup.run_id().map(str::to_owned);
@@ -376,9 +386,19 @@ impl Group {
         &self.run
     }
 
-    /// The load of one runner.
+    /// The load as the profile describes it.
     pub fn phases(&self) -> &[PreparedPhase] {
         &self.phases
+    }
+
+    /// Makes the runners send their intervals to a [`Coordinator`](super::Coordinator), for these thresholds.
+    pub fn stream_intervals(&mut self, thresholds: &[ThresholdSpec]) {
+        let aborting = thresholds
+            .iter()
+            .filter(|spec| spec.options().abort_after.is_some());
+        self.bundle.plan.abort_thresholds =
+            aborting.map(|spec| spec.expression().to_owned()).collect();
+        self.bundle.plan.streams_intervals = true;
     }
 
     pub(super) fn verbosity(&self) -> u32 {

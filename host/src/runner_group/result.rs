@@ -69,6 +69,12 @@ impl GroupResult {
             .filter(|runner| runner.missing.is_some())
     }
 
+    /// Returns a message if only some of the runners have a report.
+    pub(super) fn describe_missing(&self) -> Option<String> {
+        let (name, count, missing) = (&self.plan.name, self.plan.count, self.missing().count());
+        (missing > 0).then(|| format!("the result of runner group {name} is incomplete: no report from {missing} of {count} runners"))
+    }
+
     /// Returns one message with the last log lines for each of the first runners that exited without a report.
     pub fn log_excerpts(&self) -> Vec<String> {
         self.missing()
@@ -122,7 +128,8 @@ impl ReportCollector {
             merger: Merger::new(Options {
                 run_id: Some(plan.run.clone()),
                 raw_data: plan.raw_data,
-                ..Options::default()
+                // The shares of the runners differ by rounding.
+                mixed: plan.total_load.is_some(),
             }),
             runners: Vec::new(),
             clock_offsets: Vec::new(),
@@ -218,6 +225,8 @@ impl ReportCollector {
                     .iter()
                     .map(|text| Finding::warning("runner-group/clocks", text.clone())),
             );
+            report.report.labels.extend(plan.labels.clone());
+            report.report.environment.extend(plan.environment.clone());
             flag_start_skew(&mut report.report);
             report
         });

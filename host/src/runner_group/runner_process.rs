@@ -6,6 +6,7 @@
 
 use std::{
     path::{Path, PathBuf},
+    sync::Arc,
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
 
@@ -20,9 +21,12 @@ use kperf_pods::{
     runner_group::{BarrierError, PROFILE_FILE, Plan, agree_on_start, unpack},
 };
 use kperf_report::Finding;
+use kperf_results::threshold::ThresholdSpec;
 use serde_json::{Value, json};
 
-use super::local_processes::TEMP_DIR_PREFIX;
+use super::{
+    coordination::LauncherLink, load_split::reduce_to_share, local_processes::TEMP_DIR_PREFIX,
+};
 use crate::{
     input::overrides::Overrides,
     load_driver::{phases::PreparedPhase, setup::Setup},
@@ -91,6 +95,8 @@ pub fn run(mut runner: RunnerConfig, live: LiveView) -> Result<Exit, ExitError> 
     });
     match measured {
         Ok((plan, exit)) => {
+            // Only a signal shortens the delivery; an abort does not.
+            let stop = signals::new_stop();
             let delivered =
                 runtime.block_on(deliver(&runner, &plan, &store, status.clone(), &stop));
             if let Err(error) = &delivered {
@@ -174,6 +180,7 @@ fn measure(
         .iter()
         .filter_map(|phase| planned_duration(&phase.config));
     let shortest_phase = durations.min();
+    let link = LauncherLink::new(store, plan, runner.index, stop);
     let mut ready = || {
         print_message(format_args!("{} is ready", runner.name));
         let start = runtime
@@ -190,6 +197,14 @@ fn measure(
                 _ => Exit::Failure.with_error(error),
             })?;
         status.ready_unix_us = unix_us();
+        if plan.is_on_standby {
+            return runtime.block_on(async {
+                tokio::select! {
+                    () = link.start.notified() => Ok(SystemTime::now()),
+                    () = stop.stopped() => Err(Exit::Interrupted.with_error(BarrierError::Stopped)),
+                }
+            });
+        }
         let delay_us = start.start_unix_us.saturating_sub(unix_us());
         print_message(format_args!(
             "{} of {} runners start in {} ms",
@@ -199,16 +214,21 @@ fn measure(
         ));
         Ok(UNIX_EPOCH + Duration::from_micros(start.start_unix_us))
     };
-    let member = GroupMember {
-        // The runs of a group start in the same second, so the index distinguishes them.
-        run_id: format!("{}-{}", plan.run, runner.index),
-        environment: vec![
-            ("runner-group".to_owned(), plan.name.clone()),
-            ("node".to_owned(), runner.node.clone()),
-        ],
-        ready: &mut ready,
-    };
-    run::run_load_with(job, &phases, live, stop, Role::Runner(member)).map(|finished| finished.exit)
+    link.serve(runtime, job.load.interval, |listener| {
+        let member = GroupMember {
+            // The runs of a group start in the same second, so the index distinguishes them.
+            run_id: format!("{}-{}", plan.run, runner.index),
+            environment: vec![
+                ("runner-group".to_owned(), plan.name.clone()),
+                ("node".to_owned(), runner.node.clone()),
+            ],
+            ready: &mut ready,
+            listener: listener.map(|listener| listener as _),
+            classes: Arc::clone(&link.classes),
+        };
+        run::run_load_with(job, &phases, live, stop, Role::Runner(member))
+            .map(|finished| finished.exit)
+    })
 }
 
 /// Returns `None` for a closed loop that only ends after a number of requests.
@@ -244,6 +264,10 @@ fn build_job(
     load.user_agent = HeaderValue::from_str(&runner.name)
         .with_context(|| format!("invalid runner name {:?}", runner.name))
         .or_exit(Exit::Usage)?;
+    if let Some(settings) = &plan.engine {
+        settings.configure(&mut load);
+    }
+    reduce_to_share(&mut profile, plan, runner.index);
     let seed = Some(plan.runner_seed(runner.index));
     let target = runner.target.clone();
     let (mut job, mut phases) =
@@ -261,6 +285,12 @@ fn build_job(
         destination: Destination::File(report_file(&runner.work_dir)),
         is_builtin: true,
     }];
+    // The runner reports the distributions that the thresholds of single loads need.
+    job.thresholds.extend(
+        plan.thresholds
+            .iter()
+            .filter_map(|text| ThresholdSpec::parse(text).ok()),
+    );
     job.access = plan.access.clone();
     // The launcher applies the set-up and cleans up.
     job.setup = Setup::default();

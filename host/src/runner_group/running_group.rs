@@ -103,53 +103,56 @@ impl RunningGroup {
         }
     }
 
-    /// Waits without a time limit until all runners have finished, and merges their reports. Calls `on_start` once they
-    /// send requests. On `stop`, the runners end early and report their results so far.
-    pub async fn run_to_completion(
+    /// Waits until all runners have finished, and calls `on_start` once they send requests. On `stop`, or `timeout` after
+    /// the start, the runners end early and report their results so far. Returns false if reports may still arrive.
+    pub async fn supervise(
         &mut self,
+        timeout: Option<Duration>,
         stop: &StopSignal,
         on_start: &mut (dyn FnMut() + Send),
         log: &(dyn Fn(&str) + Sync),
-    ) -> Result<GroupResult, ExitError> {
-        let name = self.name().to_owned();
-        let start_time = self.start_time();
-        let started = async {
-            let delay = start_time.await.duration_since(SystemTime::now());
-            tokio::time::sleep(delay.unwrap_or_default()).await;
+    ) -> Result<bool, ExitError> {
+        let (name, start_time) = (self.name().to_owned(), self.start_time());
+        let terminate = StopSignal::new();
+        let enforce_timeouts = async {
+            let Ok(start) = tokio::time::timeout(START_TIMEOUT, start_time).await else {
+                return anyhow!(
+                    "runner group {name} did not start within {} minutes",
+                    START_TIMEOUT.as_secs() / 60
+                );
+            };
+            tokio::time::sleep(start.duration_since(SystemTime::now()).unwrap_or_default()).await;
+            on_start();
+            if let Some(timeout) = timeout {
+                tokio::time::sleep(timeout).await;
+                terminate.stop();
+            }
+            std::future::pending().await
         };
-        let completion = self.wait_and_merge(stop, log);
-        tokio::pin!(started, completion);
+        let forward_stop = async {
+            stop.interrupted().await;
+            terminate.stop();
+            stop.aborted().await;
+            terminate.abort();
+            std::future::pending().await
+        };
         tokio::select! {
-            biased;
-            result = &mut completion => {
-                // The load was shorter than the poll interval.
-                if result.as_ref().is_ok_and(|result| result.start.is_some()) {
-                    on_start();
-                }
-                return result;
-            }
-            () = &mut started => on_start(),
-            () = tokio::time::sleep(START_TIMEOUT) => {
-                return Err(Exit::Failure.with_error(anyhow!(
-                        "runner group {name} did not start within {} minutes",
-                        START_TIMEOUT.as_secs() / 60
-                    )));
-            }
+            finished = self.wait_or_terminate(&terminate, log) => finished,
+            error = enforce_timeouts => Err(Exit::Failure.with_error(error)),
+            never = forward_stop => never,
         }
-        completion.await
     }
 
-    async fn wait_and_merge(
+    async fn wait_or_terminate(
         &mut self,
         stop: &StopSignal,
         log: &(dyn Fn(&str) + Sync),
-    ) -> Result<GroupResult, ExitError> {
-        // `stop` ends the runners, but their reports must still be collected.
-        let never_stop = StopSignal::new();
+    ) -> Result<bool, ExitError> {
         if let Self::Local(_) = self {
-            self.wait(None, stop, log).await?;
-            return self.merge_reports(true, &never_stop).await;
+            return self.wait(None, stop, log).await;
         }
+        // `stop` ends the runners, but their reports must still be awaited.
+        let never_stop = StopSignal::new();
         let is_finished = tokio::select! {
             finished = self.wait(None, &never_stop, log) => finished?,
             () = stop.stopped() => false,
@@ -162,7 +165,7 @@ impl RunningGroup {
                 () = stop.aborted() => {}
             }
         }
-        self.merge_reports(is_finished, &never_stop).await
+        Ok(is_finished)
     }
 
     /// Waits for the start time that the runners agree on. It may be in the future or in the past.
@@ -183,14 +186,14 @@ impl RunningGroup {
         }
     }
 
-    fn name(&self) -> &str {
+    pub(super) fn name(&self) -> &str {
         match self {
             Self::Cluster { group, .. } => &group.name,
             Self::Local(local) => local.name(),
         }
     }
 
-    fn store(&self) -> Store {
+    pub fn store(&self) -> Store {
         match self {
             Self::Cluster { cluster, group } => Store::Cluster(ClusterStore::new(
                 cluster.clone(),

@@ -25,11 +25,40 @@ pub struct SeriesClasses {
     classes: Mutex<BTreeMap<String, SeriesClass>>,
     /// The widest scope among the inspected requests of each series.
     scopes: Mutex<BTreeMap<String, Scope>>,
-    /// The kinds that do not follow from the class: those of held watches, and of the series of runners.
+    /// The kinds that do not follow from the class: those of held watches.
     kinds: Mutex<BTreeMap<String, SeriesKind>>,
 }
 
+/// The class of one series, as a runner sends it to its launcher.
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub(crate) struct ClassifiedSeries {
+    name: String,
+    key: Option<RequestKey>,
+    scope: Scope,
+    is_held_watch: bool,
+}
+
 impl SeriesClasses {
+    pub(crate) fn export(&self) -> Vec<ClassifiedSeries> {
+        let scopes = self.scopes.lock().clone();
+        let series = scopes.into_iter().map(|(name, scope)| ClassifiedSeries {
+            key: self.key(&name),
+            is_held_watch: self.kind(&name) == SeriesKind::Watch { is_held: true },
+            name,
+            scope,
+        });
+        series.collect()
+    }
+
+    pub(crate) fn import(&self, classes: Vec<ClassifiedSeries>) {
+        for series in classes {
+            self.record(&series.name, series.key.as_ref(), series.scope);
+            if series.is_held_watch {
+                self.set_kind(&series.name, SeriesKind::Watch { is_held: true });
+            }
+        }
+    }
+
     fn record(&self, series: &str, key: Option<&RequestKey>, scope: Scope) {
         let mut scopes = self.scopes.lock();
         let widest = scopes.entry(series.to_owned()).or_insert(scope);
@@ -50,7 +79,7 @@ impl SeriesClasses {
         self.classes.lock().get(series).cloned()
     }
 
-    pub(crate) fn set_kind(&self, series: &str, kind: SeriesKind) {
+    fn set_kind(&self, series: &str, kind: SeriesKind) {
         self.kinds.lock().insert(series.to_owned(), kind);
     }
 

@@ -31,6 +31,9 @@ pub struct Plan {
     /// Labels of the merged report.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub labels: Vec<(String, String)>,
+    /// Additional facts of the merged report, such as the values of variables.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub environment: Vec<(String, String)>,
     /// The runners together send this multiple of the profile's load. With `None`, each runner sends the whole load.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub total_load: Option<u32>,
@@ -117,6 +120,7 @@ impl Plan {
             description: String::new(),
             thresholds: Vec::new(),
             labels: Vec::new(),
+            environment: Vec::new(),
             total_load: None,
             engine: None,
             streams_intervals: false,

@@ -79,6 +79,12 @@ impl EvaluatedReport {
         self.report.thresholds.extend_from_slice(&self.stored);
     }
 
+    /// Returns the report with only the stored results, and the thresholds that remain to be evaluated on it.
+    pub fn into_parts(mut self) -> (Report, Vec<ThresholdSpec>) {
+        self.report.thresholds = self.stored;
+        (self.report, self.specs)
+    }
+
     /// Adds the server metrics that were scraped during the run, and evaluates the thresholds again, because some may
     /// refer to these metrics.
     pub fn add_server_metrics(&mut self, metrics: &[Metric], findings: &[Finding]) {

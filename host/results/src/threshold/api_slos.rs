@@ -22,7 +22,9 @@ const LIST_SECONDS: f64 = 30.0;
 const MAX_LISTED_SERIES: usize = 3;
 
 /// The objects that a request addresses, ordered from fewest to most.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize,
+)]
 pub enum Scope {
     Resource,
     Namespace,

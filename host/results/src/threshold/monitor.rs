@@ -33,6 +33,7 @@ mod verdict;
 mod window;
 
 pub(crate) use stored_intervals::evaluate_stored_intervals;
+pub use stored_intervals::parse_counters;
 
 /// Code of the finding that names the threshold that aborted the run.
 pub const ABORTED: &str = "threshold/aborted";

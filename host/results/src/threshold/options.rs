@@ -125,14 +125,14 @@ impl ThresholdSpec {
     pub fn merged_reports_problem(&self) -> Option<&'static str> {
         if self.options.abort_after.is_some() {
             return Some(
-                "thresholds on runner groups and stored reports are evaluated after the load, so they cannot abort it; \
+                "thresholds on stored reports are evaluated after the load, so they cannot abort it; \
                  remove the abort",
             );
         }
         let needs_full_intervals =
             self.is_latency() || self.metric_name().is_some_and(is_workflow_result);
         (self.options.window.is_some() && (needs_full_intervals || self.needs_api_calls())).then_some(
-            "the intervals of runner groups and stored reports have no latency histograms and no workflows, so a \
+            "the intervals of stored reports have no latency histograms and no workflows, so a \
              window works only with `errors`, `achieved_rate` and request counters; remove the window",
         )
     }

@@ -11,18 +11,14 @@ use std::{sync::Arc, time::Duration};
 
 use kperf_cluster::{OUTER_RUN_LABEL, RunId, Session, session::cleanup::CleanupReport};
 use kperf_engine::{StopSignal, histogram::TimeHistogram};
-use kperf_pods::runner_group::delete_namespace;
+use kperf_pods::{Command, runner_group::delete_namespace};
 use kperf_report::{self as report, EndState, LoadGeneratorStatus, Severity};
 use kperf_results::{
     overall_result::RUNNERS_FAILED,
     report_builder::{MeasuredPhase, PLUGIN_FAILURE_PREFIX},
     workflow_results,
 };
-use kperf_runtime::{
-    Failure,
-    benchmark::{LoadHandle, LoadOutcome},
-    failure,
-};
+use kperf_runtime::{Failure, benchmark::LoadOutcome, failure};
 use run_result::SERVER_WARNING;
 use run_result::workflow;
 use serde_json::json;
@@ -30,16 +26,18 @@ use tokio::sync::oneshot;
 
 use super::{
     LoadRequest,
-    handle::{RunningLoad, load_outcome},
+    handle::load_outcome,
     invalid_load,
     limits::{LoadPermit, Senders},
     phase_name,
+    standby::{SpawnedGroup, StartHandshake},
+    to_second,
 };
 use crate::{
     benchmark::{
         host_state::{Host, to_plugin_failure},
         progress::ProgressDisplay,
-        result_recorder::{LoadInfo, Recorder, RunnerGroupInfo},
+        result_recorder::{Recorder, RunnerGroupInfo},
     },
     input::{
         overrides::Overrides,
@@ -49,8 +47,10 @@ use crate::{
     process::exit_code::{Exit, ExitError},
     run::cleanup::print_cleanup_report,
     runner_group::{
-        Group, GroupOptions, GroupResult, KindSource, Placement, prepare, to_name_prefix,
+        Coordinator, Group, GroupOptions, GroupResult, KindSource, LOST_INTERVALS, PhaseEvent,
+        Placement, RunningGroup, StreamSummary, describe_kept_group, prepare, unique_name,
     },
+    server_metrics::request_labels::SeriesClasses,
 };
 
 /// Maximum number of raw exchanges to record, as (all runners, one runner). The kperf result needs them to list errors.
@@ -58,8 +58,9 @@ use crate::{
 const MAX_RAW_EXCHANGES: (u64, u64) = (1_000_000, 100_000);
 /// This many exchanges always fit into one part of a runner's report.
 const EXCHANGES_PER_PART: u64 = 20_000;
-/// A group name has at most 40 bytes. The remaining bytes identify the run and the load.
-const MAX_NAME_PREFIX_BYTES: usize = 26;
+
+/// The time that runners on standby usually need to receive the start command.
+const COMMAND_DELAY: Duration = Duration::from_millis(50);
 
 /// The result of cleaning up a group after its load.
 pub(super) struct GroupCleanup {
@@ -70,29 +71,36 @@ pub(super) struct GroupCleanup {
 }
 
 impl Host {
-    /// Starts a load in a runner group. Returns once the runners are sending.
-    pub(super) async fn start_group(
+    /// Creates the runners of a load in the background.
+    pub(super) async fn spawn_group(
         &self,
         placement: &Placement,
-        request: LoadRequest,
-    ) -> Result<Box<dyn LoadHandle>, Failure> {
+        request: &LoadRequest,
+    ) -> Result<SpawnedGroup, Failure> {
         let senders = Senders::for_placement(placement);
         let limits = &self.loads.limits;
-        let permit = limits.acquire(&request.name, request.runners, senders)?;
-        let group = self.prepare(placement, &request).await?;
+        let permit = limits.acquire(
+            &request.name,
+            self.benchmark.split_between.unwrap_or(request.runners),
+            senders,
+        )?;
+        let mut group = self.prepare(placement, request).await?;
+        self.configure_streaming(&mut group, request);
         self.check_load_grants(&request.name, &request.profile, group.phases())?;
         for grant in &group.grants {
             self.session
                 .authorize_grant(grant)
                 .map_err(to_plugin_failure)?;
         }
-        self.recorder
-            .add_load(LoadInfo::new(&request.text, request.runners));
+        let (ready_tx, ready_rx) = oneshot::channel();
+        let (release_tx, release_rx) = oneshot::channel();
         let stop = StopSignal::new();
         let (started_tx, started_rx) = oneshot::channel();
         let (outcome_tx, outcome_rx) = oneshot::channel();
         let load = GroupLoad {
-            name: request.name,
+            name: request.name.clone(),
+            is_released: false,
+            classes: Arc::clone(&self.loads.classes),
             group,
             placement: placement.clone(),
             session: Arc::clone(&self.session),
@@ -103,12 +111,63 @@ impl Host {
             stop: stop.clone(),
             permit: Some(permit),
         };
-        let task = tokio::spawn(load.run(started_tx, outcome_tx));
+        let handshake = StartHandshake {
+            ready_tx,
+            release_rx,
+            started_tx,
+        };
+        let task = tokio::spawn(load.run(self.event_recorder(&stop), handshake, outcome_tx));
         self.loads.groups.lock().push((stop.clone(), task));
-        RunningLoad::wait_for_start(stop, started_rx, outcome_rx, &self.session, |load, _| {
-            load.stop()
+        Ok(SpawnedGroup {
+            stop,
+            ready_rx: Some(ready_rx),
+            release_tx,
+            started_rx,
+            outcome_rx,
         })
-        .await
+    }
+
+    /// A benchmark whose loads the user has split expects them to behave like loads of this process.
+    fn configure_streaming(&self, group: &mut Group, request: &LoadRequest) {
+        let is_split = self.benchmark.split_between.is_some();
+        if !is_split && !self.loads.thresholds.needs_classes() {
+            return;
+        }
+        group.stream_intervals(&self.loads.thresholds.specs());
+        let (plan, phases) = (&mut group.bundle.plan, &request.resolved.phases);
+        plan.is_on_standby = is_split;
+        for (index, phase) in phases.iter().enumerate() {
+            let name = phase_name(
+                &request.name,
+                explicit_name(&phase.name, index),
+                index,
+                phases.len() > 1,
+            );
+            plan.phase_names.insert(phase.name.clone(), name);
+        }
+    }
+
+    /// Returns a function that records the summed intervals of a group. `stop` ends the load.
+    fn event_recorder(&self, stop: &StopSignal) -> impl FnMut(&str, PhaseEvent) + Send + use<> {
+        let (recorder, request_log) = (
+            Arc::clone(&self.recorder),
+            Arc::clone(&self.loads.request_log),
+        );
+        let (exporters, thresholds) = (self.loads.feed.clone(), self.loads.thresholds.clone());
+        let (stop, epoch, mut feed) = (stop.clone(), self.epoch, None);
+        move |phase, event| {
+            let feed = feed.get_or_insert_with(|| thresholds.feed(&stop));
+            match event {
+                PhaseEvent::Start => {}
+                PhaseEvent::Interval(interval) => {
+                    exporters.send(&interval);
+                    feed.observe(&interval);
+                    request_log.add(&interval);
+                    recorder.add_second(&phase.into(), to_second(&interval, epoch));
+                }
+                PhaseEvent::End => recorder.expect_phase(phase),
+            }
+        }
     }
 
     async fn prepare(
@@ -123,6 +182,9 @@ impl Host {
         let wants_raw = self.loads.engine.config.raw;
         let options = GroupOptions {
             seed: Some(seed),
+            engine: Some(self.loads.engine.config.clone()),
+            total_load: self.benchmark.split_between.map(|_| *runners),
+            count: self.benchmark.split_between,
             access: Some(self.session.gate().access()),
             raw_data: wants_raw || parts.is_some(),
             kinds: KindSource::Benchmark(self.loads.engine.target.clone()),
@@ -147,8 +209,10 @@ impl Host {
         );
         let mut file = file.map_err(|error| invalid(&error))?;
         file.profile.files.clone_from(&request.profile.files);
+        // The run evaluates the thresholds of its loads.
+        file.profile.common.thresholds.clear();
         file.profile.scope = request.profile.resolved_scope();
-        let group_name = group_name(name, run, index);
+        let group_name = unique_name(name, run, index);
         let plugins = Arc::clone(&self.loads.plugins);
         // Blocking: this compiles plugins and may run them.
         let prepared = tokio::task::spawn_blocking(move || {
@@ -175,6 +239,9 @@ impl Host {
     /// leftovers.
     pub(super) async fn finish_groups(&self, placement: &Placement, live: &LiveView) -> bool {
         let started = std::mem::take(&mut *self.loads.groups.lock());
+        if started.is_empty() && self.benchmark.split_between.is_some() && !self.benchmark.dry_run {
+            live.warn("no runner was started, because the benchmark sent no load");
+        }
         for (stop, _) in &started {
             stop.stop();
         }
@@ -195,10 +262,7 @@ impl Host {
             has_leftovers |= !cleanup.report.is_complete();
             if let Some(group) = cleanup.retained_group {
                 any_retained = true;
-                let message = format!(
-                    "cleanup of runner group {group} skipped; run `kperf-host rg delete {}` to delete it",
-                    kperf_text::shell_quote(&group)
-                );
+                let message = describe_kept_group(&group);
                 self.recorder
                     .add_final_finding(Severity::Info, "cleanup/kept", message);
             }
@@ -239,20 +303,6 @@ fn report_parts(resolved: &ResolvedProfile, runners: u32) -> Option<u64> {
     fits.then_some(1 + per_runner / EXCHANGES_PER_PART)
 }
 
-/// Returns a group name that is unique across loads and runs.
-fn group_name(load: &str, run: &str, index: u32) -> String {
-    let run_suffix = run.rsplit('-').next().unwrap_or_default();
-    let run_suffix: String = run_suffix.chars().take(6).collect();
-    let name = format!(
-        "{}-{run_suffix}",
-        to_name_prefix(load, MAX_NAME_PREFIX_BYTES, "load")
-    );
-    match index {
-        0 => name,
-        index => format!("{name}-{index}"),
-    }
-}
-
 fn exit_to_failure(failed: &ExitError) -> Failure {
     let code = match failed.exit {
         Exit::Usage => "invalid",
@@ -267,6 +317,8 @@ fn exit_to_failure(failed: &ExitError) -> Failure {
 struct GroupLoad {
     name: String,
     group: Group,
+    is_released: bool,
+    classes: Arc<SeriesClasses>,
     placement: Placement,
     session: Arc<Session>,
     recorder: Arc<Recorder>,
@@ -281,7 +333,8 @@ struct GroupLoad {
 impl GroupLoad {
     async fn run(
         mut self,
-        started_tx: oneshot::Sender<()>,
+        mut on_event: impl FnMut(&str, PhaseEvent) + Send,
+        handshake: StartHandshake,
         outcome_tx: oneshot::Sender<Result<LoadOutcome, Failure>>,
     ) -> GroupCleanup {
         let mut cleanup = GroupCleanup {
@@ -302,18 +355,15 @@ impl GroupLoad {
                 return cleanup;
             }
         };
-        let mut started_tx = Some(started_tx);
-        let mut on_started = || {
-            if let Some(started_tx) = started_tx.take() {
-                started_tx.send(()).ok();
-            }
-        };
-        let on_status = |text: &str| self.progress.set_step(text, 0, 0);
-        let ended = running
-            .run_to_completion(&self.stop, &mut on_started, &on_status)
-            .await;
-        let result = ended.and_then(|outcome| self.record_outcome(outcome));
-        if let Err(failed) = &result {
+        let (ended, stream) = self.supervise(&mut running, &mut on_event, handshake).await;
+        // Thresholds on the whole run no longer wait for this load.
+        drop(on_event);
+        let result = ended.and_then(|outcome| self.record_outcome(outcome, &stream));
+        let is_unused =
+            self.group.bundle.plan.is_on_standby && !self.is_released && self.stop.is_stopped();
+        if let Err(failed) = &result
+            && !is_unused
+        {
             let message = format!("{}: {failed}", self.name);
             self.recorder
                 .add_finding(Severity::Error, RUNNERS_FAILED, message);
@@ -334,8 +384,57 @@ impl GroupLoad {
         cleanup
     }
 
+    /// Starts runners on standby when they are released, waits for the runners, and merges their reports.
+    async fn supervise(
+        &mut self,
+        running: &mut RunningGroup,
+        on_event: &mut (dyn FnMut(&str, PhaseEvent) + Send),
+        handshake: StartHandshake,
+    ) -> (Result<GroupResult, ExitError>, StreamSummary) {
+        let plan = &self.group.bundle.plan;
+        let coordinator = Coordinator {
+            store: running.store(),
+            plan,
+            classes: &self.classes,
+            stop: &self.stop,
+        };
+        let (mut ready_tx, mut started_tx) = (Some(handshake.ready_tx), Some(handshake.started_tx));
+        let started = async {
+            handshake.release_rx.await.ok()?;
+            self.is_released = true;
+            if plan.is_on_standby {
+                coordinator.send(Command::Start).await;
+                tokio::time::sleep(COMMAND_DELAY).await;
+            }
+            started_tx.take().map(|started_tx| started_tx.send(()))
+        };
+        let on_status = |text: &str| self.progress.set_step(text, 0, 0);
+        let mut on_ready = || {
+            if let Some(ready_tx) = ready_tx.take() {
+                ready_tx.send(()).ok();
+            }
+        };
+        let finished = running.supervise(None, &self.stop, &mut on_ready, &on_status);
+        let (status, stream) = coordinator.run(started, finished, on_event).await;
+        let result = match status {
+            Ok(is_finished) => running.merge_reports(is_finished, &StopSignal::new()).await,
+            Err(error) => Err(error),
+        };
+        // The load may have been shorter than the poll interval.
+        if let Some(started_tx) = started_tx
+            && result.as_ref().is_ok_and(|result| result.start.is_some())
+        {
+            started_tx.send(()).ok();
+        }
+        (result, stream)
+    }
+
     /// Adds the runners' measurements to the report of the run.
-    fn record_outcome(&self, group_outcome: GroupResult) -> Result<LoadOutcome, ExitError> {
+    fn record_outcome(
+        &self,
+        group_outcome: GroupResult,
+        stream: &StreamSummary,
+    ) -> Result<LoadOutcome, ExitError> {
         let count = group_outcome.plan.count;
         for excerpt in group_outcome.log_excerpts() {
             self.progress.print_message(excerpt);
@@ -349,6 +448,12 @@ impl GroupLoad {
             .collect();
         let report = group_outcome.into_report()?;
         let mut merged = report.report;
+        merged.findings.extend(stream.finding());
+        if self.group.bundle.plan.streams_intervals && !stream.covers(&merged) {
+            let message = format!("{}: {LOST_INTERVALS}", self.name);
+            self.recorder
+                .add_final_finding(Severity::Error, RUNNERS_FAILED, message);
+        }
         // The report derives the results of workflows from the phases of the whole run.
         merged
             .metrics
@@ -413,9 +518,9 @@ impl GroupLoad {
 }
 
 /// Returns the phase's name, if the profile sets one.
-fn explicit_name(phase: &report::Phase, index: usize) -> Option<&str> {
-    let is_default = phase.name == "load" || phase.name == format!("load-{}", index + 1);
-    (!is_default).then_some(&*phase.name)
+fn explicit_name(phase: &str, index: usize) -> Option<&str> {
+    let is_default = phase == "load" || phase == format!("load-{}", index + 1);
+    (!is_default).then_some(phase)
 }
 
 /// Converts the phases of a merged report to phases of the run, named after their load.
@@ -425,7 +530,12 @@ fn to_run_phases(load: &str, merged: &report::Report) -> Vec<MeasuredPhase> {
     phases
         .map(|(index, phase)| MeasuredPhase {
             report: report::Phase {
-                name: phase_name(load, explicit_name(phase, index), index, is_multi_phase),
+                name: phase_name(
+                    load,
+                    explicit_name(&phase.name, index),
+                    index,
+                    is_multi_phase,
+                ),
                 ..phase.clone()
             },
             generator_status: merged

@@ -4,18 +4,16 @@ use kperf_cluster::pod_problems::{Persistence, PodProblem};
 use kperf_pods::runner_group::{GroupStatus, diagnose_start, list_statuses};
 use serde_json::{Value, json};
 
-use super::{
-    StatusArgs,
-    lookup::{connect, find_groups},
-};
+use super::StatusArgs;
 use crate::{
     cli::table,
     process::exit_code::{Exit, ExitError},
+    runner_group::find_groups,
     terminal::warn,
 };
 
 pub(super) fn run(args: &StatusArgs) -> Result<Exit, ExitError> {
-    let connection = connect(&args.place.target)?;
+    let connection = args.place.connect()?;
     let namespace = &args.place.namespace;
     // Fail if a name is unknown.
     if !args.groups.is_empty() {

@@ -87,13 +87,38 @@ pub struct GroupFile {
     /// Maximum number of 700 KiB parts per report.
     pub report_parts: Option<u32>,
     pub warnings: Vec<Problem>,
-    document: Document,
+    document: Option<Document>,
 }
 
 impl GroupFile {
+    /// Creates a group that has no file.
+    pub fn for_profile(profile: Profile, count: u32) -> Self {
+        Self {
+            count,
+            profile,
+            affinity: Vec::new(),
+            service_account: None,
+            owner: None,
+            name: None,
+            image: None,
+            image_pull_policy: String::new(),
+            tolerations: Vec::new(),
+            resources: Value::Null,
+            labels: BTreeMap::new(),
+            grants: Vec::new(),
+            ready_timeout: None,
+            report_parts: None,
+            warnings: Vec::new(),
+            document: None,
+        }
+    }
+
     /// Formats the location of a key for messages, such as `group.yaml:3:1: nodeAffinity`.
     pub fn location(&self, path: &str) -> String {
-        self.document.problem(path, "").location()
+        match &self.document {
+            Some(document) => document.problem(path, "").location(),
+            None => self.profile.location(""),
+        }
     }
 }
 
@@ -147,7 +172,7 @@ pub fn parse_group(
         (Some(profile), Some(settings)) if problems.is_empty() => Ok(GroupFile {
             profile,
             warnings,
-            document: document.clone(),
+            document: Some(document.clone()),
             ..settings
         }),
         _ => Err(ProfileError::new(problems)),
@@ -220,8 +245,6 @@ impl FieldReader<'_> {
             self.add_problem("imagePullPolicy", "must be Always, IfNotPresent or Never");
         }
         Some(GroupFile {
-            count,
-            profile: Profile::for_plugin("", None),
             affinity: self.affinity(top),
             service_account: self.string("", top, "serviceAccount"),
             owner: self.string("", top, "ownerReference"),
@@ -251,8 +274,7 @@ impl FieldReader<'_> {
             grants: self.grants(top),
             ready_timeout,
             report_parts,
-            warnings: Vec::new(),
-            document: document.clone(),
+            ..GroupFile::for_profile(Profile::for_plugin("", None), count)
         })
     }
 

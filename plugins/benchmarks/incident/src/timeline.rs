@@ -57,8 +57,13 @@ pub(crate) fn run(
         load::Phase::start(&load.name, &measured_profile(load, periods).to_string(), 1)
     };
     servers::checkpoint(SCRAPE_TIMEOUT_MS)?;
+    let checkpoint_ns = run::now_ns();
     let loads: Vec<load::Phase> = incident.loads.iter().map(start).collect::<Result<_, _>>()?;
     let run_start_ns = run::now_ns();
+    // The server was idle while runners started, which would lower its CPU usage in the baseline.
+    if run_start_ns - checkpoint_ns > SECOND_NS {
+        servers::checkpoint(0)?;
+    }
     wait_until(
         "before the incident",
         run_start_ns,
@@ -124,8 +129,10 @@ fn wait_for_phases(
 ) -> Result<(), Failure> {
     let deadline_ns = run::now_ns() + seconds * SECOND_NS;
     for phase in incident.loads.iter().map(phase_names).map(select) {
-        // Only a finished phase has an impact.
-        while run::impact(&phase, &phase).is_err() && run::now_ns() < deadline_ns {
+        // Only a finished phase has an impact. That of runners is pending until their load ends.
+        while run::impact(&phase, &phase).is_err_and(|failure| failure.code != "pending")
+            && run::now_ns() < deadline_ns
+        {
             run::sleep(POLL_INTERVAL_MS)?;
         }
     }
@@ -144,15 +151,13 @@ fn check_baseline(load: &MeasuredLoad) -> Result<(), Failure> {
             return Err(Failure::new("load", message));
         }
     }
-    if intervals.iter().any(|interval| interval.succeeded > 0) {
+    // The intervals of a large runner group arrive late.
+    if intervals.is_empty() || intervals.iter().any(|interval| interval.succeeded > 0) {
         return Ok(());
     }
-    let reason = if intervals.is_empty() {
-        "the incident benchmark does not support distributed load: remove --local and --runner-image"
-    } else {
-        "no baseline: no request succeeded before the incident; see the errors of this load in the report"
-    };
-    let message = format!("{name}: {reason}");
+    let message = format!(
+        "{name}: no baseline: no request succeeded before the incident; see the errors of this load in the report"
+    );
     Err(Failure::new("load", message))
 }
 

@@ -74,7 +74,7 @@ fn interval(stored: &report::Interval) -> Interval {
             .iter()
             .map(|(class, count)| (class.clone(), MAX_COUNT.min(*count)))
             .collect(),
-        counters: counters(&series.counters),
+        counters: parse_counters(&series.counters),
         ..Series::empty(&series.name)
     });
     Interval {
@@ -84,13 +84,14 @@ fn interval(stored: &report::Interval) -> Interval {
         length: Duration::from_nanos(stored.length_ns),
         series: series.collect(),
         workflows: Vec::new(),
-        counters: counters(&stored.counters),
+        counters: parse_counters(&stored.counters),
         in_flight: 0,
         max_send_lag: Duration::ZERO,
     }
 }
 
-fn counters(stored: &report::Counts) -> Counters {
+/// Converts stored counters to those of the engine. Drops unknown names.
+pub fn parse_counters(stored: &report::Counts) -> Counters {
     let known = stored.iter().filter_map(|(name, count)| {
         let status = counter::parse_status(name).map(counter::status);
         let name = status.or_else(|| LOAD_METRICS.into_iter().find(|known| known == name))?;

@@ -13,7 +13,7 @@ fn runner_group_name_includes_load_name_run_id_and_index() {
         ),
         ("", 0, "load-0f00ba"),
     ] {
-        let name = group_name(load, "r66aabbcc-0f00ba", index);
+        let name = unique_name(load, "r66aabbcc-0f00ba", index);
         assert_eq!(name, expected);
         assert!(name.len() <= 40);
     }

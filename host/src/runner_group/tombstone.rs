@@ -9,7 +9,7 @@ use std::{
 
 use kperf_cluster::api::chunked_payload::sha256;
 
-use crate::{cli::cluster_connection::ClusterConnection, plugins};
+use crate::{plugins, target::ClusterConnection};
 
 pub(super) struct Tombstone {
     directory: PathBuf,

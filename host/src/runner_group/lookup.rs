@@ -4,30 +4,27 @@ use kperf_pods::runner_group::{GroupRef, list_groups};
 use tokio::task::JoinSet;
 
 use crate::{
-    cli::{
-        TargetArgs,
-        cluster_connection::{self, ClusterConnection},
-    },
     process::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     },
+    target::{ClusterConnection, TargetChoice},
 };
 
-pub(super) fn connect(args: &TargetArgs) -> Result<ClusterConnection, ExitError> {
-    if args.sim.is_some() {
+pub fn connect(target: &TargetChoice) -> Result<ClusterConnection, ExitError> {
+    if matches!(target, TargetChoice::Sim(_)) {
         bail_usage!(
             "the simulator does not run pods; use --sim with `kperf-host rg run --local N`, or start `kperf-host sim` and pass its kubeconfig"
         );
     }
-    cluster_connection::connect(
-        args,
+    ClusterConnection::open(
+        target,
         BlockingRuntime::with_threads(2).or_exit(Exit::Failure)?,
     )
 }
 
 /// Returns the named groups, or all groups if `names` is empty.
-pub(super) fn find_groups(
+pub fn find_groups(
     connection: &ClusterConnection,
     namespace: &str,
     names: &[String],

@@ -6,30 +6,34 @@ use std::time::Duration;
 use kperf_pods::runner_group::{self, GroupRef};
 
 use super::{
-    DeleteArgs,
-    lookup::{connect, find_groups, join_ordered, select_groups},
+    delete_group,
+    lookup::{find_groups, join_ordered, select_groups},
     tombstone::Tombstone,
 };
 use crate::{
-    cli::cluster_connection::ClusterConnection,
     output::live_progress::LiveView,
     process::exit_code::{Exit, ExitError, OrExit as _},
     run::cleanup::print_cleanup_report,
-    runner_group::{Group, delete_group},
+    target::ClusterConnection,
 };
 
 /// The timeout for each deletion of a failed `rg run`.
 pub(super) const DELETE_TIMEOUT: Duration = Duration::from_secs(60);
 
-pub(super) fn run(args: &DeleteArgs, live: &LiveView) -> Result<Exit, ExitError> {
-    let connection = connect(&args.place.target)?;
-    let namespace = &args.place.namespace;
-    let mut groups = find_groups(&connection, namespace, &[])?;
-    if !args.groups.is_empty() {
+/// Deletes the named groups, or all groups if `names` is empty.
+pub fn delete_groups(
+    connection: &ClusterConnection,
+    namespace: &str,
+    names: &[String],
+    timeout: Duration,
+    live: &LiveView,
+) -> Result<Exit, ExitError> {
+    let mut groups = find_groups(connection, namespace, &[])?;
+    if !names.is_empty() {
         let (deleted, names): (Vec<String>, Vec<String>) =
-            args.groups.iter().cloned().partition(|name| {
+            names.iter().cloned().partition(|name| {
                 groups.iter().all(|group| group.name != *name)
-                    && Tombstone::new(&connection, namespace, name)
+                    && Tombstone::new(connection, namespace, name)
                         .is_some_and(|tombstone| tombstone.exists())
             });
         groups = select_groups(&groups, namespace, &names)?;
@@ -43,9 +47,9 @@ pub(super) fn run(args: &DeleteArgs, live: &LiveView) -> Result<Exit, ExitError>
     }
     let ClusterConnection {
         runtime, cluster, ..
-    } = &connection;
+    } = connection;
     let deletions = groups.into_iter().map(|runner_group| {
-        let (cluster, timeout) = (cluster.clone(), args.timeout);
+        let cluster = cluster.clone();
         async move {
             let report = delete_group(&cluster, &runner_group, timeout).await;
             (runner_group.run, report)
@@ -58,7 +62,7 @@ pub(super) fn run(args: &DeleteArgs, live: &LiveView) -> Result<Exit, ExitError>
     if !reports.iter().all(|(_, report)| report.is_complete()) {
         return Ok(Exit::Leftovers);
     }
-    delete_empty_namespace(&connection, namespace, args.timeout, live)?;
+    delete_empty_namespace(connection, namespace, timeout, live)?;
     Ok(Exit::Success)
 }
 
@@ -83,25 +87,27 @@ pub(super) fn delete_empty_namespace(
 /// Deletes a group without results. Keeps a group with stored reports that this process could not read or merge.
 pub(super) fn delete_failed_group(
     connection: &ClusterConnection,
-    namespace: &str,
-    group: &Group,
+    group: &GroupRef,
     live: &LiveView,
 ) -> Result<(), ExitError> {
     let (runtime, cluster) = (&connection.runtime, &connection.cluster);
+    let namespace = &group.namespace;
     let listing = runner_group::list_statuses(cluster, namespace, Some(&group.name));
     let statuses = runtime.block_on(listing)?;
     if statuses.iter().any(|status| status.may_have_reports()) {
         return Ok(());
     }
-    let group = GroupRef {
-        name: group.name.clone(),
-        namespace: namespace.to_owned(),
-        run: group.run().clone(),
-    };
-    let report = runtime.block_on(delete_group(cluster, &group, DELETE_TIMEOUT));
+    let report = runtime.block_on(delete_group(cluster, group, DELETE_TIMEOUT));
     print_cleanup_report(&report, &group.run, live);
     if let Some(tombstone) = Tombstone::new(connection, namespace, &group.name) {
         tombstone.write();
     }
     Ok(())
+}
+
+pub fn describe_kept_group(name: &str) -> String {
+    format!(
+        "cleanup of runner group {name} skipped; run `kperf-host rg delete {}` to delete it",
+        kperf_text::shell_quote(name)
+    )
 }

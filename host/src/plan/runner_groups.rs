@@ -1,0 +1,244 @@
+//! The plans of runner group files: one job for each group.
+
+use std::cell::LazyCell;
+
+use anyhow::{Context as _, bail};
+use kperf_cluster::access::grant::Grant;
+
+use super::{Resolver, RunRequest, Warning};
+use crate::{
+    input::{common_keys::CommonKeys, profile::GroupFile},
+    load_driver::{required_grants, setup::Setup},
+    output::{live_progress::LiveView, selection::OutputSelection, url_redaction::redact_urls},
+    plugins::{file_access::FileAccess, shorthands},
+    process::{
+        blocking_runtime::BlockingRuntime,
+        exit_code::{Exit, ExitError, OrExit as _, bail_usage},
+    },
+    run::prepared_run::Job,
+    runner_group::{
+        Group, GroupOptions, Launcher, Site, SpecUri, Supervision, connect, find_groups,
+        report_results,
+    },
+};
+
+/// `rg run` or `rg result`, as written.
+pub struct GroupRequest {
+    /// The settings of every group, without input and outputs.
+    pub run: RunRequest,
+    /// `{group}` stands for the name of the group.
+    pub outputs: OutputSelection,
+}
+
+impl GroupRequest {
+    /// Validates all files, then runs their groups. Each URI comes with its text as written.
+    pub fn launch(
+        &self,
+        uris: &[(SpecUri, String)],
+        options: &GroupOptions,
+        launcher: &Launcher,
+        live: &LiveView,
+    ) -> Result<Exit, ExitError> {
+        self.check_destinations(uris.len())?;
+        let overrides = self.run.parameters.to_overrides().or_exit(Exit::Usage)?;
+        let is_local = matches!(launcher.site, Site::Local(_));
+        let is_untrusted = |uri: &SpecUri| matches!(uri, SpecUri::ConfigMap { .. });
+        let needs_cluster = !is_local || uris.iter().any(|(uri, _)| is_untrusted(uri));
+        let connection = needs_cluster
+            .then(|| connect(&launcher.target))
+            .transpose()?;
+        let (runtime, cluster) = match connection {
+            Some(connection) => (connection.runtime, Some(connection.cluster)),
+            None => (BlockingRuntime::new().or_exit(Exit::Failure)?, None),
+        };
+        // The launcher sends no load, but local runners share its cache.
+        let plugins = self.run.new_plugins()?.sending_load(is_local);
+        let warn = &mut |warning: Warning| live.warn(warning);
+        let mut resolver = Resolver::new(&self.run, plugins, warn);
+        let launch_id = LazyCell::new(|| launcher.launch_id());
+        let (mut groups, mut jobs) = (Vec::<Group>::new(), Vec::new());
+        for (uri, text) in uris {
+            let reading = uri.read(cluster.as_ref(), self.run.load.lenient, &overrides);
+            let mut file = runtime.block_on(reading).or_exit(Exit::Usage)?;
+            let name = file.name.clone().unwrap_or_else(|| uri.default_name());
+            if groups.iter().any(|other| other.name == name) {
+                bail_usage!(
+                    "duplicate runner group name {name}; set a different `name` in one of the files"
+                );
+            }
+            let mut job = self.job(&mut resolver, &name, &file.profile.common)?;
+            job.deletes_load_objects |= file.profile.cleanup;
+            if is_untrusted(uri) {
+                check_untrusted_file(&file, &self.run.grants, options)
+                    .with_context(|| text.clone())
+                    .or_exit(Exit::Usage)?;
+                // An untrusted file must not be able to send local files to the cluster.
+                file.profile.files = Some(FileAccess::none());
+            }
+            if launcher.supervision == Supervision::Detached {
+                check_detached(&file, &job)?;
+            }
+            let options = GroupOptions {
+                launch_id: Some(launch_id.clone()),
+                ..options.clone()
+            };
+            let group = launcher.prepare(file, &name, options, &job, &mut resolver.plugins)?;
+            if is_untrusted(uri) {
+                check_untrusted_load(&group).or_exit(Exit::Usage)?;
+            }
+            live.warn_all(&group.warnings);
+            groups.push(group);
+            jobs.push(job);
+        }
+        launcher.launch(groups, jobs, live)
+    }
+
+    /// Reports the results of the named groups, or of all groups in the namespace.
+    pub fn report(
+        &self,
+        namespace: &str,
+        names: &[String],
+        live: &LiveView,
+    ) -> Result<Exit, ExitError> {
+        let connection = connect(&self.run.target()?)?;
+        let groups = find_groups(&connection, namespace, names)?;
+        if groups.is_empty() {
+            bail_usage!(
+                "no runner groups found in namespace {namespace}; create one with `kperf-host rg run`"
+            );
+        }
+        self.check_destinations(groups.len())?;
+        let warn = &mut |warning: Warning| live.warn(warning);
+        let mut resolver = Resolver::new(&self.run, self.run.new_plugins()?, warn);
+        let mut jobs = Vec::with_capacity(groups.len());
+        for group in groups {
+            let job = self.job(&mut resolver, &group.name, &CommonKeys::default())?;
+            jobs.push((group, job));
+        }
+        report_results(&connection, jobs, live)
+    }
+
+    fn job(
+        &self,
+        resolver: &mut Resolver<'_>,
+        group: &str,
+        common: &CommonKeys,
+    ) -> Result<Job, ExitError> {
+        let mut selection = self.outputs.clone();
+        for output in &mut selection.outputs {
+            *output = output.replace("{group}", group);
+        }
+        Ok(Job {
+            outputs: selection.prepare(&mut resolver.plugins)?,
+            // The set-up depends on the run ID, so it is part of the prepared group.
+            ..resolver.job(common, Setup::default())?
+        })
+    }
+
+    /// Rejects a destination that several groups would share.
+    fn check_destinations(&self, groups: usize) -> Result<(), ExitError> {
+        match self
+            .outputs
+            .outputs
+            .iter()
+            .find(|text| !text.contains("{group}"))
+        {
+            Some(text) if groups > 1 => bail_usage!(
+                "{}: {groups} runner groups would write to the same destination; add {{group}} to the destination, as in --output json=result-{{group}}.json",
+                kperf_text::flag("--output", redact_urls(text))
+            ),
+            _ => Ok(()),
+        }
+    }
+}
+
+/// Rejects the settings that need a launcher until the end of the load.
+fn check_detached(file: &GroupFile, job: &Job) -> Result<(), ExitError> {
+    let in_file = |setting: &str| format!("{}: {setting}", file.location("loadProfile"));
+    let (setting, task) = if job.server.is_explicit() {
+        ("--server-metrics".to_owned(), "scrape the server")
+    } else if file.profile.needs_namespace() {
+        (
+            in_file("a load with `setup`, `$namespace` or a manifest"),
+            "delete the run's namespace",
+        )
+    } else if file.profile.cleanup {
+        (in_file("`cleanup: true`"), "delete the load's objects")
+    } else if job.deletes_load_objects {
+        ("--cleanup".to_owned(), "delete the load's objects")
+    } else if let Some(threshold) = job
+        .thresholds
+        .iter()
+        .find(|threshold| threshold.merged_reports_problem().is_some())
+    {
+        (
+            format!(
+                "the threshold `{}`",
+                kperf_text::line(threshold.expression())
+            ),
+            "evaluate it",
+        )
+    } else {
+        return Ok(());
+    };
+    bail_usage!("{setting} requires --wait or --local: this process must keep running to {task}")
+}
+
+/// Checks a group file from a ConfigMap, which is untrusted because others may have written it. Its grants and image
+/// must be confirmed by flags, and it must not set a service account or a set-up.
+fn check_untrusted_file(
+    file: &GroupFile,
+    granted: &[Grant],
+    options: &GroupOptions,
+) -> anyhow::Result<()> {
+    if let Some(account) = &file.service_account {
+        bail!(
+            "the runner group file in the ConfigMap requests service account {account}; to allow this, save the file locally \
+             and pass its path to --runnergroup"
+        );
+    }
+    if !file.profile.common.setup.is_empty() {
+        bail!(
+            "the runner group file in the ConfigMap has a `setup`, which would be applied with your credentials; to allow \
+             this, save the file locally and pass its path to --runnergroup"
+        );
+    }
+    let requested = file.grants.iter().chain(&file.profile.common.grants);
+    let missing: Vec<&Grant> = requested.filter(|grant| !granted.contains(grant)).collect();
+    let mut flags = Vec::new();
+    let has_missing_grants = !missing.is_empty();
+    if has_missing_grants {
+        flags.push(required_grants::format_flags(missing));
+    }
+    if let Some(image) = file.image.as_ref().filter(|_| options.image.is_none()) {
+        flags.push(kperf_text::flag("--runner-image", image));
+    }
+    if flags.is_empty() {
+        return Ok(());
+    }
+    let unconfirmed = match (has_missing_grants, flags.len()) {
+        (false, _) => "a runner image",
+        (true, 1) => "plugin grants",
+        (true, _) => "plugin grants and a runner image",
+    };
+    bail!(
+        "the runner group file in the ConfigMap requests {unconfirmed}; to allow this, add {}",
+        flags.join(" ")
+    )
+}
+
+/// Rejects the `request` generator in a group file from a ConfigMap: it is built in, so it needs no grants, and it can
+/// send any request. Checks the loaded plugins, because a file can name a plugin in several ways.
+fn check_untrusted_load(group: &Group) -> anyhow::Result<()> {
+    let mut entries = group.phases().iter().flat_map(|phase| &phase.generators);
+    match entries
+        .find(|entry| entry.is_builtin && entry.plugin.manifest().name == shorthands::REQUEST)
+    {
+        None => Ok(()),
+        Some(entry) => bail!(
+            "{}: the runner group file in the ConfigMap uses `request` or `steps`, which can send any request with your \
+             permissions; to allow this, save the file locally and pass its path to --runnergroup",
+            entry.location
+        ),
+    }
+}
