@@ -153,7 +153,7 @@ pub fn run(
     let host = Arc::new(host);
     let benchmark = &host.benchmark;
     print_start(&run, benchmark, live);
-    host.apply_setup(&run, &runtime, live)?;
+    host.start_setup(&run, &runtime, live)?;
     let observer = start_observer(&run, benchmark);
     let cores = CoreCountScraper::discover(&run, benchmark, &runtime);
     let cores_before = cores.scrape(&runtime);

@@ -125,7 +125,7 @@ fn validate_and_preview_examples(kperf: &Kperf) {
         .run(&[&["run", "--dry-run"], &files[..], &GRANTS].concat())
         .assert_exit_code(0);
     for part in [
-        "2000 × Pod, created before the incident",
+        "create 2000 × Pod",
         "runs ./restart-api-server",
         "a webhook for configmaps with a delay of 50 ms",
     ] {

@@ -82,10 +82,10 @@ fn example_incidents_pass_validation_and_dry_run() {
     let output = kperf
         .run(&[&["run", "--dry-run"], &files[..]].concat())
         .assert_exit_code(0);
+    output.assert_stderr_contains(&["create 2000 × Pod"]);
     assert_stdout_contains(
         &output,
         &[
-            "2000 × Pod, created before the incident",
             "4000 × Event, deleted at the end of the incident",
             "runs ./restart-api-server",
             "a webhook for configmaps with a delay of 50 ms",

@@ -1,7 +1,7 @@
-//! The set-up of a load, `$namespace`, `--namespace` and the cleanup.
+//! The set-up of loads and benchmarks, `$namespace`, `--namespace` and the cleanup.
 
 use kperf_control_plane::Client;
-use kperf_tests::{ClusterCli, Kperf, SimServer, kperf};
+use kperf_tests::{ClusterCli, Kperf, SimServer, kperf, plugin_build};
 use serde_json::{Value, json};
 
 /// The pattern shows that the schemas of a CRD are not substituted.
@@ -339,6 +339,21 @@ fn rejects_an_invalid_setup_before_creating_anything() {
             ".count",
             "between 0 and 1000000",
         ),
+        (
+            map(&"$padding(3000000)".repeat(400)),
+            ".manifest",
+            "exceeds the limit",
+        ),
+        (
+            format!("timeout: 1s, {}", map("a")),
+            ".timeout",
+            "requires `ready`",
+        ),
+        (
+            format!("ready: {{field: status}}, {}", map("a")),
+            ".ready",
+            "status",
+        ),
         (format!("wait: 1s, {}", map("a")), ":", "exactly one of"),
     ] {
         fixture.write_profile(
@@ -364,4 +379,147 @@ fn rejects_an_invalid_setup_before_creating_anything() {
     ]);
     assert!(!output.stderr.contains("deleted"), "{}", output.stderr);
     fixture.assert_no_leftovers();
+}
+
+const GET_VERSION: &str = "{request: {path: /version}}";
+
+#[test]
+fn reads_directories_lists_and_exported_objects() {
+    let fixture = Fixture::start();
+    let map = |name: &str| json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name, "resourceVersion": "7"}});
+    let typed_list = json!({"apiVersion": "v1", "kind": "ConfigMapList", "items": [{"metadata": {"name": "typed"}}]});
+    let widget =
+        json!({"apiVersion": "example.com/v1", "kind": "Widget", "metadata": {"name": "w-2"}});
+    std::fs::create_dir_all(fixture.kperf.path("install/nested.yaml")).unwrap();
+    for (name, text) in [
+        (
+            "2.yml",
+            json!({"apiVersion": "v1", "kind": "List", "items": [widget, typed_list]}).to_string(),
+        ),
+        ("1.yaml", CRD.to_owned()),
+        ("3.json", format!("{}\n{}", map("first"), map("second"))),
+        ("4.yaml", "# empty".to_owned()),
+        ("README.md", "not a manifest".to_owned()),
+        ("nested.yaml/5.yaml", map("nested").to_string()),
+    ] {
+        fixture.kperf.write(&format!("install/{name}"), &text);
+    }
+    let before = fixture.names(MAPS);
+    fixture.write_profile("[file: install]", "total: 1", GET_WIDGET);
+    fixture
+        .cli()
+        .run("run profile.yaml --namespace default --keep")
+        .assert_exit_code(0);
+    let mut created = fixture.names(MAPS);
+    created.retain(|name| !before.contains(name));
+    assert_eq!(created, ["first", "second", "typed"]);
+}
+
+#[test]
+fn suggests_literal_for_an_undefined_variable() {
+    let fixture = Fixture::start();
+    let manifest = "# Uses $DIR.\napiVersion: v1\nkind: ConfigMap\nmetadata: {name: script}\ndata:\n  run: echo $$ $run $DIR\n";
+    fixture.kperf.write("script.yaml", manifest);
+    let run = || {
+        fixture
+            .cli()
+            .run("run profile.yaml --namespace default --keep")
+    };
+    fixture.write_profile("[file: script.yaml]", "total: 1", GET_VERSION);
+    run()
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["script.yaml:6", "`DIR`", "literal: true"]);
+    fixture.write_profile(
+        "[{file: script.yaml, literal: true}]",
+        "total: 1",
+        GET_VERSION,
+    );
+    run().assert_exit_code(0);
+    assert_eq!(
+        fixture.get(&format!("{MAPS}/script"))["data"]["run"],
+        "echo $$ $run $DIR"
+    );
+}
+
+#[test]
+fn waits_until_objects_are_ready() {
+    let fixture = Fixture::start();
+    let run = |node_selector: Value, keys: &str| {
+        let labels = json!({"app": "web"});
+        let deployment = json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "web"}, "spec": {
+            "replicas": 2, "selector": {"matchLabels": labels},
+            "template": {"metadata": {"labels": labels}, "spec": {"nodeSelector": node_selector, "containers": [{"name": "c", "image": "pause"}]}},
+        }});
+        fixture.write_profile(
+            &format!("[{{manifest: {deployment}, {keys}}}]"),
+            "total: 1",
+            GET_VERSION,
+        );
+        fixture.cli().run("run profile.yaml")
+    };
+    for ready in [
+        "true",
+        "{condition: Available}",
+        "{field: '/status/conditions/[type=Available]/status', equals: 'True'}",
+    ] {
+        run(json!({}), &format!("ready: {ready}")).assert_exit_code(0);
+        run(
+            json!({"pool": "missing"}),
+            &format!("ready: {ready}, timeout: 100ms"),
+        )
+        .assert_exit_code(1)
+        .assert_stderr_contains(&["setup[0].manifest", "Deployment web is not ready"]);
+    }
+    fixture.assert_no_leftovers();
+}
+
+#[test]
+fn large_setup_of_an_incident_requires_a_disposable_cluster() {
+    let fixture = Fixture::start();
+    let incident = format!(
+        "incident: i\nsetup: [file: crd.yaml, {{file: objects.yaml, count: 2000, payload: 900000}}]\nloads: [{{name: a, rate: 1, requests: [{GET_VERSION}]}}]\n"
+    );
+    fixture.kperf.write("incident.yaml", &incident);
+    let output = fixture
+        .cli()
+        .run("run incident.yaml --keep")
+        .assert_exit_code(2);
+    assert!(output.text().contains("disposable=true"), "{output:?}");
+    fixture.assert_no_leftovers();
+    fixture
+        .cli()
+        .run("run incident.yaml --dry-run --set disposable=true")
+        .assert_exit_code(0)
+        .assert_stderr_contains(&["create namespace incident-", "2000 × Widget"]);
+}
+
+#[test]
+fn third_party_benchmark_needs_grants_in_the_namespaces_of_the_setup() {
+    let fixture = Fixture::start();
+    std::fs::copy(
+        plugin_build::incident_fork(),
+        fixture.kperf.path("drill.wasm"),
+    )
+    .unwrap();
+    fixture.kperf.write(
+        "system.yaml",
+        "{apiVersion: v1, kind: Namespace, metadata: {name: system}}",
+    );
+    for (namespace, flags, missing) in [
+        ("$namespace", "", "list:configmaps@_run"),
+        (
+            "system",
+            " --grant list:configmaps@_run",
+            "list:configmaps@system",
+        ),
+    ] {
+        let list = json!({"shares": 1, "quorumList": {"version": "v1", "resource": "configmaps", "namespace": namespace}});
+        let file = json!({"drill": "d", "setup": [{"file": "system.yaml"}], "loads": [{"name": "a", "rate": 5, "requests": [list]}]});
+        fixture.kperf.write("drill.yaml", &file.to_string());
+        let output = fixture.cli().run(&format!(
+            "run --plugin ./drill.wasm --config drill.yaml{flags}"
+        ));
+        assert!(output.text().contains(missing), "{output:?}");
+        fixture.assert_no_leftovers();
+    }
 }

@@ -50,7 +50,7 @@ fn invalid_incident_is_rejected_before_any_write() {
         ("/quiet/0/client", json!(-1), "quiet[0]"),
         ("/quiet/0/limits", json!(["p99 <"]), "quiet[0].limits"),
         ("/objects/0/rate", json!(-1), "objects[0].rate"),
-        ("/objects/0/count", json!(1_000_000_000), "disposable"),
+        ("/objects/0/count", json!(1_000_000_000), "objects[0].count"),
         ("/objects/0/manifest/kind", json!(""), "objects[0].manifest"),
         ("/objects/0/manifest/metadata/name", json!("c"), "$index"),
         ("/happens/0", json!({"name": "a", "command": []}), "command"),

@@ -61,7 +61,7 @@ pub use key_synonyms::key_for_synonym;
 pub use limited_subprocess::{ProcessLimits, run_as_child};
 pub use limits::Limits;
 pub use manifest::{
-    CommonKeysOptIn, Declarations, PluginManifest, QueryFiles, Role, with_manifest,
+    CommonKeysOptIn, Declarations, PluginManifest, QueryFiles, Role, SetupOptions, with_manifest,
     without_manifest,
 };
 pub use plugin::Plugin;

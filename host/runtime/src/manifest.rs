@@ -11,7 +11,7 @@ use kperf_text::one_line;
 use serde_json::{Value, json};
 use wasmparser::BinaryReader;
 
-pub use self::declarations::{CommonKeysOptIn, Declarations, QueryFiles, Role};
+pub use self::declarations::{CommonKeysOptIn, Declarations, QueryFiles, Role, SetupOptions};
 use crate::{
     bindings_v0_1::kperf::core::vocabulary::PluginInfo,
     config_schema::Schema,

@@ -2,7 +2,7 @@
 
 pub(super) mod background_call;
 mod bulk_intervals;
-mod bulk_operation;
+pub(super) mod bulk_operation;
 mod dry_run_bulk;
 mod url_fetch;
 pub(super) mod webhook;

@@ -30,6 +30,7 @@ use crate::{
         dry_run_preview::{self, Coverage, Preview, countdown},
         kind_discovery::{self, UnknownKind},
         phases::PreparedPhase,
+        setup::Setup,
     },
     output::live_progress::LiveView,
     plugins::Plugins,
@@ -54,6 +55,8 @@ const MAX_FAILURES: usize = 20;
 pub(super) struct Declarations {
     pub(super) intents: Intents,
     loads: Vec<(String, Vec<PreparedPhase>)>,
+    /// Whether the plugin passed a silent dry run.
+    has_passed: bool,
 }
 
 impl Host {
@@ -120,7 +123,7 @@ pub(super) fn prepare(
         let declared = silent_dry_run(job, benchmark, &target, stop, live)?;
         let mut intents = declared.intents;
         for (_, specs) in &declared.loads {
-            discover_kinds(specs, &target);
+            discover_kinds(specs, &target, &job.setup);
             intents.merge(&dry_run_preview::sample_intents(specs, Coverage::Writers));
         }
         job.setup.print_plan();
@@ -138,8 +141,8 @@ pub(super) struct DryRun {
 }
 
 impl DryRun {
-    /// The result of a dry run must not depend on a context that the user did not select explicitly. In that case the
-    /// dry run uses the simulator, and a separate silent dry run queries the context.
+    /// A context that the user did not select explicitly must not fail a dry run. A silent dry run therefore tries that
+    /// context first, and the simulator is the fallback.
     fn prepare(
         job: &mut Job,
         benchmark: &Benchmark,
@@ -156,10 +159,16 @@ impl DryRun {
             dry_run.cluster = (!target.in_process_server()).then(|| target.clone());
             return Ok((target, dry_run));
         }
-        if let Some(cluster) = dry_run_preview::dry_run_cluster(&job.target)? {
+        if let Some(mut cluster) = dry_run_preview::dry_run_cluster(&job.target)? {
             match silent_dry_run(job, benchmark, &cluster, stop, live) {
+                Ok(declared) if declared.has_passed => {
+                    // The warnings have been printed.
+                    cluster.warnings.clear();
+                    dry_run.cluster = Some(cluster.clone());
+                    return Ok((cluster, dry_run));
+                }
                 Ok(declared) => {
-                    live.print_message("dry run: the benchmark runs against the simulator; the target is only queried for existing objects and permissions");
+                    live.print_message("dry run: the benchmark fails in the current context, so it runs against the simulator; use --context to see the failure");
                     (dry_run.cluster, dry_run.cluster_declarations) =
                         (Some(cluster), Some(declared));
                 }
@@ -173,14 +182,15 @@ impl DryRun {
 
     /// Prints the plans of the declared loads, the affected objects and the missing permissions.
     pub(super) fn report(self, host: &Host, stop: &StopSignal) -> Result<(), ExitError> {
-        let Declarations { mut intents, loads } = self
+        let Declarations {
+            mut intents, loads, ..
+        } = self
             .cluster_declarations
             .unwrap_or_else(|| host.take_declared());
         host.setup.print_plan();
-        host.setup.add_intents(&mut intents);
         for (name, specs) in &loads {
             if let Some(cluster) = &self.cluster {
-                discover_kinds(specs, cluster);
+                discover_kinds(specs, cluster, &host.setup);
             }
             let heading = format!("plan of load {name}:");
             intents.merge(&dry_run_preview::print_plan(
@@ -195,6 +205,7 @@ impl DryRun {
         if intents.is_empty() && self.cluster.is_some() {
             add_grants(&mut intents, &self.grants);
         }
+        host.setup.add_intents(&mut intents);
         let preview = self
             .cluster
             .as_ref()
@@ -205,8 +216,14 @@ impl DryRun {
 }
 
 /// Resolves the kinds of a load for its preview. A failure recurs when the load is sampled, and is reported then.
-fn discover_kinds(specs: &[PreparedPhase], target: &RunTarget) {
-    kind_discovery::connect(specs, &target.server, &[], UnknownKind::Guess).ok();
+fn discover_kinds(specs: &[PreparedPhase], target: &RunTarget, setup: &Setup) {
+    kind_discovery::connect(
+        specs,
+        &target.server,
+        setup.defined_kinds(),
+        UnknownKind::Guess,
+    )
+    .ok();
 }
 
 /// For a plugin that declares nothing, its grants are the best estimate. Wildcards show that they are only an upper bound.
@@ -295,6 +312,7 @@ fn silent_dry_run(
         _ => None,
     };
     let mut declared = host.take_declared();
+    declared.has_passed = outcome.is_pass();
     if let Some(reason) = reason {
         let reason = format!("the preview is incomplete: {reason}");
         declared.intents.add_failure(reason);

@@ -18,6 +18,7 @@ use kperf_cluster::{
 use kperf_engine::{StopSignal, config::Target};
 use kperf_runtime::{Failure, benchmark::UnsupportedCalls, failure};
 use parking_lot::Mutex;
+use tokio::sync::OnceCell;
 
 use super::{
     Benchmark,
@@ -52,6 +53,8 @@ pub(super) struct Host {
     pub(super) benchmark: Benchmark,
     pub(super) session: Arc<Session>,
     pub(super) setup: Setup,
+    /// Set once a deferred set-up has been applied.
+    pub(super) deferred_setup: OnceCell<()>,
     pub(super) settings: Settings,
     pub(super) recorder: Arc<Recorder>,
     pub(super) progress: Arc<ProgressDisplay>,
@@ -127,6 +130,7 @@ impl Host {
             benchmark,
             session: Arc::new(session.with_access(access)),
             setup: run.job.setup.clone(),
+            deferred_setup: OnceCell::new(),
             settings: Settings::default(),
             recorder,
             progress: Arc::new(ProgressDisplay::new(live.is_plain())),

@@ -15,7 +15,10 @@ use kperf_runtime::{
 use kperf_text::file::{self, Kind};
 
 use super::{
-    Benchmark, host_state::Host, run_namespace::NAMESPACE_LABEL, stalled_waits::PODS_CANNOT_START,
+    Benchmark,
+    host_state::Host,
+    run_namespace::{NAMESPACE_LABEL, RUN_NAMESPACE_LABEL},
+    stalled_waits::PODS_CANNOT_START,
 };
 use crate::{load_driver::required_grants, run::Run};
 
@@ -52,6 +55,8 @@ pub(super) fn run_context(run: &Run, dry_run: bool) -> RunContext {
     let mut labels = run.job.labels.clone();
     let namespace = run.job.setup.existing_namespace();
     labels.extend(namespace.map(|name| (NAMESPACE_LABEL.to_owned(), name.to_owned())));
+    let namespace = run.job.setup.namespace();
+    labels.extend(namespace.map(|name| (RUN_NAMESPACE_LABEL.to_owned(), name.to_owned())));
     RunContext {
         run_id: run.id.clone(),
         seed: run.seed,

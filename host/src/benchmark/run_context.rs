@@ -7,7 +7,7 @@ use std::{sync::atomic::Ordering::Relaxed, time::Duration};
 use kperf_report::Severity;
 use kperf_runtime::{
     Failure, Label, async_trait,
-    benchmark::{Diagnosis, Judged, LoadImpact, ProgramHandle, RunHost, Second},
+    benchmark::{Diagnosis, Judged, LoadImpact, ProgramHandle, RunHost, Second, SetupSummary},
 };
 
 use super::{dry_run_preview, host_state::Host};
@@ -18,6 +18,17 @@ impl RunHost for Host {
         let text = self.benchmark.files.read(&path)?;
         self.settings.add_file(&text);
         Ok(text)
+    }
+
+    async fn describe_setup(&self) -> SetupSummary {
+        SetupSummary {
+            total_bytes: self.setup.total_bytes(),
+            crds: self.setup.crd_names(),
+        }
+    }
+
+    async fn apply_setup(&self) -> Result<(), Failure> {
+        self.apply_deferred_setup().await
     }
 
     async fn start_program(

@@ -1,42 +1,120 @@
 //! The namespace and the set-up that the host provides to a benchmark and its loads.
 
+use kperf_cluster::session::bulk::{BulkOptions, BulkOutcome};
+use kperf_report::Severity;
 use kperf_runtime::{Failure, failure};
 
-use super::host_state::{Host, to_plugin_failure};
+use super::{
+    cluster_operations::bulk_operation,
+    host_state::{Host, interrupted, to_plugin_failure},
+};
 use crate::{
     input::profile::{Profile, RunScope},
-    output::live_progress::LiveView,
-    process::{blocking_runtime::BlockingRuntime, exit_code::ExitError},
+    load_driver::setup::SetupListener,
+    output::live_progress::{LiveView, StepProgress},
+    process::{
+        blocking_runtime::BlockingRuntime,
+        exit_code::{Exit, ExitError},
+    },
     run::{self, Run},
 };
 
 /// The label of the run context that names the namespace of `--namespace`.
 pub(super) const NAMESPACE_LABEL: &str = "kperf-host.io/namespace";
+/// The label of the run context with the value of `$namespace`.
+pub(super) const RUN_NAMESPACE_LABEL: &str = "kperf-host.io/run-namespace";
 
 impl Host {
-    /// Applies the user's set-up before the plugin starts.
-    pub(super) fn apply_setup(
+    /// Applies the user's set-up before the plugin starts, or only validates a deferred set-up.
+    pub(super) fn start_setup(
         &self,
         run: &Run,
         runtime: &BlockingRuntime,
         live: &LiveView,
     ) -> Result<(), ExitError> {
-        if self.benchmark.dry_run {
+        if self.setup.namespace().is_none() {
             return Ok(());
         }
-        let options = self.cleanup_options();
+        for (entry, manifest) in self.setup.manifests() {
+            self.settings.add_file(&format!(
+                "{} {} {manifest}",
+                entry.count, entry.payload_bytes
+            ));
+        }
+        if self.benchmark.dry_run {
+            // A dry run may target the simulator, which lacks kinds of the real cluster.
+            if let Err(error) = runtime.block_on(self.setup.check_kinds(&self.session)) {
+                self.recorder
+                    .add_finding(Severity::Warning, "dry-run", error.to_string());
+            }
+            return Ok(());
+        }
+        if self.is_setup_deferred() {
+            return run.target.without_scripted_responses(|| {
+                runtime.block_on(self.setup.preflight(&self.session))
+            });
+        }
+        let reporter = SetupReporter {
+            host: self,
+            progress: Some(live.step_progress()),
+        };
         run::apply_setup(
             &self.setup,
             &self.session,
             (&run.target, runtime),
-            options,
+            self.cleanup_options(),
+            reporter,
             live,
-        )
+        )?;
+        if self.is_setup_protected() {
+            self.session
+                .gate()
+                .require_grants_in_namespaces(self.setup.namespace());
+        }
+        Ok(())
     }
 
-    /// Returns whether this is the namespace of `--namespace`. The run does not own it, so a plugin needs grants in it.
+    /// An untrusted plugin must not run first, because it could place pods in the set-up's namespaces.
+    fn is_setup_deferred(&self) -> bool {
+        self.setup.options().deferred && self.benchmark.is_builtin
+    }
+
+    /// In a namespace that it owns, an untrusted plugin could use the set-up's secrets and service accounts.
+    fn is_setup_protected(&self) -> bool {
+        let has_opted_in = self
+            .benchmark
+            .plugin
+            .manifest()
+            .declarations
+            .setup
+            .is_some();
+        has_opted_in && !self.benchmark.is_builtin && self.setup.manifests().next().is_some()
+    }
+
+    pub(super) async fn apply_deferred_setup(&self) -> Result<(), Failure> {
+        if self.benchmark.dry_run || !self.is_setup_deferred() {
+            return Ok(());
+        }
+        self.check_can_modify()?;
+        let reporter = SetupReporter {
+            host: self,
+            progress: None,
+        };
+        let apply = || {
+            self.setup
+                .apply(&self.session, self.targets_simulator, &reporter)
+        };
+        match self.deferred_setup.get_or_try_init(apply).await {
+            Ok(()) => Ok(()),
+            Err(error) if error.exit == Exit::Interrupted => Err(interrupted()),
+            Err(error) => Err(failure("setup", error.to_string())),
+        }
+    }
+
+    /// Returns whether the host provides this namespace, and the plugin does not own it.
     pub(super) fn is_existing_namespace(&self, name: &str) -> bool {
-        self.setup.existing_namespace() == Some(name)
+        self.setup.namespace() == Some(name)
+            && (self.setup.existing_namespace().is_some() || self.is_setup_protected())
     }
 
     pub(super) fn check_can_create_namespace(&self, name: &str) -> Result<(), Failure> {
@@ -71,5 +149,34 @@ impl Host {
         let name = profile.scope.default_namespace();
         let created = self.session.create_namespace(&name, &[]).await;
         created.map_err(to_plugin_failure)
+    }
+}
+
+struct SetupReporter<'a> {
+    host: &'a Host,
+    /// `None` while the plugin's progress is displayed.
+    progress: Option<StepProgress>,
+}
+
+impl SetupListener for SetupReporter<'_> {
+    fn on_progress(&self, status: &str, done: u64, total: u64) {
+        match &self.progress {
+            Some(progress) => progress.on_progress(status, done, total),
+            None => self.host.progress.set_step(status, done, total),
+        }
+    }
+
+    fn on_existing_object(&self, message: String) {
+        self.host
+            .recorder
+            .add_finding(Severity::Info, "existing-object", message);
+    }
+
+    fn on_created(&self, options: &BulkOptions, outcome: &BulkOutcome) {
+        if self.host.setup.options().deferred {
+            self.host
+                .recorder
+                .add_phase(bulk_operation::to_phase(options, outcome));
+        }
     }
 }

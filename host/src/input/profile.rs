@@ -46,7 +46,7 @@ pub use request_kind::{REQUEST_KINDS, RequestKind};
 pub use run_scope::RunScope;
 pub use runner_group_spec::{GROUP_KEYS, GroupFile, MAX_RUNNERS, parse_group, read_group};
 use serde_json::Value;
-pub use setup_entry::{ManifestSource, SETUP_KEYS, SetupEntry, SetupObjects};
+pub use setup_entry::{ManifestSource, Readiness, SETUP_KEYS, SetupEntry, SetupObjects};
 pub use stages::{MAX_STAGES, STAGE_KEYS, arrivals_name};
 pub use thresholds::THRESHOLD_KEYS;
 pub(super) use yaml_document::Document;

@@ -1,29 +1,46 @@
-//! The set-up of a load: the run's namespace, and the objects of the profile's `setup`.
+//! The set-up of every kind of run: the run's namespace, and the objects of the key `setup`.
 //!
 //! ```text
-//! profile → Setup (files read, manifests validated) → apply → load → cleanup of the session
+//! entries → documents (files read) → object templates (validated) → apply → measurement → cleanup of the session
 //! ```
 
 mod apply;
+mod documents;
 mod object_template;
+mod readiness;
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
 
+use anyhow::bail;
 use kperf_cluster::{
     access::{grant::Verb, policy::Policy},
     api::Resource,
     run_preview::Intents,
 };
+use kperf_runtime::{Plugin, SetupOptions};
+use kperf_variables::Variables;
+use serde_json::{Map, Value};
 
-use self::object_template::ObjectTemplate;
+pub use self::apply::SetupListener;
+use self::{
+    documents::Document,
+    object_template::{CRD_KIND, ObjectTemplate, Renderer},
+};
 use crate::{
-    input::profile::{Profile, RunScope, SetupEntry},
+    input::{
+        common_keys::CommonKeys,
+        profile::{Profile, Readiness, RunScope, SetupEntry, SetupObjects},
+    },
+    plugins::file_access::FileAccess,
     process::exit_code::{Exit, ExitError, OrExit as _},
+    run_id,
     terminal::print_message,
 };
 
 /// Half of etcd's default storage quota.
 const MAX_TOTAL_BYTES: u64 = 1 << 30;
+/// API servers accept 3 MiB by default.
+const MAX_OBJECT_BYTES: u64 = 16 << 20;
 /// Maximum number of steps that the plan lists.
 const MAX_PLAN_STEPS: usize = 50;
 
@@ -35,58 +52,166 @@ pub struct Setup {
     namespace_exists: bool,
     /// Whether new namespaces get the Pod Security level `baseline`.
     enforces_baseline: bool,
+    options: SetupOptions,
+    variables: Map<String, Value>,
+    /// The source of the steps.
+    entries: Vec<(SetupEntry, Vec<Arc<Document>>)>,
     steps: Vec<Step>,
     defined_kinds: Vec<Resource>,
-    /// The source of the steps.
-    profile: Option<Arc<Profile>>,
+    total_bytes: u64,
 }
 
 #[derive(Clone, Debug)]
 enum Step {
-    Create(Box<ObjectTemplate>),
+    Create {
+        entry: usize,
+        template: Arc<ObjectTemplate>,
+    },
+    /// Waits for the objects of earlier steps.
+    WaitUntilReady {
+        steps: Range<usize>,
+        readiness: Readiness,
+        timeout: Duration,
+    },
     Wait(Duration),
+}
+
+impl Step {
+    fn template(&self) -> Option<&ObjectTemplate> {
+        match self {
+            Self::Create { template, .. } => Some(template),
+            Self::WaitUntilReady { .. } | Self::Wait(_) => None,
+        }
+    }
 }
 
 impl Setup {
     /// Reads and validates the manifests of a profile's `setup`. Needs no cluster.
     pub fn from_profile(profile: &Profile) -> Result<Self, ExitError> {
-        let mut setup = Self {
+        let setup = Self {
             scope: profile.resolved_scope(),
-            namespace_exists: profile.scope.namespace.is_some(),
-            profile: (!profile.common.setup.is_empty()).then(|| Arc::new(profile.clone())),
-            ..Self::default()
+            ..Self::in_namespace(profile.scope.namespace.clone())
         };
-        let (mut names, mut total_bytes) = (BTreeMap::new(), 0_u64);
-        for entry in &profile.common.setup {
-            let objects = match entry {
+        setup
+            .read(&profile.common, &profile.files())
+            .or_exit(Exit::Usage)
+    }
+
+    /// Like [`Self::from_profile`], for a file of `plugin`. `namespace` is the value of `--namespace`.
+    pub fn for_benchmark(
+        plugin: &Plugin,
+        common: &CommonKeys,
+        files: &FileAccess,
+        namespace: Option<String>,
+    ) -> Result<Self, ExitError> {
+        let mut setup = Self::in_namespace(namespace);
+        let Some(options) = plugin.manifest().declarations.setup.clone() else {
+            return Ok(setup);
+        };
+        setup.options = options;
+        let id = setup.scope.run.insert(run_id::generate());
+        setup
+            .scope
+            .namespace
+            .get_or_insert(setup.options.namespace(id));
+        setup.read(common, &files.for_host()).or_exit(Exit::Usage)
+    }
+
+    fn read(mut self, common: &CommonKeys, files: &FileAccess) -> anyhow::Result<Self> {
+        self.variables.clone_from(&common.variables);
+        for entry in &common.setup {
+            let documents = match entry {
+                SetupEntry::Objects(objects) => {
+                    documents::read(&objects.source, &common.location(&objects.path), files)?
+                }
+                SetupEntry::Wait(_) => Vec::new(),
+            };
+            self.entries
+                .push((entry.clone(), documents.into_iter().map(Arc::new).collect()));
+        }
+        self.build_steps()?;
+        Ok(self)
+    }
+
+    fn build_steps(&mut self) -> anyhow::Result<()> {
+        let namespace = self.scope.namespace.as_deref().unwrap_or_default();
+        let variables = Arc::new(Variables::new(
+            self.variables.clone(),
+            namespace,
+            self.scope.run(),
+        ));
+        self.total_bytes = self.check_size(&variables)?;
+        self.steps.clear();
+        let mut names = BTreeMap::new();
+        for (entry, (source, documents)) in self.entries.iter().enumerate() {
+            let objects = match source {
                 SetupEntry::Objects(objects) => objects,
                 SetupEntry::Wait(duration) => {
-                    setup.steps.push(Step::Wait(*duration));
+                    self.steps.push(Step::Wait(*duration));
                     continue;
                 }
             };
-            let invalid = |message: String| {
-                let problem = profile.problem(&objects.path, message);
-                Exit::Usage.with_error(anyhow::anyhow!("{problem}"))
-            };
-            let templates = ObjectTemplate::read(profile, objects, &setup.scope);
-            for template in templates.or_exit(Exit::Usage)? {
-                total_bytes = total_bytes.saturating_add(template.total_bytes());
-                if total_bytes > MAX_TOTAL_BYTES {
-                    return Err(invalid(format!(
-                        "the objects of the set-up exceed the limit of {} GiB; reduce `count` or `payload`",
-                        MAX_TOTAL_BYTES >> 30
-                    )));
+            let first_step = self.steps.len();
+            for (number, document) in (0..).zip(documents) {
+                let renderer = Renderer::new(objects, number, document, &variables);
+                let template = Arc::new(ObjectTemplate::new(objects, renderer, namespace)?);
+                template.check_names(&mut names)?;
+                if objects.count > 0 {
+                    self.steps.push(Step::Create { entry, template });
                 }
-                template.check_names(&mut names).or_exit(Exit::Usage)?;
-                setup.defined_kinds.extend(template.defined_kinds());
-                setup.steps.push(Step::Create(Box::new(template)));
+            }
+            if let Some((readiness, timeout)) = objects.ready.clone() {
+                let steps = first_step..self.steps.len();
+                self.steps.push(Step::WaitUntilReady {
+                    steps,
+                    readiness,
+                    timeout,
+                });
             }
         }
-        Ok(setup)
+        self.defined_kinds = self
+            .templates()
+            .flat_map(ObjectTemplate::defined_kinds)
+            .collect();
+        Ok(())
     }
 
-    /// The set-up of a benchmark, which only selects an existing namespace, if any.
+    /// Rejects oversized objects before any is built. Returns the size of all objects.
+    fn check_size(&self, variables: &Arc<Variables>) -> anyhow::Result<u64> {
+        let (mut total_bytes, mut limited_bytes) = (0_u64, 0_u64);
+        for (entry, documents) in &self.entries {
+            let SetupEntry::Objects(objects) = entry else {
+                continue;
+            };
+            // One copy of each manifest stays in memory.
+            let limited_copies = if self.options.unlimited {
+                1
+            } else {
+                objects.count
+            };
+            for document in documents {
+                let bytes = Renderer::new(objects, 0, document, variables).object_bytes();
+                let location = &document.location;
+                if bytes > MAX_OBJECT_BYTES {
+                    bail!(
+                        "{location}: the object exceeds the limit of {} MiB",
+                        MAX_OBJECT_BYTES >> 20
+                    );
+                }
+                total_bytes += bytes * objects.count;
+                limited_bytes += bytes * limited_copies;
+                if limited_bytes > MAX_TOTAL_BYTES {
+                    bail!(
+                        "{location}: the objects of the set-up exceed the limit of {} GiB; reduce `count` or `payload`",
+                        MAX_TOTAL_BYTES >> 30
+                    );
+                }
+            }
+        }
+        Ok(total_bytes)
+    }
+
+    /// A set-up that only selects an existing namespace, if any.
     pub fn in_namespace(namespace: Option<String>) -> Self {
         Self {
             namespace_exists: namespace.is_some(),
@@ -100,12 +225,11 @@ impl Setup {
 
     /// Replaces the provisional run ID with which the set-up was validated.
     pub fn set_run_id(&mut self, id: &str) -> Result<(), ExitError> {
-        self.scope.set_run(id);
-        if let Some(mut profile) = self.profile.take().map(Arc::unwrap_or_clone) {
-            profile.scope.set_run(id);
-            *self = Self::from_profile(&profile)?;
+        self.scope.run = Some(id.to_owned());
+        if self.namespace().is_some() && !self.namespace_exists {
+            self.scope.namespace = Some(self.options.namespace(id));
         }
-        Ok(())
+        self.build_steps().or_exit(Exit::Usage)
     }
 
     /// Adopts the Pod Security setting of the run.
@@ -140,11 +264,34 @@ impl Setup {
         &self.defined_kinds
     }
 
-    fn templates(&self) -> impl Iterator<Item = &ObjectTemplate> {
-        self.steps.iter().filter_map(|step| match step {
-            Step::Create(template) => Some(&**template),
-            Step::Wait(_) => None,
+    pub fn options(&self) -> &SetupOptions {
+        &self.options
+    }
+
+    pub fn total_bytes(&self) -> u64 {
+        self.total_bytes
+    }
+
+    pub fn crd_names(&self) -> Vec<String> {
+        self.templates()
+            .filter(|template| template.first().kind == CRD_KIND)
+            .flat_map(|template| (0..template.count).map(|index| template.render(index)))
+            .map(|manifest| apply::name(&manifest).to_owned())
+            .collect()
+    }
+
+    /// The manifests as written, each with its entry.
+    pub fn manifests(&self) -> impl Iterator<Item = (&SetupObjects, &Value)> {
+        self.entries.iter().flat_map(|(entry, documents)| {
+            documents.iter().filter_map(move |document| match entry {
+                SetupEntry::Objects(objects) => Some((&**objects, &document.manifest)),
+                SetupEntry::Wait(_) => None,
+            })
         })
+    }
+
+    fn templates(&self) -> impl Iterator<Item = &ObjectTemplate> {
+        self.steps.iter().filter_map(Step::template)
     }
 
     /// Prints the steps, for a dry run or the confirmation.
@@ -159,7 +306,10 @@ impl Setup {
         }];
         let steps = self.steps.iter().take(MAX_PLAN_STEPS);
         lines.extend(steps.map(|step| match step {
-            Step::Create(template) => format!("create {}", template.describe()),
+            Step::WaitUntilReady { .. } => {
+                "wait until the objects of this entry are ready".to_owned()
+            }
+            Step::Create { template, .. } => format!("create {}", template.describe()),
             Step::Wait(duration) => format!("wait {}", kperf_text::seconds(duration.as_secs_f64())),
         }));
         let omitted = self.steps.len().saturating_sub(MAX_PLAN_STEPS);
@@ -171,17 +321,39 @@ impl Setup {
     /// Adds the requests of the set-up and of its cleanup, for the check of permissions.
     pub fn add_intents(&self, intents: &mut Intents) {
         if self.namespace().is_some() && !self.namespace_exists {
-            for verb in [Verb::Create, Verb::Get, Verb::Delete] {
+            for verb in [Verb::Create, Verb::List, Verb::Delete] {
                 intents.add_access(verb, "v1", "Namespace", "");
             }
         }
-        for manifest in self.templates().map(ObjectTemplate::first) {
-            let namespace = match manifest.namespace.as_str() {
-                "" => self.namespace().unwrap_or_default(),
-                namespace => namespace,
+        for step in &self.steps {
+            let (steps, verbs): (_, &[Verb]) = match step {
+                Step::WaitUntilReady { steps, .. } => (
+                    self.steps.get(steps.clone()).unwrap_or_default(),
+                    &[Verb::Get],
+                ),
+                _ => (
+                    std::slice::from_ref(step),
+                    &[Verb::Create, Verb::List, Verb::Delete],
+                ),
             };
-            for verb in [Verb::Create, Verb::List, Verb::Delete] {
-                intents.add_access(verb, &manifest.api_version, &manifest.kind, namespace);
+            for manifest in steps
+                .iter()
+                .filter_map(Step::template)
+                .map(ObjectTemplate::first)
+            {
+                let namespace = match manifest.namespace.as_str() {
+                    "" => self.namespace().unwrap_or_default(),
+                    namespace => namespace,
+                };
+                // Deleting the run's own namespace also deletes its objects.
+                let is_in_own_namespace =
+                    !self.namespace_exists && self.namespace() == Some(&manifest.namespace);
+                for &verb in verbs
+                    .iter()
+                    .filter(|verb| **verb != Verb::Delete || !is_in_own_namespace)
+                {
+                    intents.add_access(verb, &manifest.api_version, &manifest.kind, namespace);
+                }
             }
         }
     }

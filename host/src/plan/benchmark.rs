@@ -62,7 +62,8 @@ impl Resolver<'_> {
         if is_builtin {
             file.common.grants.splice(..0, declared_grants(plugin)?);
         }
-        let setup = Setup::in_namespace(self.request.namespace.clone());
+        let setup =
+            Setup::for_benchmark(plugin, &file.common, &files, self.request.namespace.clone())?;
         Ok((self.job(&file.common, setup)?, file.config))
     }
 

@@ -125,8 +125,13 @@ impl Simulation {
     ) -> Result<FinishedRun, ExitError> {
         let access = Access::for_user_profile(Vec::new());
         let target = self.target().with_simulator_addons();
+        let profile = self.profile("", None);
+        let setup = match plugin.manifest().declarations.setup {
+            Some(_) => Setup::for_benchmark(plugin, &profile.common, &files, None)?,
+            None => Setup::from_profile(&profile)?,
+        };
         let job = Job {
-            setup: Setup::from_profile(&self.profile("", None))?,
+            setup,
             ..Job::new(target, access, self.engine.clone(), Some(SEED))
         };
         let is_builtin = plugins.is_builtin(plugin);

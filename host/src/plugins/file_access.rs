@@ -88,6 +88,14 @@ impl FileAccess {
         }
     }
 
+    /// The access of the host, for files that the user names and that no plugin receives.
+    pub fn for_host(&self) -> Self {
+        Self {
+            is_builtin: true,
+            ..self.clone()
+        }
+    }
+
     /// The access of a plugin in the same run, or in a benchmark's load. It is never wider than `self`.
     pub fn for_plugin(&self, is_builtin: bool) -> Self {
         Self {
@@ -102,13 +110,41 @@ impl FileAccess {
     /// `denied` for an absolute, hidden or outside path, and for credentials; `not-found`; `too-large`; `invalid` if
     /// the path is not a regular text file.
     pub(crate) fn read(&self, path: &str) -> Result<String, Failure> {
+        self.read_up_to(path, MAX_BYTES)
+    }
+
+    pub(crate) fn read_up_to(&self, path: &str, max_bytes: u64) -> Result<String, Failure> {
         let (resolved, file) = self.open_file(path)?;
-        let text = read_text(&resolved, file)?;
+        let text = read_text(&resolved, file, max_bytes)?;
         let mut content = String::with_capacity(text.len());
         self.guard(Cursor::new(text), path)
             .read_to_string(&mut content)
             .map_err(|error| failure("denied", error.to_string()))?;
         Ok(content)
+    }
+
+    /// Returns the sorted paths of a directory's files with these extensions, or `path` if it is not a directory.
+    pub(crate) fn expand_directory(
+        &self,
+        path: &str,
+        extensions: &[&str],
+    ) -> Result<Vec<String>, Failure> {
+        let resolved = self.resolve(Path::new(path), &path.escape_debug().to_string())?;
+        if !resolved.is_dir() {
+            return Ok(vec![path.to_owned()]);
+        }
+        let unreadable = |error| read_failure(&resolved, &error);
+        let mut paths = Vec::new();
+        for entry in resolved.read_dir().map_err(unreadable)? {
+            let entry = entry.map_err(unreadable)?;
+            let file = Path::new(path).join(entry.file_name());
+            let extension = file.extension().unwrap_or_default();
+            if extensions.iter().any(|known| extension == *known) && !entry.path().is_dir() {
+                paths.push(file.display().to_string());
+            }
+        }
+        paths.sort();
+        Ok(paths)
     }
 
     /// Opens a file. Denies third-party plugins access to the run's credential files.
@@ -374,8 +410,8 @@ fn read_failure(path: &Path, error: &io::Error) -> Failure {
     failure(code, format!("cannot read {}: {error}", path.display()))
 }
 
-fn read_text(path: &Path, file: File) -> Result<String, Failure> {
-    let bytes = untrusted_file::read_limited(file, MAX_BYTES);
+fn read_text(path: &Path, file: File, max_bytes: u64) -> Result<String, Failure> {
+    let bytes = untrusted_file::read_limited(file, max_bytes);
     let bytes = bytes.map_err(|error| read_failure(path, &error))?;
     let text = kperf_text::decode(&bytes);
     text.map(Cow::into_owned)

@@ -16,7 +16,7 @@ use super::{
     signals::{self, CleanupGuard},
 };
 use crate::{
-    load_driver::setup::Setup,
+    load_driver::setup::{Setup, SetupListener},
     output::live_progress::LiveView,
     process::{
         blocking_runtime::BlockingRuntime,
@@ -31,6 +31,7 @@ pub fn apply_setup(
     session: &Session,
     (target, runtime): (&RunTarget, &BlockingRuntime),
     options: CleanupOptions,
+    listener: impl SetupListener,
     live: &LiveView,
 ) -> Result<(), ExitError> {
     if setup.namespace().is_none() {
@@ -38,15 +39,11 @@ pub fn apply_setup(
     }
     signals::disable_early_exit();
     let _guard = CleanupGuard::for_run(session.run().as_str());
-    // The user wrote the set-up, so it needs no grants.
-    let session = Arc::new(session.without_grant_checks());
-    session.expect_unlabelled_updates(setup.existing_namespace());
-    let progress = live.step_progress();
-    let apply = setup.apply(&session, target.is_simulator, &progress);
+    let apply = setup.apply(session, target.is_simulator, &listener);
     let applied = target.without_scripted_responses(|| runtime.block_on(apply));
-    drop(progress);
+    drop(listener);
     if applied.is_err() && session.objects().may_exist() {
-        delete_objects(&session, LoadObjects::default(), options, runtime, live).print(live);
+        delete_objects(session, LoadObjects::default(), options, runtime, live).print(live);
     }
     applied
 }
@@ -87,7 +84,14 @@ impl AppliedSetup {
         let cluster = target.cluster(&runtime).or_exit(Exit::Target)?;
         let session = Session::new(cluster, id, Vec::new(), Instant::now(), stop.clone())
             .with_retry_policy(RetryPolicy::for_benchmarks());
-        apply_setup(setup, &session, (target, &runtime), options, live)?;
+        apply_setup(
+            setup,
+            &session,
+            (target, &runtime),
+            options,
+            live.step_progress(),
+            live,
+        )?;
         gate.load_objects().containers = session.gate().load_objects().containers.clone();
         Ok(Self(Some(PendingCleanup {
             session,

@@ -252,11 +252,7 @@ impl Gate {
         let deny = |reason: &str| Err(reason.to_owned());
         let policy = self.policy.read();
         let namespace = request.namespace.unwrap_or_default();
-        if policy
-            .ownership
-            .as_ref()
-            .is_some_and(|ownership| ownership.namespaces.contains(namespace))
-        {
+        if policy.ownership.is_some() && policy.is_run_namespace(namespace) {
             // The response to a DELETE contains the deleted secrets.
             let reveals_secrets = targets_secrets(request) && request.verb != Verb::Create;
             return if reveals_secrets && !policy.is_granted(request) {
@@ -305,6 +301,14 @@ impl Gate {
         let policy = self.policy.read();
         let mut ownership = policy.ownership.iter();
         ownership.any(|ownership| ownership.namespaces.contains(namespace))
+    }
+
+    /// Withdraws the default permissions in the namespaces that the run has created so far. If `run_namespace` is one of
+    /// them, grants with the scope `_run` still apply in it.
+    pub fn require_grants_in_namespaces(&self, run_namespace: Option<&str>) {
+        let mut policy = self.policy.write();
+        let mut created = std::mem::take(&mut policy.ownership.get_or_insert_default().namespaces);
+        policy.run_namespace = run_namespace.and_then(|name| created.take(name));
     }
 
     pub(crate) fn add_owned_namespace(&self, namespace: &str) {

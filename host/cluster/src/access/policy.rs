@@ -28,7 +28,7 @@ pub struct Policy {
     /// The namespace in which a runner group stores its reports and its start signal. No grant gives access to it.
     #[serde(rename = "closed_namespace")]
     pub reserved_namespace: Option<String>,
-    /// The namespace that the host creates for a standalone load. It gives no default permissions, but grants with the
+    /// The namespace that the host creates for a load or a set-up. It gives no default permissions, but grants with the
     /// scope `_run` apply in it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub run_namespace: Option<String>,
@@ -46,7 +46,7 @@ impl Policy {
         owned.chain(&self.run_namespace).map(String::as_str)
     }
 
-    fn is_run_namespace(&self, namespace: &str) -> bool {
+    pub(super) fn is_run_namespace(&self, namespace: &str) -> bool {
         let mut ownership = self.ownership.iter();
         self.run_namespace.as_deref() == Some(namespace)
             || ownership.any(|ownership| ownership.namespaces.contains(namespace))

@@ -99,7 +99,8 @@ impl Session {
         if enforced_level(namespace) == Some("privileged") {
             self.check_baseline_not_enforced(namespace)?;
         }
-        let allows_any_level = self.gate().allows_any_labels() && !self.gate().enforces_baseline();
+        let allows_any_level = (!self.checks_grants || self.gate().allows_any_labels())
+            && !self.gate().enforces_baseline();
         if allows_any_level || enforced_level(namespace) == Some("restricted") {
             return Ok(());
         }

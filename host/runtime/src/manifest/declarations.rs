@@ -27,6 +27,8 @@ pub struct Declarations {
     pub shares_schedule: bool,
     /// `x-common-keys`. Without it, the host reads only `thresholds` and `grants` from a benchmark's file.
     pub common_keys: Option<CommonKeysOptIn>,
+    /// `x-setup`. `None` unless the benchmark has `x-common-keys`.
+    pub setup: Option<SetupOptions>,
     /// `x-query-files`.
     pub query_files: QueryFiles,
     /// `x-file-types`, which earlier releases called `recognises`. Format detection validates the value on demand,
@@ -74,6 +76,51 @@ pub struct QueryFiles {
     pub any_item_key: Vec<String>,
 }
 
+/// The ways in which the set-up of a benchmark differs from the set-up of a load.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct SetupOptions {
+    namespace_prefix: Option<String>,
+    /// The plugin calls `run.apply-setup`, and a failed set-up is a failure of the plugin.
+    pub deferred: bool,
+    phase: Option<String>,
+    /// The total size of the objects is not limited.
+    pub unlimited: bool,
+}
+
+impl SetupOptions {
+    fn parse(keyword: &Value) -> Self {
+        let is_label = |text: &&str| {
+            text.bytes()
+                .all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'))
+        };
+        Self {
+            namespace_prefix: keyword["namespace_prefix"]
+                .as_str()
+                .filter(is_label)
+                .map(str::to_owned),
+            deferred: keyword["deferred"] == true,
+            phase: keyword["phase"].as_str().map(str::to_owned),
+            unlimited: keyword["unlimited"] == true,
+        }
+    }
+
+    /// The name of the report's phases for an entry of a deferred set-up. Entries are numbered from 1.
+    pub fn phase(&self, entry: usize) -> String {
+        self.phase
+            .as_deref()
+            .unwrap_or("setup")
+            .replace("{entry}", &entry.to_string())
+    }
+
+    /// The name of the namespace that the host creates for a run.
+    pub fn namespace(&self, run_id: &str) -> String {
+        format!(
+            "{}-{run_id}",
+            self.namespace_prefix.as_deref().unwrap_or("kperf")
+        )
+    }
+}
+
 impl Declarations {
     /// Applies to a grant pattern, and to the result of its substitution.
     pub const MAX_GRANT_BYTES: usize = 1024;
@@ -95,6 +142,9 @@ impl Declarations {
             live_results: strings(&schema["x-live-results"]).unwrap_or_default(),
             shares_schedule: schema["x-shares-schedule"] == true,
             common_keys: CommonKeysOptIn::parse(&schema["x-common-keys"]),
+            setup: schema
+                .get("x-common-keys")
+                .map(|_| SetupOptions::parse(&schema["x-setup"])),
             query_files: QueryFiles {
                 any_key: query_keys("anyKey"),
                 any_item_key: query_keys("anyItemKey"),

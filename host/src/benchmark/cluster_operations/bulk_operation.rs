@@ -28,7 +28,7 @@ const DEGRADED_LATE_RATIO: f64 = 0.01;
 
 pub(super) struct RunningBulk {
     bulk: Bulk,
-    options: BulkOptions,
+    options: bulk::BulkOptions,
     recorder: Arc<Recorder>,
     _intervals: Option<Arc<BulkIntervals>>,
 }
@@ -48,7 +48,7 @@ impl RunningBulk {
         Ok(Self {
             _intervals: BulkIntervals::start(&bulk, &options.name, &host.loads.thresholds),
             bulk,
-            options,
+            options: session_options,
             recorder: Arc::clone(&host.recorder),
         })
     }
@@ -107,9 +107,7 @@ impl BulkHandle for RunningBulk {
 
     async fn finish(self: Box<Self>) -> Result<BulkOutcome, Failure> {
         let outcome = self.bulk.finish().await;
-        let settings = phase_settings(&self.options, &outcome);
-        let phase = MeasuredPhase::new(&outcome.phase, &settings, &self_check(&outcome));
-        self.recorder.add_phase(phase);
+        self.recorder.add_phase(to_phase(&self.options, &outcome));
         match outcome.error {
             Some(error) => Err(to_plugin_failure(error)),
             None => Ok(to_plugin_outcome(&outcome)),
@@ -148,10 +146,24 @@ fn to_plugin_outcome(outcome: &bulk::BulkOutcome) -> BulkOutcome {
     }
 }
 
-fn phase_settings(options: &BulkOptions, outcome: &bulk::BulkOutcome) -> Vec<(String, String)> {
+pub(in crate::benchmark) fn to_phase(
+    options: &bulk::BulkOptions,
+    outcome: &bulk::BulkOutcome,
+) -> MeasuredPhase {
+    MeasuredPhase::new(
+        &outcome.phase,
+        &phase_settings(options, outcome),
+        &self_check(outcome),
+    )
+}
+
+fn phase_settings(
+    options: &bulk::BulkOptions,
+    outcome: &bulk::BulkOutcome,
+) -> Vec<(String, String)> {
     let rate = match options.scheduled {
         true => "scheduled".to_owned(),
-        false => options.rate_per_second.to_string(),
+        false => options.rate_per_sec.to_string(),
     };
     let mut settings = vec![
         ("kind", "bulk".to_owned()),

@@ -158,13 +158,16 @@ fn read_setup(path: &Path) -> Result<Vec<SetupEntry>, ExitError> {
         bail_usage!("{flag}: the file contains no manifest");
     }
     let entries = (1..).zip(documents).map(|(number, manifest)| {
-        SetupEntry::Objects(SetupObjects {
+        SetupEntry::Objects(Box::new(SetupObjects {
             source: ManifestSource::Inline(manifest),
             count: 1,
             payload_bytes: 0,
             rate_per_sec: 0.0,
             path: format!("{flag}, document {number}"),
-        })
+            is_literal: false,
+            has_variables_in_schemas: false,
+            ready: None,
+        }))
     });
     Ok(entries.collect())
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use kperf_formats::json_pointer;
 use serde_json::{Value, json};
 use serde_yaml::{Mapping, Value as Yaml};
 
@@ -13,7 +14,7 @@ use crate::input::keys::{Key, keys};
 
 /// The keys of an entry of `setup`.
 pub const SETUP_KEYS: &[Key] = keys! {
-    /// A YAML or JSON file with one or more manifests, relative to the profile.
+    /// A YAML or JSON file with manifests, or a directory of such files. The path is relative to this file.
     "file": String, one_of();
     /// A manifest. Without `metadata.namespace`, a namespaced object is created in the run's namespace.
     "manifest": Map(&Any), one_of();
@@ -23,15 +24,30 @@ pub const SETUP_KEYS: &[Key] = keys! {
     "payload": Range(0, MAX_PAYLOAD_BYTES), default("0");
     /// Objects created per second. 0 means no rate limit.
     "rate": Rate, default("0");
+    /// Creates the manifests as written, without substituting variables. Use it for the install manifests of other projects.
+    "literal": Boolean, default("false");
+    /// Waits until the entry's objects are ready. `true` uses the usual status of each kind.
+    "ready": AnyOf(&[Boolean, Mapping(READY_KEYS)]);
+    /// How long to wait for `ready`.
+    "timeout": Duration, default("2m");
     /// Instead of `file` or `manifest`: how long to wait, for example until an admission policy takes effect.
     "wait": Duration, one_of();
 };
+const READY_KEYS: &[Key] = keys! {
+    /// The type of a status condition that must be `True`, such as `Ready`.
+    "condition": String, one_of();
+    /// JSON pointer to a field, such as `/status/phase`. `[key=value]` selects an element of a list.
+    "field": String, one_of();
+    /// The value that `field` must have. Without it, the field must exist.
+    "equals": Any;
+};
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(120);
 /// The request size limit of API servers.
 const MAX_PAYLOAD_BYTES: i64 = 3 << 20;
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum SetupEntry {
-    Objects(SetupObjects),
+    Objects(Box<SetupObjects>),
     Wait(Duration),
 }
 
@@ -46,11 +62,26 @@ pub struct SetupObjects {
     pub rate_per_sec: f64,
     /// The key path of the source, such as `setup[1].file`.
     pub path: String,
+    pub is_literal: bool,
+    /// Released files with an alias of `setup` rely on substitution in the schemas of inline CRDs.
+    pub has_variables_in_schemas: bool,
+    /// What to wait for after the creation, and the timeout.
+    pub ready: Option<(Readiness, Duration)>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum Readiness {
+    ByKind,
+    Condition(String),
+    Field {
+        pointer: String,
+        equals: Option<Value>,
+    },
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum ManifestSource {
-    /// A file with one or more documents, relative to the profile.
+    /// A file or a directory.
     File(String),
     Inline(Value),
 }
@@ -66,7 +97,19 @@ impl SetupEntry {
             ManifestSource::File(path) => ("file", json!(path)),
             ManifestSource::Inline(manifest) => ("manifest", manifest.clone()),
         };
-        json!({key: source, "count": objects.count, "payload": objects.payload_bytes, "rate": objects.rate_per_sec})
+        let mut entry = json!({key: source, "count": objects.count, "payload": objects.payload_bytes, "rate": objects.rate_per_sec});
+        if objects.is_literal {
+            entry["literal"] = true.into();
+        }
+        if let Some((readiness, timeout)) = &objects.ready {
+            entry["timeout"] = timeout.as_secs_f64().into();
+            entry["ready"] = match readiness {
+                Readiness::ByKind => true.into(),
+                Readiness::Condition(name) => json!({"condition": name}),
+                Readiness::Field { pointer, equals } => json!({"field": pointer, "equals": equals}),
+            };
+        }
+        entry
     }
 }
 
@@ -122,17 +165,55 @@ impl FieldReader<'_> {
             let message = "must be at least 0.001 objects per second, or 0 for no rate limit";
             self.add_problem(&source_map::key_path(path, "rate"), message);
         }
-        Some(SetupEntry::Objects(SetupObjects {
+        Some(SetupEntry::Objects(Box::new(SetupObjects {
+            is_literal: self.boolean(path, map, "literal").unwrap_or(false),
+            has_variables_in_schemas: key == "manifest" && !path.starts_with("setup["),
+            ready: self.setup_ready(path, map),
             source: source?,
             count: count.unwrap_or(1),
             payload_bytes: payload.unwrap_or(0),
             rate_per_sec,
             path: source_map::key_path(path, key),
-        }))
+        })))
+    }
+
+    fn setup_ready(&mut self, path: &str, map: &Mapping) -> Option<(Readiness, Duration)> {
+        let timeout = self.duration(path, map, "timeout");
+        let readiness = match get_non_null(map, "ready") {
+            Some(Yaml::Mapping(ready)) => {
+                self.readiness(&source_map::key_path(path, "ready"), ready)
+            }
+            None if timeout.is_some() => {
+                self.add_problem(&source_map::key_path(path, "timeout"), "requires `ready`");
+                None
+            }
+            _ => self
+                .boolean(path, map, "ready")?
+                .then_some(Readiness::ByKind),
+        };
+        Some((readiness?, timeout.unwrap_or(DEFAULT_TIMEOUT)))
+    }
+
+    fn readiness(&mut self, path: &str, map: &Mapping) -> Option<Readiness> {
+        self.check_keys(path, map, READY_KEYS);
+        let equals = get_non_null(map, "equals").and_then(|value| self.json(path, value));
+        let readiness = match ["condition", "field"].map(|key| self.string(path, map, key)) {
+            [Some(name), None] if equals.is_none() => Ok(Readiness::Condition(name)),
+            [None, Some(pointer)] => {
+                json_pointer::parse(&pointer).map(|_| Readiness::Field { pointer, equals })
+            }
+            _ => Err(
+                "expected true, {condition: Ready} or {field: /status/phase, equals: Running}"
+                    .to_owned(),
+            ),
+        };
+        readiness
+            .map_err(|message| self.add_problem(path, message))
+            .ok()
     }
 
     fn setup_wait(&mut self, path: &str, map: &Mapping) -> Option<SetupEntry> {
-        for key in ["count", "payload", "rate"] {
+        for key in ["count", "payload", "rate", "literal", "ready", "timeout"] {
             if get_non_null(map, key).is_some() {
                 let message = "is only valid with `file` or `manifest`";
                 self.add_problem(&source_map::key_path(path, key), message);

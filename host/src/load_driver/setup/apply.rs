@@ -6,7 +6,7 @@ use anyhow::anyhow;
 use kperf_cluster::{
     Operation, OperationType, Session,
     api::{ApiFailure, Code, Resource},
-    session::bulk::{BulkOptions, perform_all},
+    session::bulk::{BulkOptions, BulkOutcome, perform_all},
 };
 use serde_json::Value;
 use tokio::time::Instant;
@@ -14,8 +14,10 @@ use tokio::time::Instant;
 use super::{
     Setup, Step,
     object_template::{CRD_KIND, ObjectTemplate, served_resources},
+    readiness::{self, condition},
 };
 use crate::{
+    input::profile::Readiness,
     output::live_progress::StepProgress,
     process::exit_code::{Exit, ExitError},
 };
@@ -24,16 +26,39 @@ const CRD_API_VERSION: &str = "apiextensions.k8s.io/v1";
 const MAX_IN_FLIGHT: u32 = 50;
 const CRD_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
+const READY_POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// For this long after a CRD is established, kube-apiserver delays the creation of each of its objects by two seconds.
 const NEW_CRD_PERIOD: Duration = Duration::from_secs(5);
+
+/// Receives the progress of a set-up.
+pub trait SetupListener: Sync {
+    /// `total` is 0 for a wait.
+    fn on_progress(&self, status: &str, done: u64, total: u64);
+    fn on_existing_object(&self, message: String);
+    /// Called for each manifest, even if the creation has failed.
+    fn on_created(&self, _options: &BulkOptions, _outcome: &BulkOutcome) {}
+}
+
+impl SetupListener for StepProgress {
+    fn on_progress(&self, status: &str, done: u64, total: u64) {
+        match total {
+            0 => self.set_status(status.to_owned()),
+            _ => self.set_count(status, done, total),
+        }
+    }
+
+    fn on_existing_object(&self, message: String) {
+        self.print_message(&format!("setup: {message}"));
+    }
+}
 
 impl Setup {
     /// Applies the set-up. After an error, the caller must still clean up the session.
     pub async fn apply(
         &self,
-        session: &Arc<Session>,
+        session: &Session,
         is_simulator: bool,
-        progress: &StepProgress,
+        listener: &dyn SetupListener,
     ) -> Result<(), ExitError> {
         let Some(namespace) = self.namespace() else {
             return Ok(());
@@ -41,19 +66,50 @@ impl Setup {
         if self.enforces_baseline {
             session.gate().enforce_baseline();
         }
-        self.check_kinds(session).await?;
-        self.provide_namespace(session, namespace).await?;
+        self.preflight(session).await?;
+        session.expect_unlabelled_updates(self.existing_namespace());
+        if !self.namespace_exists {
+            // A plugin may use this namespace, so its grants decide the Pod Security level.
+            self.create_namespace(session, namespace).await?;
+        }
+        // The user wrote the set-up, so it needs no grants.
+        let session = &Arc::new(session.without_grant_checks());
         let mut settled_at = Instant::now();
         for step in &self.steps {
             match step {
                 Step::Wait(duration) => {
                     let seconds = kperf_text::seconds(duration.as_secs_f64());
-                    progress.set_status(format!("setup: waiting {seconds}"));
+                    listener.on_progress(&format!("setup: waiting {seconds}"), 0, 0);
                     sleep(session, *duration).await.map_err(at("setup"))?;
                 }
-                Step::Create(template) => {
-                    let created = create(session, template, namespace, progress).await;
-                    let created = created.map_err(at(&template.location))?;
+                Step::WaitUntilReady {
+                    steps,
+                    readiness,
+                    timeout,
+                } => {
+                    let started = Instant::now();
+                    let steps = self.steps.get(steps.clone()).unwrap_or_default();
+                    for template in steps.iter().filter_map(Step::template) {
+                        let ready = wait_until_ready(
+                            session,
+                            template,
+                            readiness,
+                            (started, *timeout),
+                            listener,
+                        );
+                        ready.await.map_err(at(template.location()))?;
+                    }
+                }
+                Step::Create { entry, template } => {
+                    let created = create(
+                        session,
+                        self.options.phase(*entry + 1),
+                        template,
+                        namespace,
+                        listener,
+                    )
+                    .await;
+                    let created = created.map_err(at(template.location()))?;
                     if created > 0 && template.first().kind == CRD_KIND && !is_simulator {
                         settled_at = Instant::now() + NEW_CRD_PERIOD;
                     }
@@ -62,44 +118,64 @@ impl Setup {
         }
         let remaining = settled_at.saturating_duration_since(Instant::now());
         if !remaining.is_zero() {
-            progress
-                .set_status("setup: waiting until new CRDs are served without delay".to_owned());
+            listener.on_progress(
+                "setup: waiting until new CRDs are served without delay",
+                0,
+                0,
+            );
         }
         sleep(session, remaining).await.map_err(at("setup"))
     }
 
     /// Rejects a kind that the server does not serve and that no earlier step defines.
-    async fn check_kinds(&self, session: &Session) -> Result<(), ExitError> {
+    pub async fn check_kinds(&self, session: &Session) -> Result<(), ExitError> {
         let mut defined: Vec<Resource> = Vec::new();
-        for template in self.templates() {
+        // An operator that is ready may have installed CRDs.
+        let steps = self
+            .steps
+            .iter()
+            .take_while(|step| !matches!(step, Step::WaitUntilReady { .. }));
+        for template in steps.filter_map(Step::template) {
             let (version, kind) = (&template.first().api_version, &template.first().kind);
             let is_defined = defined
                 .iter()
                 .any(|resource| resource.kind == *kind && resource.api_version() == *version);
             if !is_defined {
                 let resource = session.resource(version, kind).await;
-                resource.map_err(at(&template.location))?;
+                resource.map_err(at(template.location()))?;
             }
             defined.extend(template.defined_kinds());
         }
         Ok(())
     }
 
-    async fn provide_namespace(&self, session: &Session, name: &str) -> Result<(), ExitError> {
-        if self.namespace_exists {
-            return match session.get("v1", "Namespace", "", name).await {
-                // A tenant may be unable to get its own namespace.
-                Err(failure) if failure.code != Code::Forbidden => {
-                    Err(at(&kperf_text::flag("--namespace", name))(failure))
-                }
-                _ => Ok(()),
-            };
+    /// Checks the kinds and the namespace of `--namespace`. Changes nothing.
+    pub async fn preflight(&self, session: &Session) -> Result<(), ExitError> {
+        self.check_kinds(session).await?;
+        let Some(name) = self.existing_namespace() else {
+            return Ok(());
+        };
+        match session
+            .without_grant_checks()
+            .get("v1", "Namespace", "", name)
+            .await
+        {
+            // A tenant may be unable to get its own namespace.
+            Err(failure) if failure.code != Code::Forbidden => {
+                Err(at(&kperf_text::flag("--namespace", name))(failure))
+            }
+            _ => Ok(()),
         }
+    }
+
+    async fn create_namespace(&self, session: &Session, name: &str) -> Result<(), ExitError> {
         // A manifest for the run's namespace can give it labels.
-        let mut manifests = self.templates().map(ObjectTemplate::first);
-        let manifest = manifests.find(|first| first.kind == "Namespace" && first.name == name);
-        let created = match manifest {
-            Some(manifest) => session.create(&manifest.value.to_string()).await.map(drop),
+        let template = self
+            .templates()
+            .find(|template| template.first().kind == "Namespace" && template.first().name == name);
+        let cluster_scoped = Resource::default();
+        let created = match template.map(|template| template.render_for(&cluster_scoped, 0)) {
+            Some(manifest) => session.create(&manifest.to_string()).await.map(drop),
             None => session.create_namespace(name, &[]).await,
         };
         created.map_err(|mut failure| {
@@ -116,9 +192,10 @@ impl Setup {
 /// Creates the objects of a template, and returns their number. Existing namespaces and CRDs are used as they are.
 async fn create(
     session: &Arc<Session>,
+    phase: String,
     template: &ObjectTemplate,
     run_namespace: &str,
-    progress: &StepProgress,
+    listener: &dyn SetupListener,
 ) -> Result<u64, ApiFailure> {
     let first = template.first();
     let resource = session.resource(&first.api_version, &first.kind).await?;
@@ -132,8 +209,8 @@ async fn create(
             }
             if exists(session, &resource, &manifest).await? {
                 let (kind, name) = (&first.kind, kperf_text::line(name(&manifest)));
-                progress.print_message(&format!(
-                    "setup: {kind} {name} already exists; it is used unchanged, and is not deleted"
+                listener.on_existing_object(format!(
+                    "{kind} {name} already exists; it is used unchanged, and is not deleted"
                 ));
                 continue;
             }
@@ -142,7 +219,7 @@ async fn create(
     }
     let total = indices.len() as u64;
     let options = BulkOptions {
-        name: "setup".to_owned(),
+        name: phase,
         rate_per_sec: template.rate_per_sec,
         burst: 1,
         in_flight: MAX_IN_FLIGHT,
@@ -154,8 +231,9 @@ async fn create(
         Operation::from_manifest(OperationType::Create, manifest.to_string())
     });
     let label = format!("setup: {resource}");
-    let on_progress = |created: u64, _: u64| progress.set_count(&label, created, total);
+    let on_progress = |created: u64, _: u64| listener.on_progress(&label, created, total);
     let outcome = perform_all(session, &options, operations, &on_progress).await?;
+    listener.on_created(&options, &outcome);
     if let Some(mut failure) = outcome.error {
         if failure.code == Code::AlreadyExists {
             let hint = "; the set-up never changes an existing object: delete the object, or put `$run` into its name";
@@ -169,6 +247,42 @@ async fn create(
         }
     }
     Ok(total)
+}
+
+async fn wait_until_ready(
+    session: &Session,
+    template: &ObjectTemplate,
+    readiness: &Readiness,
+    (started, timeout): (Instant, Duration),
+    listener: &dyn SetupListener,
+) -> Result<(), ApiFailure> {
+    let (version, kind) = (&template.first().api_version, &template.first().kind);
+    let resource = session.resource(version, kind).await?;
+    for index in 0..template.count {
+        let manifest = template.render_for(&resource, index);
+        let (namespace, name) = (
+            manifest["metadata"]["namespace"]
+                .as_str()
+                .unwrap_or_default(),
+            name(&manifest),
+        );
+        while let Err(reason) = readiness::check(
+            readiness,
+            &session.get(version, kind, namespace, name).await?,
+        ) {
+            let status = kperf_text::line(&format!("{kind} {name} is not ready: {reason}"));
+            if started.elapsed() >= timeout {
+                let seconds = kperf_text::seconds(timeout.as_secs_f64());
+                return Err(ApiFailure::new(
+                    Code::Timeout,
+                    format!("after the `timeout` of {seconds}, {status}"),
+                ));
+            }
+            listener.on_progress(&format!("setup: {status}"), 0, 0);
+            sleep(session, READY_POLL_INTERVAL).await?;
+        }
+    }
+    Ok(())
 }
 
 /// Returns whether a namespace or a CRD exists.
@@ -224,23 +338,18 @@ async fn is_established(session: &Session, definition: &Value) -> Result<bool, A
         Err(failure) if failure.code == Code::Forbidden => return Ok(true),
         stored => stored?,
     };
-    let conditions = stored["status"]["conditions"].as_array();
-    let condition = |condition_type: &str, status: &str| {
-        let mut conditions = conditions.into_iter().flatten();
-        conditions.find(|found| found["type"] == condition_type && found["status"] == status)
-    };
-    if condition("Established", "True").is_some() {
+    if condition(&stored, "Established")["status"] == "True" {
         return Ok(true);
     }
-    match condition("NamesAccepted", "False") {
-        Some(conflict) => Err(ApiFailure::new(
+    match condition(&stored, "NamesAccepted") {
+        conflict if conflict["status"] == "False" => Err(ApiFailure::new(
             Code::Invalid,
             format!(
                 "the server rejects the names of the CRD: {}",
                 conflict["message"]
             ),
         )),
-        None => Ok(false),
+        _ => Ok(false),
     }
 }
 
@@ -258,7 +367,7 @@ async fn is_served(session: &Session, definition: &Value) -> Result<bool, ApiFai
     Ok(true)
 }
 
-fn name(manifest: &Value) -> &str {
+pub(super) fn name(manifest: &Value) -> &str {
     manifest["metadata"]["name"].as_str().unwrap_or_default()
 }
 

@@ -1,26 +1,27 @@
 //! One manifest of a set-up, from which its objects are rendered.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use anyhow::{anyhow, bail};
 use kperf_cluster::api::{Manifest, Resource};
 use kperf_variables::{ObjectValues, Variables, derive_seed, undefined, used_in};
 use serde_json::{Map, Value};
 
-use crate::input::profile::{ManifestSource, Profile, RunScope, SetupObjects};
+use super::documents::Document;
+use crate::input::profile::SetupObjects;
 
 pub(super) const CRD_KIND: &str = "CustomResourceDefinition";
 /// Number of copies whose names are compared in advance. The server rejects later duplicates.
 const MAX_CHECKED_NAMES: u64 = 100;
 const MAX_CRD_COUNT: u64 = 10_000;
+/// The metadata of an exported object that the server assigns. It rejects a new object with a `resourceVersion`.
+const SERVER_METADATA: [&str; 3] = ["resourceVersion", "uid", "creationTimestamp"];
 
 /// Group, kind, namespace and name.
 type ObjectKey = [String; 4];
 
 #[derive(Clone, Debug)]
 pub(super) struct ObjectTemplate {
-    /// The profile's line and key and, for a file, its name and document.
-    pub(super) location: String,
     /// Greater than 0.
     pub(super) count: u64,
     pub(super) rate_per_sec: f64,
@@ -30,72 +31,113 @@ pub(super) struct ObjectTemplate {
 }
 
 #[derive(Clone, Debug)]
-struct Renderer {
-    template: Value,
-    variables: Variables,
+pub(super) struct Renderer {
+    document: Arc<Document>,
+    variables: Arc<Variables>,
+    substitution: Substitution,
     payload_bytes: usize,
     seed: u64,
 }
 
+#[derive(Clone, Copy, Debug)]
+enum Substitution {
+    Nowhere,
+    OutsideSchemas,
+    Everywhere,
+}
+
 impl Renderer {
+    /// `number` is the position of the document in its entry.
+    pub(super) fn new(
+        entry: &SetupObjects,
+        number: u64,
+        document: &Arc<Document>,
+        variables: &Arc<Variables>,
+    ) -> Self {
+        Self {
+            document: Arc::clone(document),
+            variables: Arc::clone(variables),
+            substitution: match (entry.is_literal, entry.has_variables_in_schemas) {
+                (true, _) => Substitution::Nowhere,
+                (false, false) => Substitution::OutsideSchemas,
+                (false, true) => Substitution::Everywhere,
+            },
+            payload_bytes: usize::try_from(entry.payload_bytes).unwrap_or(usize::MAX),
+            seed: derive_seed(number, &entry.path),
+        }
+    }
+
+    /// Estimates the size of one object without building it.
+    pub(super) fn object_bytes(&self) -> u64 {
+        let template = &self.document.manifest;
+        match self.substitution {
+            Substitution::Nowhere => template.to_string().len() as u64,
+            _ => self.variables.rendered_size(template, self.payload_bytes),
+        }
+    }
+
     fn render(&self, index: u64) -> Result<Value, String> {
         let object = ObjectValues {
             index,
             payload_bytes: self.payload_bytes,
             seed: self.seed,
         };
-        self.variables.substitute_manifest(&self.template, object)
+        let template = &self.document.manifest;
+        match self.substitution {
+            Substitution::Nowhere => Ok(template.clone()),
+            Substitution::OutsideSchemas => self.variables.substitute_manifest(template, object),
+            Substitution::Everywhere => self.variables.substitute(template, Some(object)),
+        }
     }
 
-    /// Replaces the hint for an undefined variable, because a set-up has no `variables`.
-    fn explain(&self, message: String) -> String {
-        let (text, values) = (self.template.to_string(), Map::new());
-        let mut names = used_in(&text, &values).into_iter();
-        match names.find(|name| undefined(name) == message) {
-            Some(name) => format!("undefined variable `{name}`; write `$$` for a dollar sign"),
-            None => message,
-        }
+    /// Adds the line of an undefined variable, and suggests `literal`.
+    fn explain(&self, message: &str) -> String {
+        let text = self.document.manifest.to_string();
+        let position = used_in(&text, &Map::new())
+            .into_iter()
+            .find(|name| undefined(name) == message)
+            .and_then(|name| self.document.locate_variable(name))
+            .map_or_else(String::new, |position| format!("{position}: "));
+        format!(
+            "{position}{message}; to create the manifests as written, add `literal: true` to the entry"
+        )
     }
 }
 
 impl ObjectTemplate {
-    /// Returns a template for each document of an entry.
-    pub(super) fn read(
-        profile: &Profile,
+    pub(super) fn new(
         entry: &SetupObjects,
-        scope: &RunScope,
-    ) -> anyhow::Result<Vec<Self>> {
-        let run_namespace = scope.namespace.clone().unwrap_or_default();
-        let variables = Variables::new(Map::new(), &run_namespace, scope.run());
-        let mut templates = Vec::new();
-        for (number, (location, template)) in (0..).zip(read_documents(profile, entry)?) {
-            if !template.is_object() {
-                bail!("{location}: must be a manifest with `apiVersion`, `kind` and `metadata`");
-            }
-            let renderer = Renderer {
-                template,
-                variables: variables.clone(),
-                payload_bytes: usize::try_from(entry.payload_bytes)?,
-                seed: derive_seed(number, &entry.path),
-            };
-            let first = renderer
-                .render(0)
-                .map_err(|message| anyhow!("{location}: {}", renderer.explain(message)))?;
-            let first = Manifest::parse(&first.to_string())
-                .map_err(|failure| anyhow!("{location}: {}", failure.message))?;
-            if first.kind == CRD_KIND && entry.count > MAX_CRD_COUNT {
-                bail!("{location}: `count` exceeds the limit of {MAX_CRD_COUNT} for CRDs");
-            }
-            templates.extend((entry.count > 0).then(|| Self {
-                location,
-                count: entry.count,
-                rate_per_sec: entry.rate_per_sec,
-                renderer,
-                first,
-                run_namespace: run_namespace.clone(),
-            }));
+        renderer: Renderer,
+        run_namespace: &str,
+    ) -> anyhow::Result<Self> {
+        let location = &renderer.document.location;
+        let first = renderer
+            .render(0)
+            .map_err(|message| anyhow!("{location}: {}", renderer.explain(&message)))?;
+        if !first.is_object() {
+            bail!("{location}: must be a manifest with `apiVersion`, `kind` and `metadata`");
         }
-        Ok(templates)
+        let first = Manifest::parse(&first.to_string())
+            .map_err(|failure| anyhow!("{location}: {}", failure.message))?;
+        if first.kind == CRD_KIND && entry.count > MAX_CRD_COUNT {
+            bail!("{location}: `count` exceeds the limit of {MAX_CRD_COUNT} for CRDs");
+        }
+        if entry.ready.is_some() && first.name.is_empty() {
+            bail!(
+                "{location}: `ready` needs `metadata.name`; use `$unique` instead of `generateName`"
+            );
+        }
+        Ok(Self {
+            count: entry.count,
+            rate_per_sec: entry.rate_per_sec,
+            renderer,
+            first,
+            run_namespace: run_namespace.to_owned(),
+        })
+    }
+
+    pub(super) fn location(&self) -> &str {
+        &self.renderer.document.location
     }
 
     /// The manifest with index 0.
@@ -104,7 +146,7 @@ impl ObjectTemplate {
     }
 
     pub(super) fn render(&self, index: u64) -> Value {
-        // Whether the variables are defined does not depend on the index, and was checked in `read`.
+        // Whether the variables are defined does not depend on the index, and was checked in `new`.
         self.renderer.render(index).unwrap_or_default()
     }
 
@@ -113,6 +155,7 @@ impl ObjectTemplate {
     pub(super) fn render_for(&self, resource: &Resource, index: u64) -> Value {
         let mut manifest = self.render(index);
         if let Some(metadata) = manifest.get_mut("metadata").and_then(Value::as_object_mut) {
+            metadata.retain(|key, _| !SERVER_METADATA.contains(&key.as_str()));
             if !resource.namespaced {
                 metadata.remove("namespace");
             } else if self.first.namespace.is_empty() {
@@ -120,11 +163,6 @@ impl ObjectTemplate {
             }
         }
         manifest
-    }
-
-    pub(super) fn total_bytes(&self) -> u64 {
-        let bytes = self.first.value.to_string().len() as u64;
-        bytes.saturating_mul(self.count)
     }
 
     /// `ConfigMap settings` or `100 × Widget (w-0, …)`.
@@ -145,7 +183,7 @@ impl ObjectTemplate {
         if self.first.name.is_empty() {
             return Ok(());
         }
-        let (kind, location) = (&self.first.kind, &self.location);
+        let (kind, location) = (&self.first.kind, self.location());
         let (group, _) = self.first.api_version.split_once('/').unwrap_or_default();
         for index in 0..self.count.min(MAX_CHECKED_NAMES) {
             let manifest = self.render(index);
@@ -155,7 +193,7 @@ impl ObjectTemplate {
                 .as_str()
                 .unwrap_or(&self.run_namespace);
             let key = [group, kind.as_str(), namespace, name].map(str::to_owned);
-            match seen.insert(key, location.clone()) {
+            match seen.insert(key, location.to_owned()) {
                 None => {}
                 Some(earlier) if earlier == *location => bail!(
                     "{location}: several copies would be named {name:?}; put `$index` into `metadata.name`"
@@ -195,25 +233,4 @@ pub(super) fn served_resources(definition: &Value) -> Vec<Resource> {
             ..Resource::default()
         })
         .collect()
-}
-
-/// Returns the documents of an entry with their locations.
-fn read_documents(profile: &Profile, entry: &SetupObjects) -> anyhow::Result<Vec<(String, Value)>> {
-    let location = profile.location(&entry.path);
-    let path = match &entry.source {
-        ManifestSource::Inline(manifest) => return Ok(vec![(location, manifest.clone())]),
-        ManifestSource::File(path) => path,
-    };
-    let text = profile.files().read(path);
-    let text = text.map_err(|failure| anyhow!("{location}: {}", failure.message))?;
-    let location = format!("{location}: {}", kperf_text::line(path));
-    let documents = yaml::documents(&text).map_err(|error| anyhow!("{location}: {error}"))?;
-    match documents.len() {
-        0 => bail!("{location}: the file contains no manifest"),
-        1 => Ok(std::iter::once(location).zip(documents).collect()),
-        _ => {
-            let locations = (1..).map(|number| format!("{location}, document {number}"));
-            Ok(locations.zip(documents).collect())
-        }
-    }
 }

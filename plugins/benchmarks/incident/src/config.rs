@@ -26,7 +26,9 @@ const MAX_SAFE_BYTES: u64 = 256 << 20;
 #[schemars(extend("x-file-types" = [
     {"name": "incident", "keys": ["incident", "loads"], "variables": "variables"},
     {"name": "incident", "keys": ["incident", "quiet"], "variables": "variables"},
-], "$defs" = nested_schemas()))]
+], "x-common-keys" = {"aliases": {"objects": "setup"}}, "x-setup" = {
+    "namespace_prefix": "incident", "deferred": true, "phase": "objects {entry}", "unlimited": true,
+}, "$defs" = nested_schemas()))]
 #[schemars(extend("x-results" = [
     "incident_begin", "incident_end", "incident_slowdown", "incident_degraded", "impact_latency", "impact_error_ratio",
     "impact_never_sent", "impact_longest_gap", "incident_recovery", "latency_threshold",
@@ -40,9 +42,6 @@ pub(crate) struct Config {
     /// How long to measure before, during and after the incident, such as `{before: 15s, during: 20s, after: 30s}`.
     #[serde(default)]
     periods: Option<Value>,
-    /// Objects to create before the measurement starts. Each entry has a `manifest` and a `count`.
-    #[serde(default)]
-    objects: Vec<Value>,
     /// Loads that run before, during and after the incident to measure its impact. Each has a `name`, optional
     /// `thresholds`, and the keys of a load profile's spec.
     loads: Option<Vec<Value>>,
@@ -93,41 +92,6 @@ fn nested_schemas() -> Value {
     })
 }
 
-impl Config {
-    /// Rejects unused variables, because a misspelt name in `--set` defines a new variable.
-    fn check_variables(&self) -> Result<(), Failure> {
-        let contents = json!([
-            self.incident,
-            self.periods,
-            self.loads,
-            self.disruptions,
-            self.times,
-            self.objects,
-            self.quiet,
-            self.happens,
-            self.disposable
-        ]);
-        let contents = contents.to_string();
-        let used = kperf_variables::used_in(&contents, &self.variables);
-        let Some(name) = self
-            .variables
-            .keys()
-            .find(|name| !used.contains(name.as_str()))
-        else {
-            return Ok(());
-        };
-        let used: Vec<&str> = used.into_iter().collect();
-        let message = format!(
-            "unknown variable `{name}`; the file uses only these variables: {}",
-            used.join(", ")
-        );
-        Err(Failure::invalid_config(
-            format!("variables.{name}"),
-            message,
-        ))
-    }
-}
-
 /// A validated incident file with its variables substituted.
 #[derive(Clone, Debug)]
 pub(crate) struct Incident {
@@ -136,7 +100,6 @@ pub(crate) struct Incident {
     pub(crate) namespace: String,
     /// False for the namespace of `--namespace`, which may contain the user's objects.
     pub(crate) is_new_namespace: bool,
-    pub(crate) objects: Vec<Objects>,
     pub(crate) keys: WrittenKeys,
     pub(crate) loads: Vec<MeasuredLoad>,
     pub(crate) disruptions: Vec<Disruption>,
@@ -179,10 +142,9 @@ pub(crate) enum DisruptionKind {
 
 impl Incident {
     pub(crate) fn from_config(config: &Config, context: &RunContext) -> Result<Self, Failure> {
-        config.check_variables()?;
         let variables = Variables::new(
             config.variables.clone(),
-            &namespace(context),
+            &workload::namespaces::for_run(context),
             &context.run_id,
         );
         let substitute = |key: &str, value: &Value| {
@@ -219,7 +181,6 @@ impl Incident {
             Some(periods) => Periods::from_value(periods_key, &substitute(periods_key, periods)?)?,
             None => Periods::DEFAULT,
         };
-        let objects = substitute_all("objects", &config.objects)?;
         let loads = substitute_all(loads_key, loads.unwrap_or_default())?;
         let disruptions = substitute_all(disruptions_key, templates)?;
         let incident = Self {
@@ -228,13 +189,8 @@ impl Incident {
                 &config.incident.clone().into(),
             )?),
             periods,
-            namespace: namespace(context),
+            namespace: workload::namespaces::for_run(context),
             is_new_namespace: workload::namespaces::existing(context).is_none(),
-            objects: objects
-                .into_iter()
-                .zip(&config.objects)
-                .map(|((key, value), template)| Objects::new(&key, value, template, &variables))
-                .collect::<Result<_, _>>()?,
             keys: WrittenKeys {
                 loads: loads_key,
                 disruptions: disruptions_key,
@@ -260,8 +216,7 @@ impl Incident {
     }
 
     /// Rejects objects that may fill the database, unless the cluster is disposable.
-    pub(crate) fn check_size(&self) -> Result<(), Failure> {
-        let before = self.objects.iter().map(|objects| objects.bytes(0));
+    pub(crate) fn check_size(&self, setup_bytes: u64) -> Result<(), Failure> {
         let during = self
             .disruptions
             .iter()
@@ -269,7 +224,7 @@ impl Incident {
                 DisruptionKind::Objects(objects) => objects.bytes(self.periods.during),
                 _ => 0,
             });
-        let bytes = before.chain(during).fold(0, u64::saturating_add);
+        let bytes = during.fold(setup_bytes, u64::saturating_add);
         if self.disposable == Some(true) || bytes <= MAX_SAFE_BYTES {
             return Ok(());
         }
@@ -301,25 +256,6 @@ impl Incident {
                 return Err(Failure::invalid_config(self.keys.loads, message));
             }
         }
-        let creates_crd = |crd_name: &str| {
-            self.objects.iter().any(|objects| {
-                let manifest = &objects.manifest;
-                manifest["kind"] == "CustomResourceDefinition"
-                    && manifest["metadata"]["name"] == crd_name
-            })
-        };
-        for disruption in &self.disruptions {
-            if let DisruptionKind::Webhook(webhook) = &disruption.kind
-                && let Some(name) = &webhook.converts
-                && !creates_crd(name)
-            {
-                let message = format!(
-                    "{}: `converts` must name a CRD that is created by an entry in `objects`, because a conversion webhook would leave the existing CRD {name} unusable after the run",
-                    disruption.name
-                );
-                return Err(Failure::invalid_config(self.keys.disruptions, message));
-            }
-        }
         let create_seconds: f64 = self
             .disruptions
             .iter()
@@ -340,10 +276,6 @@ impl Incident {
         }
         Ok(())
     }
-}
-
-fn namespace(context: &RunContext) -> String {
-    workload::namespaces::for_run(context, "incident")
 }
 
 impl Periods {

@@ -12,11 +12,7 @@ const MAX_DELETIONS: u64 = 1000;
 
 /// Must only be called in a dry run.
 pub(crate) fn declare(incident: &Incident) {
-    cluster::create_namespace(&incident.namespace, &[]).ok();
     let mut operations = Vec::new();
-    for objects in &incident.objects {
-        operations.push(Operation::create(&objects.manifest));
-    }
     for disruption in &incident.disruptions {
         match &disruption.kind {
             DisruptionKind::Objects(objects) => {

@@ -1,7 +1,7 @@
 //! The `incident` benchmark: measures the impact of an incident on other clients of an API server, and finds the cause.
 //!
 //! ```text
-//! config (keys and variables) → preflight → provision_objects → timeline (measured loads throughout, the incident in the middle)
+//! config (keys and variables) → preflight → set-up (by the host) → timeline (measured loads throughout, the incident in the middle)
 //! → load_result (impact, recovery and diagnosis of each load) → run_result (the conclusion)
 //! ```
 //!
@@ -62,28 +62,9 @@ impl Benchmark for IncidentBenchmark {
             }
             return Ok(Verdict::passed("nothing was created"));
         }
-        cluster::create_namespace(&incident.namespace, &[])?;
-        let mut has_created_crd = false;
-        for (index, objects) in incident.objects.iter().enumerate() {
-            if has_created_crd {
-                provision_objects::wait_until_served(&objects.manifest)?;
-            }
-            has_created_crd |= kind(&objects.manifest) == "CustomResourceDefinition";
-            let created = provision_objects::create(
-                &format!("objects {}", index + 1),
-                objects,
-                objects.count(0),
-            )?;
-            if created.failed > 0 {
-                let reason = created.messages.first().map_or("", String::as_str);
-                let message = format!(
-                    "objects[{index}]: cannot create {}: {reason}",
-                    kperf_text::count(created.failed, "object")
-                );
-                return Err(Failure::new("objects", message));
-            }
-        }
-        let webhooks = slow_webhooks::register(&incident.disruptions, &incident.namespace)?;
+        run::apply_setup()?;
+        let webhooks =
+            slow_webhooks::register(&incident.disruptions, &incident.namespace, &context.run_id)?;
         let timeline = timeline::run(&incident, &webhooks)?;
         run_result::conclude(&incident, &timeline)
     }
@@ -95,13 +76,6 @@ kperf_sdk::export_benchmark!(IncidentBenchmark);
 fn describe_plan(incident: &Incident) -> Vec<String> {
     let periods = incident.periods;
     let mut lines = Vec::new();
-    for objects in &incident.objects {
-        lines.push(format!(
-            "{} × {}, created before the incident",
-            objects.count(0),
-            kind(&objects.manifest)
-        ));
-    }
     for load in &incident.loads {
         lines.push(format!(
             "{}: a measured load, sent for {} s before, {} s during and {} s after the incident",

@@ -3,12 +3,8 @@
 use kperf_sdk::benchmark::prelude::*;
 use serde_json::Map;
 
-/// Returns the config key of each manifest of the load at `key`, and a manifest of the same kind in `namespace`.
-pub(crate) fn manifests(
-    key: &str,
-    spec: &Map<String, Value>,
-    namespace: &str,
-) -> Vec<(String, Value)> {
+/// Returns the config key of each manifest of the load at `key`, and its kind.
+pub(crate) fn find(key: &str, spec: &Map<String, Value>) -> Vec<(String, Kind)> {
     let mut requests = Vec::new();
     let entries = spec.get("requests").and_then(Value::as_array);
     for (index, entry) in entries.into_iter().flatten().enumerate() {
@@ -32,12 +28,8 @@ pub(crate) fn manifests(
             };
             // The generator substitutes its own variables.
             let constant = |key: &str| manifest[key].as_str().filter(|text| !text.contains('$'));
-            let probe = json!({
-                "apiVersion": constant("apiVersion")?,
-                "kind": constant("kind")?,
-                "metadata": {"namespace": namespace},
-            });
-            Some((format!("{key}.{field}"), probe))
+            let kind = Kind::new(constant("apiVersion")?, constant("kind")?);
+            Some((format!("{key}.{field}"), kind))
         })
         .collect()
 }

@@ -1,4 +1,4 @@
-//! An entry of the incident file that creates objects.
+//! A disruption that creates objects.
 
 use kperf_sdk::benchmark::prelude::*;
 use kperf_variables::{ObjectValues, Variables, derive_seed};
@@ -10,7 +10,7 @@ const MAX_PAYLOAD_BYTES: usize = 3 << 20;
 pub(crate) struct Objects {
     /// The manifest of the first object.
     pub(crate) manifest: Value,
-    /// If unset: as many objects as the rate allows during the incident, or one object before it.
+    /// If unset: as many objects as the rate allows during the incident.
     count: Option<u64>,
     /// Objects per second. `None` means as fast as the server accepts them.
     pub(crate) rate: Option<f64>,
@@ -103,14 +103,9 @@ impl Objects {
         manifest.ok().flatten().unwrap_or_default()
     }
 
-    /// Returns the number of objects. `seconds` is the duration of the incident, or 0 for objects that are created
-    /// before it.
+    /// Returns the number of objects. `seconds` is the duration of the incident.
     pub(crate) fn count(&self, seconds: u64) -> u64 {
-        let by_rate = || {
-            self.rate
-                .filter(|_| seconds > 0)
-                .map(|rate| (rate * seconds as f64).ceil() as u64)
-        };
+        let by_rate = || self.rate.map(|rate| (rate * seconds as f64).ceil() as u64);
         self.count.or_else(by_rate).unwrap_or(1)
     }
 

@@ -8,7 +8,8 @@ use crate::{
     config::{DisruptionKind, Incident},
     load_kinds,
     objects_config::Objects,
-    provision_objects, slow_webhooks, timeline,
+    slow_webhooks::{self, WebhookConfig},
+    timeline,
 };
 
 pub(crate) fn check(incident: &Incident, is_dry_run: bool) -> Result<(), Failure> {
@@ -27,9 +28,7 @@ pub(crate) fn check(incident: &Incident, is_dry_run: bool) -> Result<(), Failure
         let profile = timeline::measured_profile(load, periods).to_string();
         load::validate(&load.name, &profile, 1).map_err(at_key(&key))?;
     }
-    for (index, objects) in incident.objects.iter().enumerate() {
-        check_names(&format!("objects[{index}]"), objects, 0)?;
-    }
+    let setup = run::describe_setup();
     for (index, disruption) in incident.disruptions.iter().enumerate() {
         let key = format!("{}[{index}]", incident.keys.disruptions);
         match &disruption.kind {
@@ -47,6 +46,15 @@ pub(crate) fn check(incident: &Incident, is_dry_run: bool) -> Result<(), Failure
                     result => result.map_err(at_key(&key))?,
                 }
             }
+            DisruptionKind::Webhook(WebhookConfig {
+                converts: Some(name),
+                ..
+            }) if !setup.crds.contains(name) => {
+                return Err(Failure::invalid_config(
+                    key,
+                    slow_webhooks::existing_crd_message(name),
+                ));
+            }
             DisruptionKind::Webhook(webhook) if !is_host_and_port(&webhook.address) => {
                 let key = format!("{key}.webhook.address");
                 return Err(Failure::invalid_config(key, "must be HOST or HOST:PORT"));
@@ -59,7 +67,7 @@ pub(crate) fn check(incident: &Incident, is_dry_run: bool) -> Result<(), Failure
             DisruptionKind::Webhook(_) => {}
         }
     }
-    match incident.check_size() {
+    match incident.check_size(setup.total_bytes) {
         // Such a file is meant to be run with `--set disposable=true`.
         Err(failure) if incident.disposable == Some(false) => {
             reject_or_warn("disposable".to_owned(), failure.message)?;
@@ -111,53 +119,42 @@ fn check_names(key: &str, objects: &Objects, seconds: u64) -> Result<(), Failure
 /// Returns the config key and an error message for the first kind that the server does not serve and the file does not
 /// define.
 fn find_unknown_kind(incident: &Incident) -> Option<(String, String)> {
-    let before = incident
-        .objects
-        .iter()
-        .enumerate()
-        .map(|(index, objects)| (format!("objects[{index}]"), objects));
-    let during = incident
-        .disruptions
-        .iter()
-        .enumerate()
-        .filter_map(|(index, disruption)| match &disruption.kind {
-            DisruptionKind::Objects(objects) => {
-                Some((format!("{}[{index}]", incident.keys.disruptions), objects))
-            }
-            _ => None,
-        });
+    let mut kinds = Vec::new();
+    for (index, load) in incident.loads.iter().enumerate() {
+        kinds.extend(load_kinds::find(
+            &format!("{}[{index}]", incident.keys.loads),
+            &load.spec,
+        ));
+    }
+    // A command may install a CRD.
     let has_command = incident
         .disruptions
         .iter()
         .any(|disruption| matches!(disruption.kind, DisruptionKind::Command(_)));
-    // A command may install a CRD.
-    let entries: Vec<_> = before.chain(during.filter(|_| !has_command)).collect();
-    let mut manifests: Vec<_> = entries
+    let mut crds = Vec::new();
+    for (index, disruption) in incident
+        .disruptions
         .iter()
-        .map(|(key, objects)| (format!("{key}.manifest"), objects.manifest.clone()))
-        .collect();
-    for (index, load) in incident.loads.iter().enumerate() {
-        let key = format!("{}[{index}]", incident.keys.loads);
-        manifests.extend(load_kinds::manifests(&key, &load.spec, &incident.namespace));
-    }
-    for (index, disruption) in incident.disruptions.iter().enumerate() {
-        if !has_command && let DisruptionKind::Load(spec) = &disruption.kind {
-            let key = format!("{}[{index}]", incident.keys.disruptions);
-            manifests.extend(load_kinds::manifests(&key, spec, &incident.namespace));
+        .enumerate()
+        .filter(|_| !has_command)
+    {
+        let key = format!("{}[{index}]", incident.keys.disruptions);
+        match &disruption.kind {
+            DisruptionKind::Load(spec) => kinds.extend(load_kinds::find(&key, spec)),
+            DisruptionKind::Objects(objects) => {
+                let kind = Kind::from(&workload::manifest::Kind::from_manifest(&objects.manifest));
+                crds.extend((kind.kind == "CustomResourceDefinition").then_some(objects));
+                kinds.push((format!("{key}.manifest"), kind));
+            }
+            _ => {}
         }
     }
-    for (key, manifest) in manifests {
-        let is_defined = entries.iter().any(|(_, definition)| {
-            definition.manifest["kind"] == "CustomResourceDefinition"
-                && (definition.count(0) > 1
-                    || definition.manifest["spec"]["names"]["kind"] == manifest["kind"])
+    kinds.into_iter().find_map(|(key, kind)| {
+        let is_defined = crds.iter().any(|crd| {
+            crd.count(incident.periods.during) > 1
+                || crd.manifest["spec"]["names"]["kind"] == *kind.kind
         });
-        if !is_defined
-            && let Err(failure) = provision_objects::probe_kind(&manifest)
-            && failure.code == "no-such-kind"
-        {
-            return Some((key, failure.message));
-        }
-    }
-    None
+        let failure = cluster::discover(&kind).err()?;
+        (!is_defined && failure.code == "no-such-kind").then_some((key, failure.message))
+    })
 }

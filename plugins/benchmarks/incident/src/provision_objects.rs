@@ -1,4 +1,4 @@
-//! Creates and deletes the objects of an incident file.
+//! Creates and deletes the objects of a disruption.
 
 use kperf_sdk::benchmark::prelude::*;
 
@@ -9,9 +9,6 @@ const MAX_CHUNK_OBJECTS: u64 = 100;
 const MAX_CHUNK_BYTES: u64 = 8 << 20;
 /// The concurrency of creates and deletes that have no rate.
 const MAX_IN_FLIGHT: u32 = 50;
-/// The number of polls, and their interval, while waiting for a kind to be served.
-const MAX_POLLS: usize = 150;
-const POLL_INTERVAL_MS: u64 = 200;
 
 pub(crate) fn create(name: &str, objects: &Objects, count: u64) -> Result<BulkOutcome, Failure> {
     let options = match objects.rate {
@@ -36,29 +33,6 @@ pub(crate) fn deletion(objects: &Objects, index: u64) -> Operation {
     };
     let kind = Kind::new(text("/apiVersion"), text("/kind"));
     Operation::delete(kind, text("/metadata/namespace"), text("/metadata/name")).grace_seconds(0)
-}
-
-/// Lists the kind of a manifest with a selector that matches nothing.
-pub(crate) fn probe_kind(manifest: &Value) -> Result<(), Failure> {
-    let text = |key: &str| manifest[key].as_str().unwrap_or_default();
-    let kind = Kind::new(text("apiVersion"), text("kind"));
-    let namespace = manifest["metadata"]["namespace"].as_str();
-    let empty_scope =
-        Scope::namespace(namespace.unwrap_or_default()).labels("kperf-host.io/run=none");
-    cluster::list(&kind, &empty_scope).map(drop)
-}
-
-/// Waits until the kind of a manifest is served, which happens shortly after its CRD is created.
-pub(crate) fn wait_until_served(manifest: &Value) -> Result<(), Failure> {
-    for _ in 0..MAX_POLLS {
-        match probe_kind(manifest) {
-            Err(failure) if matches!(&*failure.code, "no-such-kind" | "not-found") => {
-                run::sleep(POLL_INTERVAL_MS)?;
-            }
-            _ => break,
-        }
-    }
-    Ok(())
 }
 
 fn run_bulk(

@@ -4,10 +4,7 @@ use kperf_formats::go_duration::parse;
 use kperf_sdk::benchmark::prelude::*;
 use serde::{Deserializer, de::Error as _};
 
-use crate::{
-    config::{Disruption, DisruptionKind},
-    provision_objects,
-};
+use crate::config::{Disruption, DisruptionKind};
 
 /// The kind that registers a webhook. Conversion webhooks need it too, for their probe.
 const API_VERSION: &str = "admissionregistration.k8s.io/v1";
@@ -31,7 +28,7 @@ pub(crate) struct WebhookConfig {
     /// The resources in the incident's namespace whose changes call the webhook, such as `deployments.apps`.
     #[serde(default)]
     pub(crate) resources: Vec<String>,
-    /// The name of a CRD in `objects` whose custom resources the webhook converts, such as `widgets.example.com`.
+    /// The name of a CRD in `setup` whose custom resources the webhook converts, such as `widgets.example.com`.
     pub(crate) converts: Option<String>,
     /// The `HOST:PORT` at which API servers reach this machine. If empty, the local address from which this machine reaches
     /// them.
@@ -68,14 +65,21 @@ fn to_domain_name(name: &str) -> String {
 
 /// Returns true if the server does not serve webhook configurations.
 pub(crate) fn are_unsupported() -> bool {
-    provision_objects::probe_kind(&json!({"apiVersion": API_VERSION, "kind": KIND}))
+    cluster::discover(&Kind::new(API_VERSION, KIND))
         .is_err_and(|failure| failure.code == "no-such-kind")
+}
+
+pub(crate) fn existing_crd_message(name: &str) -> String {
+    format!(
+        "`converts` must name a CRD that is created by an entry in `setup`, because a conversion webhook would leave the existing CRD {name} unusable after the run"
+    )
 }
 
 /// Starts and registers the webhooks of the incident. They respond without delay until the incident starts.
 pub(crate) fn register<'a>(
     disruptions: &'a [Disruption],
     namespace: &str,
+    run_id: &str,
 ) -> Result<Vec<ActiveWebhook<'a>>, Failure> {
     let webhooks = disruptions
         .iter()
@@ -89,14 +93,14 @@ pub(crate) fn register<'a>(
             config,
             webhook: cluster::Webhook::start(&config.address)?,
         };
-        active.register(namespace)?;
+        active.register(namespace, run_id)?;
         Ok(active)
     });
     registered.collect()
 }
 
 impl ActiveWebhook<'_> {
-    fn register(&self, namespace: &str) -> Result<(), Failure> {
+    fn register(&self, namespace: &str, run_id: &str) -> Result<(), Failure> {
         let client_config: Value = serde_json::from_str(&self.webhook.client_config())?;
         let name = to_domain_name(self.name);
         cluster::create(
@@ -110,6 +114,13 @@ impl ActiveWebhook<'_> {
                 "webhook": {"clientConfig": client_config, "conversionReviewVersions": ["v1"]},
             }}});
             let kind = Kind::new("apiextensions.k8s.io/v1", "CustomResourceDefinition");
+            // The set-up uses an existing CRD instead of creating it.
+            let own = Scope::everywhere()
+                .labels(format!("kperf-host.io/run={run_id}"))
+                .fields(format!("metadata.name={crd_name}"));
+            if cluster::list(&kind, &own)?.is_empty() {
+                return Err(Failure::new("setup", existing_crd_message(crd_name)));
+            }
             cluster::patch(&kind, "", crd_name, "merge", "", &conversion.to_string())?;
         }
         let probe = json!({

@@ -36,7 +36,7 @@ impl Benchmark for OperatorBenchmark {
             workload.preview(&context, &format!("{objects} {rate}"));
             return Ok(Verdict::passed("nothing was created"));
         }
-        workload.set_up()?;
+        run::apply_setup()?;
         let measurement = workload.measure(file.count, file.rate, None)?;
         for problem in &measurement.problems {
             findings::error("objects-missing", problem);

@@ -264,7 +264,7 @@ fn search_operator(
         steps.preview(context);
         return Ok(Verdict::passed("nothing was created"));
     }
-    steps.set_up()?;
+    run::apply_setup()?;
     let max_rate = operator_rate_step::MAX_OBJECTS / config.step_seconds as f64;
     let config = Config {
         to: config.to.min(max_rate),

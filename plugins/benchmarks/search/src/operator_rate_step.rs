@@ -65,10 +65,6 @@ impl OperatorSteps {
         );
     }
 
-    pub(crate) fn set_up(&self) -> Result<(), Failure> {
-        self.workload.set_up()
-    }
-
     pub(crate) fn step_seconds(&self, rate: f64) -> f64 {
         self.stages * self.object_count(rate) as f64 / rate
     }

@@ -4,7 +4,6 @@ use std::fmt;
 
 use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
-use kperf_variables::MAX_PADDING_BYTES;
 use serde_json::Map;
 
 /// The plugin keeps a few hundred bytes per object.
@@ -18,7 +17,9 @@ const MAX_COUNT: u64 = 100_000;
         "name": "operator benchmark", "keys": ["operator"], "variables": "variables",
         "typical_keys": ["manifest", "file", "ready", "update"],
     },
-], "x-results" = [
+], "x-common-keys" = {}, "x-setup" = {
+    "namespace_prefix": "operator", "deferred": true, "unlimited": true,
+}, "x-results" = [
     "create_to_ready", "update_to_reconciled", "delete_to_gone", "reconcile_throughput",
     "controller_cpu", "controller_cpu_per_object", "controller_peak_memory", "controller_peak_queue_depth",
     "controller_queue_wait", "controller_queue_retries", "controller_reconciles",
@@ -31,10 +32,6 @@ pub struct OperatorFile {
     /// Variables for the manifests and for `update`. Override a value with `--set NAME=VALUE`.
     #[serde(default)]
     pub(crate) variables: Map<String, Value>,
-    /// Objects to create before the measurement, such as a CRD. They are deleted after the run. An existing CRD or
-    /// namespace is used unchanged, and is not deleted.
-    #[serde(default)]
-    pub(crate) setup: Vec<SetupEntry>,
     /// The manifest of the objects to measure. Its `metadata.name` must contain `$index`. Set either `manifest` or
     /// `file`.
     pub(crate) manifest: Option<Map<String, Value>>,
@@ -78,27 +75,6 @@ fn default_interval() -> String {
     "1s".to_owned()
 }
 
-/// Objects to create, or a pause. Set one of `manifest`, `file` and `wait`.
-#[derive(Clone, Debug, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct SetupEntry {
-    /// A Kubernetes manifest.
-    pub(crate) manifest: Option<Map<String, Value>>,
-    /// A file with one or more manifests, relative to the operator file.
-    pub(crate) file: Option<String>,
-    /// Number of copies. Use `$index` to give each copy its own name. Defaults to 1.
-    #[schemars(range(min = 1, max = MAX_COUNT))]
-    pub(crate) count: Option<u64>,
-    /// The length of `$payload`, in bytes. Defaults to 0.
-    #[schemars(range(max = MAX_PADDING_BYTES))]
-    pub(crate) payload: Option<usize>,
-    /// Objects per second. By default, and with 0, there is no rate limit.
-    #[schemars(range(min = 0))]
-    pub(crate) rate: Option<f64>,
-    /// A pause before the next entry or the measurement, such as `5s`.
-    pub(crate) wait: Option<String>,
-}
-
 /// Set either `condition` or `field`.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -138,16 +114,6 @@ pub(crate) enum Readiness {
 }
 
 impl OperatorFile {
-    /// Returns the top-level key of which `word` is probably a misspelling.
-    pub(crate) fn closest_key(word: &str) -> Option<String> {
-        let schema = schemars::schema_for!(Self);
-        let keys = schema.get("properties")?.as_object()?.keys();
-        keys.map(|key| (strsim::damerau_levenshtein(word, key), key))
-            .filter(|(distance, key)| *distance <= 1.max(key.len() / 3))
-            .min()
-            .map(|(_, key)| key.clone())
-    }
-
     pub(crate) fn observed_generation_path(&self) -> Result<Option<String>, Failure> {
         let Some(path) = &self.observed_generation else {
             return Ok(None);

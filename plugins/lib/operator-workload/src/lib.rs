@@ -1,8 +1,8 @@
 //! Measures how fast a controller reconciles the objects of an operator file. Used by `operator` and `search`.
 //!
 //! ```text
-//! file → template, setup (validated) → lifecycle (create, update, delete; each is a stage) → report
-//!                                      controller_metrics (scraped meanwhile) ─────────────┘
+//! file → template (validated) → lifecycle (create, update, delete; each is a stage) → report
+//!                               controller_metrics (scraped meanwhile) ─────────────┘
 //! ```
 //!
 //! Each latency starts when the object's own request is sent, and ends when the watch event arrives.
@@ -16,7 +16,6 @@
 mod controller_metrics;
 mod file;
 mod lifecycle;
-mod setup;
 mod stage;
 mod template;
 
@@ -30,16 +29,13 @@ use controller_metrics::Endpoint;
 pub use file::OperatorFile;
 use file::Readiness;
 pub use lifecycle::Measurement;
-use setup::Setup;
 pub use stage::{CREATE_TO_READY, StageResult};
 use template::{Renderer, Template};
 
 /// A validated operator file.
 pub struct OperatorWorkload {
-    namespace: String,
     run_id: String,
     start_unix_us: u64,
-    setup: Setup,
     objects: Template,
     readiness: Readiness,
     update: Option<Template>,
@@ -53,25 +49,19 @@ pub struct OperatorWorkload {
 impl OperatorWorkload {
     /// Validates the file. Changes nothing in the cluster.
     pub fn new(context: &RunContext, file: &OperatorFile) -> Result<Self, Failure> {
-        let namespace = namespaces::for_run(context, "operator");
+        let namespace = namespaces::for_run(context);
         let renderer = Renderer {
             variables: Variables::new(file.variables.clone(), &namespace, &context.run_id),
             seed: context.seed,
-            payload_bytes: 0,
         };
-        let objects = Template::load_one(file.manifest.as_ref(), file.file.as_deref(), &renderer)?;
-        let setup = Setup::new(&file.setup, &renderer)?;
+        let objects = Template::load(file.manifest.as_ref(), file.file.as_deref(), &renderer)?;
         let update = file.update.clone();
         let update = update
             .map(|patch| Template::new("update", patch.into(), &renderer))
             .transpose()?;
-        let templates = setup.templates().chain([&objects]).chain(&update);
-        template::check_variables_are_used(&file.variables, templates)?;
         let mut workload = Self {
-            namespace,
             run_id: context.run_id.clone(),
             start_unix_us: context.start_unix_us,
-            setup,
             objects,
             readiness: file.ready.resolve()?,
             update,
@@ -80,22 +70,17 @@ impl OperatorWorkload {
             endpoint: file.metrics.as_ref().map(Endpoint::new).transpose()?,
             next_index: Cell::new(0),
         };
-        workload.setup.resolve_kinds(
-            &mut workload.objects,
-            &workload.namespace,
-            context.dry_run,
-        )?;
+        workload.objects.resolve_kind(&namespace, context.dry_run)?;
         Ok(workload)
     }
 
     /// Describes and declares the changes of a run, for a dry run. `amount` says how many objects the run creates.
     pub fn preview(&self, context: &RunContext, amount: &str) {
         let kind = self.objects.kind();
-        let mut lines = self.setup.describe();
-        lines.push(format!(
+        let mut lines = vec![format!(
             "{}: creates {amount}, and waits until {}",
             kind.kind, self.readiness
-        ));
+        )];
         if self.update.is_some() {
             lines.push(format!(
                 "{}: updates each object, and waits for its observedGeneration and until it is ready",
@@ -116,11 +101,11 @@ impl OperatorWorkload {
         }
 
         // The host denies these calls, and records them for its preview.
-        cluster::create_namespace(&self.namespace, &[]).ok();
-        let templates = self.setup.templates().chain([&self.objects]);
-        let manifests = templates.filter_map(|template| template.render(0).ok());
-        let mut operations: Vec<_> = manifests
-            .map(|manifest| Operation::create(&manifest))
+        let mut operations: Vec<_> = self
+            .objects
+            .render(0)
+            .iter()
+            .map(Operation::create)
             .collect();
         // The run changes only objects that it created, so a placeholder name declares the permissions.
         let (namespace, name) = (
@@ -143,13 +128,6 @@ impl OperatorWorkload {
             &TrackerOptions::new("dry run", kind, scope).milestone(Milestone::new("seen")),
         )
         .ok();
-    }
-
-    /// Creates the namespace and the `setup` objects.
-    pub fn set_up(&self) -> Result<(), Failure> {
-        let labels = self.setup.namespace_labels(&self.namespace)?;
-        namespaces::create(&self.namespace, &labels, "--namespace")?;
-        self.setup.apply(&self.objects, &self.namespace)
     }
 
     /// Takes `count` new objects through their lifecycle at `rate` objects per second (0 for no limit), and reports the

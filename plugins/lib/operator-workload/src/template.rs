@@ -10,14 +10,12 @@ use workload::manifest;
 pub(crate) struct Renderer {
     pub(crate) variables: Variables,
     pub(crate) seed: u64,
-    /// The length of `$payload`.
-    pub(crate) payload_bytes: usize,
 }
 
 #[derive(Clone, Debug)]
 pub(crate) struct Template {
     /// The key in the operator file, for errors.
-    pub(crate) key: String,
+    key: String,
     source: Value,
     renderer: Renderer,
     /// The namespace for a manifest that has none. Unset until the kind is known to be namespaced.
@@ -39,73 +37,50 @@ impl Template {
         Ok(template)
     }
 
-    /// Reads the manifests of the keys `manifest` or `file`, whose path in the operator file starts with `prefix`.
-    pub(crate) fn load(
-        prefix: &str,
-        inline: Option<&Map<String, Value>>,
-        file: Option<&str>,
-        renderer: &Renderer,
-    ) -> Result<Vec<Self>, Failure> {
-        let (key, sources) = match (inline, file) {
-            (Some(inline), None) => (format!("{prefix}manifest"), vec![inline.clone().into()]),
-            (None, Some(file)) => {
-                let key = format!("{prefix}file");
-                let invalid = |message| Failure::invalid_config(&key, message);
-                let text = run::read_file(file).map_err(|failure| invalid(failure.message))?;
-                let documents = manifest::documents(&text)
-                    .map_err(|reason| invalid(format!("{file} {reason}")))?;
-                if documents.is_empty() {
-                    return Err(invalid(format!("{file} has no manifest")));
-                }
-                (key, documents)
-            }
-            _ => {
-                let key = format!("{prefix}manifest");
-                return Err(Failure::invalid_config(
-                    key,
-                    "set either `manifest` or `file`",
-                ));
-            }
-        };
-        let templates = sources.into_iter().map(|source| {
-            let template = Self::new(&key, source, renderer)?;
-            manifest::check(&template.render(0)?).map_err(|reason| template.invalid(reason))?;
-            Ok(template)
-        });
-        templates.collect()
-    }
-
     /// Reads the manifest of the measured objects.
-    pub(crate) fn load_one(
+    pub(crate) fn load(
         inline: Option<&Map<String, Value>>,
         file: Option<&str>,
         renderer: &Renderer,
     ) -> Result<Self, Failure> {
-        let Ok([template]) = <[Self; 1]>::try_from(Self::load("", inline, file, renderer)?) else {
-            let message = "the file must have exactly one manifest; move the others to `setup`";
-            return Err(Failure::invalid_config("file", message));
+        let template = match (inline, file) {
+            (Some(inline), None) => Self::new("manifest", inline.clone().into(), renderer)?,
+            (None, Some(file)) => {
+                let invalid = |message| Failure::invalid_config("file", message);
+                let text = run::read_file(file).map_err(|failure| invalid(failure.message))?;
+                let documents = manifest::documents(&text)
+                    .map_err(|reason| invalid(format!("{file} {reason}")))?;
+                let Ok([document]) = <[Value; 1]>::try_from(documents) else {
+                    return Err(invalid(format!(
+                        "{file} must have exactly one manifest; move any others to `setup`"
+                    )));
+                };
+                Self::new("file", document, renderer)?
+            }
+            _ => {
+                return Err(Failure::invalid_config(
+                    "manifest",
+                    "set either `manifest` or `file`",
+                ));
+            }
         };
-        if !template.render(0)?["metadata"]["name"].is_string() {
+        let first = template.render(0)?;
+        manifest::check(&first).map_err(|reason| template.invalid(reason))?;
+        if !first["metadata"]["name"].is_string() {
             return Err(template.invalid("needs a `metadata.name` that contains `$index`"));
         }
-        template.check_distinct_names()?;
-        Ok(template)
-    }
-
-    pub(crate) fn check_distinct_names(&self) -> Result<(), Failure> {
-        let (first, second) = (identity(&self.render(0)?), identity(&self.render(1)?));
-        if first == second && !first.1.is_empty() {
-            return Err(self.invalid(
+        if identity(&first) == identity(&template.render(1)?) {
+            return Err(template.invalid(
                 "all objects would have the same name; put `$index` into `metadata.name`",
             ));
         }
-        Ok(())
+        Ok(template)
     }
 
     pub(crate) fn render(&self, index: u64) -> Result<Value, Failure> {
         let object = ObjectValues {
             index,
-            payload_bytes: self.renderer.payload_bytes,
+            payload_bytes: 0,
             seed: self.renderer.seed,
         };
         let rendered = self
@@ -119,8 +94,29 @@ impl Template {
         Ok(rendered)
     }
 
-    pub(crate) fn set_default_namespace(&mut self, namespace: &str) {
-        self.default_namespace = Some(namespace.to_owned());
+    /// Rejects an unknown kind, and makes `namespace` the default of a namespaced kind.
+    pub(crate) fn resolve_kind(
+        &mut self,
+        namespace: &str,
+        is_dry_run: bool,
+    ) -> Result<(), Failure> {
+        let is_namespaced = match cluster::discover(&self.kind()) {
+            Ok(resource) => resource.namespaced,
+            Err(failure) if failure.code != "no-such-kind" => return Err(failure),
+            // A dry run may target the simulator, which lacks the custom resources of the real cluster.
+            Err(failure) if is_dry_run => {
+                findings::warning("dry-run", &format!("{}: {}", self.key, failure.message));
+                true
+            }
+            Err(failure) => {
+                return Err(self.invalid(format!(
+                    "{}; install the operator, or add its CRD to `setup`",
+                    failure.message
+                )));
+            }
+        };
+        self.default_namespace = is_namespaced.then(|| namespace.to_owned());
+        Ok(())
     }
 
     pub(crate) fn kind(&self) -> Kind {
@@ -155,29 +151,4 @@ pub(crate) fn identity(manifest: &Value) -> (String, String) {
             .to_owned()
     };
     (text("namespace"), text("name"))
-}
-
-/// Rejects unused variables, because a misspelt name in `--set` defines a new variable.
-pub(crate) fn check_variables_are_used<'t>(
-    variables: &Map<String, Value>,
-    templates: impl Iterator<Item = &'t Template>,
-) -> Result<(), Failure> {
-    let text: String = templates
-        .map(|template| template.source.to_string())
-        .collect();
-    let used = kperf_variables::used_in(&text, variables);
-    match variables.keys().find(|name| !used.contains(name.as_str())) {
-        Some(name) => {
-            let hint = crate::OperatorFile::closest_key(name)
-                .map_or_else(String::new, |key| format!("; did you mean `{key}`?"));
-            let message = format!(
-                "`{name}` is neither a key of the file nor a variable that a manifest or `update` uses{hint}"
-            );
-            Err(Failure::invalid_config(
-                format!("variables.{name}"),
-                message,
-            ))
-        }
-        None => Ok(()),
-    }
 }

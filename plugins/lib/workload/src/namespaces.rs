@@ -6,15 +6,19 @@ use crate::{Problems, ms, names::code};
 
 /// The label of the run context that names the namespace of `--namespace`.
 const EXISTING_NAMESPACE_LABEL: &str = "kperf-host.io/namespace";
+const RUN_NAMESPACE_LABEL: &str = "kperf-host.io/run-namespace";
 
 /// Returns the namespace of `--namespace`. It may contain objects of other users. Creating or deleting it does nothing.
 pub fn existing(context: &RunContext) -> Option<&str> {
     context.label(EXISTING_NAMESPACE_LABEL)
 }
 
-/// Returns the namespace of `--namespace`, or else `<prefix>-<run ID>`.
-pub fn for_run(context: &RunContext, prefix: &str) -> String {
-    existing(context).map_or_else(|| context.name(prefix), str::to_owned)
+/// Returns the value of `$namespace` in a benchmark with `x-common-keys`. The host provides this namespace.
+pub fn for_run(context: &RunContext) -> String {
+    context
+        .label(RUN_NAMESPACE_LABEL)
+        .unwrap_or_default()
+        .to_owned()
 }
 
 /// Creates a namespace that the run then owns. `name_setting` tells the user where to choose a different name.

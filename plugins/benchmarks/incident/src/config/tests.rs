@@ -6,7 +6,10 @@ fn parse_incident(config: Value) -> Result<Incident, Failure> {
         seed: 1,
         start_unix_us: 0,
         dry_run: false,
-        labels: Vec::new(),
+        labels: vec![Label {
+            key: "kperf-host.io/run-namespace".to_owned(),
+            value: "incident-r1".to_owned(),
+        }],
     };
     Incident::from_config(&serde_json::from_value(config).unwrap(), &context)
 }
@@ -17,19 +20,12 @@ fn substitution_preserves_variable_types() {
         "incident": "i",
         "variables": {"clients": 50, "kind": "pods"},
         "periods": {"before": "10s", "after": 40},
-        "objects": [{"manifest": {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a-$index", "namespace": "$namespace"}}, "count": "$clients"}],
         "loads": [{"name": "reads", "client": "$clients", "requests": [{"staleList": {"resource": "$kind"}}]}],
         "disruptions": [{"name": "storm of $kind: $$5", "requests": []}],
     }))
     .unwrap();
     assert_eq!(incident.loads[0].spec["client"], 50);
     assert_eq!(incident.disruptions[0].name, "storm of pods: $5");
-    assert_eq!(incident.objects[0].count(1), 50);
-    let manifest = incident.objects[0].render(7);
-    assert_eq!(
-        manifest["metadata"],
-        json!({"name": "a-7", "namespace": "incident-r1"})
-    );
     assert_eq!(
         (
             incident.periods.before,
@@ -78,9 +74,9 @@ fn large_payloads_require_cluster_marked_as_disposable() {
             json!({"incident": "i", "loads": loads, "disruptions": [large], "disposable": disposable}),
         )
     };
-    let failure = file(Value::Null).unwrap().check_size().unwrap_err();
+    let failure = file(Value::Null).unwrap().check_size(0).unwrap_err();
     assert!(failure.message.contains("2.51GiB"), "{}", failure.message);
-    file(json!("true")).unwrap().check_size().unwrap();
+    file(json!("true")).unwrap().check_size(0).unwrap();
 }
 
 #[test]
@@ -91,10 +87,6 @@ fn config_errors_name_the_invalid_key() {
         (
             json!({"incident": "i", "loads": [{"requests": []}]}),
             "loads[0]",
-        ),
-        (
-            json!({"incident": "i", "variables": {"client": 9}, "loads": loads}),
-            "variables.client",
         ),
         (
             json!({"incident": "i", "loads": [{"name": "$no"}]}),

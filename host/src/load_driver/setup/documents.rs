@@ -1,0 +1,133 @@
+//! Reads the manifests of a set-up entry as `kubectl create -f` does.
+
+use std::sync::Arc;
+
+use anyhow::{anyhow, bail};
+use kperf_text::line;
+use kperf_variables::used_in;
+use serde_json::{Map, Value};
+
+use crate::{input::profile::ManifestSource, plugins::file_access::FileAccess};
+
+/// The files of a directory that kubectl reads.
+const EXTENSIONS: [&str; 3] = ["json", "yaml", "yml"];
+/// Install manifests with many CRDs have several MiB.
+const MAX_FILE_BYTES: u64 = 16 << 20;
+
+/// The manifest of one object, as written.
+#[derive(Clone, Debug)]
+pub(super) struct Document {
+    /// The line and key of the entry and, for a file, its name and document.
+    pub(super) location: String,
+    pub(super) manifest: Value,
+    /// The name and text of the file.
+    file: Option<Arc<(String, String)>>,
+}
+
+impl Document {
+    /// Returns `FILE:LINE` of the first use of a variable in the document's file.
+    pub(super) fn locate_variable(&self, name: &str) -> Option<String> {
+        let (file, text) = self.file.as_deref()?;
+        let index = text.lines().position(|line| {
+            !line.trim_start().starts_with('#') && used_in(line, &Map::new()).contains(name)
+        })?;
+        Some(format!("{file}:{}", index + 1))
+    }
+
+    /// Replaces a list with its items.
+    fn flatten(mut self) -> Vec<Self> {
+        let kind = self.manifest["kind"]
+            .as_str()
+            .unwrap_or_default()
+            .to_owned();
+        let metadata = &self.manifest["metadata"];
+        // The kind of a custom resource may end in `List` too.
+        let is_object = kind != "List"
+            && (metadata["name"].is_string() || metadata["generateName"].is_string());
+        let (Some(item_kind), false, Some(Value::Array(items))) = (
+            kind.strip_suffix("List"),
+            is_object,
+            self.manifest.get_mut("items"),
+        ) else {
+            return vec![self];
+        };
+        std::mem::take(items)
+            .into_iter()
+            .enumerate()
+            .flat_map(|(index, mut manifest)| {
+                // API servers omit the type of each item in a list such as `PodList`.
+                if let Some(fields) = manifest.as_object_mut().filter(|_| !item_kind.is_empty()) {
+                    fields.entry("kind").or_insert(item_kind.into());
+                    fields
+                        .entry("apiVersion")
+                        .or_insert(self.manifest["apiVersion"].clone());
+                }
+                let location = format!("{}, items[{index}]", self.location);
+                Self {
+                    location,
+                    manifest,
+                    file: self.file.clone(),
+                }
+                .flatten()
+            })
+            .collect()
+    }
+}
+
+pub(super) fn read(
+    source: &ManifestSource,
+    location: &str,
+    files: &FileAccess,
+) -> anyhow::Result<Vec<Document>> {
+    let path = match source {
+        ManifestSource::File(path) => path,
+        ManifestSource::Inline(manifest) => {
+            let (location, manifest) = (location.to_owned(), manifest.clone());
+            return Ok(Document {
+                location,
+                manifest,
+                file: None,
+            }
+            .flatten());
+        }
+    };
+    let unreadable = |failure: kperf_runtime::Failure| anyhow!("{location}: {}", failure.message);
+    let mut documents = Vec::new();
+    for name in files
+        .expand_directory(path, &EXTENSIONS)
+        .map_err(unreadable)?
+    {
+        let text = files
+            .read_up_to(&name, MAX_FILE_BYTES)
+            .map_err(unreadable)?;
+        let location = format!("{location}: {}", line(&name));
+        let manifests = parse(&text).map_err(|error| anyhow!("{location}: {error}"))?;
+        let (count, file) = (manifests.len(), Some(Arc::new((line(&name), text))));
+        for (number, manifest) in (1..).zip(manifests) {
+            let location = match count {
+                1 => location.clone(),
+                _ => format!("{location}, document {number}"),
+            };
+            documents.extend(
+                Document {
+                    location,
+                    manifest,
+                    file: file.clone(),
+                }
+                .flatten(),
+            );
+        }
+    }
+    if documents.is_empty() {
+        bail!("{location}: {} contains no manifest", line(path));
+    }
+    Ok(documents)
+}
+
+/// Parses YAML documents, or a stream of JSON objects.
+fn parse(text: &str) -> Result<Vec<Value>, yaml::YamlError> {
+    yaml::documents(text).or_else(|error| {
+        let stream = serde_json::Deserializer::from_str(text).into_iter();
+        stream.collect::<Result<_, _>>().map_err(|_| error)
+    })
+}
