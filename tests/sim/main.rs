@@ -18,6 +18,7 @@ mod capacity_search;
 mod cleanup_list;
 mod cleanup_ownership;
 mod clusterloader2;
+mod common_features;
 mod compare_command;
 mod compare_stored_runs;
 mod completions_and_man;

@@ -72,7 +72,7 @@ fn flags_and_commands_of_other_tools_get_a_hint() {
         ("run load.yaml --sim --warmup 5s", "`warmUp: 10s`"),
         ("run load.yaml --sim --json", "'--output json'"),
         ("run load.yaml --sim --out json=r.json", "'--output json=FILE'"),
-        ("run load.yaml --sim --runners 3", "`kperf-host rg run`"),
+        ("run load.yaml --sim --distributed", "--runners N"),
         ("run load.yaml --sim --treshold x", "'--threshold'"),
         ("run -f load.yaml --sim", "`kperf-host run FILE`"),
         ("runner run --config load.yaml --sim -c 10", "'--client N'"),

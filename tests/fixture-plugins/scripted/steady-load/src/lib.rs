@@ -1,0 +1,31 @@
+//! Sends the load in its configuration. It has no code for variables, set-up, thresholds or runners.
+
+use kperf_sdk::benchmark::prelude::*;
+
+#[derive(Deserialize, JsonSchema)]
+#[serde(crate = "kperf_sdk::serde", deny_unknown_fields)]
+#[schemars(crate = "kperf_sdk::schemars", extend(
+    "x-common-keys" = {},
+    "x-results" = ["steady_requests"],
+    "x-file-types" = [{"name": "steady load", "keys": ["steadyLoad"]}],
+))]
+struct Config {
+    /// The spec of a load profile.
+    #[serde(rename = "steadyLoad")]
+    spec: Value,
+}
+
+struct SteadyLoad;
+
+impl Benchmark for SteadyLoad {
+    type Config = Config;
+
+    fn run(_: RunContext, config: Config) -> Result<Verdict, Failure> {
+        let profile = json!({"version": 1, "specs": [config.spec]}).to_string();
+        let outcome = load::Phase::start("steady", &profile, 1)?.wait()?;
+        run::report_metric("steady_requests", outcome.sent as f64, "count", &[]);
+        Ok(Verdict::passed("the load has ended"))
+    }
+}
+
+kperf_sdk::export_benchmark!(SteadyLoad);

@@ -1,0 +1,229 @@
+//! Every common feature has the same spelling and the same effect in every kind of run.
+//!
+//! Each table lists features that share one run, so the features are also tested in combination. The simulator delays
+//! every response by a known time, and its audit log is the independent record of what happened.
+
+mod run_kind;
+
+use serde_json::json;
+
+use self::run_kind::{Kind, Outcome, Test};
+
+struct Feature {
+    name: &'static str,
+    /// The kinds in which the feature has no meaning.
+    except: &'static [Kind],
+    configure: fn(&mut Test),
+    has_effect: fn(&Outcome) -> bool,
+}
+
+const SETUP: Feature = Feature {
+    name: "setup with variables",
+    except: &[],
+    configure: |test| {
+        test.file["variables"]["copies"] = json!(1);
+        test.file["variables"]["version"] = json!("1.29");
+        test.file["setup"] = json!([{"count": "$copies", "file": "map.yaml"}]);
+        let manifest = json!({
+            "apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "map-$index"},
+            "data": {"version": "$version", "pattern": "^a+$"},
+        });
+        test.kperf.write("map.yaml", &manifest.to_string());
+        test.flags.extend(["--set=copies=3", "--set=version=1.30"]);
+    },
+    has_effect: |run| {
+        let created = run.requests("create", "configmaps");
+        let expected = json!({"version": "1.30", "pattern": "^a+$"});
+        created.len() == 3
+            && created
+                .iter()
+                .all(|event| event["requestObject"]["data"] == expected)
+    },
+};
+
+const COMPLETED_RUN: &[Feature] = &[
+    SETUP,
+    Feature {
+        name: "cleanup",
+        except: &[],
+        configure: |_| {},
+        has_effect: |run| run.remaining_config_maps == 0,
+    },
+    Feature {
+        name: "variables in the report",
+        except: &[],
+        configure: |_| {},
+        has_effect: |run| run.report["environment"]["variable/version"] == "1.30",
+    },
+    Feature {
+        name: "a rate with a unit, from a variable",
+        except: &[Kind::Search],
+        configure: |test| {
+            test.file["variables"]["pace"] = json!(1000);
+            test.load["rate"] = json!("$pace");
+            test.flags.push("--set=pace=600/m");
+        },
+        has_effect: |run| (7.0..14.0).contains(&run.audited_rate()),
+    },
+    Feature {
+        name: "a threshold with a variable",
+        except: &[],
+        configure: |test| {
+            test.file["variables"]["limit"] = json!("1h");
+            test.add_threshold(json!(format!(
+                "{} p50 < $limit",
+                test.kind.latency_metric()
+            )));
+            test.flags.push("--set=limit=1ms");
+        },
+        has_effect: |run| run.output.code == Some(3) && run.has_failed("p50 < 1ms"),
+    },
+    Feature {
+        name: "--threshold",
+        except: &[],
+        configure: |test| {
+            test.flags.push(match test.kind {
+                Kind::Operator => "--threshold=create_to_ready p50 < 2ms",
+                _ => "--threshold=response p50 < 2ms",
+            })
+        },
+        has_effect: |run| run.has_failed("p50 < 2ms"),
+    },
+    Feature {
+        name: "a load's own threshold",
+        except: &[Kind::Operator],
+        configure: |test| test.load["thresholds"] = json!(["response p50 < 3ms"]),
+        has_effect: |run| run.has_failed("p50 < 3ms"),
+    },
+    Feature {
+        name: "the SLO preset",
+        except: &[Kind::Operator],
+        // Requests without a latency count against the 99th percentile.
+        configure: |test| {
+            test.add_threshold(json!("kubernetes-api-slos"));
+            test.faults.push("respond=500:get:nodes:3");
+        },
+        has_effect: |run| {
+            run.has_failed("api_call_latency") || run.has_failed("kubernetes-api-slos")
+        },
+    },
+    Feature {
+        name: "a window",
+        except: &[Kind::Search, Kind::Operator],
+        // The three failed requests are at most 7.5% of the run.
+        configure: |test| {
+            test.add_threshold(json!("errors ratio < 10%"));
+            test.add_threshold(json!({"expression": "errors ratio < 11%", "window": "1s"}));
+        },
+        has_effect: |run| run.has_failed("< 11%") && !run.has_failed("< 10%"),
+    },
+    Feature {
+        name: "--label",
+        except: &[],
+        configure: |test| test.flags.push("--label=team=storage"),
+        has_effect: |run| run.report["labels"]["team"] == "storage",
+    },
+    Feature {
+        name: "--server-metrics",
+        except: &[],
+        configure: |test| test.flags.push("--server-metrics=intervals"),
+        has_effect: |run| {
+            run.audit_log
+                .iter()
+                .filter(|event| event["requestURI"] == "/metrics")
+                .count()
+                > 2
+        },
+    },
+];
+
+const ABORTED_RUN: &[Feature] = &[
+    SETUP,
+    Feature {
+        name: "abortOnFail",
+        except: &[],
+        configure: |test| {
+            test.seconds = 600;
+            let expression = format!("{} p50 < 1ms", test.kind.latency_metric());
+            test.add_threshold(json!({"expression": expression, "abortOnFail": true}));
+        },
+        has_effect: |run| run.output.code == Some(3) && run.has_failed("p50 < 1ms"),
+    },
+    Feature {
+        name: "--keep",
+        except: &[],
+        configure: |test| test.flags.push("--keep"),
+        has_effect: |run| run.remaining_config_maps == 3,
+    },
+];
+
+const MISSPELT_METRIC: Feature = Feature {
+    name: "a misspelt metric",
+    except: &[],
+    configure: |test| test.add_threshold(json!("respnse p99 < 1s")),
+    has_effect: |run| run.is_rejected("respnse"),
+};
+
+const MISSPELT_VARIABLE: Feature = Feature {
+    name: "a misspelt variable",
+    except: &[],
+    configure: |test| {
+        (SETUP.configure)(test);
+        test.flags.push("--set=copys=2");
+    },
+    has_effect: |run| run.is_rejected("copys"),
+};
+
+fn check(kind: Kind, features: &[Feature]) -> Outcome {
+    let features = features
+        .iter()
+        .filter(|feature| !feature.except.contains(&kind));
+    let mut test = Test::new(kind);
+    features
+        .clone()
+        .for_each(|feature| (feature.configure)(&mut test));
+    let outcome = test.run();
+    let without_effect: Vec<&str> = features
+        .filter(|feature| !(feature.has_effect)(&outcome))
+        .map(|feature| feature.name)
+        .collect();
+    assert!(
+        without_effect.is_empty(),
+        "no effect in {kind:?}: {without_effect:?}\n{}",
+        outcome.output.text()
+    );
+    outcome
+}
+
+macro_rules! test_kinds {
+    ($($module:ident: $kind:ident,)*) => {$(
+        mod $module {
+            use super::*;
+
+            #[test]
+            fn features_have_their_effects() {
+                let completed = check(Kind::$kind, COMPLETED_RUN).random_values();
+                let aborted = check(Kind::$kind, ABORTED_RUN).random_values();
+                assert!(!completed.is_disjoint(&aborted), "--seed has no effect");
+            }
+
+            #[test]
+            fn typos_are_rejected_before_the_run() {
+                check(Kind::$kind, &[MISSPELT_METRIC]);
+                check(Kind::$kind, &[MISSPELT_VARIABLE]);
+            }
+        }
+    )*};
+}
+
+test_kinds! {
+    load: Load,
+    concurrent_loads: ConcurrentLoads,
+    distributed_load: DistributedLoad,
+    runner_group: RunnerGroup,
+    search: Search,
+    incident: Incident,
+    distributed_incident: DistributedIncident,
+    operator: Operator,
+    third_party_benchmark: ThirdPartyBenchmark,
+}
