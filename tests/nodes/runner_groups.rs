@@ -7,7 +7,7 @@ use std::{collections::BTreeSet, fs, path::PathBuf};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kperf_tests::{
     Kperf, ProcessOutput, kperf, plugin_build,
-    report_assertions::metrics,
+    report_assertions::{finding, metrics},
     runner_group_fixtures::{assert_start_offsets, write_mixed_example},
 };
 use serde_json::{Value, json};
@@ -315,4 +315,25 @@ fn assert_runner_pods(groups: &Groups<'_>) {
         groups.namespace
     ));
     assert_eq!(schema["spec"]["matchingPrecedence"], 500);
+}
+
+#[test]
+#[ignore = "needs a cluster with real nodes"]
+fn failed_threshold_aborts_all_pods() {
+    let cluster = cluster::restricted();
+    let groups = Groups::new(&cluster, cluster.create_namespace("abort"));
+    let request = json!({"shares": 1, "staleList": {"version": "v1", "resource": "nodes"}});
+    let spec = json!({"rate": 5, "duration": 3600, "requests": [request]});
+    let profile = json!({"version": 1, "thresholds": ["sent < 30 abort"], "specs": [spec]});
+    groups.write_group("abort", &json!({"count": 2, "loadProfile": profile}));
+    let _ = groups
+        .rg("run --wait --runnergroup=abort.yaml --output=json=r.json")
+        .assert_exit_code(3);
+    let report = groups.kperf.json("r.json");
+    assert!(
+        finding(&report, "threshold/aborted").is_some(),
+        "{report:#}"
+    );
+    assert_start_offsets(&report, 2);
+    let _ = groups.rg("delete").assert_exit_code(0);
 }

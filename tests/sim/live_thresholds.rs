@@ -206,14 +206,6 @@ fn runner_groups_evaluate_the_preset_and_windows_on_errors() {
         report["distributions"][0]["times"]["count"],
         report["overall"]["succeeded"]
     );
-    for (threshold, expected) in [
-        ("errors count == 0 abort", "cannot abort"),
-        ("response p99 < 1s over 5s", "remove the window"),
-    ] {
-        group(&[threshold])
-            .assert_exit_code(2)
-            .assert_stderr_contains(&["g.yaml:6:", expected]);
-    }
 }
 
 #[test]

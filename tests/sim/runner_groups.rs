@@ -2,3 +2,4 @@
 
 mod api_coordination;
 mod local_processes;
+mod split_loads;

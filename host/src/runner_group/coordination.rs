@@ -81,3 +81,6 @@ impl PhaseFeeds {
         false
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -9,8 +9,10 @@ use std::{
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kperf_control_plane::Client;
 use kperf_tests::{
-    ChildProcess, Kperf, ProcessOutput, SimServer, kperf,
+    ChildProcess, Kperf, ProcessOutput, SimServer, eventually, kperf,
+    report_assertions::finding,
     runner_group_fixtures::{assert_start_offsets, write_mixed_example},
+    send_signal,
 };
 use serde_json::Value;
 
@@ -284,4 +286,83 @@ fn delete_accepts_a_group_that_was_removed_after_its_failure() {
         .assert_exit_code(0)
         .assert_stderr_contains(&["already deleted"]);
     cli.run("rg delete misspelt").assert_exit_code(2);
+}
+
+/// Starts a load of one hour in two pods. Returns the launcher and the runners.
+fn start_split_load(
+    kperf: &Kperf,
+    server: &SimServer,
+    threshold: &str,
+) -> (ChildProcess, [ChildProcess; 2]) {
+    let client = Client::from_kubeconfig(&server.kubeconfig).unwrap();
+    kperf.write("p.yaml", "{version: 1, specs: [{rate: 10, duration: 1h, requests: [{request: {path: /api/v1/nodes}}]}]}");
+    let launcher = kperf.start(&[
+        "run",
+        "p.yaml",
+        "--runners=2",
+        "--runner-image=x",
+        "--rg-affinity=no=node",
+        "--output=json=r.json",
+        "--threshold",
+        threshold,
+        "--kubeconfig",
+        server.kubeconfig(),
+    ]);
+    let group = eventually("the Job exists", || {
+        let jobs = get(&client, "/apis/batch/v1/jobs");
+        let name = jobs["items"][0]["metadata"]["name"].as_str();
+        name.map(str::to_owned).ok_or_else(|| jobs.to_string())
+    });
+    let plan_dir = mount_projected_volume(kperf, &client, &group);
+    (
+        launcher,
+        [0, 1].map(|index| start_runner(kperf, server, &plan_dir, &group, index)),
+    )
+}
+
+#[test]
+fn abort_stops_and_deletes_the_pods() {
+    let kperf = kperf!();
+    let server = kperf.start_sim(&[]);
+    let (mut launcher, _runners) = start_split_load(&kperf, &server, "sent < 5 abort");
+    let _ = launcher.wait().assert_exit_code(3);
+    let report = kperf.json("r.json");
+    assert!(
+        finding(&report, "threshold/aborted").is_some(),
+        "{report:#}"
+    );
+    assert_start_offsets(&report, 2);
+    kperf.assert_no_leftovers(server.kubeconfig(), None);
+
+    write_mixed_example(&kperf, |text| text);
+    let detached = [
+        "run",
+        "--runner-image=x",
+        "--runnergroup=mixed.yaml",
+        "--threshold=sent < 5 abort",
+    ];
+    rg(&kperf, &server, &detached)
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["requires --wait or --local"]);
+}
+
+#[test]
+fn pods_abort_by_themselves_while_the_server_is_stalled() {
+    let kperf = kperf!();
+    let server = kperf.start_sim(&[]);
+    let (mut launcher, mut runners) = start_split_load(&kperf, &server, "response max < 4s abort");
+    for runner in &mut runners {
+        runner.wait_for_stderr("2 of 2 runners start in");
+    }
+    send_signal(server.id(), "STOP");
+    for runner in &mut runners {
+        runner.wait_for_stderr("the launcher is unreachable: aborting the load");
+    }
+    send_signal(server.id(), "CONT");
+    let _ = launcher.wait().assert_exit_code(3);
+    let report = kperf.json("r.json");
+    assert!(
+        finding(&report, "threshold/aborted").is_some(),
+        "{report:#}"
+    );
 }

@@ -1,0 +1,92 @@
+use std::{collections::BTreeSet, time::UNIX_EPOCH};
+
+use kperf_engine::phase_result::Series;
+use kperf_pods::{DirectoryStore, runner_group::Plan};
+
+use super::{
+    interval_sums::IntervalSums,
+    message::{Message, TimedEvent},
+    *,
+};
+
+fn interval(index: u32, sent: u64) -> TimedEvent {
+    let interval = Interval {
+        phase: "load".to_owned(),
+        index,
+        start: UNIX_EPOCH,
+        length: Duration::from_secs(1),
+        series: vec![Series {
+            sent,
+            ..Series::empty("get")
+        }],
+        workflows: Vec::new(),
+        counters: BTreeMap::new(),
+        in_flight: 0,
+        max_send_lag: Duration::ZERO,
+    };
+    TimedEvent {
+        phase: "load".to_owned(),
+        time: UNIX_EPOCH,
+        event: PhaseEvent::Interval(interval),
+    }
+}
+
+fn pop_sent(sums: &mut IntervalSums, awaited: &[u32]) -> Option<u64> {
+    match sums
+        .pop(&BTreeSet::from_iter(awaited.iter().copied()))?
+        .event
+    {
+        PhaseEvent::Interval(sum) => Some(sum.series[0].sent),
+        _ => None,
+    }
+}
+
+#[test]
+fn sum_waits_for_awaited_runners_and_keeps_late_requests() {
+    let mut sums = IntervalSums::default();
+    sums.add(0, interval(0, 1));
+    assert_eq!(pop_sent(&mut sums, &[0, 1]), None);
+    assert_eq!(pop_sent(&mut sums, &[0]), Some(1));
+    sums.add(0, interval(1, 10));
+    sums.add(1, interval(0, 100));
+    assert_eq!(pop_sent(&mut sums, &[0, 1]), None);
+    sums.add(1, interval(1, 1000));
+    assert_eq!(pop_sent(&mut sums, &[0, 1]), Some(1110));
+}
+
+#[tokio::test]
+async fn half_of_the_sample_stops_a_large_group() {
+    let directory = tempfile::tempdir().unwrap();
+    let store = Store::Directory(DirectoryStore::new(directory.path()));
+    let mut plan = Plan::new("g", "r", 2000, 0);
+    plan.streams_intervals = true;
+    plan.abort_thresholds = vec!["errors ratio < 1% abort".to_owned()];
+    let failure = Message {
+        has_failed: true,
+        ..Message::default()
+    };
+    for runner in 0..SAMPLE_SIZE / 2 {
+        store
+            .enqueue(runner, 0, &failure.encode().unwrap())
+            .await
+            .unwrap();
+    }
+    let stopped = StopSignal::new();
+    let on_command = |_| stopped.stop();
+    let runners = async {
+        tokio::select! {
+            () = store.watch_commands(1, &on_command) => {}
+            () = stopped.stopped() => {}
+            () = tokio::time::sleep(Duration::from_secs(60)) => {}
+        }
+        Ok(true)
+    };
+    let coordinator = Coordinator {
+        store: store.clone(),
+        plan: &plan,
+        classes: &Default::default(),
+        stop: &StopSignal::new(),
+    };
+    let (_, summary) = coordinator.run(async {}, runners, &mut |_, _| {}).await;
+    assert!(stopped.is_stopped() && summary.finding().is_some());
+}
