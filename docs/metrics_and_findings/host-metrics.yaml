@@ -120,7 +120,7 @@
   by: [host]
   labels: [load, component]
   notes: >-
-    [Diagnosis](../guides/diagnosis.md) explains the components. `load` is the name of a `quiet` load in an incident, the
+    [Diagnosis](../guides/diagnosis.md) explains the components. `load` is the name of a measured load in an incident, the
     lowest failing step in a search, and `overall` in a load test.
   metrics:
     - {name: added_latency, unit: seconds, meaning: "Mean time per request in a component, minus the baseline's. Without a baseline, the whole mean time."}

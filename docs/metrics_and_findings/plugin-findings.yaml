@@ -47,12 +47,12 @@
       fix: "Compact and defragment etcd, then run `etcdctl alarm disarm`."
     - code: late-end
       severity: [warning]
-      meaning: "The incident outlasted the `quiet` loads, so the recovery time is unknown."
-      fix: "Lower the counts and rates of the incident, or raise `times.after`."
+      meaning: "The incident outlasted the measured loads, so the recovery time is unknown."
+      fix: "Lower the counts and rates of the incident, or raise `periods.after`."
     - code: command-ended
       severity: [warning]
-      meaning: "A command in `happens` was still running at the end of the incident, and was terminated."
-      fix: "Raise `times.during` if the command must finish."
+      meaning: "A command in `disruptions` was still running at the end of the incident, and was terminated."
+      fix: "Raise `periods.during` if the command must finish."
 
 - title: Operator benchmarks
   by: [plugins]

@@ -47,8 +47,8 @@ fn slow_webhook_incidents_slow_down_only_the_affected_loads() {
         if name == "slow-webhook" {
             text = text.replacen("\nincident:", "\ngrants: ['*:*.*']\ndrill:", 1);
         }
-        let short_times = "times: {before: 8s, during: 10s, after: 8s}\n";
-        let file = kperf.write(&format!("{name}.yaml"), &(text + short_times));
+        let short_periods = "periods: {before: 8s, during: 10s, after: 8s}\n";
+        let file = kperf.write(&format!("{name}.yaml"), &(text + short_periods));
         let (delay, output) = (format!("delay={delay}"), format!("json={name}.json"));
         let run = ["run", file.to_str().unwrap(), "--kubeconfig", &kubeconfig];
         let run_output = kperf.run(&[run, ["--set", &delay, "--output", &output]].concat());

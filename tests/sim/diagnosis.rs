@@ -94,11 +94,11 @@ fn incident_counts_a_stall_and_does_not_blame_the_network() {
     let pause = format!("kill -STOP {0}; sleep 6; kill -CONT {0}", sim.id());
     let incident = json!({
         "incident": "the server pauses",
-        "times": {"before": "8s", "during": "8s", "after": "8s"},
-        "quiet": [{"name": "reads", "rate": 10, "client": 5, "requests": [
+        "periods": {"before": "8s", "during": "8s", "after": "8s"},
+        "loads": [{"name": "reads", "rate": 10, "client": 5, "requests": [
             {"shares": 1, "staleGet": {"version": "v1", "resource": "nodes", "name": "node-1"}},
         ]}],
-        "happens": [{"name": "pause", "command": ["sh", "-c", format!("trap 'kill -CONT {}' TERM; {pause}", sim.id())]}],
+        "disruptions": [{"name": "pause", "command": ["sh", "-c", format!("trap 'kill -CONT {}' TERM; {pause}", sim.id())]}],
     });
     kperf.write("incident.yaml", &incident.to_string());
     let output = kperf.run(&[

@@ -19,19 +19,19 @@ const GRANTS: [&str; 3] = [
 const INCIDENT: &str = "
 incident: everybody lists
 variables: {clients: 1}
-times: {before: 8s, during: 8s, after: 8s}
+periods: {before: 8s, during: 8s, after: 8s}
 thresholds: ['incident_begin >= 1s']
-objects:
+setup:
   - count: 3
     manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: map-$index, namespace: $namespace}}
-quiet:
+loads:
   - name: reads
     rate: 20
     client: 40
-    limits: ['response p50 < 5ms']
+    thresholds: ['response p50 < 5ms']
     requests:
       - {shares: 1, quorumGet: {version: v1, resource: configmaps, namespace: $namespace, name: map-2}}
-happens:
+disruptions:
   - name: storm
     as: tenant-a
     client: $clients

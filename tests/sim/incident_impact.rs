@@ -6,8 +6,8 @@ use kperf_tests::{ProcessOutput, kperf, report_assertions::metric};
 use serde_json::json;
 
 /// A background load that only reads one object.
-fn quiet_load(thresholds: &[&str]) -> serde_json::Value {
-    json!([{"name": "reads", "rate": 20, "client": 40, "limits": thresholds, "requests": [
+fn measured_load(thresholds: &[&str]) -> serde_json::Value {
+    json!([{"name": "reads", "rate": 20, "client": 40, "thresholds": thresholds, "requests": [
         {"shares": 1, "staleGet": {"version": "v1", "resource": "nodes", "name": "node-1"}},
     ]}])
 }
@@ -24,8 +24,8 @@ fn incident_report_names_degraded_load_and_slowdown_factor() {
     let storm = json!({"name": "storm", "client": "$clients", "conns": 2, "requests": [
         {"shares": 1, "staleList": {"version": "v1", "resource": "nodes"}},
     ]});
-    let incident = json!({"incident": "everybody lists", "variables": {"clients": 1}, "quiet": quiet_load(&["response p50 < 5ms"]),
-        "times": {"before": "8s", "during": "8s", "after": "8s"}, "happens": [storm]});
+    let incident = json!({"incident": "everybody lists", "variables": {"clients": 1}, "loads": measured_load(&["response p50 < 5ms"]),
+        "periods": {"before": "8s", "during": "8s", "after": "8s"}, "disruptions": [storm]});
     kperf.write("incident.yaml", &incident.to_string());
     // With 400 clients and a server capacity of 200 req/s, each request waits 2 s.
     let args = [

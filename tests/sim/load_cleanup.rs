@@ -296,7 +296,7 @@ fn interrupted_benchmark_reports_or_deletes_the_objects_of_its_loads() {
     );
     let load = |name: &str| format!("[{{name: {name}, rate: 2, requests: [{post}]}}]");
     let incident = format!(
-        "incident: x\nquiet: {}\nhappens: {}\n",
+        "incident: x\nloads: {}\ndisruptions: {}\n",
         load("q"),
         load("h")
     );

@@ -143,9 +143,9 @@ fn suggested_cleanup_deletes_cluster_scoped_objects() {
     }
 }
 
-fn incident(quiet: &str, happens: &str) -> String {
+fn incident(load: &str, disruption: &str) -> String {
     format!(
-        "incident: x\nquiet:\n  - {{name: q, rate: 5, requests: [{quiet}]}}\nhappens:\n  - {{name: h, rate: 5, requests: [{happens}]}}\n"
+        "incident: x\nloads:\n  - {{name: q, rate: 5, requests: [{load}]}}\ndisruptions:\n  - {{name: h, rate: 5, requests: [{disruption}]}}\n"
     )
 }
 
@@ -168,7 +168,7 @@ fn incident_rejects_an_unknown_kind_of_a_load_before_it_starts() {
             .kperf
             .write("i.yaml", &incident("{request: {path: /version}}", &entry));
         let output = fixture.cli().run("run i.yaml").assert_exit_code(2);
-        let key = format!("happens[0].requests[0].{key}");
+        let key = format!("disruptions[0].requests[0].{key}");
         for expected in ["i.yaml:5:", &key, "ConfigMapp"] {
             assert!(output.stdout.contains(expected), "{}", output.stdout);
         }

@@ -104,9 +104,9 @@ fn benchmarks_load_all_generators_before_their_first_load_starts() {
     kperf.write(
         "incident.yaml",
         "incident: lists
-quiet:
+loads:
   - {name: alpha, rate: 5, requests: [{shares: 1, quorumGet: {version: v1, resource: nodes, name: node-1}}]}
-happens:
+disruptions:
   - {name: beta, rate: 5, requests: [{shares: 1, staleList: {version: v1, resource: nodes}}]}
 ",
     );

@@ -88,7 +88,7 @@ fn client_auto_works_in_profiles_runner_groups_and_incidents() {
     kperf.write("p.yaml", &profile);
     kperf.write("g.yaml", &format!("{{count: 2, loadProfile: {profile}}}"));
     let load = format!("rate: 20, client: auto, {GET}");
-    kperf.write("i.yaml", &format!("incident: i\ntimes: {{before: 8s, during: 8s, after: 8s}}\nquiet: [{{name: q, {load}}}]\nhappens: [{{name: s, {load}}}]"));
+    kperf.write("i.yaml", &format!("incident: i\nperiods: {{before: 8s, during: 8s, after: 8s}}\nloads: [{{name: q, {load}}}]\ndisruptions: [{{name: s, {load}}}]"));
     kperf
         .run(&words("run i.yaml --sim --dry-run"))
         .assert_exit_code(0);

@@ -184,8 +184,8 @@ fn killing_the_run_terminates_incident_command_and_its_children() {
     ]});
     // The child ignores SIGTERM, and is not a direct child of the run.
     let script = "trap '' TERM; sleep 300 & echo $$! $$KUBECONFIG >started.tmp; mv started.tmp started; wait";
-    let incident = json!({"incident": "a command", "times": {"before": "8s", "during": "300s"}, "quiet": [reads],
-        "happens": [{"name": "command", "command": ["sh", "-c", script]}]});
+    let incident = json!({"incident": "a command", "periods": {"before": "8s", "during": "300s"}, "loads": [reads],
+        "disruptions": [{"name": "command", "command": ["sh", "-c", script]}]});
     kperf.write("incident.yaml", &incident.to_string());
     let mut run = kperf.start(&["run", "incident.yaml", "--sim", "--allow", "sh"]);
     let started = run.wait_until("the command runs", || {

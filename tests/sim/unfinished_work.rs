@@ -95,9 +95,9 @@ fn iterations_in_progress_at_the_end_of_a_disruption_do_not_fail_it() {
     let get = |name: &str| json!({"name": name, "path": "/api/v1/nodes/node-1"});
     let visit = json!({"name": "visit", "steps": [get("first"), {"think": "1s"}, get("second")]});
     let incident = json!({
-        "incident": "visits", "times": {"before": 8, "during": 8, "after": 8}, "thresholds": ["workflow p99 < 1m"],
-        "quiet": [{"name": "reads", "rate": 5, "requests": [{"request": {"path": "/api/v1/nodes/node-1"}}]}],
-        "happens": [{"name": "visits", "rate": 5, "requests": [visit]}],
+        "incident": "visits", "periods": {"before": 8, "during": 8, "after": 8}, "thresholds": ["workflow p99 < 1m"],
+        "loads": [{"name": "reads", "rate": 5, "requests": [{"request": {"path": "/api/v1/nodes/node-1"}}]}],
+        "disruptions": [{"name": "visits", "rate": 5, "requests": [visit]}],
     });
     kperf.write("p.yaml", &incident.to_string());
     let output = kperf.run(&RUN);

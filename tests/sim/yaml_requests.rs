@@ -174,7 +174,7 @@ fn incident_loads_combine_their_variables_with_those_of_the_file() {
     let kperf = kperf!();
     let incident = "incident: i
 variables: {resource: secrets, id: $random(5), retries: 2}
-quiet:
+loads:
   - name: reads
     rate: 5
     requests:

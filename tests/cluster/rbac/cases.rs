@@ -127,7 +127,7 @@ pub(super) fn operator(user: &User<'_>) {
 }
 
 pub(super) fn incidents(user: &User<'_>) {
-    let times = "--set times.before=8s --set times.during=8s --set times.after=8s";
+    let times = "--set periods.before=8s --set periods.during=8s --set periods.after=8s";
     concurrently(&["slow-webhook", "conversion"], |name| {
         user.run_to_any_result(&format!("run examples/incidents/{name}.yaml {times}"));
     });

@@ -17,13 +17,13 @@ specs:
 ";
 
 const INCIDENT: &str = "incident: more ConfigMaps
-times: {before: 8s, during: 8s, after: 8s}
-objects: [{manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: read, namespace: $namespace}}}]
-quiet:
+periods: {before: 8s, during: 8s, after: 8s}
+setup: [{manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: read, namespace: $namespace}}}]
+loads:
   - name: reads
     rate: 5
     requests: [{shares: 1, quorumGet: {version: v1, resource: configmaps, namespace: $namespace, name: read}}]
-happens:
+disruptions:
   - {name: writes, count: 3, manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: more-$index, namespace: $namespace}}}
 ";
 

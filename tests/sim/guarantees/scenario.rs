@@ -160,10 +160,10 @@ impl Scenario {
                 profile
             }
             Kind::Incident => json!({
-                "incident": "lists", "times": {"before": 8, "during": 8, "after": 8}, "objects": setup, "thresholds": thresholds,
+                "incident": "lists", "periods": {"before": 8, "during": 8, "after": 8}, "setup": setup, "thresholds": thresholds,
                 "grants": grants,
-                "quiet": [{"name": "writes", "rate": 2, "requests": creates}],
-                "happens": [{"name": "lists", "rate": 2, "requests": [{"request": {"path": "/api/v1/nodes"}}]}],
+                "loads": [{"name": "writes", "rate": 2, "requests": creates}],
+                "disruptions": [{"name": "lists", "rate": 2, "requests": [{"request": {"path": "/api/v1/nodes"}}]}],
             }),
             Kind::Operator => json!({
                 "operator": "gadgets", "count": GADGETS, "rate": 8, "timeout": "8s", "setup": setup,

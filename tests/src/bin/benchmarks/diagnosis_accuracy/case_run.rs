@@ -12,12 +12,12 @@ use super::{
 };
 
 pub(super) const REPORT_FILE: &str = "report.json";
-/// The name of the quiet load of an incident.
+/// The name of the measured load of an incident.
 pub(super) const QUIET_LOAD: &str = "load";
 
 /// Enough connections to reach both servers behind the load balancer.
 const CONNECTIONS: u32 = 4;
-/// The clients of a quiet load suffice for this latency, so that requests do not wait in the load generator.
+/// The clients of a measured load suffice for this latency, so that requests do not wait in the load generator.
 const MAX_LATENCY_SECONDS: u32 = 10;
 const INCIDENT_SECONDS: u32 = 10;
 /// The faults are active while this file exists. The incident's command creates and removes it.
@@ -98,7 +98,7 @@ fn follow_switch(
 }
 
 fn incident(load: Load, rate: u32) -> Value {
-    let mut quiet = json!({
+    let mut measured = json!({
         "name": QUIET_LOAD,
         "rate": rate,
         "conns": CONNECTIONS,
@@ -106,16 +106,16 @@ fn incident(load: Load, rate: u32) -> Value {
         "requests": [request(load)],
     });
     if load.is_tenant() {
-        quiet["as"] = json!(TENANT);
+        measured["as"] = json!(TENANT);
     }
     let script = format!(
         "trap 'rm -f {SWITCH_FILE}' EXIT TERM; : >{SWITCH_FILE}; sleep {INCIDENT_SECONDS} & wait"
     );
     json!({
         "incident": "a fault is planted",
-        "times": {"before": 8, "during": INCIDENT_SECONDS, "after": 8},
-        "quiet": [quiet],
-        "happens": [{"name": "fault", "command": ["sh", "-c", script]}],
+        "periods": {"before": 8, "during": INCIDENT_SECONDS, "after": 8},
+        "loads": [measured],
+        "disruptions": [{"name": "fault", "command": ["sh", "-c", script]}],
     })
 }
 

@@ -93,7 +93,7 @@ pub(super) fn causes() -> Vec<&'static str> {
 
 #[derive(Clone, Copy)]
 pub(super) enum Scenario {
-    /// An incident with one quiet load at this rate. The faults are active only during the incident.
+    /// An incident with one measured load at this rate. The faults are active only during the incident.
     Incident(Load, u32),
     /// A search that starts at this rate. The faults are active throughout.
     Search(Load, u32),

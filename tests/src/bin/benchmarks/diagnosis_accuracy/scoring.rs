@@ -250,7 +250,7 @@ fn require_no_impact(evaluation: &mut Evaluation, report: &Report, load: &str) {
     }
 }
 
-/// Returns the seconds that a delay added to each request of an incident's quiet load, if that is known.
+/// Returns the seconds that a delay added to each request of an incident's measured load, if that is known.
 fn planted_delay(
     case: &Case,
     report: &Report,
