@@ -157,6 +157,7 @@ impl<'a> Resolver<'a> {
         });
         Ok(Job {
             labels: request.labels.clone(),
+            variable_facts: common.variable_facts.clone(),
             setup,
             cleanup: request.cleanup,
             deletes_load_objects: request.deletes_load_objects,

@@ -101,6 +101,7 @@ mod upstream_parity;
 mod usage_error_hints;
 mod validate_json;
 mod validation_consistency;
+mod variables;
 mod virtual_node_warnings;
 mod warmup;
 mod watches;

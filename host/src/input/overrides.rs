@@ -136,10 +136,11 @@ impl Override {
         let types = declared_types(schema, schema, &self.path, &mut 0);
         let requires_string = types.contains(&"string")
             && types.iter().all(|name| matches!(*name, "string" | "null"));
-        let current = self
-            .path
-            .iter()
-            .try_fold(config, |value, key| value.get(key));
+        let current = self.path.iter().try_fold(config, |value, key| {
+            value
+                .get(key)
+                .or_else(|| value.get(key.parse::<usize>().ok()?))
+        });
         let replaces_text =
             types.is_empty() && current.and_then(Value::as_str).is_some_and(is_plain_text);
         match serde_json::from_str(text) {
@@ -168,13 +169,16 @@ impl Override {
             if current.is_null() {
                 *current = Map::new().into();
             }
-            let Value::Object(entries) = current else {
-                bail!(
+            current = match (current, key.parse::<usize>()) {
+                (Value::Object(entries), _) => entries.entry(key).or_insert(Value::Null),
+                (Value::Array(items), Ok(index)) => items
+                    .get_mut(index)
+                    .with_context(|| format!("{parent} has no item `{index}`"))?,
+                _ => bail!(
                     "cannot set `{}`: {parent} is not a mapping",
                     self.path.join(".")
-                );
+                ),
             };
-            current = entries.entry(key).or_insert(Value::Null);
             parent = format!("`{key}`");
         }
         let is_addition = matches!(self.value, OverrideValue::Addition(_)) && !current.is_null();

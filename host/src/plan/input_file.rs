@@ -172,13 +172,7 @@ impl Resolver<'_> {
         plugin: &Plugin,
     ) -> anyhow::Result<Vec<Override>> {
         let parameters = &self.request.parameters;
-        if file_type.file.is_none()
-            && plugin
-                .manifest()
-                .config_schema
-                .get("x-common-keys")
-                .is_some()
-        {
+        if file_type.file.is_none() && plugin.manifest().declarations.common_keys.is_some() {
             return Ok(parameters.to_overrides()?.0);
         }
         let mut overrides = Vec::new();

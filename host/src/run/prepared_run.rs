@@ -29,6 +29,8 @@ use crate::{
 pub struct Job {
     pub description: String,
     pub labels: Vec<(String, String)>,
+    /// The file's variables, as entries of the report's `environment`.
+    pub variable_facts: Vec<(String, String)>,
     pub target: TargetChoice,
     /// The API requests that plugins may make.
     pub access: Access,
@@ -69,6 +71,7 @@ impl Job {
         Self {
             description: String::new(),
             labels: Vec::new(),
+            variable_facts: Vec::new(),
             target,
             access,
             seed,

@@ -95,6 +95,7 @@ impl Run {
                 .chain(simulator)
                 .chain(unoptimised)
                 .chain(granted)
+                .chain(self.job.variable_facts.iter().cloned())
                 .chain(environment)
                 .collect(),
             plugins: describe_plugins(plugins),

@@ -19,14 +19,15 @@ const MAX_SECONDS: u64 = 365 * 24 * 3600;
 /// More data may fill the server's database, whose default quota is 2 GiB.
 const MAX_SAFE_BYTES: u64 = 256 << 20;
 
-/// An incident, and the loads on which its impact is measured. `$name` is replaced by the value of a variable anywhere
-/// in the file.
+/// An incident, and the loads on which its impact is measured.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(extend("x-file-types" = [
     {"name": "incident", "keys": ["incident", "loads"], "variables": "variables"},
     {"name": "incident", "keys": ["incident", "quiet"], "variables": "variables"},
-], "x-common-keys" = {"aliases": {"objects": "setup"}}, "x-setup" = {
+], "x-common-keys" = {
+    "aliases": {"objects": "setup"}, "templates": ["incident", "loads", "quiet", "disruptions", "happens"],
+}, "x-setup" = {
     "namespace_prefix": "incident", "deferred": true, "phase": "objects {entry}", "unlimited": true,
 }, "$defs" = nested_schemas()))]
 #[schemars(extend("x-results" = [
@@ -36,7 +37,7 @@ const MAX_SAFE_BYTES: u64 = 256 << 20;
 pub(crate) struct Config {
     /// A short description of the incident.
     incident: String,
-    /// Variables and their values. Override a value with `--set NAME=VALUE`.
+    /// The variables whose values differ between objects. The host has substituted all others.
     #[serde(default)]
     variables: Map<String, Value>,
     /// How long to measure before, during and after the incident, such as `{before: 15s, during: 20s, after: 30s}`.
@@ -47,6 +48,7 @@ pub(crate) struct Config {
     loads: Option<Vec<Value>>,
     /// The parts of the incident. Each is a load, objects that are created at a `rate`, a `webhook` that becomes slow,
     /// or a `command`.
+    #[schemars(extend("items" = disruption_schema()))]
     disruptions: Option<Vec<Value>>,
     /// Confirms that the cluster is not needed after the run. Required if the objects may fill its database.
     #[serde(default)]
@@ -58,12 +60,17 @@ pub(crate) struct Config {
     #[schemars(extend("deprecated" = true, "x-alias-of" = "loads"))]
     quiet: Option<Vec<Value>>,
     /// Deprecated alias of `disruptions`.
-    #[schemars(extend("deprecated" = true, "x-alias-of" = "disruptions"))]
+    #[schemars(extend("deprecated" = true, "x-alias-of" = "disruptions", "items" = disruption_schema()))]
     happens: Option<Vec<Value>>,
 }
 
+/// The host converts a rate such as `600/m` where the schema requires a number.
+fn disruption_schema() -> Value {
+    json!({"properties": {"rate": {"type": ["number", "null"]}}})
+}
+
 /// Describes nested values for the reference and for editors. [`Config`] does not refer to these schemas, because a value
-/// can be validated only after its variables are substituted.
+/// can be validated only after its built-in variables are substituted.
 fn nested_schemas() -> Value {
     let period = |description: &str, seconds: u64| {
         json!({
@@ -147,10 +154,9 @@ impl Incident {
             &workload::namespaces::for_run(context),
             &context.run_id,
         );
-        let substitute = |key: &str, value: &Value| {
-            let substituted = variables.substitute(value, None);
-            substituted.map_err(|message| Failure::invalid_config(key, message))
-        };
+        let title = variables
+            .substitute(&config.incident.as_str().into(), None)
+            .map_err(|message| Failure::invalid_config("incident", message))?;
         let substitute_all = |key: &str, values: &[Value]| {
             let values = values.iter().enumerate().map(|(index, value)| {
                 let key = format!("{key}[{index}]");
@@ -178,16 +184,13 @@ impl Incident {
         )?;
         let templates = templates.unwrap_or_default();
         let periods = match periods {
-            Some(periods) => Periods::from_value(periods_key, &substitute(periods_key, periods)?)?,
+            Some(periods) => Periods::from_value(periods_key, periods)?,
             None => Periods::DEFAULT,
         };
         let loads = substitute_all(loads_key, loads.unwrap_or_default())?;
         let disruptions = substitute_all(disruptions_key, templates)?;
         let incident = Self {
-            title: kperf_variables::to_text(substitute(
-                "incident",
-                &config.incident.clone().into(),
-            )?),
+            title: kperf_variables::to_text(title),
             periods,
             namespace: workload::namespaces::for_run(context),
             is_new_namespace: workload::namespaces::existing(context).is_none(),
@@ -206,7 +209,7 @@ impl Incident {
                     Disruption::from_value(&key, value, template, &variables)
                 })
                 .collect::<Result<_, _>>()?,
-            disposable: match substitute("disposable", &config.disposable)? {
+            disposable: match &config.disposable {
                 Value::Null => None,
                 value => Some(value == true || value == "true"),
             },

@@ -1,4 +1,4 @@
-//! Substitutes the variables of an incident file in an entry that may be a load.
+//! Substitutes `$namespace` and `$run` in an entry that may be a load.
 
 use kperf_sdk::benchmark::prelude::*;
 use kperf_variables::Variables;

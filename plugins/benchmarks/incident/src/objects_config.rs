@@ -34,8 +34,8 @@ pub(crate) struct ObjectFields {
     /// Number of objects. Defaults to 1 or, in `happens` with a `rate`, to as many as the rate allows during the
     /// incident.
     count: Option<u64>,
-    /// Objects created per second. By default, or with 0, there is no rate limit.
-    #[schemars(range(min = 0))]
+    /// Objects created per second, or a rate with a unit (`600/m`). By default, or with 0, there is no rate limit.
+    #[schemars(range(min = 0), extend("type" = ["number", "string", "null"]))]
     rate: Option<f64>,
     /// Length in bytes of the text that replaces `$payload`.
     #[serde(default)]

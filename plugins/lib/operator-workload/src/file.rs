@@ -17,7 +17,7 @@ const MAX_COUNT: u64 = 100_000;
         "name": "operator benchmark", "keys": ["operator"], "variables": "variables",
         "typical_keys": ["manifest", "file", "ready", "update"],
     },
-], "x-common-keys" = {}, "x-setup" = {
+], "x-common-keys" = {"manifest_files": {"file": "manifest"}, "templates": ["manifest", "update"]}, "x-setup" = {
     "namespace_prefix": "operator", "deferred": true, "unlimited": true,
 }, "x-results" = [
     "create_to_ready", "update_to_reconciled", "delete_to_gone", "reconcile_throughput",
@@ -29,7 +29,7 @@ const MAX_COUNT: u64 = 100_000;
 pub struct OperatorFile {
     /// A short description of the benchmark.
     pub operator: String,
-    /// Variables for the manifests and for `update`. Override a value with `--set NAME=VALUE`.
+    /// The variables whose values differ between objects. The host has substituted all others.
     #[serde(default)]
     pub(crate) variables: Map<String, Value>,
     /// The manifest of the objects to measure. Its `metadata.name` must contain `$index`. Set either `manifest` or

@@ -45,16 +45,15 @@ impl Template {
     ) -> Result<Self, Failure> {
         let template = match (inline, file) {
             (Some(inline), None) => Self::new("manifest", inline.clone().into(), renderer)?,
+            (Some(read_by_host), Some(_)) => {
+                Self::new("file", read_by_host.clone().into(), renderer)?
+            }
+            // The host does not read the file if the user writes the configuration of `search` directly.
             (None, Some(file)) => {
                 let invalid = |message| Failure::invalid_config("file", message);
                 let text = run::read_file(file).map_err(|failure| invalid(failure.message))?;
-                let documents = manifest::documents(&text)
+                let document = manifest::parse_single(&text)
                     .map_err(|reason| invalid(format!("{file} {reason}")))?;
-                let Ok([document]) = <[Value; 1]>::try_from(documents) else {
-                    return Err(invalid(format!(
-                        "{file} must have exactly one manifest; move any others to `setup`"
-                    )));
-                };
                 Self::new("file", document, renderer)?
             }
             _ => {

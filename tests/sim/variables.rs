@@ -1,0 +1,193 @@
+//! The common key `variables`, and `--set`.
+
+use std::fs;
+
+use kperf_tests::{Kperf, ProcessOutput, kperf};
+use serde_json::{Value, json};
+
+const PROFILE: &str = r#"
+version: 1
+variables: {speed: 1, copies: 1, slo: 0, version: "1.29", price: $5}
+setup:
+  - {count: $copies, file: map.yaml}
+specs:
+  - rate: $speed
+    total: $copies
+    requests:
+      - request: {verb: create, file: map.yaml}
+thresholds: ['errors ratio < $slo%']
+"#;
+const MANIFEST: &str = "
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: map-$unique}
+data: {text: 'app:$version $price $$price ^a$'}
+";
+const SETS: &str = "--set speed=600/m --set copies=3 --set slo=73 --set version=1.30";
+
+fn run(kperf: &Kperf, command: &str) -> ProcessOutput {
+    kperf.run(&command.split(' ').collect::<Vec<_>>())
+}
+
+/// Returns the number of ConfigMaps that the run created from [`MANIFEST`], and the report.
+#[track_caller]
+fn run_with_overrides(command: &str, file: &str) -> (usize, Value) {
+    let kperf = kperf!();
+    kperf.write("test.yaml", file);
+    kperf.write("map.yaml", MANIFEST);
+    let sim = kperf.start_sim(&["--audit-log", "audit.log"]);
+    let target = sim.kubeconfig();
+    let output = run(
+        &kperf,
+        &format!("{command} test.yaml {SETS} --kubeconfig {target} --output json=r.json"),
+    );
+    assert!(kperf.path("r.json").exists(), "{output:?}");
+    let report = kperf.json("r.json");
+    for (name, value) in [("speed", "600/m"), ("copies", "3"), ("version", "1.30")] {
+        assert_eq!(report["environment"][format!("variable/{name}")], value);
+    }
+    assert!(report.to_string().contains(" < 73"), "{output:?}");
+    let created = fs::read_to_string(kperf.path("audit.log"))
+        .unwrap()
+        .lines()
+        .filter_map(|line| serde_json::from_str::<Value>(line).ok())
+        .filter(|event| event["requestObject"]["data"]["text"] == "app:1.30 $5 $price ^a$")
+        .filter(|event| !event["requestURI"].to_string().contains("dryRun"))
+        .count();
+    (created, report)
+}
+
+#[test]
+fn overrides_reach_every_part_of_a_profile() {
+    let (created, report) = run_with_overrides("run", PROFILE);
+    assert_eq!(created, 3 + 3);
+    assert_eq!(report["thresholds"][0]["expression"], "errors ratio < 73%");
+}
+
+#[test]
+fn overrides_reach_runners() {
+    let (created, _) = run_with_overrides("run --runners 3 --local", PROFILE);
+    assert_eq!(created, 3 + 3);
+}
+
+#[test]
+fn overrides_reach_a_search() {
+    let (created, _) = run_with_overrides("search --from 20 --to 40 --step 1s", PROFILE);
+    assert!(created > 3 + 3, "{created}");
+}
+
+#[test]
+fn overrides_reach_a_group_file() {
+    let group = format!(
+        "count: $copies\nloadProfile:{}",
+        PROFILE.replace('\n', "\n  ")
+    );
+    let (created, _) = run_with_overrides("rg run --local 2 --runnergroup", &group);
+    assert_eq!(created, 3 + 2 * 3);
+}
+
+#[test]
+fn overrides_reach_an_operator_file_and_its_manifest_file() {
+    let file = r#"
+operator: test
+variables: {speed: 1, copies: 1, slo: 0, version: "1.29", price: $5, source: map}
+count: $copies
+rate: $speed
+file: $source.yaml
+ready: {field: /data/text}
+thresholds: ['create_to_ready p99 < ${slo}m']
+"#;
+    assert_eq!(run_with_overrides("run", file).0, 3);
+}
+
+#[test]
+fn overrides_reach_an_incident() {
+    let file = r#"
+incident: test
+variables: {speed: 1, copies: 1, slo: 0, version: "1.29", price: $5, name: more-$index}
+periods: {before: 8s, during: 8s, after: 8s}
+setup: [{count: $copies, file: map.yaml}]
+loads: [{name: reads, rate: $speed, requests: [{request: {path: /version}}], thresholds: ['errors ratio < $slo%']}]
+disruptions:
+  - name: objects
+    count: $copies
+    rate: $speed
+    manifest:
+      apiVersion: v1
+      kind: ConfigMap
+      metadata: {name: $name, namespace: $namespace}
+      data: {text: 'app:$version $price $$price ^a$'}
+"#;
+    assert_eq!(run_with_overrides("run", file).0, 3 + 3);
+}
+
+#[test]
+fn only_declared_names_are_substituted_in_a_configuration() {
+    let kperf = kperf!();
+    let specs = "specs: [{requests: [{shares: 1, plugin: stale_list, config: {version: v1, resource: pods, selector: '$a $$a $b $$b'}}]}]";
+    for (variables, expected) in [("", "$a $$a $b $$b"), ("variables: {a: 1}", "1 $a $b $$b")] {
+        kperf.write("test.yaml", &format!("version: 1\n{variables}\n{specs}"));
+        let output =
+            run(&kperf, "validate --show test.yaml --set specs.0.total=7").assert_exit_code(0);
+        assert!(output.stdout.contains(expected), "{output:?}");
+        assert!(output.stdout.contains("total: 7"), "{output:?}");
+    }
+}
+
+#[test]
+fn rejects_misspelt_and_invalid_variables() {
+    let kperf = kperf!();
+    kperf.write("map.yaml", MANIFEST);
+    kperf.write("profile.yaml", PROFILE);
+    kperf.write("reserved.yaml", &PROFILE.replace("price:", "index:"));
+    let huge = json!({"version": 1, "variables": {"a": "x".repeat(10_000)}, "description": "$a".repeat(10_000), "specs": []});
+    kperf.write("huge.yaml", &huge.to_string());
+    kperf.write(
+        "operator.yaml",
+        "operator: test\nfile: map.yaml\nready: {field: /data}",
+    );
+    for (arguments, message) in [
+        ("profile.yaml --set sped=5", "did you mean `speed`?"),
+        (
+            "profile.yaml --set speed=fast",
+            "profile.yaml:7:5: specs[0].rate",
+        ),
+        ("profile.yaml --set specs.1.rate=5", "has no item `1`"),
+        ("operator.yaml --set cuont=5", "did you mean `count`?"),
+        ("reserved.yaml", "`$index` is a built-in variable"),
+        ("huge.yaml", "adds more than 32 MiB"),
+    ] {
+        run(&kperf, &format!("validate {arguments}"))
+            .assert_exit_code(2)
+            .assert_stderr_contains(&[message]);
+    }
+    // The manifest uses these variables, although the file does not declare them.
+    run(
+        &kperf,
+        "validate operator.yaml --set version=1 --set price=2",
+    )
+    .assert_exit_code(0);
+}
+
+#[test]
+fn secrets_in_variables_do_not_reach_the_report() {
+    let kperf = kperf!();
+    kperf.write(
+        "secret.yaml",
+        "{apiVersion: v1, kind: Secret, metadata: {name: b}, stringData: {key: $in_file}}",
+    );
+    kperf.write("test.yaml", "
+version: 1
+variables: {inline: hunter1, in_file: hunter2, header: hunter3, dbPassword: hunter4, format: protobuf}
+setup:
+  - manifest: {apiVersion: v1, kind: Secret, metadata: {name: a}, stringData: {key: $inline}}
+  - file: secret.yaml
+  - manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: c}, data: {key: $dbPassword}}
+specs:
+  - {total: 1, contentType: $format, requests: [{request: {path: /version, headers: {x-tenant: $header}}}]}
+");
+    let output = run(&kperf, "run test.yaml --sim --output json=r.json").assert_exit_code(0);
+    let report = kperf.json("r.json");
+    assert!(!format!("{report}{}", output.text()).contains("hunter"));
+    assert_eq!(report["environment"]["variable/format"], "protobuf");
+}
