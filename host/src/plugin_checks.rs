@@ -16,7 +16,10 @@ use std::{
 };
 
 use kperf_report::{EndState, Finding, Phase, Report, Severity};
-use kperf_results::report_builder::{self, ExtraResults, RunMetadata};
+use kperf_results::{
+    names::code,
+    report_builder::{self, ExtraResults, RunMetadata},
+};
 use kperf_runtime::{ConfigError, Plugin, World};
 use serde_json::Value;
 
@@ -157,17 +160,17 @@ impl Check {
             Outcome::Passed(_) => return None,
             Outcome::Warning(reason) => (
                 Severity::Warning,
-                "plugin-test",
+                code::PLUGIN_TEST,
                 format!("{}: {reason}", self.name),
             ),
             Outcome::Failed(reason) => (
                 Severity::Error,
-                "plugin-test",
+                code::PLUGIN_TEST,
                 format!("{}: {reason}", self.name),
             ),
             Outcome::Skipped(reason) => (
                 Severity::Info,
-                "not-measured",
+                code::NOT_MEASURED,
                 format!("{} is not tested: {reason}", self.name),
             ),
         };

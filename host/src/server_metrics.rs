@@ -22,7 +22,7 @@ mod scraper;
 
 use std::time::Duration;
 
-use kperf_report::{self as report, Severity};
+use kperf_report as report;
 use kperf_results::threshold::ThresholdSpec;
 
 use self::request_labels::SeriesClasses;
@@ -125,8 +125,4 @@ pub fn results(observations: &Observations, client_requests: &ClientRequests) ->
         metrics: report_metrics::build(observations),
         findings,
     }
-}
-
-fn finding(severity: Severity, code: &str, message: String) -> report::Finding {
-    report::Finding::with_severity(severity, &format!("server/{code}"), message)
 }

@@ -13,6 +13,7 @@ mod engine;
 mod fake_request_source;
 pub mod histogram;
 pub mod measure;
+pub mod names;
 mod net;
 pub mod non_api_response;
 pub mod phase_result;

@@ -32,6 +32,7 @@ use self::{
     metric_extraction::{Observation, observations},
     significance::{Samples, Sampling},
 };
+use crate::names::code;
 
 /// Family-wise significance level: the probability of reporting a false regression in any metric.
 const ALPHA: f64 = 0.01;
@@ -209,7 +210,7 @@ fn new_metrics_finding(mut names: Vec<String>) -> Option<Finding> {
             "metrics without a baseline were not compared: {}",
             abbreviate_list(names)
         );
-        Finding::info("compare/new", message)
+        Finding::info(code::COMPARE_NEW, message)
     })
 }
 

@@ -25,6 +25,7 @@ pub mod histogram;
 pub mod interval_buffer;
 pub mod lower_bound;
 pub mod merge;
+pub mod names;
 mod ordered_map;
 pub mod overall_result;
 pub mod report_builder;

@@ -2,6 +2,8 @@
 
 use kperf_report::{Metric, Report};
 
+use crate::names::metric;
+
 /// Label of a metric for which only a bound is known. Its value is `at-most`, `above` or [`AT_LEAST`].
 pub const BOUND_LABEL: &str = "bound";
 /// Marks the peak of a gauge that was not sampled throughout the run.
@@ -12,12 +14,12 @@ pub(crate) fn is_lower_bound(metric: &Metric, report: &Report) -> bool {
         Some(bound) => bound == AT_LEAST,
         // Reports of earlier releases do not label this peak.
         None => {
-            metric.name == "server_memory"
+            metric.name == metric::SERVER_MEMORY
                 && metric.label("when") == Some("max")
                 && !report
                     .metrics
                     .iter()
-                    .any(|other| other.name == "server_interval_memory")
+                    .any(|other| other.name == metric::SERVER_INTERVAL_MEMORY)
         }
     }
 }

@@ -27,10 +27,13 @@ use kperf_report::{Finding, Report};
 use self::{accumulator::Accumulator, parse_and_validate::ValidatedReport, profile_check::Profile};
 pub use self::{
     parallel::{MergeOutput, merge_all},
-    runner_summaries::{DEFAULT_MAX_RUNNERS, RunnerSummary, runner_metric},
+    runner_summaries::{DEFAULT_MAX_RUNNERS, RunnerSummary},
     threshold_evaluation::EvaluatedReport,
 };
-use crate::overall_result::ConclusionInputs;
+use crate::{
+    names::{code, metric},
+    overall_result::ConclusionInputs,
+};
 
 /// Maximum number of missing runners that are listed by name.
 const MAX_LISTED_MISSING: usize = 100;
@@ -130,7 +133,7 @@ impl Merger {
         let per_runner = report
             .metrics
             .iter()
-            .filter(|metric| metric.name == runner_metric::SENT);
+            .filter(|metric| metric.name == metric::RUNNER_SENT);
         let merged = per_runner.filter_map(|metric| metric.labels.get("run"));
         let ids: Vec<&String> = once(&report.run_id).chain(merged).collect();
         if let Some((run, first)) = ids.iter().find_map(|id| self.runs.get_key_value(*id)) {
@@ -171,5 +174,5 @@ impl Merger {
 }
 
 fn missing_finding(message: String) -> Finding {
-    Finding::warning("merge/absent", message)
+    Finding::warning(code::MERGE_ABSENT, message)
 }

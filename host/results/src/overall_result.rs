@@ -3,15 +3,17 @@
 //! A threshold that cannot be evaluated never passes: it makes the result inconclusive.
 
 use kperf_engine::{phase_result::counter, request::redaction::redact_output};
+use kperf_formats::report_names::FindingCode;
 use kperf_report::{Answer, EndState, Finding, LoadGeneratorStatus, Outcome, Report, Threshold};
 use run_result::{
     GeneratorState, InvalidMeasurement, ThresholdStatus, is_comparison, rates::Rates,
 };
 
 use crate::{
-    report_builder::{BACKLOG, HIGH_ERROR_RATIO, PLUGIN_FAILURE_PREFIX, TARGET_UNREACHABLE},
-    threshold::{ABORTED, ThresholdSpec, advice},
-    workflow_results::{self, WORKFLOW_FAILURES},
+    names::{code, metric},
+    report_builder::{HIGH_ERROR_RATIO, PLUGIN_FAILURE_PREFIX},
+    threshold::{ThresholdSpec, advice},
+    workflow_results,
 };
 
 /// Facts that affect the result but are not in the report.
@@ -57,10 +59,6 @@ pub fn conclude(report: &mut Report, inputs: &ConclusionInputs) -> Outcome {
     outcome
 }
 
-/// Codes of the findings that contain a benchmark's verdict.
-pub(crate) const BENCHMARK_PASSED: &str = "benchmark/passed";
-pub const BENCHMARK_FAILED: &str = "benchmark/failed";
-
 /// True if the thresholds determined the result of a concluded report, so that its message only summarises them.
 pub fn is_decided_by_thresholds(report: &Report) -> bool {
     // The message of a comparison describes the changes.
@@ -71,10 +69,10 @@ pub fn is_decided_by_thresholds(report: &Report) -> bool {
     let threshold_outcome =
         threshold_failure(report).map_or(Outcome::Passed, |(outcome, _)| outcome);
     let has_other_cause = match threshold_outcome {
-        Outcome::Passed => has_finding(BENCHMARK_PASSED),
-        Outcome::Failed => has_finding(BENCHMARK_FAILED),
+        Outcome::Passed => has_finding(code::BENCHMARK_PASSED),
+        Outcome::Failed => has_finding(code::BENCHMARK_FAILED),
         // Only the message of a merged report shows whether one of its runs had no successful request.
-        _ => report.metric("runners").is_some() || no_success_outcome(report).is_some(),
+        _ => report.metric(metric::RUNNERS).is_some() || no_success_outcome(report).is_some(),
     };
     report.answer.outcome() == Some(threshold_outcome) && !has_other_cause
 }
@@ -93,15 +91,15 @@ pub fn contradicting_threshold(report: &Report) -> Option<&Threshold> {
 /// may have several such findings and the message quotes at most one.
 pub(crate) fn is_quoted_cause(finding: &Finding, report: &Report) -> bool {
     let is_possible_cause = finding.code.starts_with(PLUGIN_FAILURE_PREFIX)
-        || [
-            TARGET_UNREACHABLE,
-            TIMED_OUT,
-            NO_SUCCESS,
-            DROPPED,
-            CLIENTS_BUSY,
-            BACKLOG,
-        ]
-        .contains(&finding.code.as_str());
+        || matches!(
+            &FindingCode(&finding.code),
+            code::TARGET_AWAY
+                | code::RUN_TIMEOUT
+                | code::SELF_CHECK_NO_SUCCESS
+                | code::SELF_CHECK_DROPPED
+                | code::SELF_CHECK_CLIENTS_BUSY
+                | code::TARGET_BACKLOG
+        );
     is_possible_cause && report.answer.message.ends_with(&finding.message)
 }
 
@@ -137,8 +135,7 @@ fn finding_message(report: &Report, code: &str) -> Option<String> {
 }
 
 fn determine_outcome(report: &Report, inputs: &ConclusionInputs) -> (Outcome, String) {
-    let server_lost =
-        finding_message(report, TARGET_UNREACHABLE).filter(|_| !report.is_completed());
+    let server_lost = finding_message(report, code::TARGET_AWAY).filter(|_| !report.is_completed());
     let has_failed_phase = report
         .phases
         .iter()
@@ -167,12 +164,14 @@ fn determine_outcome(report: &Report, inputs: &ConclusionInputs) -> (Outcome, St
         return (Outcome::Unreachable, server_lost);
     }
     let abort =
-        finding_message(report, ABORTED).and_then(|message| match threshold_failure(report)? {
-            (Outcome::Failed, _) => Some((Outcome::Failed, message)),
-            inconclusive => Some(inconclusive),
-        });
+        finding_message(report, code::THRESHOLD_ABORTED).and_then(
+            |message| match threshold_failure(report)? {
+                (Outcome::Failed, _) => Some((Outcome::Failed, message)),
+                inconclusive => Some(inconclusive),
+            },
+        );
     if report.end_state() == Some(EndState::Interrupted) && abort.is_none() {
-        let cause = finding_message(report, TIMED_OUT);
+        let cause = finding_message(report, code::RUN_TIMEOUT);
         return (
             Outcome::Interrupted,
             cause.unwrap_or_else(|| "the run was interrupted".to_owned()),
@@ -193,7 +192,7 @@ fn determine_outcome(report: &Report, inputs: &ConclusionInputs) -> (Outcome, St
             "cleanup failed: the run has leftover objects".to_owned(),
         );
     }
-    if let Some(message) = finding_message(report, BENCHMARK_FAILED) {
+    if let Some(message) = finding_message(report, code::BENCHMARK_FAILED) {
         return (Outcome::Failed, message);
     }
     abort
@@ -201,7 +200,12 @@ fn determine_outcome(report: &Report, inputs: &ConclusionInputs) -> (Outcome, St
         .or(no_success)
         .or_else(|| threshold_failure(report))
         .or_else(|| unfinished_workflow(report))
-        .or_else(|| Some((Outcome::Passed, finding_message(report, BENCHMARK_PASSED)?)))
+        .or_else(|| {
+            Some((
+                Outcome::Passed,
+                finding_message(report, code::BENCHMARK_PASSED)?,
+            ))
+        })
         .or_else(|| threshold_success(&report.thresholds))
         .unwrap_or_else(|| (Outcome::Completed, caveat(report)))
 }
@@ -230,13 +234,13 @@ fn load_failure(report: &Report) -> Option<(Outcome, String)> {
         .or_else(|| {
             Some((
                 Outcome::Unreachable,
-                finding_message(report, TARGET_UNREACHABLE)?,
+                finding_message(report, code::TARGET_AWAY)?,
             ))
         })
         .or_else(|| {
             Some((
                 Outcome::Incomplete,
-                finding_message(report, RUNNERS_FAILED)?,
+                finding_message(report, code::LOAD_RUNNERS)?,
             ))
         })
 }
@@ -249,7 +253,7 @@ pub(crate) fn unfinished_workflow(report: &Report) -> Option<(Outcome, String)> 
         .filter_map(|threshold| ThresholdSpec::parse(&threshold.expression).ok())
         .collect();
     // A benchmark may overload the server on purpose, and `--drain` requests that iterations are cut short.
-    let is_intended = finding_message(report, BENCHMARK_PASSED).is_some()
+    let is_intended = finding_message(report, code::BENCHMARK_PASSED).is_some()
         || report.thresholds.is_empty()
             && report
                 .phases
@@ -278,14 +282,8 @@ pub(crate) fn unfinished_workflow(report: &Report) -> Option<(Outcome, String)> 
     Some((Outcome::Inconclusive, message))
 }
 
-/// Finding code for a benchmark's load that lacks the reports of runners.
-pub const RUNNERS_FAILED: &str = "load/runners";
 /// Finding code for a load that exceeded `--timeout`.
 pub const TIMED_OUT: &str = "run/timeout";
-/// Finding code for a load without a successful request.
-const NO_SUCCESS: &str = "self-check/no-success";
-pub(crate) const DROPPED: &str = "self-check/dropped";
-pub(crate) const CLIENTS_BUSY: &str = "self-check/clients-busy";
 
 /// The result of a run in which no request succeeded, or no iteration of one of its workflows.
 pub(crate) fn no_success_outcome(report: &Report) -> Option<(Outcome, String)> {
@@ -387,20 +385,20 @@ fn caveat(report: &Report) -> String {
     let error_ratio = overall.failed as f64 / overall.sent.max(1) as f64;
     if is_generator_bottleneck(report) {
         "the load generator was saturated, so the metrics do not describe the server".to_owned()
-    } else if let Some(message) = finding_message(report, NO_SUCCESS) {
+    } else if let Some(message) = finding_message(report, code::SELF_CHECK_NO_SUCCESS) {
         message
     } else if let Some(dropped) = report
         .findings
         .iter()
-        .find(|finding| finding.code == DROPPED && finding.is_error())
+        .find(|finding| finding.code == code::SELF_CHECK_DROPPED && finding.is_error())
     {
         dropped.message.clone()
     } else if error_ratio >= HIGH_ERROR_RATIO {
         format!("{:.1} % of the requests failed", error_ratio * 100.0)
     } else {
-        finding_message(report, WORKFLOW_FAILURES)
+        finding_message(report, code::WORKFLOW_FAILURES)
             .or_else(|| missed_rate_reason(report))
-            .or_else(|| finding_message(report, BACKLOG))
+            .or_else(|| finding_message(report, code::TARGET_BACKLOG))
             .unwrap_or_default()
     }
 }
@@ -411,8 +409,8 @@ fn missed_rate_reason(report: &Report) -> Option<String> {
         .phases
         .iter()
         .any(|phase| Rates::from_phases(&[phase]).offered.is_some());
-    finding_message(report, DROPPED)
-        .or_else(|| finding_message(report, CLIENTS_BUSY))
+    finding_message(report, code::SELF_CHECK_DROPPED)
+        .or_else(|| finding_message(report, code::SELF_CHECK_CLIENTS_BUSY))
         .filter(|_| is_behind)
 }
 

@@ -18,22 +18,18 @@ use run_result::rates::{Rates, total_length_ns};
 
 pub use self::measured_phase::MeasuredPhase;
 pub(crate) use self::{
-    backlog::BACKLOG,
     failure_findings::{HIGH_ERROR_RATIO, error_ratio_finding},
     phase_metrics::{add_rates, cpu_per_request, rate_metrics},
 };
 use crate::{
     histogram::histogram,
+    names::metric,
     series_aggregation::{self, SeriesSum},
     user_results, workflow_results,
 };
 
-/// Name of the distribution of latencies from a write to its event on each watch.
-pub const WATCH_DELIVERY: &str = "watch_delivery";
 /// Prefix of the finding codes for a failed request source.
 pub const PLUGIN_FAILURE_PREFIX: &str = "plugin/";
-/// Finding code for a load that ended because the server was unreachable for too long.
-pub const TARGET_UNREACHABLE: &str = "target/away";
 
 /// Everything about a run that is not a measurement.
 #[derive(Clone, Debug)]
@@ -184,7 +180,7 @@ fn watch_delivery(phases: &[MeasuredPhase]) -> Option<report::Distribution> {
         times.add(&phase.watch_delivery);
     }
     (!times.is_empty()).then(|| report::Distribution {
-        name: WATCH_DELIVERY.to_owned(),
+        name: metric::WATCH_DELIVERY.to_string(),
         labels: report::Labels::new(),
         times: histogram(&times),
         missing: 0,

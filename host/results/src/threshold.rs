@@ -24,7 +24,6 @@
 //! If several distributions, series or metrics match, the worst value is used.
 
 use kperf_report::{Histogram, Report, Series, Threshold};
-use run_result::workflow;
 
 use self::{
     load_metric_names::status_of,
@@ -33,7 +32,7 @@ use self::{
     selector::{Selector, names_match},
     unit::Unit,
 };
-use crate::histogram;
+use crate::{histogram, names::metric};
 
 pub(crate) mod advice;
 mod api_slos;
@@ -51,13 +50,13 @@ mod server_metric_names;
 mod unit;
 mod workflows;
 
-pub use api_slos::{API_CALL_LATENCY, API_SLOS_PRESET, ApiCall, Scope, SeriesKind, add_api_calls};
+pub use api_slos::{API_SLOS_PRESET, ApiCall, Scope, SeriesKind, add_api_calls};
 pub use load_metric_names::{
     LOAD_DISTRIBUTIONS, LOAD_METRICS, is_series_counter, is_workflow_result,
 };
 pub use load_scope::add_load_distributions;
 pub(crate) use monitor::evaluate_stored_intervals;
-pub use monitor::{ABORTED, LoadId, Monitor, ObjectProgress, parse_counters};
+pub use monitor::{LoadId, Monitor, ObjectProgress, parse_counters};
 pub use options::Options;
 pub use parse::ParseError;
 pub use server_metric_names::{SERVER_LABELS, SERVER_METRICS};
@@ -302,11 +301,13 @@ impl ThresholdSpec {
                     self.error_statistic(series, never_sent_ratio(report, &[series]))
                 })
                 .collect(),
-            Subject::Named(selector) if self.is_on(workflow::FAILED) && !self.has_statistic() => {
+            Subject::Named(selector)
+                if self.is_on(metric::WORKFLOW_FAILED) && !self.has_statistic() =>
+            {
                 workflows::failures(selector, report)
             }
             Subject::Named(selector)
-                if self.is_on(workflow::ERROR_RATIO) && !self.has_statistic() =>
+                if self.is_on(metric::WORKFLOW_ERROR_RATIO) && !self.has_statistic() =>
             {
                 workflows::error_ratios(selector, report)
             }

@@ -5,32 +5,26 @@
 use std::cmp::Reverse;
 
 use kperf_engine::phase_result::{Series, counter};
+use kperf_formats::report_names::FindingCode;
 use kperf_report::{self as report, Distribution, Finding, Metric, Phase};
 use run_result::rates;
-use run_result::workflow::{
-    self, ERROR_RATIO, FAILED, GENERATOR_COUNTER, ITERATION_RATE, LATENCY, NAME_LABEL,
-    REASON_LABEL, STARTED, SUCCEEDED, Workflow,
-};
+use run_result::workflow::{self, NAME_LABEL, REASON_LABEL, Workflow};
 
 use crate::{
     histogram::{DecodeCache, histogram},
+    names::{code, metric},
     ordered_map::OrderedMap,
     series_aggregation::HistogramSum,
     terminal_summary::number_format,
 };
 
-/// Finding code for a workflow with failed iterations.
-pub const WORKFLOW_FAILURES: &str = "workflow/failures";
-/// Finding code for a workflow with iterations that a completed load did not wait for.
-const WORKFLOW_UNFINISHED: &str = "workflow/unfinished";
 /// Maximum number of workflows with a finding.
 const MAX_FINDINGS: usize = 5;
-const ITERATIONS_STOPPED: &str = "iterations_stopped";
 
 /// Converts the engine's workflows to distributions. An iteration that failed without a timeout is `missing`.
 pub fn distributions(workflows: &[Series]) -> Vec<Distribution> {
     let distributions = workflows.iter().map(|workflow| Distribution {
-        name: LATENCY.to_owned(),
+        name: metric::WORKFLOW.to_string(),
         labels: name_label(&workflow.name),
         times: histogram(&workflow.response_time),
         missing: (workflow.succeeded + workflow.failed)
@@ -54,7 +48,7 @@ pub fn metrics(workflows: &[Series]) -> Vec<Metric> {
 
 /// Returns true for the metrics that [`run_metrics`] derives from the phases.
 pub fn is_derived_from_phases(name: &str) -> bool {
-    workflow::covers(name) || name == GENERATOR_COUNTER || name == ITERATION_RATE
+    workflow::covers(name) || name == metric::GENERATOR_COUNTER || name == metric::ITERATION_RATE
 }
 
 /// The number of iterations that a phase started: its requests without the follow-up steps of workflows.
@@ -65,7 +59,10 @@ pub fn iterations(phase: &Phase) -> u64 {
 
 /// Returns true if the rate and the total of a phase count workflows.
 pub fn has_workflows(phase: &Phase) -> bool {
-    phase.metrics.iter().any(|metric| metric.name == STARTED)
+    phase
+        .metrics
+        .iter()
+        .any(|metric| metric.name == metric::WORKFLOW_STARTED)
 }
 
 /// Returns the rate of iterations, if any of the phases has workflows.
@@ -74,7 +71,7 @@ pub(crate) fn iteration_rate(phases: &[&Phase]) -> Option<Metric> {
     phases
         .iter()
         .any(|phase| has_workflows(phase))
-        .then(|| Metric::new(ITERATION_RATE, rate, "iterations-per-second"))
+        .then(|| Metric::new(metric::ITERATION_RATE, rate, "iterations-per-second"))
 }
 
 /// Returns the metrics of a run: the sums over its phases, and the ratios and the rate of these sums.
@@ -91,18 +88,22 @@ pub(crate) fn run_metrics(phases: &[&Phase]) -> Vec<Metric> {
 pub(crate) fn counter_metrics(counters: &report::Counts) -> impl Iterator<Item = Metric> + '_ {
     counters.iter().map(|(name, count)| Metric {
         labels: name_label(name),
-        ..Metric::new(GENERATOR_COUNTER, *count as f64, "count")
+        ..Metric::new(metric::GENERATOR_COUNTER, *count as f64, "count")
     })
 }
 
 fn workflow_metrics(workflow: &Workflow) -> Vec<Metric> {
     let mut metrics = vec![
-        Metric::new(STARTED, workflow.started as f64, "count"),
-        Metric::new(SUCCEEDED, workflow.succeeded as f64, "count"),
+        Metric::new(metric::WORKFLOW_STARTED, workflow.started as f64, "count"),
+        Metric::new(
+            metric::WORKFLOW_SUCCEEDED,
+            workflow.succeeded as f64,
+            "count",
+        ),
     ];
     metrics.extend(workflow.failures.iter().map(|(reason, count)| Metric {
         labels: report::labels([(REASON_LABEL, reason.as_str())]),
-        ..Metric::new(FAILED, *count as f64, "count")
+        ..Metric::new(metric::WORKFLOW_FAILED, *count as f64, "count")
     }));
     for metric in &mut metrics {
         metric.labels.extend(name_label(&workflow.name));
@@ -115,7 +116,7 @@ pub(crate) fn error_ratio(workflow: &Workflow) -> Option<Metric> {
     let ratio = workflow.error_ratio()?;
     Some(Metric {
         labels: name_label(&workflow.name),
-        ..Metric::new(ERROR_RATIO, ratio, "ratio")
+        ..Metric::new(metric::WORKFLOW_ERROR_RATIO, ratio, "ratio")
     })
 }
 
@@ -132,7 +133,7 @@ pub(crate) fn sum_distributions<'a>(
     }
     let sums = sums.entries.into_iter();
     sums.map(|(labels, (times, missing))| Distribution {
-        name: LATENCY.to_owned(),
+        name: metric::WORKFLOW.to_string(),
         labels,
         times: times.finish(),
         missing,
@@ -145,14 +146,16 @@ pub fn mark_stopped(phase: &mut Phase) {
     let workflows = Workflow::from_metrics(&phase.metrics);
     let unfinished: u64 = workflows.iter().map(Workflow::unfinished).sum();
     if unfinished > 0 {
-        phase
-            .metrics
-            .push(Metric::new(ITERATIONS_STOPPED, unfinished as f64, "count"));
+        phase.metrics.push(Metric::new(
+            metric::ITERATIONS_STOPPED,
+            unfinished as f64,
+            "count",
+        ));
     }
 }
 
 pub(crate) fn was_stopped(phase: &Phase) -> bool {
-    !phase.is_completed() || phase.metric(ITERATIONS_STOPPED).is_some()
+    !phase.is_completed() || phase.metric(metric::ITERATIONS_STOPPED).is_some()
 }
 
 /// Returns the iterations of the phases that ran to their end. No interruption explains their unfinished iterations.
@@ -165,7 +168,10 @@ pub(crate) fn in_completed_phases<'a>(
 
 /// Returns true for the findings that [`findings`] derives from the phases.
 pub fn is_workflow_finding(finding: &Finding) -> bool {
-    [WORKFLOW_FAILURES, WORKFLOW_UNFINISHED].contains(&finding.code.as_str())
+    matches!(
+        &FindingCode(&finding.code),
+        code::WORKFLOW_FAILURES | code::WORKFLOW_UNFINISHED
+    )
 }
 
 /// Returns the warnings about failed and unfinished iterations.
@@ -183,7 +189,7 @@ pub(crate) fn findings(phases: &[&Phase]) -> Vec<Finding> {
             number_format::count(workflow.unfinished()),
             number_format::count(workflow.started),
         );
-        Finding::warning(WORKFLOW_UNFINISHED, message)
+        Finding::warning(code::WORKFLOW_UNFINISHED, message)
     }));
     findings
 }
@@ -215,7 +221,7 @@ pub(crate) fn failure_findings(phases: &[&Phase], suggests_threshold: bool) -> V
             number_format::count(workflow.finished()),
             number_format::value(workflow.error_ratio()?, "ratio"),
         );
-        Some(Finding::warning(WORKFLOW_FAILURES, message))
+        Some(Finding::warning(code::WORKFLOW_FAILURES, message))
     });
     findings.take(MAX_FINDINGS).collect()
 }

@@ -14,7 +14,7 @@ use std::{
 use kperf_cluster::server_metrics::{Scrape, ScrapeDelta, ScrapeError, Scraper};
 use kperf_engine::{StopSignal, config::Target};
 use kperf_report::Severity;
-use kperf_results::threshold::ThresholdSpec;
+use kperf_results::{names::code, threshold::ThresholdSpec};
 use kperf_runtime::{
     Failure, async_trait,
     benchmark::{Answered, Bucket, Judged, Measure, ProbeHandle, ReadingHandle, ServersHost},
@@ -222,7 +222,11 @@ impl ReadingHandle for Reading {
             let message = "server-side request counts are incomplete: API server instances were added, removed, restarted or \
                            unreachable during the measurement";
             let recorder = &self.servers.thresholds.recorder;
-            recorder.add_finding(Severity::Warning, "servers-incomplete", message.to_owned());
+            recorder.add_finding(
+                Severity::Warning,
+                code::SERVERS_INCOMPLETE,
+                message.to_owned(),
+            );
         }
         Ok(latency_rows(&changes))
     }

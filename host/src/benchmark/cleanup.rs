@@ -2,13 +2,14 @@
 
 use kperf_cluster::access::load_objects::LoadObjects;
 use kperf_report::{Report, Severity};
+use kperf_results::names::code;
 
 use super::host_state::Host;
 use crate::{
     output::live_progress::LiveView,
     process::blocking_runtime::BlockingRuntime,
     run::{
-        REMAINING_OBJECTS, Run,
+        Run,
         cleanup::{CleanupOptions, delete_objects},
     },
 };
@@ -42,7 +43,7 @@ impl Host {
         if loads.is_deletion_requested {
             report
                 .findings
-                .retain(|finding| finding.code != REMAINING_OBJECTS);
+                .retain(|finding| finding.code != code::CLEANUP_REMAINING);
         }
         if !self.benchmark.dry_run {
             run.report_load_objects(&loads, &outcome, report);

@@ -4,7 +4,7 @@
 use std::time::{Duration, UNIX_EPOCH};
 
 use kperf_report::{Phase, Severity};
-use kperf_results::report_builder::MeasuredPhase;
+use kperf_results::{names::metric, report_builder::MeasuredPhase};
 use kperf_runtime::{
     Failure,
     benchmark::{self as wit, ComponentTime, DiagnosisFinding, LoadImpact},
@@ -105,14 +105,14 @@ impl Host {
         for time in &diagnosis.components {
             let labels = labels(&time.component);
             recorder.add_metric(
-                "added_latency".to_owned(),
+                metric::ADDED_LATENCY.to_string(),
                 time.added_seconds,
                 "seconds".to_owned(),
                 labels.clone(),
             );
             if let Some(seconds) = time.baseline_seconds {
                 recorder.add_metric(
-                    "baseline_latency".to_owned(),
+                    metric::BASELINE_LATENCY.to_string(),
                     seconds,
                     "seconds".to_owned(),
                     labels,
@@ -121,7 +121,7 @@ impl Host {
         }
         if let Some(cause) = &diagnosis.cause {
             recorder.add_metric(
-                "latency_cause".to_owned(),
+                metric::LATENCY_CAUSE.to_string(),
                 diagnosis.cause_share,
                 "ratio".to_owned(),
                 labels(cause),

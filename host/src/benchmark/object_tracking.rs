@@ -17,6 +17,7 @@ use kperf_cluster::{
     session::stall_diagnosis::Selection,
 };
 use kperf_report::{self as report, Severity};
+use kperf_results::names::{code, metric};
 use kperf_runtime::{
     Failure, Label, async_trait,
     benchmark::{
@@ -108,7 +109,7 @@ impl Host {
                 Some(reason) => {
                     self.progress.warn(&reason);
                     self.recorder
-                        .add_finding(Severity::Warning, "benchmark/no-node", reason);
+                        .add_finding(Severity::Warning, code::BENCHMARK_NO_NODE, reason);
                     return std::future::pending().await;
                 }
             }
@@ -401,7 +402,7 @@ impl TrackerHandle for PluginTracker {
                 .clone()
                 .chain([("transition".to_owned(), name.clone())]);
             self.recorder.add_metric(
-                "objects_without_times".to_owned(),
+                metric::OBJECTS_WITHOUT_TIMES.to_string(),
                 missing as f64,
                 "objects".to_owned(),
                 labels,

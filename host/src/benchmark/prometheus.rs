@@ -3,6 +3,7 @@
 use std::time::SystemTime;
 
 use kperf_report::Severity;
+use kperf_results::names::code;
 use kperf_runtime::{
     Failure, async_trait,
     benchmark::{PrometheusHost, Sample},
@@ -41,7 +42,7 @@ impl PrometheusHost for Host {
             for warning in prometheus.spelling_warnings(&expression, &window).await {
                 let message = format!("query {expression}: {warning}");
                 self.recorder
-                    .add_finding(Severity::Warning, "prometheus/warning", message);
+                    .add_finding(Severity::Warning, code::PROMETHEUS_WARNING, message);
             }
             Ok(samples)
         };

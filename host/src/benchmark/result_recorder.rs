@@ -6,7 +6,10 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use kperf_engine::{phase_result::EndReason, request::redaction::redact_output};
 use kperf_formats::finding_subjects::{NEXT_SUBJECT, Subjects};
 use kperf_report::{self as report, Severity};
-use kperf_results::report_builder::{self, ExtraResults, MeasuredPhase};
+use kperf_results::{
+    names::code,
+    report_builder::{self, ExtraResults, MeasuredPhase},
+};
 use kperf_runtime::benchmark::Second;
 use parking_lot::Mutex;
 use serde_json::Value;
@@ -411,7 +414,7 @@ impl Recorder {
         let mut state = std::mem::take(&mut *self.0.lock());
         if state.dropped > 0 {
             state.results.findings.push(report::Finding::warning(
-                "report/left-out",
+                code::REPORT_LEFT_OUT,
                 format!(
                     "the benchmark's results exceed the size limits of the report; dropped {}",
                     kperf_text::count_as(state.dropped, "report entry", "report entries")

@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 
 use kperf_report as report;
-use kperf_results::report_builder::ExtraResults;
-
-pub(super) const API_RETRIES: &str = "api_retries";
+use kperf_results::{
+    names::{code, metric},
+    report_builder::ExtraResults,
+};
 
 /// Adds the metric `api_retries` for each error class, and a warning with the total.
 pub(super) fn report(by_class: &BTreeMap<String, u64>, results: &mut ExtraResults) {
@@ -15,7 +16,7 @@ pub(super) fn report(by_class: &BTreeMap<String, u64>, results: &mut ExtraResult
     results
         .metrics
         .extend(by_class.iter().map(|(class, count)| report::Metric {
-            name: API_RETRIES.to_owned(),
+            name: metric::API_RETRIES.to_string(),
             value: *count as f64,
             unit: "requests".to_owned(),
             labels: report::labels([("class", class.as_str())]),
@@ -29,5 +30,5 @@ pub(super) fn report(by_class: &BTreeMap<String, u64>, results: &mut ExtraResult
     let message = format!("{total} {noun} of API requests: {}", classes.join(", "));
     results
         .findings
-        .push(report::Finding::warning("api/retries", message));
+        .push(report::Finding::warning(code::API_RETRIES, message));
 }

@@ -22,6 +22,7 @@ use kperf_cluster::{
     session::stall_diagnosis::{Selection, StallDiagnosis},
 };
 use kperf_report::Severity;
+use kperf_results::names::code;
 use kperf_runtime::{Failure, failure};
 use parking_lot::Mutex;
 
@@ -266,8 +267,11 @@ impl Host {
         }
         let message = format!("pods are not starting: {problem}");
         self.progress.warn(&message);
-        self.recorder
-            .add_finding(Severity::Warning, "benchmark/pods-not-starting", message);
+        self.recorder.add_finding(
+            Severity::Warning,
+            code::BENCHMARK_PODS_NOT_STARTING,
+            message,
+        );
     }
 }
 

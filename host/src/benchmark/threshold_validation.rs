@@ -3,7 +3,10 @@
 use std::time::Duration;
 
 use anyhow::bail;
-use kperf_results::threshold::{SERVER_METRICS, ThresholdSpec};
+use kperf_results::{
+    names::metric,
+    threshold::{SERVER_METRICS, ThresholdSpec},
+};
 use kperf_runtime::Plugin;
 
 use crate::{
@@ -16,16 +19,16 @@ use crate::{
 
 /// The metrics that the host adds to a benchmark's report, other than those of loads and servers.
 const HOST_RESULTS: [&str; 10] = [
-    "api_retries",
-    "baseline_latency",
-    "latency_cause",
-    "longest_runner",
-    "objects_created",
-    "objects_remaining",
-    "objects_untracked",
-    "objects_without_times",
+    metric::API_RETRIES.as_str(),
+    metric::BASELINE_LATENCY.as_str(),
+    metric::LATENCY_CAUSE.as_str(),
+    metric::LONGEST_RUNNER.as_str(),
+    metric::OBJECTS_CREATED.as_str(),
+    metric::OBJECTS_REMAINING.as_str(),
+    metric::OBJECTS_UNTRACKED.as_str(),
+    metric::OBJECTS_WITHOUT_TIMES.as_str(),
     "runner*",
-    "start_skew",
+    metric::START_SKEW.as_str(),
 ];
 
 /// A benchmark, as far as it determines which results exist.

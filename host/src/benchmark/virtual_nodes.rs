@@ -14,6 +14,7 @@ use kperf_cluster::{
 };
 use kperf_engine::StopSignal;
 use kperf_report::Severity;
+use kperf_results::names::code;
 use kperf_runtime::{
     Failure, async_trait,
     benchmark::{NodePool, NodesHost},
@@ -147,7 +148,7 @@ impl Host {
                     "cleanup of node pool {name} skipped; run {delete_command} to delete it"
                 );
                 self.recorder
-                    .add_final_finding(Severity::Info, "cleanup/kept", message);
+                    .add_final_finding(Severity::Info, code::CLEANUP_KEPT, message);
                 continue;
             }
             let options = PoolOptions {
@@ -163,7 +164,7 @@ impl Host {
                     let message = format!("{error}; run {delete_command} to retry");
                     live.print_message(&message);
                     self.recorder
-                        .add_final_finding(Severity::Error, "cleanup/left", message);
+                        .add_final_finding(Severity::Error, code::CLEANUP_LEFT, message);
                     has_leftovers = true;
                 }
             }

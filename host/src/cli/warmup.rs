@@ -14,6 +14,7 @@ use clap::Args;
 use kperf_cluster::{
     access::authorization_gate::Access, provisioning::nodepool::KWOK_IMAGE, server_metrics::Scraper,
 };
+use kperf_results::names::metric;
 use kperf_text::TextBuilder;
 use serde_json::{Value, json};
 
@@ -226,7 +227,7 @@ impl WarmupResult {
     fn to_json(&self, args: &WarmupArgs, seconds: f64) -> Value {
         let run = self.run.as_ref();
         let mut metrics = run.iter().flat_map(|run| &run.metrics);
-        let jobs = metrics.find(|metric| metric.name == "jobs_completed");
+        let jobs = metrics.find(|metric| metric.name == metric::JOBS_COMPLETED);
         let jobs = jobs.map_or(0, |jobs| jobs.value as u64);
         json!({
             "coreWarmupReadyThreshold": self.threshold,

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use kperf_cluster::server_metrics::{Counters, RequestKey, ScrapeDelta, ScrapeFailure};
 use kperf_formats::latency_component::Component;
 use kperf_report::{self as report, Metric, Series};
-use kperf_results::histogram::decode;
+use kperf_results::{histogram::decode, names::metric};
 
 use super::{
     client_totals::{ClientTotals, Load},
@@ -133,7 +133,7 @@ impl<'a> Breakdown<'a> {
     pub(crate) fn metrics(&self, load: &str) -> Vec<Metric> {
         let metrics = self.times.iter().map(|(component, seconds)| Metric {
             labels: report::labels([("load", load), ("component", component.as_str())]),
-            ..Metric::new("added_latency", seconds, "seconds")
+            ..Metric::new(metric::ADDED_LATENCY, seconds, "seconds")
         });
         metrics.collect()
     }
@@ -143,7 +143,8 @@ impl<'a> Breakdown<'a> {
     }
 
     pub(super) fn is_generator_busy(&self) -> bool {
-        let shares = ["shard_cpu", "shard_without_core"].map(|name| self.load.max_metric(name));
+        let shares =
+            [metric::SHARD_CPU, metric::SHARD_WITHOUT_CORE].map(|name| self.load.max_metric(name));
         shares.into_iter().flatten().sum::<f64>() >= THREAD_SATURATION_RATIO
     }
 
@@ -222,7 +223,10 @@ impl<'a> Breakdown<'a> {
                 times.add(Component::ApiServer, inflation);
             }
         }
-        let gap = self.load.max_metric("longest_gap").unwrap_or(f64::INFINITY);
+        let gap = self
+            .load
+            .max_metric(metric::LONGEST_GAP)
+            .unwrap_or(f64::INFINITY);
         let is_persistent =
             quantile(0.1) >= outside * MIN_UNIFORM_RATIO || gap <= outside * MAX_STEADY_GAP_RATIO;
         if is_persistent && !self.is_generator_busy() {

@@ -2,6 +2,7 @@
 
 use kperf_engine::phase_result::counter;
 use kperf_formats::latency_component::Component;
+use kperf_results::names::metric;
 
 use super::{breakdown::Breakdown, component_times::ComponentTimes};
 
@@ -112,7 +113,8 @@ impl<'a> Diagnosis<'a> {
             candidates.add(Component::Unattributed, noise);
         }
         if self.client_wait == ClientWait::SlowResponses {
-            let consequence = self.added.get(Component::Client) - self.added_mean("send_lag_mean");
+            let consequence =
+                self.added.get(Component::Client) - self.added_mean(metric::SEND_LAG_MEAN);
             candidates.take(Component::Client, consequence);
         }
         candidates
@@ -127,11 +129,11 @@ impl<'a> Diagnosis<'a> {
     fn classify_client_wait(&self) -> ClientWait {
         let load = self.measured.load;
         let half = self.added.get(Component::Client) / 2.0;
-        if self.added_mean("send_lag_mean") >= half {
+        if self.added_mean(metric::SEND_LAG_MEAN) >= half {
             ClientWait::SendLag
         } else if self.are_responses_slow() {
             ClientWait::SlowResponses
-        } else if self.added_mean("stream_wait_mean") >= half {
+        } else if self.added_mean(metric::STREAM_WAIT_MEAN) >= half {
             ClientWait::Streams
         } else if self.measured.is_generator_busy()
             || load.phases.iter().all(|phase| phase.is_bulk())

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use kperf_cluster::server_metrics::{Buckets, InstanceDelta, Origin, ScrapeError};
 use kperf_formats::latency_component::Component;
 use kperf_report::Finding;
+use kperf_results::names::code;
 use kperf_text::{count, line, seconds};
 
 use super::{
@@ -27,7 +28,7 @@ impl Diagnosis<'_> {
                 "the API server at {} restarted: check its log, and its host's kernel log for an out-of-memory kill",
                 instance.instance
             );
-            Finding::warning("diagnosis/restart", message)
+            Finding::warning(code::DIAGNOSIS_RESTART, message)
         });
         let others = [
             self.rejections(),
@@ -73,7 +74,7 @@ impl Diagnosis<'_> {
             );
         }
         self.has_more_rejections()
-            .then(|| Finding::warning("diagnosis/rejections", message))
+            .then(|| Finding::warning(code::DIAGNOSIS_REJECTIONS, message))
     }
 
     fn instance_finding(&self) -> Option<Finding> {
@@ -83,7 +84,7 @@ impl Diagnosis<'_> {
             "not all API servers were affected: {}",
             affected.reduce(|a, b| format!("{a}; {b}"))?
         );
-        Some(Finding::warning("diagnosis/instance", message))
+        Some(Finding::warning(code::DIAGNOSIS_INSTANCE, message))
     }
 
     /// Returns the name and the symptom of each instance that was slow or starved while another instance was healthy.
@@ -172,13 +173,13 @@ impl Diagnosis<'_> {
                 "the latency breakdown is incomplete, because {}",
                 self.describe_ambiguity()
             );
-            Finding::info("diagnosis/incomplete", message)
+            Finding::info(code::DIAGNOSIS_INCOMPLETE, message)
         })
     }
 
     fn missing_storage_metrics(&self) -> Option<Finding> {
         let message = "`/metrics` has no `etcd_request_duration_seconds`, so the API server's time includes its storage";
         let is_missing = self.measured.counters.etcd.is_empty();
-        is_missing.then(|| Finding::info("diagnosis/incomplete", message))
+        is_missing.then(|| Finding::info(code::DIAGNOSIS_INCOMPLETE, message))
     }
 }

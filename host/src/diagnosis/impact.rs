@@ -2,7 +2,7 @@
 
 use kperf_engine::histogram::TimeHistogram;
 use kperf_report::Distribution;
-use kperf_results::histogram::decode;
+use kperf_results::{histogram::decode, names::metric};
 use run_result::workflow::NAME_LABEL;
 
 use super::{cause::MIN_GENERATOR_SHARE, client_totals::Load};
@@ -128,7 +128,7 @@ impl RequestStats {
         let mut stats = Self {
             scheduled: never_sent,
             never_sent,
-            longest_gap: load.max_metric("longest_gap"),
+            longest_gap: load.max_metric(metric::LONGEST_GAP),
             ..Self::default()
         };
         for (_, series) in &load.series {
@@ -225,7 +225,8 @@ impl Impact {
             measured.response_times = workflow.measured;
         }
 
-        let lag = |period: &Period<'_>| period.load.max_metric("send_lag_mean").unwrap_or(0.0);
+        let lag =
+            |period: &Period<'_>| period.load.max_metric(metric::SEND_LAG_MEAN).unwrap_or(0.0);
         let added = (measured.response_times.mean() - baseline.response_times.mean()) / 1e9;
         let is_valid = match worsened.as_slice() {
             [] => !period.is_generator_saturated && !baseline_period.is_generator_saturated,

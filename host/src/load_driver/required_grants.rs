@@ -15,6 +15,7 @@ use kperf_cluster::access::{
 };
 use kperf_engine::request::{ShardContext, SourceError, Template};
 use kperf_report as report;
+use kperf_results::names::code;
 
 use crate::{
     load_driver::{
@@ -292,7 +293,7 @@ pub fn simulator_access_finding(missing: &MissingGrants) -> Option<report::Findi
         return None;
     }
     Some(report::Finding::info(
-        "access/simulator",
+        code::ACCESS_SIMULATOR,
         format!(
             "grants are not enforced with --sim; on another server the plugin {}",
             needs.join(", and ")

@@ -8,6 +8,7 @@ use kperf_report::{self as report, Severity};
 
 use super::PassCriteria;
 use kperf_results::{
+    names::{code, metric},
     overall_result::{self, ConclusionInputs},
     report_builder::{self, ExtraResults, RunMetadata},
     threshold,
@@ -54,7 +55,7 @@ pub fn conclude(facts: &RunMetadata, run: &net::NetworkRun, criteria: &PassCrite
     let mut samples = summary
         .metrics
         .iter()
-        .filter(|metric| metric.name == "network_samples");
+        .filter(|metric| metric.name == metric::NETWORK_SAMPLES);
     let missing = if run.tasks.is_empty() || samples.any(|metric| metric.value < 1.0) {
         "some worker pairs could not be measured"
     } else {
@@ -173,12 +174,12 @@ fn to_threshold(check: &net::ToleranceCheck) -> report::Threshold {
 fn to_finding(check: &net::ToleranceCheck) -> Option<report::Finding> {
     let (severity, code) = match &check.outcome {
         net::ToleranceOutcome::NotMeasured { .. } => {
-            (Severity::Error, "network/tolerance-not-measured")
+            (Severity::Error, code::NETWORK_TOLERANCE_NOT_MEASURED)
         }
         net::ToleranceOutcome::Compared { difference, .. }
             if difference.is_significant() == Some(false) =>
         {
-            (Severity::Warning, "network/tolerance-uncertain")
+            (Severity::Warning, code::NETWORK_TOLERANCE_UNCERTAIN)
         }
         net::ToleranceOutcome::Compared { .. } => return None,
     };
@@ -216,7 +217,7 @@ fn collect_results(facts: &RunMetadata, run: &net::NetworkRun) -> ExtraResults {
     results.findings.extend(cancellation_finding(run));
     for worker in &run.lost {
         results.findings.push(report::Finding::error(
-            "network/worker-lost",
+            code::NETWORK_WORKER_LOST,
             format!("worker {worker} disconnected and did not reconnect"),
         ));
     }
@@ -229,7 +230,7 @@ fn cancellation_finding(run: &net::NetworkRun) -> Option<report::Finding> {
     let (count, total) = (cancelled().count(), run.tasks.len());
     Some(report::Finding::with_severity(
         Severity::Warning,
-        "network/cancelled",
+        code::NETWORK_CANCELLED,
         format!("{count} of {total} samples cancelled: {reason}"),
     ))
 }
@@ -294,19 +295,19 @@ fn add_sample_counts(run: &net::NetworkRun, results: &mut ExtraResults) {
         let mut labels = pair_labels(run, client, server, path, variant);
         let metrics = &mut results.metrics;
         metrics.push(metric(
-            "network_samples",
+            metric::NETWORK_SAMPLES,
             stats.succeeded.into(),
             "count",
             &labels,
         ));
         if stats.finished > 0 {
             let is_success = f64::from(u8::from(stats.succeeded == stats.finished));
-            metrics.push(metric("network_success", is_success, "", &labels));
+            metrics.push(metric(metric::NETWORK_SUCCESS, is_success, "", &labels));
         }
         if stats.cancelled > 0 {
             let cancelled = stats.cancelled.into();
             metrics.push(metric(
-                "network_cancelled_samples",
+                metric::NETWORK_CANCELLED_SAMPLES,
                 cancelled,
                 "count",
                 &labels,
@@ -316,7 +317,7 @@ fn add_sample_counts(run: &net::NetworkRun, results: &mut ExtraResults) {
         labels.insert("class".to_owned(), error.class.clone());
         results
             .metrics
-            .push(metric("network_error", 1.0, "", &labels));
+            .push(metric(metric::NETWORK_ERROR, 1.0, "", &labels));
         results.findings.push(report::Finding::error(
             &format!("network/{}", error.class),
             format!(

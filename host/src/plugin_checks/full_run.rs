@@ -5,11 +5,9 @@
 
 use kperf_cluster::access::authorization_gate::MissingGrants;
 use kperf_engine::phase_result::counter;
+use kperf_formats::report_names::FindingCode;
 use kperf_report::Report;
-use kperf_results::{
-    overall_result::{BENCHMARK_FAILED, TIMED_OUT},
-    report_builder::PLUGIN_FAILURE_PREFIX,
-};
+use kperf_results::{names::code, report_builder::PLUGIN_FAILURE_PREFIX};
 use kperf_sim::ScriptedResponse;
 use kperf_text::count;
 
@@ -67,9 +65,9 @@ fn early_end(report: &Report, simulation: &Simulation) -> Option<Outcome> {
     let errors = report.findings.iter().filter(|finding| finding.is_error());
     let outcomes = errors.filter_map(|finding| {
         let message = &finding.message;
-        let code = match finding.code.as_str() {
-            TIMED_OUT => "timeout",
-            code => code.strip_prefix(PLUGIN_FAILURE_PREFIX)?,
+        let code = match &FindingCode(&finding.code) {
+            code::RUN_TIMEOUT => "timeout",
+            _ => finding.code.strip_prefix(PLUGIN_FAILURE_PREFIX)?,
         };
         Some(match code {
             "timeout" => Outcome::Warning(format!(
@@ -113,7 +111,7 @@ pub(super) fn describe_load(report: &Report) -> Outcome {
 /// The result of a benchmark is about the server, so a failure is no defect of the plugin.
 pub(super) fn describe_benchmark(report: &Report) -> Outcome {
     let mut findings = report.findings.iter();
-    match findings.find(|finding| finding.code == BENCHMARK_FAILED) {
+    match findings.find(|finding| finding.code == code::BENCHMARK_FAILED) {
         Some(finding) => Outcome::Warning(format!(
             "the benchmark failed on the simulator: {}",
             finding.message

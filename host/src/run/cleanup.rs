@@ -7,7 +7,9 @@ use kperf_cluster::{
     access::load_objects::LoadObjects,
     session::cleanup::{self, CleanupProgress, CleanupReport},
 };
+use kperf_formats::report_names::FindingCode;
 use kperf_report::Finding;
+use kperf_results::names::code;
 use tokio::{sync::watch, time::Instant};
 
 use crate::{output::live_progress::LiveView, process::blocking_runtime::BlockingRuntime};
@@ -47,7 +49,10 @@ impl CleanupOutcome {
     /// Prints the next steps, for a run without a report.
     pub fn print(&self, live: &LiveView) {
         for finding in &self.findings {
-            if matches!(&*finding.code, "cleanup/kept" | "cleanup/left") {
+            if matches!(
+                &FindingCode(&finding.code),
+                code::CLEANUP_KEPT | code::CLEANUP_LEFT
+            ) {
                 live.print_message(&finding.message);
             }
         }
@@ -71,7 +76,7 @@ pub fn delete_objects(
     if options.keep {
         let message = format!("cleanup skipped; run {cleanup_command} to delete the run's objects");
         return CleanupOutcome {
-            findings: vec![Finding::info("cleanup/kept", message)],
+            findings: vec![Finding::info(code::CLEANUP_KEPT, message)],
             ..CleanupOutcome::default()
         };
     }
@@ -149,10 +154,10 @@ fn conclude_cleanup(
     print_cleanup_report(report, run, live);
     let mut findings = Vec::new();
     for error in &report.errors {
-        findings.push(Finding::error("cleanup/error", error));
+        findings.push(Finding::error(code::CLEANUP_ERROR, error));
     }
     for note in &report.notes {
-        findings.push(Finding::info("cleanup/note", note));
+        findings.push(Finding::info(code::CLEANUP_NOTE, note));
     }
     if report.leftover_count > 0 {
         let message = format!(
@@ -160,7 +165,7 @@ fn conclude_cleanup(
             kperf_text::count(report.leftover_count, "object"),
             timeout.as_secs_f64()
         );
-        findings.push(Finding::error("cleanup/left", message));
+        findings.push(Finding::error(code::CLEANUP_LEFT, message));
     }
     CleanupOutcome {
         findings,

@@ -13,7 +13,8 @@ use kperf_cluster::access::{authorization_gate::Gate, load_objects::LoadObjects}
 use kperf_engine::{StopSignal, config::PhaseConfig, phase_result::Interval};
 use kperf_report as report;
 use kperf_results::{
-    overall_result::{ConclusionInputs, TIMED_OUT},
+    names::code,
+    overall_result::ConclusionInputs,
     report_builder::{self, ExtraResults, MeasuredPhase, RunMetadata},
 };
 
@@ -297,7 +298,7 @@ fn build_report(
 
 pub fn timeout_finding(timeout: Duration) -> report::Finding {
     report::Finding::error(
-        TIMED_OUT,
+        code::RUN_TIMEOUT,
         format!(
             "the load timed out after {:.0} s (--timeout)",
             timeout.as_secs_f64()

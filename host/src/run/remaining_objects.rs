@@ -9,6 +9,7 @@ use kperf_cluster::{
     session::cleanup,
 };
 use kperf_report::{Finding, Metric, Report};
+use kperf_results::names::{code, metric};
 
 use super::{
     Run,
@@ -16,9 +17,6 @@ use super::{
 };
 use crate::process::blocking_runtime::BlockingRuntime;
 
-/// The code of the finding that names the remaining objects.
-pub const REMAINING_OBJECTS: &str = "cleanup/remaining";
-const UNTRACKED_OBJECTS: &str = "cleanup/untracked";
 /// Counting must not delay the report for long.
 const COUNT_TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_LISTED_RESOURCES: usize = 10;
@@ -86,7 +84,7 @@ fn add_missing(objects: &LoadObjects, found: Option<u64>, report: &mut Report) {
         );
         report
             .findings
-            .push(Finding::info(UNTRACKED_OBJECTS, message));
+            .push(Finding::info(code::CLEANUP_UNTRACKED, message));
     }
 }
 
@@ -104,7 +102,7 @@ async fn add_remaining(
             Ok(count) => {
                 total += count;
                 parts.push(count_objects(count, &resource));
-                let mut metric = Metric::new("objects_remaining", count as f64, "count");
+                let mut metric = Metric::new(metric::OBJECTS_REMAINING, count as f64, "count");
                 metric.labels.insert("resource".to_owned(), resource);
                 report.metrics.push(metric);
             }
@@ -134,7 +132,7 @@ async fn add_remaining(
     }
     report
         .findings
-        .push(Finding::info(REMAINING_OBJECTS, message));
+        .push(Finding::info(code::CLEANUP_REMAINING, message));
     found
 }
 
@@ -148,8 +146,8 @@ fn add_created(run: &RunId, objects: &LoadObjects, report: &mut Report) {
     );
     report
         .findings
-        .push(Finding::info(REMAINING_OBJECTS, message));
-    let metric = Metric::new("objects_created", count as f64, "count");
+        .push(Finding::info(code::CLEANUP_REMAINING, message));
+    let metric = Metric::new(metric::OBJECTS_CREATED, count as f64, "count");
     report.metrics.push(metric);
 }
 
@@ -163,7 +161,7 @@ fn add_untracked(objects: &LoadObjects, report: &mut Report) {
     let mut add = |message| {
         report
             .findings
-            .push(Finding::info(UNTRACKED_OBJECTS, message))
+            .push(Finding::info(code::CLEANUP_UNTRACKED, message))
     };
     let mut replaced = replaced_resources(objects).peekable();
     if replaced.peek().is_some() {
@@ -179,7 +177,7 @@ fn add_untracked(objects: &LoadObjects, report: &mut Report) {
              `cleanup` cannot find them, so delete them yourself",
             describe(count, &objects.untracked)
         ));
-        let metric = Metric::new("objects_untracked", count as f64, "count");
+        let metric = Metric::new(metric::OBJECTS_UNTRACKED, count as f64, "count");
         report.metrics.push(metric);
     }
 }

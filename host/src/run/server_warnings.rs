@@ -8,7 +8,7 @@ use kperf_engine::{
     warning_header::{MAX_WARNINGS, Warnings},
 };
 use kperf_report::{Finding, Report};
-use run_result::SERVER_WARNING;
+use kperf_results::names::code;
 
 use crate::terminal;
 
@@ -18,12 +18,12 @@ const MAX_MESSAGE_BYTES: usize = 1000;
 pub(super) fn copy_to(report: &mut Report) {
     let findings = messages(&pending())
         .into_iter()
-        .map(|message| Finding::warning(SERVER_WARNING, message));
+        .map(|message| Finding::warning(code::TARGET_SERVER_WARNING, message));
     report.findings.extend(findings);
     // The report may already have the warnings of runners.
     let mut seen = HashSet::new();
     report.findings.retain(|finding| {
-        finding.code != SERVER_WARNING
+        finding.code != code::TARGET_SERVER_WARNING
             || seen.len() <= MAX_WARNINGS && seen.insert(finding.message.clone())
     });
 }

@@ -1,7 +1,10 @@
 //! Evaluates the thresholds of a run against its report.
 
 use kperf_report::{Finding, Report, Threshold};
-use kperf_results::threshold::{self, ThresholdSpec};
+use kperf_results::{
+    names::code,
+    threshold::{self, ThresholdSpec},
+};
 
 use crate::server_metrics::prometheus::QueryThresholds;
 
@@ -37,6 +40,6 @@ pub fn evaluate_thresholds(
         let message = format!("{}: {measured}", failed.expression);
         report
             .findings
-            .push(Finding::warning("prometheus/limit", message));
+            .push(Finding::warning(code::PROMETHEUS_LIMIT, message));
     }
 }

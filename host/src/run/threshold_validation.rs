@@ -10,14 +10,15 @@ use std::{
 use anyhow::bail;
 use kperf_cluster::access::authorization_gate::{Access, Gate};
 use kperf_engine::request::ShardContext;
+use kperf_formats::report_names::MetricName;
 use kperf_results::{
+    names::metric,
     threshold::{
-        API_CALL_LATENCY, LOAD_DISTRIBUTIONS, LOAD_METRICS, SERVER_LABELS, SERVER_METRICS,
-        ThresholdSpec, is_series_counter,
+        LOAD_DISTRIBUTIONS, LOAD_METRICS, SERVER_LABELS, SERVER_METRICS, ThresholdSpec,
+        is_series_counter,
     },
     user_results::{USER_LABEL, is_user_result},
 };
-use run_result::workflow::{self, GENERATOR_COUNTER};
 
 use crate::{
     load_driver::{
@@ -174,7 +175,11 @@ impl<'a> PlannedLoad<'a> {
     fn metric_problem(&self, threshold: &ThresholdSpec, name: &str) -> Option<String> {
         let is_group_metric = self.has_runners
             && !threshold.has_statistic()
-            && (name.starts_with("runner") || matches!(name, "start_skew" | "longest_runner"));
+            && (name.starts_with("runner")
+                || matches!(
+                    &MetricName(name),
+                    metric::START_SKEW | metric::LONGEST_RUNNER
+                ));
         let is_server_metric = SERVER_METRICS.contains(&name);
         if is_server_metric && threshold.has_statistic() {
             return Some(format!(
@@ -194,11 +199,11 @@ impl<'a> PlannedLoad<'a> {
                     "name" => {
                         !(is_series_counter(name)
                             || threshold.is_on_workflows()
-                            || name == GENERATOR_COUNTER)
+                            || name == metric::GENERATOR_COUNTER)
                     }
                     "series" => !is_series_counter(name),
-                    "reason" if name == workflow::FAILED => false,
-                    "verb" | "resource" | "scope" if name == API_CALL_LATENCY => false,
+                    "reason" if name == metric::WORKFLOW_FAILED => false,
+                    "verb" | "resource" | "scope" if name == metric::API_CALL_LATENCY => false,
                     "shard" => !name.starts_with("shard_"),
                     "runner" | "run" | "of_runners" | "load" => !self.has_runners,
                     label => !(is_server_metric && SERVER_LABELS.contains(&label)),

@@ -11,7 +11,7 @@ use kperf_pods::{
     runner_group::{GroupRef, Plan},
 };
 use kperf_report::{Finding, Report};
-use kperf_results::overall_result::ConclusionInputs;
+use kperf_results::{names::code, overall_result::ConclusionInputs};
 use tokio::task::JoinSet;
 
 use super::{
@@ -246,7 +246,7 @@ impl PendingGroup {
                 report.thresholds.clear();
                 report
                     .findings
-                    .retain(|finding| finding.code != "threshold/window");
+                    .retain(|finding| finding.code != code::THRESHOLD_WINDOW);
                 live_thresholds.add_results(&mut report);
                 job.thresholds.extend(
                     planned
@@ -255,7 +255,7 @@ impl PendingGroup {
                 );
             } else {
                 report.findings.push(Finding::warning(
-                    "runner-group/lost-intervals",
+                    code::RUNNER_GROUP_LOST_INTERVALS,
                     LOST_INTERVALS,
                 ));
             }
@@ -375,7 +375,7 @@ fn combined_server_results(
     server.add_latency_breakdown(Some(observed), phases, &SeriesClasses::default());
     if outcomes.len() > 1 && has_metrics {
         server.findings.push(Finding::info(
-            "server/of-all-groups",
+            code::SERVER_OF_ALL_GROUPS,
             "server metrics cover all runner groups combined".to_owned(),
         ));
     }

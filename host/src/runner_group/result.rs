@@ -6,8 +6,11 @@ use kperf_pods::{
     runner_group::{CollectedRunner, Plan, RunnerOutcome},
 };
 use kperf_report::{Finding, LoadGeneratorStatus, Report};
-use kperf_results::merge::{DEFAULT_MAX_RUNNERS, EvaluatedReport, Merger, Options};
 use kperf_results::threshold::ThresholdSpec;
+use kperf_results::{
+    merge::{DEFAULT_MAX_RUNNERS, EvaluatedReport, Merger, Options},
+    names::{code, metric},
+};
 use kperf_text as text;
 
 pub(super) use kperf_pods::runner_group::MissingRunner;
@@ -223,7 +226,7 @@ impl ReportCollector {
             report.report.findings.extend(
                 clock_skew_warning
                     .iter()
-                    .map(|text| Finding::warning("runner-group/clocks", text.clone())),
+                    .map(|text| Finding::warning(code::RUNNER_GROUP_CLOCKS, text.clone())),
             );
             report.report.labels.extend(plan.labels.clone());
             report.report.environment.extend(plan.environment.clone());
@@ -243,7 +246,7 @@ impl ReportCollector {
 /// Marks the load generator as degraded if the start skew is significant for the shortest phase. A late runner stays
 /// late in all phases.
 fn flag_start_skew(report: &mut Report) {
-    let skew = report.metric("start_skew").unwrap_or_default();
+    let skew = report.metric(metric::START_SKEW).unwrap_or_default();
     let Some(phase) = report.phases.iter().min_by_key(|phase| phase.length_ns) else {
         return;
     };
@@ -259,7 +262,7 @@ fn flag_start_skew(report: &mut Report) {
     );
     report
         .findings
-        .push(Finding::warning("runner-group/start-skew", message));
+        .push(Finding::warning(code::RUNNER_GROUP_START_SKEW, message));
     if report.load_generator_status() == Some(LoadGeneratorStatus::Ok) {
         report.verdict = LoadGeneratorStatus::Degraded.to_string();
     }

@@ -21,7 +21,7 @@ use kperf_pods::{
     runner_group::{BarrierError, PROFILE_FILE, Plan, agree_on_start, unpack},
 };
 use kperf_report::Finding;
-use kperf_results::threshold::ThresholdSpec;
+use kperf_results::{names::code, threshold::ThresholdSpec};
 use serde_json::{Value, json};
 
 use super::{
@@ -376,7 +376,7 @@ fn without_raw_data(report: &[u8], reason: &DeliverError) -> Option<Vec<u8>> {
         return None;
     }
     let finding = Finding::warning(
-        "runner-group/raw-data",
+        code::RUNNER_GROUP_RAW_DATA,
         format!(
             "raw per-request data was omitted from the report: {reason}; increase `reportParts` in the runner group file"
         ),

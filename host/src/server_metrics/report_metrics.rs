@@ -4,8 +4,12 @@
 use kperf_cluster::server_metrics::{
     BoundSide, Buckets, Counters, InstanceDelta, RequestKey, RequestStats,
 };
+use kperf_formats::report_names::MetricName;
 use kperf_report as report;
-use kperf_results::lower_bound::{AT_LEAST, BOUND_LABEL};
+use kperf_results::{
+    lower_bound::{AT_LEAST, BOUND_LABEL},
+    names::metric,
+};
 
 use super::Observations;
 
@@ -20,20 +24,26 @@ const QUANTILES: [(f64, &str); 3] = [(0.5, "0.5"), (0.9, "0.9"), (0.99, "0.99")]
 struct MetricsBuilder(Vec<report::Metric>);
 
 impl MetricsBuilder {
-    fn add(&mut self, name: &str, value: f64, unit: &str, pairs: &[(&str, &str)]) {
+    fn add(&mut self, name: &MetricName, value: f64, unit: &str, pairs: &[(&str, &str)]) {
         self.0.push(report::Metric {
             labels: report::labels(pairs.iter().copied()),
             ..report::Metric::new(name, value, unit)
         });
     }
 
-    fn add_optional(&mut self, name: &str, value: Option<f64>, unit: &str, pairs: &[(&str, &str)]) {
+    fn add_optional(
+        &mut self,
+        name: &MetricName,
+        value: Option<f64>,
+        unit: &str,
+        pairs: &[(&str, &str)],
+    ) {
         if let Some(value) = value {
             self.add(name, value, unit, pairs);
         }
     }
 
-    fn add_quantile(&mut self, name: &str, times: &Buckets, q: f64, pairs: &[(&str, &str)]) {
+    fn add_quantile(&mut self, name: &MetricName, times: &Buckets, q: f64, pairs: &[(&str, &str)]) {
         let Some(estimate) = times.quantile(q) else {
             return;
         };
@@ -45,7 +55,7 @@ impl MetricsBuilder {
         self.add(name, estimate.value, "seconds", &pairs);
     }
 
-    fn add_latency(&mut self, name: &str, buckets: &Buckets, pairs: &[(&str, &str)]) {
+    fn add_latency(&mut self, name: &MetricName, buckets: &Buckets, pairs: &[(&str, &str)]) {
         for (q, text) in QUANTILES {
             self.add_quantile(name, buckets, q, &[pairs, &[("quantile", text)]].concat());
         }
@@ -57,7 +67,7 @@ impl MetricsBuilder {
     /// value is 0 if at most 1 % waited. No metric is added if the servers do not expose the histogram.
     fn add_overall_p99<'a>(
         &mut self,
-        name: &str,
+        name: &MetricName,
         rows: impl Iterator<Item = &'a Buckets>,
         served: f64,
     ) {
@@ -94,38 +104,43 @@ fn add_instances(observations: &Observations, metrics: &mut MetricsBuilder) {
     for change in &observations.changes.instances {
         let instance = [("instance", change.instance.as_str())];
         metrics.add_optional(
-            "server_cores",
+            metric::SERVER_CORES,
             change.cores.map(f64::from),
             "cores",
             &instance,
         );
         metrics.add_optional(
-            "server_cpu",
+            metric::SERVER_CPU,
             change.counters.cpu_seconds,
             "seconds",
             &instance,
         );
-        metrics.add_optional("server_cores_used", change.cores_used(), "cores", &instance);
+        metrics.add_optional(
+            metric::SERVER_CORES_USED,
+            change.cores_used(),
+            "cores",
+            &instance,
+        );
         add_cpu_waits(change, &instance, metrics);
         for (name, occurred) in [
             (
-                "server_memory_short",
+                metric::SERVER_MEMORY_SHORT,
                 change.counters.limited_gc_cycle > 0.0,
             ),
-            ("server_restarted", change.restarted),
+            (metric::SERVER_RESTARTED, change.restarted),
         ] {
             if occurred {
                 metrics.add(name, 1.0, "count", &instance);
             }
         }
         metrics.add(
-            "server_observed_time",
+            metric::SERVER_OBSERVED_TIME,
             change.elapsed.as_secs_f64(),
             "seconds",
             &instance,
         );
         metrics.add(
-            "server_answered",
+            metric::SERVER_ANSWERED,
             change.counters.completed_requests(),
             "requests",
             &instance,
@@ -139,7 +154,7 @@ fn add_instances(observations: &Observations, metrics: &mut MetricsBuilder) {
             ] {
                 let mut labels = vec![instance[0], ("when", when)];
                 labels.extend(peak_bound(observations).filter(|_| when == "max"));
-                metrics.add_optional("server_memory", bytes, "bytes", &labels);
+                metrics.add_optional(metric::SERVER_MEMORY, bytes, "bytes", &labels);
             }
         }
     }
@@ -153,7 +168,7 @@ fn peak_bound(observations: &Observations) -> Option<(&'static str, &'static str
 /// cores itself.
 fn add_cpu_waits(change: &InstanceDelta, instance: &[(&str, &str)], metrics: &mut MetricsBuilder) {
     metrics.add_latency(
-        "server_core_wait",
+        metric::SERVER_CORE_WAIT,
         &change.counters.scheduler_latency,
         instance,
     );
@@ -161,9 +176,9 @@ fn add_cpu_waits(change: &InstanceDelta, instance: &[(&str, &str)], metrics: &mu
     let seconds = change.elapsed.as_secs_f64().max(1e-9);
     if let Some(times) = &change.counters.cpu_times {
         let threads = times.waiting / seconds;
-        metrics.add("server_without_core", threads, "cores", instance);
+        metrics.add(metric::SERVER_WITHOUT_CORE, threads, "cores", instance);
         metrics.add_optional(
-            "server_throttled",
+            metric::SERVER_THROTTLED,
             times.throttled_ratio(),
             "ratio",
             instance,
@@ -171,8 +186,13 @@ fn add_cpu_waits(change: &InstanceDelta, instance: &[(&str, &str)], metrics: &mu
     }
     if let Some(times) = &change.counters.etcd_cpu_times {
         let [with_core, without_core] = [times.running, times.waiting].map(|time| time / seconds);
-        metrics.add("server_etcd_cores_used", with_core, "cores", instance);
-        metrics.add("server_etcd_without_core", without_core, "cores", instance);
+        metrics.add(metric::SERVER_ETCD_CORES_USED, with_core, "cores", instance);
+        metrics.add(
+            metric::SERVER_ETCD_WITHOUT_CORE,
+            without_core,
+            "cores",
+            instance,
+        );
     }
 }
 
@@ -195,25 +215,30 @@ fn add_requests(counters: &Counters, metrics: &mut MetricsBuilder) {
     for (key, requests) in &rows {
         let resource = key.qualified_resource();
         let labels = [("verb", key.verb.as_str()), ("resource", resource.as_str())];
-        metrics.add("server_requests", requests.count(), "requests", &labels);
+        metrics.add(
+            metric::SERVER_REQUESTS,
+            requests.count(),
+            "requests",
+            &labels,
+        );
         for (code, count) in &requests.by_code {
             let is_error = code.parse::<u16>().is_ok_and(|code| code >= 400);
             if is_error && *count > 0.0 {
                 let labels = [&labels[..], &[("code", code.as_str())]].concat();
-                metrics.add("server_requests_failed", *count, "requests", &labels);
+                metrics.add(metric::SERVER_REQUESTS_FAILED, *count, "requests", &labels);
             }
         }
-        metrics.add_latency("server_latency", &requests.merged_latency(), &labels);
+        metrics.add_latency(metric::SERVER_LATENCY, &requests.merged_latency(), &labels);
     }
 }
 
 fn add_apf(counters: &Counters, metrics: &mut MetricsBuilder) {
     let rejected: f64 = counters.rejected.values().sum();
     if rejected > 0.0 {
-        metrics.add("server_rejected_sum", rejected, "requests", &[]);
+        metrics.add(metric::SERVER_REJECTED_SUM, rejected, "requests", &[]);
     }
     metrics.add_overall_p99(
-        "server_time_in_queues_p99",
+        metric::SERVER_TIME_IN_QUEUES_P99,
         counters.waits.values(),
         counters.completed_requests(),
     );
@@ -228,7 +253,7 @@ fn add_apf(counters: &Counters, metrics: &mut MetricsBuilder) {
             ("flow_schema", key.flow_schema.as_str()),
             ("reason", key.reason.as_str()),
         ];
-        metrics.add("server_rejected", *count, "requests", &labels);
+        metrics.add(metric::SERVER_REJECTED, *count, "requests", &labels);
     }
     for (key, waits) in counters
         .waits
@@ -241,7 +266,7 @@ fn add_apf(counters: &Counters, metrics: &mut MetricsBuilder) {
             ("priority_level", key.priority_level.as_str()),
             ("executed", executed),
         ];
-        metrics.add_latency("server_queue_wait", waits, &labels);
+        metrics.add_latency(metric::SERVER_QUEUE_WAIT, waits, &labels);
     }
 }
 
@@ -265,13 +290,23 @@ fn add_priority_levels(
             continue;
         };
         let labels = [("priority_level", level.as_str())];
-        metrics.add_optional("server_seats", seats.get(level).copied(), "seats", &labels);
-        metrics.add("server_seats_used", used, "ratio", &labels);
+        metrics.add_optional(
+            metric::SERVER_SEATS,
+            seats.get(level).copied(),
+            "seats",
+            &labels,
+        );
+        metrics.add(metric::SERVER_SEATS_USED, used, "ratio", &labels);
         // The average queue length is the total wait time divided by the duration (Little's law).
         let waits = counters.waits.iter();
         let level_waits = waits.filter(|(key, _)| key.priority_level == *level);
         let waited = level_waits.fold(0.0, |sum, (_, waits)| sum + waits.sum());
-        metrics.add("server_queue_length", waited / seconds, "requests", &labels);
+        metrics.add(
+            metric::SERVER_QUEUE_LENGTH,
+            waited / seconds,
+            "requests",
+            &labels,
+        );
     }
 }
 
@@ -284,7 +319,7 @@ fn add_webhooks(counters: &Counters, metrics: &mut MetricsBuilder) {
     for rows in [conversions, admissions] {
         let times = rows.into_iter().map(|(_, times)| times);
         candidates.add_overall_p99(
-            "server_time_in_webhooks_p99",
+            metric::SERVER_TIME_IN_WEBHOOKS_P99,
             times,
             counters.completed_requests(),
         );
@@ -306,25 +341,35 @@ fn add_webhooks(counters: &Counters, metrics: &mut MetricsBuilder) {
     );
     for ((webhook, kind), times) in &rows {
         let labels = [("webhook", webhook.as_str()), ("type", kind.as_str())];
-        metrics.add("server_webhook_calls", times.count(), "requests", &labels);
-        metrics.add("server_webhook_time", times.sum(), "seconds", &labels);
-        metrics.add_latency("server_webhook_latency", times, &labels);
+        metrics.add(
+            metric::SERVER_WEBHOOK_CALLS,
+            times.count(),
+            "requests",
+            &labels,
+        );
+        metrics.add(metric::SERVER_WEBHOOK_TIME, times.sum(), "seconds", &labels);
+        metrics.add_latency(metric::SERVER_WEBHOOK_LATENCY, times, &labels);
     }
 }
 
 /// Adds metrics for storage and for the watch caches in front of it.
 fn add_storage(observations: &Observations, counters: &Counters, metrics: &mut MetricsBuilder) {
     let sizes = observations.changes.gauges();
-    metrics.add_optional("server_storage_size", sizes.storage_bytes, "bytes", &[]);
+    metrics.add_optional(
+        metric::SERVER_STORAGE_SIZE,
+        sizes.storage_bytes,
+        "bytes",
+        &[],
+    );
     for (name, unit, rows) in [
-        ("server_objects", "objects", &sizes.objects),
+        (metric::SERVER_OBJECTS, "objects", &sizes.objects),
         (
-            "server_watch_cache_initializations",
+            metric::SERVER_WATCH_CACHE_INITIALIZATIONS,
             "count",
             &counters.cache_initializations,
         ),
         (
-            "server_terminated_watchers",
+            metric::SERVER_TERMINATED_WATCHERS,
             "watches",
             &counters.terminated_watchers,
         ),
@@ -344,7 +389,7 @@ fn add_storage(observations: &Observations, counters: &Counters, metrics: &mut M
 
 fn add_etcd(counters: &Counters, metrics: &mut MetricsBuilder) {
     metrics.add_overall_p99(
-        "server_time_in_etcd_p99",
+        metric::SERVER_TIME_IN_ETCD_P99,
         counters.etcd.values(),
         counters.completed_requests(),
     );
@@ -363,8 +408,13 @@ fn add_etcd(counters: &Counters, metrics: &mut MetricsBuilder) {
     );
     for ((operation, kind), times) in &rows {
         let labels = [("operation", operation.as_str()), ("type", kind.as_str())];
-        metrics.add("server_etcd_requests", times.count(), "requests", &labels);
-        metrics.add_latency("server_etcd_latency", times, &labels);
+        metrics.add(
+            metric::SERVER_ETCD_REQUESTS,
+            times.count(),
+            "requests",
+            &labels,
+        );
+        metrics.add_latency(metric::SERVER_ETCD_LATENCY, times, &labels);
     }
 }
 
@@ -401,26 +451,31 @@ fn add_intervals(observations: &Observations, metrics: &mut MetricsBuilder) {
         ];
         let seconds = point.elapsed.as_secs_f64().max(1e-9);
         metrics.add_optional(
-            "server_interval_cores_used",
+            metric::SERVER_INTERVAL_CORES_USED,
             point.cpu_seconds.map(|cpu| cpu / seconds),
             "cores",
             &labels,
         );
         if !observations.in_process {
             metrics.add_optional(
-                "server_interval_memory",
+                metric::SERVER_INTERVAL_MEMORY,
                 point.resident_bytes,
                 "bytes",
                 &[&labels[..], peak_bound(observations).as_slice()].concat(),
             );
         }
         metrics.add(
-            "server_interval_rate",
+            metric::SERVER_INTERVAL_RATE,
             point.requests / seconds,
             "requests-per-second",
             &labels,
         );
-        metrics.add_quantile("server_interval_latency_p99", &point.latency, 0.99, &labels);
+        metrics.add_quantile(
+            metric::SERVER_INTERVAL_LATENCY_P99,
+            &point.latency,
+            0.99,
+            &labels,
+        );
     }
 }
 

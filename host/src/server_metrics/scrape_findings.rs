@@ -16,13 +16,13 @@
 //!   is not compared for an in-process simulator, which shares the client's CPU cores.
 
 use kperf_cluster::server_metrics::{Origin, RequestKey, ScrapeError};
-use kperf_report::{self as report, Severity};
+use kperf_report::{Finding, Severity};
 
 use super::{
     Observations,
     client_request_stats::{ClientRequests, ClientStats},
-    finding,
 };
+use kperf_results::names::code;
 use kperf_text::seconds;
 
 /// Quantiles of fewer requests are unreliable.
@@ -35,7 +35,7 @@ const MIN_DIFFERENCE_SECONDS: f64 = 0.010;
 const CPU_SATURATION: f64 = 0.9;
 
 /// Returns findings about the scrapes and about the server's own metrics.
-pub(super) fn scrape_findings(observations: &Observations) -> Vec<report::Finding> {
+pub(super) fn scrape_findings(observations: &Observations) -> Vec<Finding> {
     let mut findings = failure_findings(observations);
     let scrapes = [&observations.before, &observations.after];
     if scrapes
@@ -44,17 +44,15 @@ pub(super) fn scrape_findings(observations: &Observations) -> Vec<report::Findin
         .any(|sample| sample.truncated)
     {
         let message = "the API server's metrics have too many time series, so some request types are missing from the server-side metrics";
-        findings.push(finding(
-            Severity::Warning,
-            "metrics-cut",
+        findings.push(Finding::warning(
+            code::SERVER_METRICS_CUT,
             message.to_owned(),
         ));
     }
     if observations.includes_setup && !observations.before.samples.is_empty() {
         let message = "the API server could not be scraped just before the load started, so its metrics also count the requests sent during the warm-up or while the runners were starting";
-        findings.push(finding(
-            Severity::Info,
-            "window-begins-early",
+        findings.push(Finding::info(
+            code::SERVER_WINDOW_BEGINS_EARLY,
             message.to_owned(),
         ));
     }
@@ -62,7 +60,7 @@ pub(super) fn scrape_findings(observations: &Observations) -> Vec<report::Findin
     findings
 }
 
-fn failure_findings(observations: &Observations) -> Vec<report::Finding> {
+fn failure_findings(observations: &Observations) -> Vec<Finding> {
     let mut findings = Vec::new();
     let severity_if_missing = if observations.mode.is_explicit() {
         Severity::Warning
@@ -81,7 +79,7 @@ fn failure_findings(observations: &Observations) -> Vec<report::Finding> {
             );
             if !reported.contains(&failure.instance) {
                 reported.push(failure.instance.clone());
-                findings.push(finding(Severity::Info, "instance-out-of-reach", message));
+                findings.push(Finding::info(code::SERVER_INSTANCE_OUT_OF_REACH, message));
             }
             continue;
         }
@@ -90,14 +88,14 @@ fn failure_findings(observations: &Observations) -> Vec<report::Finding> {
             continue;
         }
         let code = match failure.error {
-            ScrapeError::Forbidden { .. } => "metrics-forbidden",
-            _ => "metrics-missing",
+            ScrapeError::Forbidden { .. } => code::SERVER_METRICS_FORBIDDEN,
+            _ => code::SERVER_METRICS_MISSING,
         };
         let message = format!(
             "cannot scrape the metrics of the API server at {}: {text}",
             failure.instance
         );
-        findings.push(finding(
+        findings.push(Finding::with_severity(
             if has_samples {
                 Severity::Warning
             } else {
@@ -112,7 +110,7 @@ fn failure_findings(observations: &Observations) -> Vec<report::Finding> {
 }
 
 /// Returns findings for restarts, for instances that appeared or disappeared, and for CPU saturation.
-fn instance_findings(observations: &Observations) -> Vec<report::Finding> {
+fn instance_findings(observations: &Observations) -> Vec<Finding> {
     let mut findings = Vec::new();
     let scrapes = [&observations.before, &observations.after];
     let changes = &observations.changes;
@@ -121,7 +119,7 @@ fn instance_findings(observations: &Observations) -> Vec<report::Finding> {
             "the API server at {} reset its counters during the run and has probably restarted; its metrics omit everything before the reset",
             change.instance
         );
-        findings.push(finding(Severity::Warning, "instance-restarted", message));
+        findings.push(Finding::warning(code::SERVER_INSTANCE_RESTARTED, message));
     }
     // An instance whose scrape failed already has a finding.
     let failed = |instance: &String| {
@@ -142,7 +140,7 @@ fn instance_findings(observations: &Observations) -> Vec<report::Finding> {
             let message = format!(
                 "the API server instance at {instance} {presence}, so its metrics are missing; the instance was added or removed, or the load balancer did not route a scrape to it"
             );
-            findings.push(finding(Severity::Warning, "instance-changed", message));
+            findings.push(Finding::warning(code::SERVER_INSTANCE_CHANGED, message));
         }
     }
     if !observations.in_process {
@@ -155,7 +153,7 @@ fn instance_findings(observations: &Observations) -> Vec<report::Finding> {
                     "the API server at {} used {used:.1} of {cores} CPU cores on average, so its CPU was the bottleneck",
                     change.instance
                 );
-                findings.push(finding(Severity::Info, "cpu-used-up", message));
+                findings.push(Finding::info(code::SERVER_CPU_USED_UP, message));
             }
         }
     }
@@ -166,7 +164,7 @@ fn instance_findings(observations: &Observations) -> Vec<report::Finding> {
 pub(super) fn compare_with_client(
     observations: &Observations,
     client_requests: &ClientRequests,
-) -> Vec<report::Finding> {
+) -> Vec<Finding> {
     let mut findings = Vec::new();
     if !observations.changes.is_complete() {
         return findings;
@@ -193,9 +191,8 @@ pub(super) fn compare_with_client(
         let label = format!("{} {}", key.verb, key.qualified_resource());
         let server = counters.requests.get(key).cloned().unwrap_or_default();
         if is_complete && server.count() < client.responses as f64 {
-            findings.push(finding(
-                Severity::Warning,
-                "fewer-requests",
+            findings.push(Finding::warning(
+                code::SERVER_FEWER_REQUESTS,
                 format!(
                     "{label}: the client counted more responses ({}) than the API server's metrics show ({}); some API server instances behind {} may not have been scraped, or a proxy may have responded instead",
                     client.responses,
@@ -228,7 +225,7 @@ fn compare_latency(
     label: &str,
     client: &ClientStats,
     server: &kperf_cluster::server_metrics::Buckets,
-) -> Option<report::Finding> {
+) -> Option<Finding> {
     for (q, name) in [(0.5, "p50"), (0.99, "p99")] {
         let (Some(client_ns), Some(estimate)) =
             (client.service_time.quantile(q), server.quantile(q))
@@ -239,9 +236,8 @@ fn compare_latency(
         if client_seconds > 2.0 * estimate.upper_bound
             && client_seconds > estimate.upper_bound + MIN_DIFFERENCE_SECONDS
         {
-            return Some(finding(
-                Severity::Warning,
-                "client-sees-more",
+            return Some(Finding::warning(
+                code::SERVER_CLIENT_SEES_MORE,
                 format!(
                     "{label}: {name} latency is at most {} on the server, but {} on the client; the difference was spent on the network, in a proxy, in this client, or waiting for a CPU core of the server",
                     seconds(estimate.upper_bound),
@@ -252,9 +248,8 @@ fn compare_latency(
         if estimate.lower_bound > 1.5 * client_seconds
             && estimate.lower_bound > client_seconds + MIN_DIFFERENCE_SECONDS
         {
-            return Some(finding(
-                Severity::Warning,
-                "server-sees-more",
+            return Some(Finding::warning(
+                code::SERVER_SERVER_SEES_MORE,
                 format!(
                     "{label}: {name} latency is {} on the client, but more than {} on the server, so the client and the server did not measure the same requests; check for other clients that send the same request type",
                     seconds(client_seconds),

@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kperf_formats::latency_component::Component;
+use kperf_formats::{latency_component::Component, report_names::MetricName};
 use kperf_report::{Metric, Report};
 
-const INCIDENT_DEGRADED: &str = "incident_degraded";
+use crate::names::metric;
+
 /// The value of the label `load` for all requests of a run.
 const OVERALL: &str = "overall";
 
@@ -44,7 +45,9 @@ impl<'a> Breakdown<'a> {
             let Some(load) = metric.label("load") else {
                 continue;
             };
-            if is_per_runner(metric) || metric.name == INCIDENT_DEGRADED && metric.value == 0.0 {
+            if is_per_runner(metric)
+                || metric.name == metric::INCIDENT_DEGRADED && metric.value == 0.0
+            {
                 omitted.insert(load);
             } else if let Some(component) = metric.label("component").and_then(Component::parse)
                 && metric.value.is_finite()
@@ -72,14 +75,14 @@ impl<'a> Breakdown<'a> {
         let value = |name, component| values.get(&(name, component)).copied();
         let additions = Component::ALL
             .into_iter()
-            .filter_map(|component| Some((component, value("added_latency", component)?)));
+            .filter_map(|component| Some((component, value(metric::ADDED_LATENCY, component)?)));
         // Components that got faster are left out, so that no share exceeds 100%.
         let growth: f64 = additions.clone().map(|(_, added)| added.max(0.0)).sum();
         let parts = additions.map(|(component, added)| {
-            let cause = value("latency_cause", component);
+            let cause = value(metric::LATENCY_CAUSE, component);
             Part {
                 component,
-                baseline: value("baseline_latency", component),
+                baseline: value(metric::BASELINE_LATENCY, component),
                 added,
                 share: cause.or((added > 0.0).then_some(added / growth)),
                 is_cause: cause.is_some(),
@@ -122,13 +125,13 @@ impl Part {
 }
 
 fn has_name(metric: &Metric) -> bool {
-    [
-        "added_latency",
-        "baseline_latency",
-        "latency_cause",
-        INCIDENT_DEGRADED,
-    ]
-    .contains(&metric.name.as_str())
+    matches!(
+        &MetricName(&metric.name),
+        metric::ADDED_LATENCY
+            | metric::BASELINE_LATENCY
+            | metric::LATENCY_CAUSE
+            | metric::INCIDENT_DEGRADED
+    )
 }
 
 /// Returns true for a metric of a merged report whose value differs between the runs.
@@ -191,7 +194,7 @@ mod tests {
             metric("added_latency", "a", "etcd", 1.0),
             metric("added_latency", "b", "etcd", 2.0),
             metric("added_latency", "unaffected", "etcd", 3.0),
-            metric(INCIDENT_DEGRADED, "unaffected", "", 0.0),
+            metric(metric::INCIDENT_DEGRADED, "unaffected", "", 0.0),
             metric("added_latency", "merged", "webhook", 0.0),
             per_runner,
         ]);

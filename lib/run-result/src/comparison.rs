@@ -2,7 +2,10 @@
 
 use kperf_report::{Outcome, Report};
 
-use crate::{UNRESOLVED_METRICS, named};
+use crate::{
+    named,
+    names::{code, metric},
+};
 
 /// The change of one metric. `change` and its confidence interval from `low` to `high` are relative to `before`.
 #[derive(Clone, Debug)]
@@ -25,17 +28,17 @@ impl<'a> Change<'a> {
         groups.filter_map(|metrics| {
             let find = |name: &str| metrics.iter().find(|metric| metric.name == name);
             let value = |name| find(name).map(|metric| metric.value);
-            let first = find("before").or(find("after"))?;
+            let first = find(metric::BEFORE).or(find(metric::AFTER))?;
             let suffix = first.label("bound").map_or("", |_| " (lower bound)");
             Some(Self {
                 name: [first.label("number")?, first.label("measure")?].join(" ") + suffix,
                 verdict: first.label("verdict").unwrap_or_default(),
                 unit: &first.unit,
-                before: value("before"),
-                after: value("after"),
-                change: value("change"),
-                low: value("change_low"),
-                high: value("change_high"),
+                before: value(metric::BEFORE),
+                after: value(metric::AFTER),
+                change: value(metric::CHANGE),
+                low: value(metric::CHANGE_LOW),
+                high: value(metric::CHANGE_HIGH),
             })
         })
     }
@@ -43,7 +46,7 @@ impl<'a> Change<'a> {
 
 /// Returns true for the report of a comparison or a history.
 pub fn is_comparison(report: &Report) -> bool {
-    named(report, "before").any(|metric| metric.label("verdict").is_some())
+    named(report, metric::BEFORE).any(|metric| metric.label("verdict").is_some())
 }
 
 /// Returns true if a comparison had too few valid runs. Earlier releases mark its metrics without a regression as
@@ -52,5 +55,5 @@ pub fn is_inconclusive_comparison(report: &Report) -> bool {
     let mut findings = report.findings.iter();
     report.answer.outcome() == Some(Outcome::Inconclusive)
         && is_comparison(report)
-        && !findings.any(|finding| finding.code == UNRESOLVED_METRICS)
+        && !findings.any(|finding| finding.code == code::COMPARE_INCONCLUSIVE)
 }

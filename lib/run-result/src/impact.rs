@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use kperf_report::{Metric, Report};
 
-use crate::{breakdown::is_per_runner, named};
+use crate::{breakdown::is_per_runner, named, names::metric};
 
 const PREFIX: &str = "impact_";
 
@@ -67,14 +67,15 @@ pub struct LoadImpact<'a> {
 
 impl<'a> LoadImpact<'a> {
     pub fn from_report(report: &'a Report) -> impl Iterator<Item = Self> {
-        named(report, "incident_slowdown").map(move |slowdown| {
+        named(report, metric::INCIDENT_SLOWDOWN).map(move |slowdown| {
             let load = slowdown.label("load");
             let find = |name| named(report, name).find(|metric| metric.label("load") == load);
             Self {
                 load: load.unwrap_or_default(),
                 slowdown: slowdown.value.min(f64::INFINITY),
-                is_degraded: find("incident_degraded").is_some_and(|metric| metric.value == 1.0),
-                recovery: find("incident_recovery").map(|metric| metric.value),
+                is_degraded: find(metric::INCIDENT_DEGRADED)
+                    .is_some_and(|metric| metric.value == 1.0),
+                recovery: find(metric::INCIDENT_RECOVERY).map(|metric| metric.value),
             }
         })
     }

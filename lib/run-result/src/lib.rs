@@ -6,6 +6,7 @@ mod generator_state;
 mod impact;
 mod invalid_measurement;
 pub mod legacy_messages;
+pub mod names;
 pub mod network;
 pub mod rates;
 mod statuses;
@@ -15,6 +16,7 @@ pub mod workflow;
 
 use kperf_report::{EndState, Metric, Outcome, Report, Threshold};
 
+use self::names::code;
 pub use self::{
     breakdown::{Breakdown, Part},
     comparison::{Change, is_comparison, is_inconclusive_comparison},
@@ -25,15 +27,6 @@ pub use self::{
     step::Step,
 };
 
-/// Code of the finding by which a benchmark that did not pass declares its result inconclusive.
-pub const INCONCLUSIVE: &str = "inconclusive";
-/// Code of the findings that quote the server's message for a failed request.
-pub const SERVER_MESSAGE: &str = "target/server-message";
-/// Code of the findings that quote a `Warning` header.
-pub const SERVER_WARNING: &str = "target/server-warning";
-/// Code of the finding by which a comparison with enough runs declares that some metrics may hide a regression.
-pub const UNRESOLVED_METRICS: &str = "compare/inconclusive";
-
 /// The `reason` of a threshold whose value describes the load generator rather than the server.
 pub const GENERATOR_SATURATED: &str = "the load generator was saturated";
 
@@ -43,11 +36,11 @@ pub fn named<'a>(report: &'a Report, name: &'a str) -> impl Iterator<Item = &'a 
     metrics.filter(move |metric| metric.name == name)
 }
 
-/// Returns the messages of the [`SERVER_MESSAGE`] findings.
+/// Returns the messages of the findings that quote the server.
 pub fn server_messages(report: &Report) -> impl Iterator<Item = &str> {
     let findings = report.findings.iter();
     findings
-        .filter(|finding| finding.code == SERVER_MESSAGE)
+        .filter(|finding| finding.code == code::TARGET_SERVER_MESSAGE)
         .map(|finding| finding.message.as_str())
 }
 
@@ -83,17 +76,17 @@ impl RunResult {
         };
         let has_failed_threshold = has_threshold(ThresholdStatus::Failed);
         match report.answer.outcome() {
-            Some(Outcome::Failed) if has_finding(INCONCLUSIVE) && !has_failed_threshold => {
+            Some(Outcome::Failed) if has_finding(code::INCONCLUSIVE) && !has_failed_threshold => {
                 Self::Inconclusive
             }
             Some(outcome) => outcome.into(),
             _ if !report.answer.is_empty() => Self::Error,
             // Reports of the first release have no outcome, so it is derived from their other fields.
             _ if report.end_state() != Some(EndState::Completed) => Self::Error,
-            _ if has_finding("benchmark/failed") || has_failed_threshold => Self::Fail,
+            _ if has_finding(code::BENCHMARK_FAILED) || has_failed_threshold => Self::Fail,
             _ if report.overall.sent > 0 && report.overall.succeeded == 0 => Self::Inconclusive,
             _ if has_threshold(ThresholdStatus::NotEvaluated) => Self::Inconclusive,
-            _ if has_finding("benchmark/passed") || !report.thresholds.is_empty() => Self::Pass,
+            _ if has_finding(code::BENCHMARK_PASSED) || !report.thresholds.is_empty() => Self::Pass,
             _ => Self::Completed,
         }
     }

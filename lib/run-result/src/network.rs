@@ -2,7 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use kperf_formats::report_names::MetricName;
 use kperf_report::{Labels, Metric, Report, more_is_better};
+
+use crate::names::metric;
 
 /// Key in the report's environment that names the main metric, without [`PREFIX`].
 pub const MAIN_METRIC_KEY: &str = "main_metric";
@@ -50,15 +53,15 @@ impl<'a> Pair<'a> {
             let mean = find(main_metric);
             let interval = find(&format!("{main_metric}{CI_SUFFIX}"))
                 .filter(|interval| mean.is_some_and(|mean| mean.labels == interval.labels));
-            let samples = find("network_samples");
+            let samples = find(metric::NETWORK_SAMPLES);
             Some(Self {
                 labels: &samples.unwrap_or(first).labels,
                 mean: mean.map(|mean| mean.value),
                 unit: mean.map_or("", |mean| &mean.unit),
                 ci_half_width: interval.map(|interval| interval.value),
                 samples: samples.map_or(0.0, |samples| samples.value),
-                error: find("network_error").and_then(|error| error.label("class")),
-                has_cancelled_samples: find("network_cancelled_samples").is_some(),
+                error: find(metric::NETWORK_ERROR).and_then(|error| error.label("class")),
+                has_cancelled_samples: find(metric::NETWORK_CANCELLED_SAMPLES).is_some(),
                 metrics,
             })
         });
@@ -104,8 +107,11 @@ pub fn main_metric(report: &Report) -> Option<&Metric> {
 pub fn tool_metrics(report: &Report) -> impl Iterator<Item = &Metric> {
     report.metrics.iter().filter(move |metric| {
         let is_status = matches!(
-            metric.name.as_str(),
-            "network_samples" | "network_success" | "network_error" | "network_cancelled_samples"
+            &MetricName(&metric.name),
+            metric::NETWORK_SAMPLES
+                | metric::NETWORK_SUCCESS
+                | metric::NETWORK_ERROR
+                | metric::NETWORK_CANCELLED_SAMPLES
         );
         covers(report, metric) && !metric.name.ends_with(CI_SUFFIX) && !is_status
     })

@@ -2,12 +2,7 @@
 
 use kperf_report::{Phase, Report, Series};
 
-/// Metric: successful requests per second.
-pub const REQUEST_THROUGHPUT: &str = "request_throughput";
-/// Metric of a phase: how long iterations were started.
-pub const ARRIVAL_PERIOD: &str = "arrival_period";
-/// Metric of a phase: its length, extended to the last successful response.
-pub const COMPLETION_PERIOD: &str = "completion_period";
+use crate::names::metric;
 
 /// Setting of a phase that is one of the concurrent `loads` of a profile.
 pub const CONCURRENT: &str = "concurrent";
@@ -133,11 +128,11 @@ fn covered_ns(phases: &[&Phase], period_ns: impl Fn(&Phase) -> u64) -> u64 {
 }
 
 pub fn arrival_ns(phase: &Phase) -> u64 {
-    period_ns(phase, ARRIVAL_PERIOD)
+    period_ns(phase, metric::ARRIVAL_PERIOD)
 }
 
 pub fn completion_ns(phase: &Phase) -> u64 {
-    period_ns(phase, COMPLETION_PERIOD)
+    period_ns(phase, metric::COMPLETION_PERIOD)
 }
 
 /// The reports of earlier releases have only the length.
@@ -150,8 +145,8 @@ fn period_ns(phase: &Phase, metric: &str) -> u64 {
 /// True for a phase that was merged from runs at different times. Its length excludes the time between the runs.
 fn has_gaps(phase: &Phase) -> bool {
     let Some((skew, longest)) = phase
-        .metric("start_skew")
-        .zip(phase.metric("longest_runner"))
+        .metric(metric::START_SKEW)
+        .zip(phase.metric(metric::LONGEST_RUNNER))
     else {
         return false;
     };
@@ -187,7 +182,7 @@ mod tests {
                 succeeded: 300,
                 ..Series::default()
             },
-            metrics: vec![Metric::new(COMPLETION_PERIOD, 6.0, "seconds")],
+            metrics: vec![Metric::new(metric::COMPLETION_PERIOD, 6.0, "seconds")],
             ..Phase::default()
         }
     }

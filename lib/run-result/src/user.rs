@@ -2,7 +2,10 @@
 
 use std::{cmp::Reverse, collections::BTreeMap};
 
+use kperf_formats::report_names::MetricName;
 use kperf_report::{Histogram, Report};
+
+use crate::names::metric;
 
 pub const LABEL: &str = "user";
 
@@ -23,16 +26,16 @@ impl<'a> User<'a> {
         for metric in report.metrics.iter().filter(|metric| covers(&metric.name)) {
             if let Some(name) = metric.label(LABEL) {
                 let user = users.entry(name).or_default();
-                match metric.name.as_str() {
-                    "user_sent" => user.sent = metric.value as u64,
-                    "user_failed" => user.failed = metric.value as u64,
-                    "user_rejected" => user.rejected = metric.value as u64,
+                match &MetricName(&metric.name) {
+                    metric::USER_SENT => user.sent = metric.value as u64,
+                    metric::USER_FAILED => user.failed = metric.value as u64,
+                    metric::USER_REJECTED => user.rejected = metric.value as u64,
                     _ => {}
                 }
             }
         }
         for latency in &report.distributions {
-            if latency.name == "user_response"
+            if latency.name == metric::USER_RESPONSE
                 && let Some(user) = latency.label(LABEL).and_then(|name| users.get_mut(name))
             {
                 user.response_time = Some(&latency.times);
@@ -47,7 +50,7 @@ impl<'a> User<'a> {
 /// Returns true if the metric or distribution with this name is a result by user.
 pub fn covers(name: &str) -> bool {
     matches!(
-        name,
-        "user_response" | "user_sent" | "user_failed" | "user_rejected"
+        &MetricName(name),
+        metric::USER_RESPONSE | metric::USER_SENT | metric::USER_FAILED | metric::USER_REJECTED
     )
 }

@@ -2,19 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use kperf_formats::report_names::MetricName;
 use kperf_report::{Counts, Histogram, Metric, Report};
 
-/// The distribution of the time from the scheduled start of an iteration to its last response.
-pub const LATENCY: &str = "workflow";
-pub const STARTED: &str = "workflow_started";
-pub const SUCCEEDED: &str = "workflow_succeeded";
+use crate::names::metric;
+
 /// One metric for each [`REASON_LABEL`].
 pub const FAILED: &str = "workflow_failed";
-pub const ERROR_RATIO: &str = "workflow_error_ratio";
-/// Iterations started per second: plain requests and whole workflows. Only loads with workflows have this metric.
-pub const ITERATION_RATE: &str = "iteration_rate";
-/// A counter that a generator plugin reports, whether or not the plugin has workflows.
-pub const GENERATOR_COUNTER: &str = "generator_counter";
 pub const NAME_LABEL: &str = "name";
 pub const REASON_LABEL: &str = "reason";
 
@@ -40,9 +34,9 @@ impl Workflow {
                 name: name.to_owned(),
                 ..Self::default()
             });
-            let count = match metric.name.as_str() {
-                STARTED => &mut workflow.started,
-                SUCCEEDED => &mut workflow.succeeded,
+            let count = match &MetricName(&metric.name) {
+                metric::WORKFLOW_STARTED => &mut workflow.started,
+                metric::WORKFLOW_SUCCEEDED => &mut workflow.succeeded,
                 _ => {
                     let reason = metric.label(REASON_LABEL).unwrap_or_default();
                     workflow.failures.entry(reason.to_owned()).or_default()
@@ -84,7 +78,8 @@ impl Workflow {
 
     pub fn latency<'a>(&self, report: &'a Report) -> Option<&'a Histogram> {
         let distribution = report.distributions.iter().find(|distribution| {
-            distribution.name == LATENCY && distribution.label(NAME_LABEL) == Some(&self.name)
+            distribution.name == metric::WORKFLOW
+                && distribution.label(NAME_LABEL) == Some(&self.name)
         });
         distribution.map(|distribution| &distribution.times)
     }
@@ -92,20 +87,23 @@ impl Workflow {
 
 /// Returns true for the metrics that count iterations.
 pub fn is_count(name: &str) -> bool {
-    [STARTED, SUCCEEDED, FAILED].contains(&name)
+    matches!(
+        &MetricName(name),
+        metric::WORKFLOW_STARTED | metric::WORKFLOW_SUCCEEDED | metric::WORKFLOW_FAILED
+    )
 }
 
 /// Returns true if a table of workflows shows the metric or distribution with this name, so that other tables can omit
 /// it.
 pub fn covers(name: &str) -> bool {
-    is_count(name) || name == LATENCY || name == ERROR_RATIO
+    is_count(name) || name == metric::WORKFLOW || name == metric::WORKFLOW_ERROR_RATIO
 }
 
 /// Reads the counters of generator plugins. Metrics that repeat are added up.
 pub fn generator_counters<'a>(metrics: impl IntoIterator<Item = &'a Metric>) -> Counts {
     let mut counters = Counts::new();
     for metric in metrics {
-        if metric.name == GENERATOR_COUNTER
+        if metric.name == metric::GENERATOR_COUNTER
             && let Some(name) = metric.label(NAME_LABEL)
         {
             let count = counters.entry(name.to_owned()).or_default();

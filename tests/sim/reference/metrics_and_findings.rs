@@ -4,12 +4,9 @@
 //! Prometheus names are not part of the registry. They are read from the output of the `pushgateway` exporter.
 
 mod model;
-mod name_resolution;
 mod pages;
 mod prometheus_names;
 mod real_reports;
-mod rust_tokens;
 mod sample_report;
 mod source_comparison;
-mod source_scan;
 mod thresholds;

@@ -10,6 +10,7 @@ use super::busy_clients;
 use crate::{
     config::{Pacing, PhaseConfig},
     histogram::TimeHistogram,
+    names::code,
     phase_result::{EndReason, PhaseResult, counter},
     rate_limiter::variable_rate::planned_arrivals,
 };
@@ -85,8 +86,7 @@ pub enum Severity {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Finding {
     pub severity: Severity,
-    /// Identifies the kind of finding: `shard-cpu`, `send-lag`, `stream-wait`, `clients-busy`, `feed-starved`, `dropped`,
-    /// `rate-missed`, `closed-loop`, `no-success`, `interrupted`, `source-failed`, `given-up`.
+    /// One of the constants in [`code`].
     pub code: &'static str,
     /// A message with the measured value and the suggested fix.
     pub message: String,
@@ -192,7 +192,7 @@ impl SendLag {
             };
         Some(Finding {
             severity,
-            code: "send-lag",
+            code: code::SELF_CHECK_SEND_LAG,
             message: format!(
                 "requests were sent late (send lag p99 {:.1} ms) because the load generator's machine is too busy; free one CPU \
                  core per thread, or lower the rate",
@@ -244,7 +244,7 @@ fn check_cpu(
                     Some(send_lag) if send_lag.overhead < limit::OVERHEAD_SATURATED => Severity::Warning,
                     _ => severity,
                 },
-                code: "shard-cpu",
+                code: code::SELF_CHECK_SHARD_CPU,
                 message: format!(
                     "load generator thread {} used {:.0}% of a core and waited for a CPU {:.0}% of the time, so it may have been \
                      the bottleneck; raise --shards if cores are free, add machines, or reduce the load",
@@ -287,7 +287,7 @@ fn check_clients(result: &PhaseResult, phase: &PhaseConfig, findings: &mut Vec<F
     };
     findings.push(Finding {
         severity: Severity::Note,
-        code: "clients-busy",
+        code: code::SELF_CHECK_CLIENTS_BUSY,
         message: format!(
             "requests waited up to {max_wait:.1?} for a client, which counts as response time: {}",
             busy_clients::explain(result, phase)
@@ -324,7 +324,7 @@ fn check_feed(result: &PhaseResult, findings: &mut Vec<Finding>) {
         };
         findings.push(Finding {
             severity,
-            code: "feed-starved",
+            code: code::SELF_CHECK_FEED_STARVED,
             message: format!(
                 "the generator plugin had no request ready for {starved} of the scheduled requests ({:.1}%) because the plugin is too \
                  slow or waits for responses; use {or_shards}a faster generator",
@@ -343,7 +343,7 @@ fn check_dropped(
     if phase.pacing == Pacing::ClosedLoop && !result.is_replay {
         findings.push(Finding {
             severity: Severity::Note,
-            code: "closed-loop",
+            code: code::SELF_CHECK_CLOSED_LOOP,
             message: "closed loop: latency is subject to coordinated omission; set a rate for open-loop load".to_owned(),
         });
         return;
@@ -368,7 +368,7 @@ fn check_dropped(
         };
         findings.push(Finding {
             severity,
-            code: "dropped",
+            code: code::SELF_CHECK_DROPPED,
             message: format!(
                 "{dropped} of the scheduled requests ({:.1}%) were never sent: {reason}",
                 share * 100.0
@@ -402,7 +402,7 @@ fn check_rate(result: &PhaseResult, phase: &PhaseConfig, findings: &mut Vec<Find
     {
         findings.push(Finding {
             severity: Severity::Warning,
-            code: "rate-missed",
+            code: code::SELF_CHECK_RATE_MISSED,
             message: format!(
                 "only {sent} of {:.0} requests were sent: the generator plugin finished early or could not sustain the rate",
                 expected.min(total)
@@ -417,14 +417,14 @@ fn check_end(result: &PhaseResult, findings: &mut Vec<Finding>) {
         EndReason::Completed | EndReason::Unreachable(_) => {}
         EndReason::Interrupted => findings.push(Finding {
             severity: Severity::Note,
-            code: "interrupted",
+            code: code::SELF_CHECK_INTERRUPTED,
             message:
                 "the phase was interrupted; the metrics cover only the requests sent until then"
                     .to_owned(),
         }),
         EndReason::Failed(error) => findings.push(Finding {
             severity: Severity::Error,
-            code: "source-failed",
+            code: code::SELF_CHECK_SOURCE_FAILED,
             message: format!("the phase ended early: {}", error.message),
         }),
     }
@@ -432,7 +432,7 @@ fn check_end(result: &PhaseResult, findings: &mut Vec<Finding>) {
     if sent > 0 && result.series.iter().all(|series| series.succeeded == 0) {
         findings.push(Finding {
             severity: Severity::Error,
-            code: "no-success",
+            code: code::SELF_CHECK_NO_SUCCESS,
             message: format!(
                 "no request succeeded ({sent} sent), so no latency was measured; see the errors of each request type"
             ),
@@ -450,7 +450,7 @@ fn check_abandoned(result: &PhaseResult, findings: &mut Vec<Finding>) {
         };
         findings.push(Finding {
             severity: Severity::Note,
-            code: "given-up",
+            code: code::SELF_CHECK_GIVEN_UP,
             message: format!(
                 "requests still in flight at the end of the load were abandoned ({abandoned} in total); they count as failures, \
                  and their response time is the time until they were abandoned{advice}"

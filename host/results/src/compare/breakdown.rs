@@ -5,12 +5,15 @@
 
 use std::collections::BTreeMap;
 
-use kperf_formats::latency_component::Component;
+use kperf_formats::{latency_component::Component, report_names::MetricName};
 use kperf_report::{Finding, Metric, Report, labels};
 use run_result::Breakdown;
 
 use super::significance::ALPHA_PER_TAIL;
-use crate::statistics::{t_critical, welch_satterthwaite};
+use crate::{
+    names::{code, metric},
+    statistics::{t_critical, welch_satterthwaite},
+};
 
 /// The share of the added latency that a component must explain to be named as the cause.
 const MIN_CAUSE_SHARE: f64 = 2.0 / 3.0;
@@ -47,7 +50,7 @@ pub(super) fn one_sided_finding(before: &[&Report], after: &[&Report]) -> Option
     let message = format!(
         "the runs {side} the change have no latency breakdown; repeat them with this release to see which component regressed"
     );
-    Some(Finding::info("compare/no-breakdown", message))
+    Some(Finding::info(code::COMPARE_NO_BREAKDOWN, message))
 }
 
 /// Summarises a breakdown: `mean latency (overall) +10.0ms, caused by etcd (90%)`.
@@ -73,8 +76,10 @@ fn times_by_load<'a>(runs: &[&'a Report]) -> BTreeMap<&'a str, Vec<Times>> {
         let mut run_loads: BTreeMap<&str, Times> = BTreeMap::new();
         for metric in &run.metrics {
             // A run that has its own baseline, such as an incident, reports its time as the sum of both metrics.
-            if ["added_latency", "baseline_latency"].contains(&metric.name.as_str())
-                && Breakdown::covers(metric)
+            if matches!(
+                &MetricName(&metric.name),
+                metric::ADDED_LATENCY | metric::BASELINE_LATENCY
+            ) && Breakdown::covers(metric)
                 && metric.value.is_finite()
                 && let Some(load) = metric.label("load")
                 && let Some(component) = metric.label("component").and_then(Component::parse)
@@ -141,17 +146,21 @@ fn load_metrics(load: &str, components: &[ComponentSamples]) -> Vec<Metric> {
         };
         let (baseline, added) = (mean(&samples.before), samples.added());
         metrics.push(labelled(Metric::new(
-            "baseline_latency",
+            metric::BASELINE_LATENCY,
             baseline,
             "seconds",
         )));
-        metrics.push(labelled(Metric::new("added_latency", added, "seconds")));
+        metrics.push(labelled(Metric::new(
+            metric::ADDED_LATENCY,
+            added,
+            "seconds",
+        )));
         let share = added / growth;
         if share >= MIN_CAUSE_SHARE
             && samples.component != Component::Unattributed
             && samples.has_grown_significantly()
         {
-            metrics.push(labelled(Metric::new("latency_cause", share, "ratio")));
+            metrics.push(labelled(Metric::new(metric::LATENCY_CAUSE, share, "ratio")));
         }
     }
     metrics

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use kperf_report::{Finding, Phase, Report, Severity};
 
 use super::metric_extraction::{Measure, loads, observations};
+use crate::names::code;
 
 /// The prefix of the entries in a report's `environment` that describe the configuration of a benchmark.
 pub const SETTING_PREFIX: &str = "setting/";
@@ -105,8 +106,8 @@ pub(super) fn differences(before: &[&Report], after: &[&Report]) -> Vec<Finding>
     }
     let mut findings = Vec::new();
     for (conditions, severity, code) in [
-        (&settings, Severity::Warning, "compare/settings"),
-        (&environment, Severity::Info, "compare/conditions"),
+        (&settings, Severity::Warning, code::COMPARE_SETTINGS),
+        (&environment, Severity::Info, code::COMPARE_CONDITIONS),
     ] {
         let differing: Vec<String> = conditions
             .iter()
@@ -151,7 +152,7 @@ pub(super) fn check_interleaved(before: &[&Report], after: &[&Report]) -> Option
     let in_blocks = precedes(&before, &after) || precedes(&after, &before);
     (in_blocks && before.len() + after.len() > 2).then(|| {
         let message = "the runs were not interleaved, so drift in the environment can look like a regression or an improvement; alternate the before and after runs";
-        Finding::info("compare/not-in-turns", message)
+        Finding::info(code::COMPARE_NOT_IN_TURNS, message)
     })
 }
 

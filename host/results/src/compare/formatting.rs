@@ -9,15 +9,13 @@ use run_result::Breakdown;
 use super::{
     Comparison, Row, Verdict, breakdown,
     inconclusive::{UNRESOLVED_SUMMARY, has_unresolved_metrics},
-    run_selection::EXCLUDED_RUNS,
 };
 use crate::{
     lower_bound::{AT_LEAST, BOUND_LABEL},
+    names::{code, metric},
     report_builder::{self, ExtraResults, RunMetadata},
 };
 
-/// Finding code that test result exporters report as a skipped test.
-const NOT_MEASURED: &str = "not-measured";
 /// Maximum length of the explanation for excluded runs, in bytes.
 const MAX_REASONS_LEN: usize = 500;
 
@@ -115,7 +113,7 @@ impl Comparison {
 pub(super) fn result_message(summary: &str, findings: &[Finding]) -> String {
     let exclusions: Vec<&str> = findings
         .iter()
-        .filter(|finding| finding.code == EXCLUDED_RUNS)
+        .filter(|finding| finding.code == code::COMPARE_LEFT_OUT)
         .map(|finding| finding.message.as_str())
         .collect();
     if exclusions.is_empty() {
@@ -146,7 +144,7 @@ pub(super) fn report_from_rows(
     let not_measured = inconclusive.iter().map(|row| {
         let subject = format!("{} {}", row.name, row.measure);
         let message = format!("{subject} is not evaluated ({})", row.verdict);
-        (subject, Finding::info(NOT_MEASURED, message))
+        (subject, Finding::info(code::NOT_MEASURED, message))
     });
     let facts = RunMetadata {
         run_id,
@@ -233,11 +231,11 @@ impl Row {
         // JSON cannot represent infinity.
         let high = high.clamp(f64::MIN, f64::MAX);
         let mut metrics = [
-            metric("change", self.change, "ratio"),
-            metric("change_low", low, "ratio"),
-            metric("change_high", high, "ratio"),
-            metric("before", self.before, unit),
-            metric("after", self.after, unit),
+            metric(metric::CHANGE, self.change, "ratio"),
+            metric(metric::CHANGE_LOW, low, "ratio"),
+            metric(metric::CHANGE_HIGH, high, "ratio"),
+            metric(metric::BEFORE, self.before, unit),
+            metric(metric::AFTER, self.after, unit),
         ];
         if self.is_lower_bound {
             for metric in &mut metrics {

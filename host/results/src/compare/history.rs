@@ -20,6 +20,7 @@ use super::{
     significance::{Samples, Sampling, SplitTest},
     tolerance,
 };
+use crate::names::code;
 
 /// If a metric has no change point, this many of the most recent runs are compared with the earlier runs.
 const RECENT_RUNS: usize = 5;
@@ -136,7 +137,7 @@ fn discontinued_metrics_finding(series: &[MetricSeries], runs: usize) -> Option<
             "metrics missing from the most recent runs were not evaluated: {}",
             abbreviate_list(names)
         );
-        Finding::warning("compare/gone", message)
+        Finding::warning(code::COMPARE_GONE, message)
     })
 }
 

@@ -1,9 +1,9 @@
 //! Handles comparisons whose runs cannot rule out a regression.
 
 use kperf_report::Finding;
-use run_result::UNRESOLVED_METRICS;
 
 use super::{Measure, Row, Verdict, abbreviate_list};
+use crate::names::code;
 
 /// The conclusion if there is an [`unresolved_finding`]. The finding names the metrics and the next step.
 pub(super) const UNRESOLVED_SUMMARY: &str =
@@ -39,7 +39,7 @@ pub(super) fn unresolved_finding<'a>(rows: impl Iterator<Item = &'a Row>) -> Opt
             "a regression cannot be ruled out in {}; add runs, make them longer, or raise the tolerance with {flags}",
             abbreviate_list(names)
         );
-        Finding::warning(UNRESOLVED_METRICS, message)
+        Finding::warning(code::COMPARE_INCONCLUSIVE, message)
     })
 }
 
@@ -47,5 +47,5 @@ pub(super) fn unresolved_finding<'a>(rows: impl Iterator<Item = &'a Row>) -> Opt
 pub(super) fn has_unresolved_metrics(findings: &[Finding]) -> bool {
     findings
         .iter()
-        .any(|finding| finding.code == UNRESOLVED_METRICS)
+        .any(|finding| finding.code == code::COMPARE_INCONCLUSIVE)
 }

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, fmt, str::FromStr};
 
+use kperf_formats::report_names::{FindingCode, MetricName};
 use kperf_report::{Finding, Histogram, Phase, Report, Series};
 use run_result::{
     expected_statuses,
@@ -11,7 +12,9 @@ use run_result::{
 
 use super::own_traffic::OwnTraffic;
 use crate::{
-    lower_bound::is_lower_bound, terminal_summary::number_format::labels as format_labels,
+    lower_bound::is_lower_bound,
+    names::{code, metric},
+    terminal_summary::number_format::labels as format_labels,
     user_results::is_user_result,
 };
 
@@ -188,7 +191,8 @@ impl FromStr for Measure {
 /// Returns all observations of a report. A name occurs at most once per measure.
 pub(super) fn observations(report: &Report) -> Vec<Observation> {
     let mut collector = Collector(Vec::new());
-    let is_busy = |finding: &Finding| finding.is_error() && finding.code == "self-check/shard-cpu";
+    let is_busy =
+        |finding: &Finding| finding.is_error() && finding.code == code::SELF_CHECK_SHARD_CPU;
     let min_lag = if report.findings.iter().any(is_busy) {
         0.0
     } else {
@@ -211,7 +215,7 @@ pub(super) fn observations(report: &Report) -> Vec<Observation> {
         let name = format!("{}{labels}", distribution.name);
         collector.add_quantiles(&name, &distribution.times, true);
         let workflow = workflows.iter().find(|workflow| {
-            distribution.name == workflow::LATENCY
+            distribution.name == metric::WORKFLOW
                 && distribution.label(workflow::NAME_LABEL) == Some(&workflow.name)
         });
         let (failed, total) = match workflow {
@@ -243,8 +247,8 @@ pub(super) fn observations(report: &Report) -> Vec<Observation> {
 pub(super) fn has_success(report: &Report) -> bool {
     let is_failure = |finding: &Finding| {
         let is_server_failure = matches!(
-            &*finding.code,
-            "self-check/dropped" | "self-check/no-success"
+            &FindingCode(&finding.code),
+            code::SELF_CHECK_DROPPED | code::SELF_CHECK_NO_SUCCESS
         );
         finding.is_error() && is_server_failure
     };
@@ -346,7 +350,7 @@ impl Collector {
             self.add_error_ratio(&name, rejected.min(sent), sent, true);
         }
         // Retries within workflows raise the rate of requests, which is no improvement.
-        let (rate_name, rate) = match phase.metric(workflow::ITERATION_RATE) {
+        let (rate_name, rate) = match phase.metric(metric::ITERATION_RATE) {
             Some(rate) => (format!("{name}: iterations"), rate),
             None => (name.to_owned(), Rates::from_phases(&[phase]).throughput),
         };
@@ -377,15 +381,15 @@ impl Collector {
             .iter()
             .filter(|metric| metric.label("part").is_none())
         {
-            let (name, measure) = match &*metric.name {
-                "reconcile_throughput" => (
+            let (name, measure) = match &MetricName(&metric.name) {
+                metric::RECONCILE_THROUGHPUT => (
                     metric.label("operation").unwrap_or("all"),
                     Measure::Throughput,
                 ),
-                "controller_cpu_per_object" => ("an object", Measure::Cpu),
-                "controller_requests_per_object" => ("an object", Measure::Requests),
-                "controller_peak_memory" => ("process", Measure::Memory),
-                "controller_queue_wait" => ("queue wait", Measure::Mean),
+                metric::CONTROLLER_CPU_PER_OBJECT => ("an object", Measure::Cpu),
+                metric::CONTROLLER_REQUESTS_PER_OBJECT => ("an object", Measure::Requests),
+                metric::CONTROLLER_PEAK_MEMORY => ("process", Measure::Memory),
+                metric::CONTROLLER_QUEUE_WAIT => ("queue wait", Measure::Mean),
                 _ => continue,
             };
             let name = format!("controller: {name}");
@@ -399,7 +403,7 @@ impl Collector {
             total.map(|metric| metric.value as u64)
         };
         if let Some((failed, all)) =
-            count("controller_reconcile_errors").zip(count("controller_reconciles"))
+            count(metric::CONTROLLER_RECONCILE_ERRORS).zip(count(metric::CONTROLLER_RECONCILES))
         {
             self.add_error_ratio("controller: reconciles", failed.min(all), all, false);
         }
@@ -411,16 +415,17 @@ impl Collector {
         if let Some(cpu) = own_traffic.server_cpu_per_request() {
             self.add("server: a request", Measure::Cpu, cpu, false);
         }
-        let mut peaks = named("server_memory").filter(|metric| metric.label("when") == Some("max"));
+        let mut peaks =
+            named(metric::SERVER_MEMORY).filter(|metric| metric.label("when") == Some("max"));
         let memory = peaks.clone().map(|metric| metric.value).sum();
         if let Some(observation) = self.add("server: all instances", Measure::Memory, memory, false)
         {
             observation.is_lower_bound = peaks.any(|peak| is_lower_bound(peak, report));
         }
         for (prefix, name) in [
-            ("", "server_latency"),
-            ("etcd ", "server_etcd_latency"),
-            ("queue of ", "server_queue_wait"),
+            ("", metric::SERVER_LATENCY),
+            ("etcd ", metric::SERVER_ETCD_LATENCY),
+            ("queue of ", metric::SERVER_QUEUE_WAIT),
         ] {
             for metric in named(name).filter(|metric| metric.label("quantile") == Some("mean")) {
                 let labels: Vec<&str> = metric
@@ -462,10 +467,10 @@ fn send_lags(phase: &Phase, min_lag: f64) -> [f64; 2] {
             .map(|metric| (metric.value - tick).max(0.0));
         lags.reduce(f64::max)
     };
-    match max_lag("send_lag_p99") {
+    match max_lag(metric::SEND_LAG_P99) {
         Some(p99) if p99 >= min_lag && has_enough_lag_samples(phase) => {
             // Without a p50, use the p99 as an upper bound.
-            [max_lag("send_lag_p50").unwrap_or(p99), p99]
+            [max_lag(metric::SEND_LAG_P50).unwrap_or(p99), p99]
         }
         _ => [0.0; 2],
     }

@@ -5,7 +5,10 @@
 
 use std::collections::BTreeMap;
 
+use kperf_formats::report_names::MetricName;
 use kperf_report::{Metric, Report};
+
+use crate::names::{code, metric};
 
 /// A server-side metric that counts less than this fraction of the matching requests has another source. For example,
 /// cached reads do not cause the few etcd reads of their resource.
@@ -14,9 +17,9 @@ const MIN_COUNT_RATIO: f64 = 0.05;
 const MIN_PRIORITY_LEVEL_RATIO: f64 = 0.5;
 /// Findings which show that the server's CPU time covers other requests than the report.
 const OTHER_REQUESTS: [&str; 3] = [
-    "server/of-all-groups",
-    "server/window-begins-early",
-    "server/instance-restarted",
+    code::SERVER_OF_ALL_GROUPS.as_str(),
+    code::SERVER_WINDOW_BEGINS_EARLY.as_str(),
+    code::SERVER_INSTANCE_RESTARTED.as_str(),
 ];
 
 /// The requests that a run sent.
@@ -59,9 +62,9 @@ impl<'a> OwnTraffic<'a> {
             findings.any(|finding| OTHER_REQUESTS.contains(&finding.code.as_str()));
         // Merged runs have each scraped the same server, possibly at the same time.
         let may_overlap = self
-            .metrics("server_cpu")
+            .metrics(metric::SERVER_CPU)
             .any(|cpu| cpu.label("runner").is_some());
-        let seconds: f64 = self.metrics("server_cpu").map(|cpu| cpu.value).sum();
+        let seconds: f64 = self.metrics(metric::SERVER_CPU).map(|cpu| cpu.value).sum();
         let sent = self.by_type.values().sum::<f64>() + self.unclassified;
         (sent > 0.0 && !covers_other_requests && !may_overlap).then(|| seconds / sent)
     }
@@ -69,16 +72,18 @@ impl<'a> OwnTraffic<'a> {
     /// Returns true if the run's requests contribute to this server-side latency.
     pub(super) fn includes(&self, latency: &Metric) -> bool {
         let label = |name| latency.label(name).unwrap_or_default();
-        match latency.name.as_str() {
-            "server_latency" => self.explains("server_requests", latency, |request| {
+        match &MetricName(&latency.name) {
+            metric::SERVER_LATENCY => self.explains(metric::SERVER_REQUESTS, latency, |request| {
                 request.verb == canonical_verb(label("verb"))
                     && request.resource == label("resource")
             }),
-            "server_etcd_latency" => self.explains("server_etcd_requests", latency, |request| {
-                request.resource.split('/').next() == Some(label("type"))
-                    && request.uses_etcd_operation(label("operation"))
-            }),
-            "server_queue_wait" => self.uses_priority_level(label("priority_level")),
+            metric::SERVER_ETCD_LATENCY => {
+                self.explains(metric::SERVER_ETCD_REQUESTS, latency, |request| {
+                    request.resource.split('/').next() == Some(label("type"))
+                        && request.uses_etcd_operation(label("operation"))
+                })
+            }
+            metric::SERVER_QUEUE_WAIT => self.uses_priority_level(label("priority_level")),
             _ => false,
         }
     }
@@ -114,13 +119,15 @@ impl<'a> OwnTraffic<'a> {
     /// Derives the number of requests in a priority level from its queue length and mean wait, by Little's law.
     fn priority_level_requests(&self, level: &str) -> Option<f64> {
         let is_level = |metric: &&Metric| metric.label("priority_level") == Some(level);
-        let length = self.metrics("server_queue_length").find(is_level)?;
+        let length = self.metrics(metric::SERVER_QUEUE_LENGTH).find(is_level)?;
         let mean_wait = self
-            .metrics("server_queue_wait")
+            .metrics(metric::SERVER_QUEUE_WAIT)
             .filter(|wait| wait.label("quantile") == Some("mean"))
             .filter(|wait| wait.label("executed") == Some("true"))
             .find(is_level)?;
-        let seconds = self.metrics("server_observed_time").map(|time| time.value);
+        let seconds = self
+            .metrics(metric::SERVER_OBSERVED_TIME)
+            .map(|time| time.value);
         Some(length.value * seconds.reduce(f64::max)? / mean_wait.value)
     }
 

@@ -2,15 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use kperf_formats::report_names::FindingCode;
 use kperf_report::{Finding, LoadGeneratorStatus, Report};
 
 use super::{
     abbreviate_list,
     metric_extraction::{has_enough_lag_samples, has_success, loads, observations},
 };
-
-/// Finding code for excluded runs.
-pub(super) const EXCLUDED_RUNS: &str = "compare/left-out";
+use crate::names::code;
 
 /// Returns the runs that completed, had a successful request, and were not limited by the load generator. Runs with an
 /// overloaded server are valid, because a comparison should detect the overload. Runs with send lag are valid, because
@@ -44,16 +43,21 @@ fn self_check_errors(report: &Report) -> impl Iterator<Item = &Finding> {
 
 /// True if the report shows how much this error affected the metrics.
 fn has_known_effect(report: &Report, error: &Finding) -> bool {
-    let has = |check: &str| {
+    let has = |check: &FindingCode| {
         let mut codes = report.findings.iter().map(|finding| finding.code.as_str());
-        codes.any(|code| code.strip_prefix("self-check/") == Some(check))
+        codes.any(|code| code == check)
     };
-    match error.code.as_str() {
-        "self-check/dropped" | "self-check/no-success" | "self-check/send-lag" => true,
+    match &FindingCode(&error.code) {
+        code::SELF_CHECK_DROPPED | code::SELF_CHECK_NO_SUCCESS | code::SELF_CHECK_SEND_LAG => true,
         // A saturated core reads responses as late as it sends requests. The send lag therefore shows the effect,
         // provided that a client was free whenever a request was scheduled.
-        "self-check/shard-cpu" => {
-            let masking_checks = ["closed-loop", "clients-busy", "stream-wait", "dropped"];
+        code::SELF_CHECK_SHARD_CPU => {
+            let masking_checks = [
+                code::SELF_CHECK_CLOSED_LOOP,
+                code::SELF_CHECK_CLIENTS_BUSY,
+                code::SELF_CHECK_STREAM_WAIT,
+                code::SELF_CHECK_DROPPED,
+            ];
             let is_bounded =
                 has_lag_bias(report) && loads(report).all(|(_, load)| has_enough_lag_samples(load));
             is_bounded && !masking_checks.into_iter().any(has)
@@ -90,7 +94,7 @@ pub(super) fn exclusion_findings(
             kperf_text::count(reports.len(), "run"),
             abbreviate_list(names)
         );
-        Finding::warning(EXCLUDED_RUNS, message)
+        Finding::warning(code::COMPARE_LEFT_OUT, message)
     });
     reasons.collect()
 }

@@ -24,6 +24,7 @@ use super::{
 };
 use crate::{
     histogram::DecodeCache,
+    names::{code, metric},
     ordered_map::OrderedMap,
     report_builder::{rate_metrics, rfc3339},
     series_aggregation::{HistogramSum, SeriesSum, sum_by_name},
@@ -181,7 +182,7 @@ impl Accumulator {
             metrics.extend(rate_metrics(Rates::from_phases(&merged_phases)));
         }
         let reports = self.runners.len();
-        metrics.push(Metric::new("runners", reports as f64, "count"));
+        metrics.push(Metric::new(metric::RUNNERS, reports as f64, "count"));
         metrics.extend(start_skew);
         metrics.push(self.periods.longest_runner());
         metrics.extend(self.metrics.finish(reports));
@@ -250,28 +251,28 @@ impl Accumulator {
             let (status, runners) = (self.generator_status.status, &self.generator_status.runners);
             if status != LoadGeneratorStatus::Ok {
                 let message = format!("{runners} reported the load generator status `{status}`");
-                findings.push(Finding::info("merge/verdict", message));
+                findings.push(Finding::info(code::MERGE_VERDICT, message));
             }
             let (ended, runners) = (self.ended.status, &self.ended.runners);
             if ended != EndState::Completed {
                 let message = format!(
                     "{runners} did not complete ({ended}); the partial measurements are included"
                 );
-                findings.push(Finding::warning("merge/ended", message));
+                findings.push(Finding::warning(code::MERGE_ENDED, message));
             }
             if self.servers.unanimous().is_none() {
                 let message = format!(
                     "the reports come from different servers: {}",
                     self.servers.joined()
                 );
-                findings.push(Finding::info("merge/servers", message));
+                findings.push(Finding::info(code::MERGE_SERVERS, message));
             }
             if self.versions.unanimous().is_none() {
                 let message = format!(
                     "the reports come from different kperf-host versions: {}",
                     self.versions.joined()
                 );
-                findings.push(Finding::info("merge/host-versions", message));
+                findings.push(Finding::info(code::MERGE_HOST_VERSIONS, message));
             }
         }
         let phases = || self.phases.entries.iter().map(|(_, phase)| phase);
@@ -281,33 +282,33 @@ impl Accumulator {
         {
             let message = "not all runs overlapped; durations and rates exclude the gaps between runs, and the target rate is the sum \
                            of the runs' target rates";
-            findings.push(Finding::info("merge/apart", message));
+            findings.push(Finding::info(code::MERGE_APART, message));
         }
         if self.objects > 0 {
             let message = format!(
                 "the details of {} are only in the individual reports; the latency distributions are merged",
                 kperf_text::count(self.objects, "tracked object")
             );
-            findings.push(Finding::info("merge/objects", message));
+            findings.push(Finding::info(code::MERGE_OBJECTS, message));
         }
         if self.has_discarded_raw {
             let message = "raw data was omitted; use --raw-data to merge it";
-            findings.push(Finding::info("merge/raw-data", message));
+            findings.push(Finding::info(code::MERGE_RAW_DATA, message));
         }
         if phases().any(|phase| phase.is_raw_partial) {
             let message = "raw data was omitted: some reports contain no raw data, and partial data would be misleading";
-            findings.push(Finding::warning("merge/raw-data", message));
+            findings.push(Finding::warning(code::MERGE_RAW_DATA, message));
         }
         if let Some(reason) = self.intervals.mismatch {
             let message = format!("per-interval metrics were omitted: {reason}");
-            findings.push(Finding::info("merge/intervals", message));
+            findings.push(Finding::info(code::MERGE_INTERVALS, message));
         }
         if self.intervals.dropped > 0 {
             let message = format!(
                 "omitted {} from the merged report: too many intervals",
                 kperf_text::count(self.intervals.dropped, "interval")
             );
-            findings.push(Finding::info("merge/intervals", message));
+            findings.push(Finding::info(code::MERGE_INTERVALS, message));
         }
         let dropped_in_phases = phases().map(|phase| phase.metrics.dropped);
         let dropped = self.metrics.dropped + dropped_in_phases.sum::<u64>();
@@ -316,7 +317,7 @@ impl Accumulator {
                 "omitted {} from the merged report: too many distinct metrics",
                 kperf_text::count(dropped, "metric value")
             );
-            findings.push(Finding::info("merge/metrics", message));
+            findings.push(Finding::info(code::MERGE_METRICS, message));
         }
         findings
     }

@@ -5,10 +5,7 @@
 
 use kperf_report::Metric;
 
-/// Metric of a merged report: the spread of the runners' start times.
-pub(super) const START_SKEW: &str = "start_skew";
-/// Metric of a merged report: the duration of the slowest runner.
-pub(super) const LONGEST_RUNNER: &str = "longest_runner";
+use crate::names::metric;
 
 #[derive(Debug, Default)]
 pub(super) struct ActivePeriods {
@@ -27,9 +24,9 @@ impl ActivePeriods {
             let metric = metrics.iter().find(|metric| metric.name == name)?;
             Some((metric.value * 1e9).round() as u64)
         };
-        let max_length_ns = ns(LONGEST_RUNNER).unwrap_or(length_ns);
+        let max_length_ns = ns(metric::LONGEST_RUNNER).unwrap_or(length_ns);
         self.max_length_ns = self.max_length_ns.max(max_length_ns);
-        self.inner_skew_ns = self.inner_skew_ns.max(ns(START_SKEW).unwrap_or(0));
+        self.inner_skew_ns = self.inner_skew_ns.max(ns(metric::START_SKEW).unwrap_or(0));
         self.latest_start_unix_us = self.latest_start_unix_us.max(start_unix_us);
 
         let start = start_unix_us.saturating_mul(1_000);
@@ -66,11 +63,11 @@ impl ActivePeriods {
         } else {
             skew_us.saturating_mul(1_000)
         };
-        seconds(START_SKEW, self.inner_skew_ns.max(outer_skew_ns))
+        seconds(metric::START_SKEW, self.inner_skew_ns.max(outer_skew_ns))
     }
 
     pub(super) fn longest_runner(&self) -> Metric {
-        seconds(LONGEST_RUNNER, self.max_length_ns)
+        seconds(metric::LONGEST_RUNNER, self.max_length_ns)
     }
 }
 

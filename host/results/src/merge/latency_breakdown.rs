@@ -9,7 +9,7 @@ use kperf_formats::latency_component::Component;
 use kperf_report::{Metric, Report};
 use run_result::Breakdown;
 
-use crate::response_counts::ResponseCounts;
+use crate::{names::metric, response_counts::ResponseCounts};
 
 #[derive(Debug, Default)]
 pub(super) struct MeanBreakdown {
@@ -34,7 +34,7 @@ impl MeanBreakdown {
         };
         self.responses += responses;
         let is_part = |metric: &mut Metric| {
-            metric.name == "added_latency" && metric.label("load") == Some(load.as_str())
+            metric.name == metric::ADDED_LATENCY && metric.label("load") == Some(load.as_str())
         };
         for metric in report.metrics.extract_if(.., is_part) {
             if let Some(component) = metric.label("component").and_then(Component::parse)

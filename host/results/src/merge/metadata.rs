@@ -5,9 +5,8 @@ use std::fmt;
 
 use kperf_engine::warning_header::MAX_WARNINGS;
 use kperf_report::{EndState, Finding, Labels, LoadGeneratorStatus};
-use run_result::SERVER_WARNING;
 
-use crate::ordered_map::OrderedMap;
+use crate::{names::code, ordered_map::OrderedMap};
 
 /// Maximum number of runners that are listed by name.
 const MAX_LISTED_RUNNERS: usize = 3;
@@ -178,7 +177,7 @@ pub(super) struct Findings {
 
 impl Findings {
     pub(super) fn add(&mut self, runner: &str, finding: Finding) {
-        if finding.code == SERVER_WARNING {
+        if finding.code == code::TARGET_SERVER_WARNING {
             if self.server_warnings.len() <= MAX_WARNINGS
                 && !self.server_warnings.contains(&finding)
             {

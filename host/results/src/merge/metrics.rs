@@ -8,11 +8,11 @@
 //! with the label `runner`. Many different values are reduced to the minimum, mean and maximum, with the label
 //! `of_runners`.
 
+use kperf_formats::report_names::MetricName;
 use kperf_report::{Labels, Metric};
-use run_result::{rates, workflow};
+use run_result::workflow;
 
-use super::active_periods::{LONGEST_RUNNER, START_SKEW};
-use crate::{ordered_map::OrderedMap, user_results::is_user_result};
+use crate::{names::metric, ordered_map::OrderedMap, user_results::is_user_result};
 
 /// Maximum number of individual values to store per metric.
 const MAX_VALUES: usize = 16;
@@ -30,21 +30,27 @@ enum Aggregation {
 }
 
 fn aggregation(name: &str) -> Aggregation {
-    match name {
-        "cpu" | "objects_created" | "objects_untracked" => Aggregation::Sum,
-        "send_lag_p50" | "send_lag_p99" | "send_lag_max" | "shard_cpu" | "shard_without_core" => {
+    match &MetricName(name) {
+        metric::CPU | metric::OBJECTS_CREATED | metric::OBJECTS_UNTRACKED => Aggregation::Sum,
+        metric::SEND_LAG_P50
+        | metric::SEND_LAG_P99
+        | metric::SEND_LAG_MAX
+        | metric::SHARD_CPU
+        | metric::SHARD_WITHOUT_CORE => Aggregation::Max,
+        metric::STREAM_WAIT_P50 | metric::STREAM_WAIT_P99 | metric::STREAM_WAIT_MAX => {
             Aggregation::Max
         }
-        "stream_wait_p50" | "stream_wait_p99" | "stream_wait_max" => Aggregation::Max,
-        "send_lag_mean" | "stream_wait_mean" | "longest_gap" => Aggregation::Max,
-        "achieved_rate" | "received_rate" | "cpu_per_request" | START_SKEW | LONGEST_RUNNER => {
+        metric::SEND_LAG_MEAN | metric::STREAM_WAIT_MEAN | metric::LONGEST_GAP => Aggregation::Max,
+        metric::ACHIEVED_RATE
+        | metric::RECEIVED_RATE
+        | metric::CPU_PER_REQUEST
+        | metric::START_SKEW
+        | metric::LONGEST_RUNNER => Aggregation::Derived,
+        metric::WORKFLOW_ERROR_RATIO | metric::ITERATION_RATE => Aggregation::Derived,
+        metric::REQUEST_THROUGHPUT | metric::ARRIVAL_PERIOD | metric::COMPLETION_PERIOD => {
             Aggregation::Derived
         }
-        workflow::ERROR_RATIO | workflow::ITERATION_RATE => Aggregation::Derived,
-        rates::REQUEST_THROUGHPUT | rates::ARRIVAL_PERIOD | rates::COMPLETION_PERIOD => {
-            Aggregation::Derived
-        }
-        workflow::GENERATOR_COUNTER => Aggregation::Sum,
+        metric::GENERATOR_COUNTER => Aggregation::Sum,
         _ if workflow::is_count(name) => Aggregation::Sum,
         _ if is_user_result(name) => Aggregation::Sum,
         _ if name.starts_with("runner_") => Aggregation::Derived,

@@ -12,6 +12,7 @@ use super::{
 };
 use crate::{
     histogram::DecodeCache,
+    names::metric,
     report_builder::{add_rates, cpu_per_request},
     series_aggregation::{SeriesSum, SumsByName, add_counts},
     workflow_results,
@@ -68,7 +69,7 @@ impl PhaseAccumulator {
         let overall = SeriesSum::total("overall", &series);
         let sent = self.counters.get("sent").copied().unwrap_or(overall.sent);
         let mut metrics = Vec::new();
-        let cpu = self.metrics.sum("cpu");
+        let cpu = self.metrics.sum(metric::CPU);
         metrics.extend(cpu.map(|cpu| cpu_per_request(cpu, sent)));
         metrics.extend([self.periods.start_skew(), self.periods.longest_runner()]);
         metrics.extend(self.metrics.finish(self.runners));

@@ -4,20 +4,7 @@ use std::cmp::Reverse;
 
 use kperf_report::{EndState, Metric, Report, labels};
 
-use crate::report_builder::per_second;
-
-/// Names of the per-runner metrics. Each has the label `runner`.
-pub mod runner_metric {
-    /// Number of requests sent. The label `run` is the ID of the runner's run.
-    pub const SENT: &str = "runner_sent";
-    pub const FAILURES: &str = "runner_failed";
-    /// Requests sent per second.
-    pub const ACHIEVED_RATE: &str = "runner_achieved_rate";
-    /// p99 of the response time; missing if no request succeeded.
-    pub const P99: &str = "runner_p99";
-    /// Delay between the start of the first runner and the start of this runner.
-    pub const START_OFFSET: &str = "runner_start_offset";
-}
+use crate::{names::metric, report_builder::per_second};
 
 /// Default maximum number of runners with their own metrics in a report: enough for any realistic group, while the
 /// report stays small.
@@ -60,24 +47,24 @@ impl RunnerSummary {
         let seconds = |ns: u64| ns as f64 / 1e9;
         let rate = per_second(self.sent, self.length_ns);
         let values = [
-            (runner_metric::SENT, Some(self.sent as f64), "count"),
-            (runner_metric::FAILURES, Some(self.failed as f64), "count"),
+            (metric::RUNNER_SENT, Some(self.sent as f64), "count"),
+            (metric::RUNNER_FAILED, Some(self.failed as f64), "count"),
             (
-                runner_metric::ACHIEVED_RATE,
+                metric::RUNNER_ACHIEVED_RATE,
                 Some(rate),
                 "requests-per-second",
             ),
             (
-                runner_metric::START_OFFSET,
+                metric::RUNNER_START_OFFSET,
                 Some(seconds(self.start_offset_ns)),
                 "seconds",
             ),
-            (runner_metric::P99, self.p99_ns.map(seconds), "seconds"),
+            (metric::RUNNER_P99, self.p99_ns.map(seconds), "seconds"),
         ];
         values.into_iter().filter_map(move |(name, value, unit)| {
             let mut metric = Metric::new(name, value?, unit);
             metric.labels = labels([("runner", &self.name)]);
-            if name == runner_metric::SENT {
+            if name == metric::RUNNER_SENT {
                 metric.labels.insert("run".to_owned(), self.run_id.clone());
             }
             Some(metric)

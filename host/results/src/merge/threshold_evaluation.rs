@@ -3,7 +3,10 @@
 use kperf_report::{Finding, Metric, Report, Threshold};
 
 use super::{Merged, RunnerSummary, runner_summaries};
-use crate::threshold::{self, ThresholdSpec};
+use crate::{
+    names::code,
+    threshold::{self, ThresholdSpec},
+};
 
 #[derive(Debug)]
 pub struct EvaluatedReport {
@@ -27,7 +30,7 @@ impl Merged {
             let message = format!(
                 "the report has per-runner metrics for {max_runners} of {count} runners, prioritising those that ended early, had the most failures or had the highest latency"
             );
-            let finding = Finding::info("merge/runners", message);
+            let finding = Finding::info(code::MERGE_RUNNERS, message);
             report.findings.push(finding);
         }
         let mut specs: Vec<ThresholdSpec> = Vec::new();
@@ -41,7 +44,7 @@ impl Merged {
                         "threshold `{}` cannot be evaluated on merged data; using the worst result of the individual runs",
                         threshold.expression
                     );
-                    let finding = Finding::warning("merge/threshold", message);
+                    let finding = Finding::warning(code::MERGE_THRESHOLD, message);
                     report.findings.push(finding);
                     stored.push(threshold);
                 }
@@ -103,7 +106,7 @@ impl EvaluatedReport {
                 "threshold `{}` not evaluated: server metrics were not scraped during the run; use `kperf-host rg run` with --wait or --local",
                 spec.expression()
             );
-            let finding = Finding::warning("server/limit-not-judged", message);
+            let finding = Finding::warning(code::SERVER_LIMIT_NOT_JUDGED, message);
             report.findings.push(finding);
         }
         self.evaluate();

@@ -150,12 +150,12 @@ fn most_severe_outcome_takes_precedence() {
     // One runner lost its server, and another runner's plugin failed. The plugin failure takes precedence.
     let mut both = ended("failed");
     both.phases[0].ended = "failed".to_owned();
-    both.findings = vec![error(TARGET_UNREACHABLE, "no connection for 300 s")];
+    both.findings = vec![error("target/away", "no connection for 300 s")];
     assert_eq!(conclude_default(both).0, Outcome::Error);
     // The server became unreachable during a load, and during a benchmark that failed as a result.
     for end in ["interrupted", "failed"] {
         let mut report = ended(end);
-        report.findings = vec![error(TARGET_UNREACHABLE, "no connection for 300 s")];
+        report.findings = vec![error("target/away", "no connection for 300 s")];
         assert_eq!(
             conclude_default(report),
             (Outcome::Unreachable, "no connection for 300 s".to_owned())
@@ -208,10 +208,10 @@ fn recognises_result_decided_by_thresholds_in_any_wording() {
     let (failed, unevaluated) = (threshold(Some(2.0), false), threshold(None, false));
     for (succeeded, threshold, code, expected) in [
         (100, &passed, "other", true),
-        (100, &failed, BENCHMARK_PASSED, true),
+        (100, &failed, "benchmark/passed", true),
         (100, &unevaluated, "other", true),
-        (100, &passed, BENCHMARK_PASSED, false),
-        (100, &failed, BENCHMARK_FAILED, false),
+        (100, &passed, "benchmark/passed", false),
+        (100, &failed, "benchmark/failed", false),
         (0, &failed, "other", false),
         (0, &unevaluated, "other", false),
     ] {

@@ -4,9 +4,7 @@ use kperf_engine::phase_result::counter;
 use kperf_report::{Finding, Phase, Series};
 use run_result::rates::{Rates, arrival_ns, completion_ns};
 
-use crate::{terminal_summary::number_format, workflow_results::has_workflows};
-
-pub(crate) const BACKLOG: &str = "target/backlog";
+use crate::{names::code, terminal_summary::number_format, workflow_results::has_workflows};
 
 /// The requests in flight must grow by this many standard deviations of a Poisson count.
 const MIN_GROWTH_SIGMAS: f64 = 2.0;
@@ -42,6 +40,6 @@ pub(super) fn finding(phase: &Phase) -> Option<Finding> {
             number_format::nanoseconds(drain_ns),
             number_format::rate(Rates::from_phases(&[phase]).throughput)
         );
-        Finding::warning(BACKLOG, message)
+        Finding::warning(code::TARGET_BACKLOG, message)
     })
 }

@@ -2,7 +2,8 @@
 
 use kperf_engine::{non_api_response, phase_result::ServerMessages};
 use kperf_report as report;
-use run_result::SERVER_MESSAGE;
+
+use crate::names::code;
 
 /// A longer message from the server is truncated.
 const MAX_MESSAGE_BYTES: usize = 400;
@@ -23,7 +24,7 @@ pub(super) fn server_message_findings(messages: &ServerMessages) -> Vec<report::
         let text = kperf_text::one_line(&message.text, MAX_MESSAGE_BYTES);
         let (status, series) = (message.status, &message.series);
         let quoted = format!("HTTP {status} for {series}: {text}");
-        (!text.is_empty()).then(|| report::Finding::info(SERVER_MESSAGE, quoted))
+        (!text.is_empty()).then(|| report::Finding::info(code::TARGET_SERVER_MESSAGE, quoted))
     });
     findings.collect()
 }
@@ -40,11 +41,11 @@ fn auth_failure_finding(overall: &report::Series, is_load: bool) -> Option<repor
     };
     let (code, message) = match class.as_str() {
         "http/401" => (
-            "target/unauthorized",
+            code::TARGET_UNAUTHORIZED,
             "every request failed with HTTP 401 Unauthorized: check the credentials",
         ),
         "http/403" => (
-            "target/forbidden",
+            code::TARGET_FORBIDDEN,
             "every request failed with HTTP 403 Forbidden: check the user's RBAC permissions",
         ),
         _ => return None,
@@ -66,7 +67,7 @@ fn content_type_finding(overall: &report::Series) -> Option<report::Finding> {
          sign-in page may have responded instead of the API server: check the server URL, the proxy and the credentials",
         overall.sent
     );
-    Some(report::Finding::warning("target/content-type", message))
+    Some(report::Finding::warning(code::TARGET_CONTENT_TYPE, message))
 }
 
 /// Error ratio at which the percentiles no longer describe the requested load.
@@ -93,7 +94,7 @@ pub(crate) fn error_ratio_finding(
             ratio * 100.0,
             expect_advice(overall, is_load)
         );
-        report::Finding::warning("target/failures", message)
+        report::Finding::warning(code::TARGET_FAILURES, message)
     })
 }
 

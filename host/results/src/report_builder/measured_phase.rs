@@ -6,16 +6,15 @@ use kperf_engine::{
     phase_result::{EndReason, PhaseResult, Samples, counter},
 };
 use kperf_report::{self as report, LoadGeneratorStatus, Severity};
-use run_result::SERVER_MESSAGE;
 
 use super::{
-    PLUGIN_FAILURE_PREFIX, TARGET_UNREACHABLE, backlog, counters, end_state,
+    PLUGIN_FAILURE_PREFIX, backlog, counters, end_state,
     failure_findings::server_message_findings,
     nanos,
     phase_metrics::{add_rates, phase_metrics},
     series, snake_case_labels, unix_us,
 };
-use crate::{series_aggregation::SeriesSum, workflow_results};
+use crate::{names::code, series_aggregation::SeriesSum, workflow_results};
 
 /// A phase in the report's format, with its findings.
 #[derive(Clone, Debug)]
@@ -44,7 +43,7 @@ impl MeasuredPhase {
         let checks = self_check
             .findings
             .iter()
-            .filter(|finding| finding.code != "source-failed");
+            .filter(|finding| finding.code != kperf_engine::names::code::SELF_CHECK_SOURCE_FAILED);
         let mut findings: Vec<report::Finding> = checks
             .map(|finding| {
                 let severity = match finding.severity {
@@ -52,14 +51,13 @@ impl MeasuredPhase {
                     measure::Severity::Warning => Severity::Warning,
                     measure::Severity::Error => Severity::Error,
                 };
-                let code = format!("self-check/{}", finding.code);
-                report::Finding::with_severity(severity, &code, &*finding.message)
+                report::Finding::with_severity(severity, finding.code, &*finding.message)
             })
             .collect();
         let early_end = match &result.end_reason {
             EndReason::Completed | EndReason::Interrupted => None,
             EndReason::Unreachable(time) => Some((
-                TARGET_UNREACHABLE.to_owned(),
+                code::TARGET_AWAY.to_string(),
                 format!(
                     "load stopped early: no connection to the server for {:.0} s (--max-outage)",
                     time.as_secs_f64()
@@ -95,7 +93,7 @@ impl MeasuredPhase {
     pub fn discard_self_check(&mut self) {
         self.generator_status = LoadGeneratorStatus::Ok;
         self.findings
-            .retain(|finding| is_early_end(finding) || finding.code == SERVER_MESSAGE);
+            .retain(|finding| is_early_end(finding) || finding.code == code::TARGET_SERVER_MESSAGE);
     }
 
     /// Turns the errors of the self-check into warnings, for a phase whose effect is much larger than their influence.
@@ -112,8 +110,9 @@ impl MeasuredPhase {
     pub fn is_generator_bottleneck(&self) -> bool {
         let mut errors = self.findings.iter().filter(|finding| finding.is_error());
         errors.any(|finding| {
-            let check = finding.code.strip_prefix("self-check/");
-            check.is_some_and(|check| !matches!(check, "dropped" | "no-success"))
+            finding.code.starts_with("self-check/")
+                && finding.code != code::SELF_CHECK_DROPPED
+                && finding.code != code::SELF_CHECK_NO_SUCCESS
         })
     }
 
@@ -130,7 +129,7 @@ impl MeasuredPhase {
 }
 
 fn is_early_end(finding: &report::Finding) -> bool {
-    finding.code.starts_with(PLUGIN_FAILURE_PREFIX) || finding.code == TARGET_UNREACHABLE
+    finding.code.starts_with(PLUGIN_FAILURE_PREFIX) || finding.code == code::TARGET_AWAY
 }
 
 /// Returns a finding if the server closed watches early.
@@ -144,7 +143,7 @@ fn ended_watches(result: &PhaseResult) -> Option<report::Finding> {
             "the server closed {} early: either the client read too slowly, or the server's watch timeout (30 minutes or more) expired",
             kperf_text::count_as(ended, "watch", "watches")
         );
-        report::Finding::info("target/watches-ended", message)
+        report::Finding::info(code::TARGET_WATCHES_ENDED, message)
     })
 }
 

@@ -7,24 +7,36 @@ use kperf_engine::{
     phase_result::{PhaseResult, counter},
 };
 use kperf_report::{self as report, Metric};
-use run_result::rates::{ARRIVAL_PERIOD, COMPLETION_PERIOD, REQUEST_THROUGHPUT, Rates};
+use run_result::rates::Rates;
 
-use crate::workflow_results;
+use crate::{names::metric, workflow_results};
 
 /// The rates of a run, or of a window.
 pub(crate) fn rate_metrics(rates: Rates) -> [Metric; 3] {
     [
-        Metric::new("achieved_rate", rates.sent, "requests-per-second"),
-        Metric::new("received_rate", rates.received_bytes, "bytes-per-second"),
-        Metric::new(REQUEST_THROUGHPUT, rates.throughput, "requests-per-second"),
+        Metric::new(metric::ACHIEVED_RATE, rates.sent, "requests-per-second"),
+        Metric::new(
+            metric::RECEIVED_RATE,
+            rates.received_bytes,
+            "bytes-per-second",
+        ),
+        Metric::new(
+            metric::REQUEST_THROUGHPUT,
+            rates.throughput,
+            "requests-per-second",
+        ),
     ]
 }
 
 /// Adds the periods and the rates to a phase that has its counts.
 pub(crate) fn add_rates(phase: &mut report::Phase, arrival_ns: u64, completion_ns: u64) {
     phase.metrics.extend([
-        Metric::new(ARRIVAL_PERIOD, arrival_ns as f64 / 1e9, "seconds"),
-        Metric::new(COMPLETION_PERIOD, completion_ns as f64 / 1e9, "seconds"),
+        Metric::new(metric::ARRIVAL_PERIOD, arrival_ns as f64 / 1e9, "seconds"),
+        Metric::new(
+            metric::COMPLETION_PERIOD,
+            completion_ns as f64 / 1e9,
+            "seconds",
+        ),
     ]);
     let [sent, _, throughput] = rate_metrics(Rates::from_phases(&[phase]));
     let iteration_rate = workflow_results::iteration_rate(&[phase]);
@@ -39,7 +51,7 @@ pub(crate) fn cpu_per_request(cpu_seconds: f64, sent: u64) -> Metric {
     } else {
         cpu_seconds / sent as f64
     };
-    Metric::new("cpu_per_request", seconds, "seconds")
+    Metric::new(metric::CPU_PER_REQUEST, seconds, "seconds")
 }
 
 pub(super) fn phase_metrics(result: &PhaseResult) -> Vec<Metric> {
@@ -51,13 +63,13 @@ pub(super) fn phase_metrics(result: &PhaseResult) -> Vec<Metric> {
         lag.add(&shard.send_lag);
     }
     let mut metrics = vec![
-        Metric::new("cpu", cpu, "seconds"),
+        Metric::new(metric::CPU, cpu, "seconds"),
         cpu_per_request(cpu, sent),
     ];
     for shard in &result.shards {
         for (name, time) in [
-            ("shard_cpu", shard.sending_cpu),
-            ("shard_without_core", shard.sending_cpu_wait),
+            (metric::SHARD_CPU, shard.sending_cpu),
+            (metric::SHARD_WITHOUT_CORE, shard.sending_cpu_wait),
         ] {
             let ratio = time.as_secs_f64() / shard.sending.as_secs_f64().max(1e-9);
             let mut ratio = Metric::new(name, ratio, "ratio");
@@ -66,9 +78,9 @@ pub(super) fn phase_metrics(result: &PhaseResult) -> Vec<Metric> {
         }
     }
     for (name, q) in [
-        ("send_lag_p50", 0.5),
-        ("send_lag_p99", 0.99),
-        ("send_lag_max", 1.0),
+        (metric::SEND_LAG_P50, 0.5),
+        (metric::SEND_LAG_P99, 0.99),
+        (metric::SEND_LAG_MAX, 1.0),
     ] {
         if let Some(ns) = lag.quantile(q) {
             metrics.push(Metric::new(name, ns as f64 / 1e9, "seconds"));
@@ -80,15 +92,23 @@ pub(super) fn phase_metrics(result: &PhaseResult) -> Vec<Metric> {
         let mean_wait_ns = waits.mean() * waits.len() as f64 / sent.max(1) as f64;
         metrics.extend(stream_wait_metrics(&waits, sent));
         metrics.push(Metric::new(
-            "stream_wait_mean",
+            metric::STREAM_WAIT_MEAN,
             mean_wait_ns / 1e9,
             "seconds",
         ));
-        metrics.push(Metric::new("send_lag_mean", lag.mean() / 1e9, "seconds"));
+        metrics.push(Metric::new(
+            metric::SEND_LAG_MEAN,
+            lag.mean() / 1e9,
+            "seconds",
+        ));
     }
     // A gap of the whole load is a gap of every shard.
     if let Some(gap) = result.shards.iter().map(|shard| shard.longest_gap).min() {
-        metrics.push(Metric::new("longest_gap", gap.as_secs_f64(), "seconds"));
+        metrics.push(Metric::new(
+            metric::LONGEST_GAP,
+            gap.as_secs_f64(),
+            "seconds",
+        ));
     }
     metrics.extend(workflow_results::metrics(&result.workflows));
     metrics.extend(workflow_results::counter_metrics(
@@ -100,9 +120,9 @@ pub(super) fn phase_metrics(result: &PhaseResult) -> Vec<Metric> {
 /// Percentiles over all requests, as for latencies: a request that found a free stream counts as zero.
 fn stream_wait_metrics(waits: &TimeHistogram, sent: u64) -> [Metric; 3] {
     [
-        ("stream_wait_p50", 0.5),
-        ("stream_wait_p99", 0.99),
-        ("stream_wait_max", 1.0),
+        (metric::STREAM_WAIT_P50, 0.5),
+        (metric::STREAM_WAIT_P99, 0.99),
+        (metric::STREAM_WAIT_MAX, 1.0),
     ]
     .map(|(name, q)| {
         let tail_count = (1.0 - q) * sent as f64;

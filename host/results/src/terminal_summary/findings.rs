@@ -1,21 +1,17 @@
 //! Renders the findings of a run as warnings and notes, followed by its conclusion.
 
+use kperf_formats::report_names::FindingCode;
 use kperf_report::{Finding, Report, Severity};
-use run_result::{INCONCLUSIVE, SERVER_MESSAGE};
 
 use super::layout::{Field, Layout, Tone};
-use crate::overall_result::{self, BENCHMARK_FAILED, BENCHMARK_PASSED, CLIENTS_BUSY, DROPPED};
+use crate::{names::code, overall_result};
 
-/// Code of the notes that list the plan of a dry run. All of them are shown.
-const DRY_RUN: &str = "dry-run";
-/// Code of the notes that name a measurement that was skipped.
-const NOT_MEASURED: &str = "not-measured";
 /// Codes of the host's notes that only a verbose summary shows.
 const DETAIL_CODES: [&str; 4] = [
-    "merge/intervals",
-    "merge/metrics",
-    "merge/objects",
-    "merge/verdict",
+    code::MERGE_INTERVALS.as_str(),
+    code::MERGE_METRICS.as_str(),
+    code::MERGE_OBJECTS.as_str(),
+    code::MERGE_VERDICT.as_str(),
 ];
 /// A longer note from a plugin is a listing, such as the slowest pods, which only a verbose summary shows.
 const MAX_PLUGIN_NOTE_CHARS: usize = 300;
@@ -30,17 +26,16 @@ pub(super) fn write_report_findings(report: &Report, out: &mut Layout) {
         && report
             .findings
             .iter()
-            .any(|finding| finding.code == DROPPED);
+            .any(|finding| finding.code == code::SELF_CHECK_DROPPED);
     let findings = report.findings.iter().filter(|finding| {
-        ![
-            INCONCLUSIVE,
-            BENCHMARK_PASSED,
-            BENCHMARK_FAILED,
-            SERVER_MESSAGE,
-        ]
-        .contains(&finding.code.as_str())
-            && !overall_result::is_quoted_cause(finding, report)
-            && (finding.code != CLIENTS_BUSY || !hides_busy_clients)
+        !matches!(
+            &FindingCode(&finding.code),
+            code::INCONCLUSIVE
+                | code::BENCHMARK_PASSED
+                | code::BENCHMARK_FAILED
+                | code::TARGET_SERVER_MESSAGE
+        ) && !overall_result::is_quoted_cause(finding, report)
+            && (finding.code != code::SELF_CHECK_CLIENTS_BUSY || !hides_busy_clients)
     });
     write_findings(findings, out);
     let has_measurements = !report.phases.is_empty() || !report.distributions.is_empty();
@@ -60,10 +55,12 @@ pub(super) fn write_report_findings(report: &Report, out: &mut Layout) {
 
 /// Returns the benchmark's verdict and the explanation of the result, unless that only repeats the threshold rows.
 fn conclusions(report: &Report) -> Vec<&str> {
-    let verdicts = report
-        .findings
-        .iter()
-        .filter(|finding| [BENCHMARK_PASSED, BENCHMARK_FAILED].contains(&finding.code.as_str()));
+    let verdicts = report.findings.iter().filter(|finding| {
+        matches!(
+            &FindingCode(&finding.code),
+            code::BENCHMARK_PASSED | code::BENCHMARK_FAILED
+        )
+    });
     let mut messages: Vec<&str> = verdicts.map(|finding| finding.message.as_str()).collect();
     let explanation = report.answer.message.as_str();
     if !messages.contains(&explanation) && !overall_result::is_decided_by_thresholds(report) {
@@ -80,7 +77,12 @@ pub fn write_findings<'a>(findings: impl IntoIterator<Item = &'a Finding>, out: 
         .partition(|finding| finding.severity() == Some(Severity::Info));
     warnings.sort_by_key(|finding| !finding.is_error());
     // Other notes must not displace those about objects that remain in the cluster.
-    notes.sort_by_key(|note| !matches!(&*note.code, "cleanup/remaining" | "cleanup/untracked"));
+    notes.sort_by_key(|note| {
+        !matches!(
+            &FindingCode(&note.code),
+            code::CLEANUP_REMAINING | code::CLEANUP_UNTRACKED
+        )
+    });
     if !warnings.is_empty() {
         out.heading("Warnings");
         let shown = out.limit(MAX_WARNINGS);
@@ -96,7 +98,7 @@ pub fn write_findings<'a>(findings: impl IntoIterator<Item = &'a Finding>, out: 
     }
 
     let (plan, others): (Vec<&Finding>, Vec<&Finding>) =
-        notes.iter().partition(|note| note.code == DRY_RUN);
+        notes.iter().partition(|note| note.code == code::DRY_RUN);
     let others = others
         .into_iter()
         .filter(|note| out.is_verbose() || !is_detail(note));
@@ -122,6 +124,6 @@ fn is_detail(note: &Finding) -> bool {
     if note.code.contains('/') {
         DETAIL_CODES.contains(&note.code.as_str())
     } else {
-        note.code != NOT_MEASURED && note.message.chars().count() > MAX_PLUGIN_NOTE_CHARS
+        note.code != code::NOT_MEASURED && note.message.chars().count() > MAX_PLUGIN_NOTE_CHARS
     }
 }

@@ -15,7 +15,7 @@ use super::{
     layout::{Field, Layout, Row, Table, Tone},
     number_format, server_metrics,
 };
-use crate::{report_builder::per_second, workflow_results::has_workflows};
+use crate::{names::metric, report_builder::per_second, workflow_results::has_workflows};
 
 const MAX_ERROR_CLASSES: usize = 6;
 const MAX_SERVER_MESSAGES: usize = 3;
@@ -243,7 +243,7 @@ fn describe_rates(rates: Rates) -> String {
 fn rate_fields(load: &Phase, out: &Layout) -> Vec<Field> {
     let received = load.overall.received_bytes;
     let mut rate = describe_rates(Rates::from_phases(&[load]));
-    if let Some(iterations) = load.metric(workflow::ITERATION_RATE) {
+    if let Some(iterations) = load.metric(metric::ITERATION_RATE) {
         rate = format!("{} iterations/s, {rate}", number_format::rate(iterations));
     }
     let uncompressed = load.overall.counters.get(counter::UNCOMPRESSED_BYTES);
@@ -256,8 +256,12 @@ fn rate_fields(load: &Phase, out: &Layout) -> Vec<Field> {
     }
     let mut fields = vec![Field::new("Rate", rate)];
     if let waits @ 1.. = load.counter(counter::STREAM_WAITS) {
-        let [p50, p99, max] = ["stream_wait_p50", "stream_wait_p99", "stream_wait_max"]
-            .map(|name| number_format::seconds(load.metric(name).unwrap_or_default()));
+        let [p50, p99, max] = [
+            metric::STREAM_WAIT_P50,
+            metric::STREAM_WAIT_P99,
+            metric::STREAM_WAIT_MAX,
+        ]
+        .map(|name| number_format::seconds(load.metric(name).unwrap_or_default()));
         let waits = kperf_text::count(number_format::count(waits), "request");
         let text = format!("{waits} waited for a stream: p50 {p50}, p99 {p99}, max {max}");
         fields.push(Field::new("Streams", text));
@@ -327,8 +331,8 @@ pub(super) fn generator_fields(report: &Report, verbose: bool) -> Vec<Field> {
         return Vec::new();
     }
     let metric = |name| Some(number_format::seconds(single_load(report)?.metric(name)?));
-    let lag =
-        metric("send_lag_p99").map_or_else(String::new, |lag| format!(" (send lag p99 {lag})"));
+    let lag = metric(metric::SEND_LAG_P99)
+        .map_or_else(String::new, |lag| format!(" (send lag p99 {lag})"));
     let (text, tone) = match status {
         Some(GeneratorState::Ok) => (format!("ok{lag}"), Tone::Plain),
         Some(GeneratorState::Degraded) => (
@@ -350,9 +354,9 @@ pub(super) fn generator_fields(report: &Report, verbose: bool) -> Vec<Field> {
         ),
     };
     let mut fields = vec![Field::new("Load generator", text).with_tone(tone)];
-    if let Some(cpu) = metric("cpu_per_request").filter(|_| verbose) {
-        let lag =
-            metric("send_lag_p50").map_or_else(String::new, |lag| format!(", send lag p50 {lag}"));
+    if let Some(cpu) = metric(metric::CPU_PER_REQUEST).filter(|_| verbose) {
+        let lag = metric(metric::SEND_LAG_P50)
+            .map_or_else(String::new, |lag| format!(", send lag p50 {lag}"));
         fields.push(Field::new("", format!("{cpu} CPU per request{lag}")));
     }
     fields

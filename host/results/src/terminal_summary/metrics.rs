@@ -9,7 +9,7 @@ use super::{
     layout::{Layout, Row, Table},
     network, number_format, runners, server_metrics,
 };
-use crate::user_results::is_user_result;
+use crate::{names::metric, user_results::is_user_result};
 
 const MAX_METRICS: usize = 12;
 const MAX_METRICS_PER_NAME: usize = 4;
@@ -17,16 +17,16 @@ const MAX_DISTRIBUTIONS: usize = 16;
 
 /// Metrics that repeat the rate of the loads, or that exist for exporters: limits, and the durations of test cases.
 const DETAIL_METRICS: [&str; 10] = [
-    "objects_remaining",
-    "objects_created",
-    "objects_untracked",
-    "achieved_rate",
-    workflow::ITERATION_RATE,
-    "received_rate",
-    "request_throughput",
-    "threshold",
-    "latency_threshold",
-    "case",
+    metric::OBJECTS_REMAINING.as_str(),
+    metric::OBJECTS_CREATED.as_str(),
+    metric::OBJECTS_UNTRACKED.as_str(),
+    metric::ACHIEVED_RATE.as_str(),
+    metric::ITERATION_RATE.as_str(),
+    metric::RECEIVED_RATE.as_str(),
+    metric::REQUEST_THROUGHPUT.as_str(),
+    metric::THRESHOLD.as_str(),
+    metric::LATENCY_THRESHOLD.as_str(),
+    metric::CASE.as_str(),
 ];
 
 pub(super) fn write_distributions(report: &Report, out: &mut Layout) {
@@ -79,7 +79,7 @@ pub(super) fn write_metrics(report: &Report, out: &mut Layout) {
                 && !runners::is_runner_metric(metric)
                 && !is_user_result(&metric.name)
                 && !workflow::covers(&metric.name)
-                && metric.name != workflow::GENERATOR_COUNTER
+                && metric.name != metric::GENERATOR_COUNTER
                 && !Step::covers(metric)
                 && !Breakdown::covers(metric)
                 && !Impact::covers(metric)

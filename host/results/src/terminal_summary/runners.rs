@@ -1,12 +1,13 @@
 //! Renders the runners of a merged report: one row per runner, and the start skew.
 
+use kperf_formats::report_names::MetricName;
 use kperf_report as report;
 
 use super::{
     layout::{self, Field, Layout, Table},
     number_format,
 };
-use crate::merge::runner_metric;
+use crate::names::metric;
 
 const MAX_ROWS: usize = 10;
 
@@ -24,20 +25,20 @@ struct Row<'a> {
 pub(super) fn is_runner_metric(metric: &report::Metric) -> bool {
     metric.name.starts_with("runner_")
         || matches!(
-            metric.name.as_str(),
-            "runners" | "start_skew" | "longest_runner"
+            &MetricName(&metric.name),
+            metric::RUNNERS | metric::START_SKEW | metric::LONGEST_RUNNER
         )
 }
 
 /// Writes nothing if the report was not merged.
 pub(super) fn write(report: &report::Report, out: &mut Layout) {
-    let Some(runners) = report.metric("runners") else {
+    let Some(runners) = report.metric(metric::RUNNERS) else {
         return;
     };
     let mut title = kperf_text::count(number_format::value(runners, ""), "runner");
     for (name, description) in [
-        ("start_skew", "start skew"),
-        ("longest_runner", "slowest runner"),
+        (metric::START_SKEW, "start skew"),
+        (metric::LONGEST_RUNNER, "slowest runner"),
     ] {
         if let Some(seconds) = report.metric(name) {
             title.push_str(&format!(
@@ -94,12 +95,12 @@ fn build_rows(metrics: &[report::Metric]) -> Vec<Row<'_>> {
         let Some(row) = rows.last_mut() else {
             continue;
         };
-        match metric.name.as_str() {
-            runner_metric::SENT => row.sent = metric.value,
-            runner_metric::FAILURES => row.failed = metric.value,
-            runner_metric::ACHIEVED_RATE => row.rate = metric.value,
-            runner_metric::P99 => row.p99_seconds = Some(metric.value),
-            runner_metric::START_OFFSET => row.offset_seconds = metric.value,
+        match &MetricName(&metric.name) {
+            metric::RUNNER_SENT => row.sent = metric.value,
+            metric::RUNNER_FAILED => row.failed = metric.value,
+            metric::RUNNER_ACHIEVED_RATE => row.rate = metric.value,
+            metric::RUNNER_P99 => row.p99_seconds = Some(metric.value),
+            metric::RUNNER_START_OFFSET => row.offset_seconds = metric.value,
             _ => {}
         }
     }

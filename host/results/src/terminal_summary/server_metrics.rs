@@ -9,7 +9,7 @@ use super::{
     layout::{Field, Layout, Row, Table, Tone},
     number_format::{self, NO_VALUE},
 };
-use crate::lower_bound::BOUND_LABEL;
+use crate::{lower_bound::BOUND_LABEL, names::metric};
 
 const MAX_REQUESTS: usize = 5;
 /// Maximum number of lines about instances, priority levels, webhooks or watches.
@@ -121,18 +121,18 @@ fn request_labels(metric: &report::Metric) -> [(&str, &str); 2] {
 
 /// True if API Priority and Fairness (APF) rejected requests during the run.
 pub(super) fn has_rejections(report: &report::Report) -> bool {
-    report.metric("server_rejected").is_some()
+    report.metric(metric::SERVER_REJECTED).is_some()
 }
 
 /// Returns the server-side latency, if the server saw only one type of request. The quantiles of several types cannot
 /// be combined.
 pub(super) fn single_latency(report: &report::Report, quantiles: &[f64]) -> Option<Vec<String>> {
     let metrics = Metrics::new(report);
-    let mut types = metrics.named("server_requests");
+    let mut types = metrics.named(metric::SERVER_REQUESTS);
     let (Some(only), None) = (types.next(), types.next()) else {
         return None;
     };
-    let cells = metrics.latency_cells("server_latency", &request_labels(only), quantiles);
+    let cells = metrics.latency_cells(metric::SERVER_LATENCY, &request_labels(only), quantiles);
     cells.iter().any(|cell| cell != NO_VALUE).then_some(cells)
 }
 
@@ -143,17 +143,17 @@ pub(super) fn write_tables(report: &report::Report, out: &mut Layout) {
     let is_per_runner = |metric: &report::Metric| {
         metric.label("runner").is_some() || metric.label("of_runners").is_some()
     };
-    if metrics.named("server_requests").any(is_per_runner) {
+    if metrics.named(metric::SERVER_REQUESTS).any(is_per_runner) {
         return;
     }
-    let has_several_types = metrics.named("server_requests").count() > 1;
+    let has_several_types = metrics.named(metric::SERVER_REQUESTS).count() > 1;
     if out.is_verbose() || has_several_types && !is_benchmark(report) {
-        let rows = metrics.named("server_requests").map(|requests| {
+        let rows = metrics.named(metric::SERVER_REQUESTS).map(|requests| {
             let labels = request_labels(requests);
-            let failed = metrics.matching("server_requests_failed", &labels);
+            let failed = metrics.matching(metric::SERVER_REQUESTS_FAILED, &labels);
             let failed = failed.map(|metric| metric.value).sum();
             let counts = [requests.value, failed].map(format_number);
-            let latencies = metrics.latency_cells("server_latency", &labels, &QUANTILES);
+            let latencies = metrics.latency_cells(metric::SERVER_LATENCY, &labels, &QUANTILES);
             Row::new(
                 labels.map(|(_, value)| value).join(" "),
                 counts.into_iter().chain(latencies),
@@ -167,10 +167,10 @@ pub(super) fn write_tables(report: &report::Report, out: &mut Layout) {
         out.limited_table(table, MAX_REQUESTS);
     }
     if out.is_verbose() {
-        let rows = metrics.named("server_etcd_requests").map(|requests| {
+        let rows = metrics.named(metric::SERVER_ETCD_REQUESTS).map(|requests| {
             let labels = ["operation", "type"].map(|name| (name, label(requests, name)));
             let mut cells = vec![format_number(requests.value)];
-            cells.extend(metrics.latency_cells("server_etcd_latency", &labels, &QUANTILES));
+            cells.extend(metrics.latency_cells(metric::SERVER_ETCD_LATENCY, &labels, &QUANTILES));
             Row::new(labels.map(|(_, value)| value).join(" "), cells)
         });
         out.table(&Table::new(
@@ -186,7 +186,7 @@ pub(super) fn write_tables(report: &report::Report, out: &mut Layout) {
 pub(super) fn fields(report: &report::Report, out: &Layout) -> Vec<Field> {
     let metrics = Metrics::new(report);
     let storage = metrics
-        .value("server_storage_size", &[])
+        .value(metric::SERVER_STORAGE_SIZE, &[])
         .filter(|_| out.is_verbose());
     let storage = storage.map(|size| {
         format!(
@@ -220,15 +220,18 @@ pub(super) fn fields(report: &report::Report, out: &Layout) -> Vec<Field> {
 }
 
 fn instances(metrics: &Metrics<'_>, verbose: bool) -> Vec<String> {
-    let is_named = verbose || metrics.named("server_observed_time").count() > 1;
+    let is_named = verbose || metrics.named(metric::SERVER_OBSERVED_TIME).count() > 1;
     let describe = |observed: &report::Metric| {
         let instance = label(observed, "instance");
         let value = |name| metrics.value(name, &[("instance", instance)]);
         let memory = |when| {
-            let bytes = metrics.value("server_memory", &[("instance", instance), ("when", when)]);
+            let bytes = metrics.value(
+                metric::SERVER_MEMORY,
+                &[("instance", instance), ("when", when)],
+            );
             bytes.map(|bytes| number_format::value(bytes, "bytes"))
         };
-        let cpu = value("server_cores_used").map(|used| match value("server_cores") {
+        let cpu = value(metric::SERVER_CORES_USED).map(|used| match value(metric::SERVER_CORES) {
             Some(cores) => format!("{used:.2} of {} CPU cores used", format_number(cores)),
             None => format!("{used:.2} CPU cores used"),
         });
@@ -237,9 +240,12 @@ fn instances(metrics: &Metrics<'_>, verbose: bool) -> Vec<String> {
             (before, after) => before.or(after).map(|bytes| format!("memory {bytes}")),
         };
         let mut parts: Vec<String> = cpu.into_iter().chain(memory).collect();
-        let peak = metrics.find("server_memory", &[("instance", instance), ("when", "max")]);
+        let peak = metrics.find(
+            metric::SERVER_MEMORY,
+            &[("instance", instance), ("when", "max")],
+        );
         // Without scrapes during the run, the peak only repeats one of the two values.
-        if let Some(peak) = peak.filter(|_| value("server_interval_memory").is_some()) {
+        if let Some(peak) = peak.filter(|_| value(metric::SERVER_INTERVAL_MEMORY).is_some()) {
             let sign = peak.label(BOUND_LABEL).map_or("", |_| "≥ ");
             parts.push(format!(
                 "peak {sign}{}",
@@ -248,9 +254,10 @@ fn instances(metrics: &Metrics<'_>, verbose: bool) -> Vec<String> {
         }
         if verbose || parts.is_empty() {
             parts.extend(
-                value("server_cpu").map(|cpu| format!("CPU time {}", number_format::seconds(cpu))),
+                value(metric::SERVER_CPU)
+                    .map(|cpu| format!("CPU time {}", number_format::seconds(cpu))),
             );
-            let requests = format_number(value("server_answered").unwrap_or(0.0));
+            let requests = format_number(value(metric::SERVER_ANSWERED).unwrap_or(0.0));
             let requests = kperf_text::count(requests, "request");
             parts.push(format!(
                 "{requests} in {}",
@@ -263,7 +270,7 @@ fn instances(metrics: &Metrics<'_>, verbose: bool) -> Vec<String> {
         }
     };
     metrics
-        .named("server_observed_time")
+        .named(metric::SERVER_OBSERVED_TIME)
         .map(describe)
         .collect()
 }
@@ -278,14 +285,17 @@ fn rejections(metrics: &Metrics<'_>) -> Vec<String> {
             label(rejected, "reason"),
         )
     };
-    metrics.named("server_rejected").map(describe).collect()
+    metrics
+        .named(metric::SERVER_REJECTED)
+        .map(describe)
+        .collect()
 }
 
 /// Describes long waits in the APF queues. Short waits are omitted, because every request passes through a queue.
 fn queue_waits(metrics: &Metrics<'_>) -> Vec<String> {
     const MIN_WAIT_SECONDS: f64 = 0.005;
     metrics
-        .named("server_queue_wait")
+        .named(metric::SERVER_QUEUE_WAIT)
         .filter(|metric| label(metric, "quantile") == "0.99" && metric.value >= MIN_WAIT_SECONDS)
         .filter(|metric| label(metric, BOUND_LABEL) != "at-most")
         .map(|wait| {
@@ -305,15 +315,16 @@ fn queue_waits(metrics: &Metrics<'_>) -> Vec<String> {
 /// Describes the priority levels with a high average seat utilisation during the run.
 fn priority_levels(metrics: &Metrics<'_>) -> Vec<String> {
     const MIN_UTILISATION: f64 = 0.1;
-    let busy = metrics.named("server_seats_used");
+    let busy = metrics.named(metric::SERVER_SEATS_USED);
     let mut busy: Vec<_> = busy.filter(|used| used.value >= MIN_UTILISATION).collect();
     busy.sort_by(|a, b| b.value.total_cmp(&a.value));
     let describe = |used: &report::Metric| {
         let level = label(used, "priority_level");
-        let [seats, queue_length] = ["server_seats", "server_queue_length"].map(|name| {
-            let value = metrics.value(name, &[("priority_level", level)]);
-            value.map_or_else(|| "?".to_owned(), format_number)
-        });
+        let [seats, queue_length] =
+            [metric::SERVER_SEATS, metric::SERVER_QUEUE_LENGTH].map(|name| {
+                let value = metrics.value(name, &[("priority_level", level)]);
+                value.map_or_else(|| "?".to_owned(), format_number)
+            });
         let used = number_format::value(used.value, "ratio");
         format!("{used} of {seats} in use at priority level {level}, queue length {queue_length}")
     };
@@ -323,18 +334,21 @@ fn priority_levels(metrics: &Metrics<'_>) -> Vec<String> {
 fn webhooks(metrics: &Metrics<'_>) -> Vec<String> {
     let describe = |time: &report::Metric| {
         let selector = ["webhook", "type"].map(|name| (name, label(time, name)));
-        let calls = metrics.value("server_webhook_calls", &selector);
+        let calls = metrics.value(metric::SERVER_WEBHOOK_CALLS, &selector);
         format!(
             "{} total for {} to {}, p99 {}",
             number_format::seconds(time.value),
             kperf_text::count(format_number(calls.unwrap_or(0.0)), "call"),
             label(time, "webhook"),
             metrics
-                .latency_cells("server_webhook_latency", &selector, &[0.99])
+                .latency_cells(metric::SERVER_WEBHOOK_LATENCY, &selector, &[0.99])
                 .concat(),
         )
     };
-    metrics.named("server_webhook_time").map(describe).collect()
+    metrics
+        .named(metric::SERVER_WEBHOOK_TIME)
+        .map(describe)
+        .collect()
 }
 
 fn terminated_watches(metrics: &Metrics<'_>) -> Vec<String> {
@@ -346,7 +360,7 @@ fn terminated_watches(metrics: &Metrics<'_>) -> Vec<String> {
         format!("{count} terminated on {resource}: the client was too slow")
     };
     metrics
-        .named("server_terminated_watchers")
+        .named(metric::SERVER_TERMINATED_WATCHERS)
         .map(describe)
         .collect()
 }

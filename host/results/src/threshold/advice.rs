@@ -1,9 +1,10 @@
 //! Removes the advice to set a threshold from the findings of a run that already has the threshold.
 
 use kperf_report::{Finding, Report};
-use run_result::workflow;
 
-use crate::{report_builder::error_ratio_finding, threshold::ThresholdSpec, workflow_results};
+use crate::{
+    names::metric, report_builder::error_ratio_finding, threshold::ThresholdSpec, workflow_results,
+};
 
 /// The findings are built before the report has thresholds, so this builds them again without the advice.
 pub(crate) fn remove_redundant(report: &mut Report) {
@@ -18,14 +19,14 @@ pub(crate) fn remove_redundant(report: &mut Report) {
         .any(|spec| spec.is_on_errors() || spec.is_error_ratio());
     let limits_failed_iterations = on_workflows
         .iter()
-        .any(|spec| spec.is_error_ratio() || spec.is_on(workflow::FAILED));
+        .any(|spec| spec.is_error_ratio() || spec.is_on(metric::WORKFLOW_FAILED));
     let phases = Vec::from_iter(&report.phases);
     let is_load = phases.iter().all(|phase| !phase.is_bulk());
     // Findings that were copied from runners, or from a benchmark's runner group, describe only a part of the run.
     let runners = report
         .metrics
         .iter()
-        .find(|metric| metric.name == "runners");
+        .find(|metric| metric.name == metric::RUNNERS);
     if limits_errors && runners.is_none() {
         let finding = error_ratio_finding(&report.overall, is_load, false);
         replace(&mut report.findings, finding);

@@ -10,11 +10,13 @@ use kperf_report::{Distribution, Finding, Histogram, Labels, Report, Series};
 use run_result::expected_statuses;
 
 use super::{Operator, Options, Selector, Statistic, Subject, ThresholdSpec, Unit, parse::quote};
-use crate::{histogram, series_aggregation::SeriesSum};
+use crate::{
+    histogram,
+    names::{code, metric},
+    series_aggregation::SeriesSum,
+};
 
 pub const API_SLOS_PRESET: &str = "kubernetes-api-slos";
-/// Name of the distribution of response times for each [`ApiCall`].
-pub const API_CALL_LATENCY: &str = "api_call_latency";
 pub(super) const NO_CALLS: &str = "the report has no API calls that the SLOs cover; calls are classified only if the run itself has this preset";
 
 const SINGLE_OBJECT_SECONDS: f64 = 1.0;
@@ -70,7 +72,7 @@ impl ApiCall {
             _ => without_fastest(&calls.response_time, rejected),
         };
         Distribution {
-            name: API_CALL_LATENCY.to_owned(),
+            name: metric::API_CALL_LATENCY.to_string(),
             labels: self.labels(),
             missing: total.saturating_sub(times.count),
             times,
@@ -101,7 +103,7 @@ pub enum SeriesKind {
     Other,
 }
 
-/// Adds the distribution [`API_CALL_LATENCY`] to the report, and a finding for the series that it does not cover.
+/// Adds the distribution `api_call_latency` to the report, and a finding for the series that it does not cover.
 pub fn add_api_calls(report: &mut Report, kind_of: &dyn Fn(&str) -> SeriesKind) {
     let mut calls: BTreeMap<ApiCall, SeriesSum> = BTreeMap::new();
     let mut uncovered = Vec::new();
@@ -122,7 +124,7 @@ pub fn add_api_calls(report: &mut Report, kind_of: &dyn Fn(&str) -> SeriesKind) 
         );
         report
             .findings
-            .push(Finding::warning("threshold/slo-coverage", message));
+            .push(Finding::warning(code::THRESHOLD_SLO_COVERAGE, message));
     }
     report
         .distributions
@@ -138,7 +140,7 @@ impl ThresholdSpec {
         Self {
             expression: expression.to_owned(),
             subject: Subject::Named(Selector {
-                name: Some(API_CALL_LATENCY.to_owned()),
+                name: Some(metric::API_CALL_LATENCY.to_string()),
                 labels: Vec::new(),
             }),
             statistic: Statistic::Quantile(0.99),
@@ -154,7 +156,7 @@ impl ThresholdSpec {
 
     /// True if the run must classify its requests, and call [`add_api_calls`].
     pub fn needs_api_calls(&self) -> bool {
-        self.is_on(API_CALL_LATENCY) && self.has_statistic()
+        self.is_on(metric::API_CALL_LATENCY) && self.has_statistic()
     }
 
     /// Replaces a preset with one threshold for each kind of call in the report. Without any call the preset remains,
@@ -195,13 +197,14 @@ impl ThresholdSpec {
             .collect();
         Self {
             expression: format!(
-                "{API_CALL_LATENCY}{{{}}} p99 <= {limit}s{}{}",
+                "{}{{{}}} p99 <= {limit}s{}{}",
+                metric::API_CALL_LATENCY,
                 matchers.join(","),
                 self.options,
                 self.load_suffix()
             ),
             subject: Subject::Named(Selector {
-                name: Some(API_CALL_LATENCY.to_owned()),
+                name: Some(metric::API_CALL_LATENCY.to_string()),
                 labels,
             }),
             limit,

@@ -1,9 +1,11 @@
 //! Evaluates error thresholds on the failures that a saturated load generator cannot have caused.
 
+use kperf_formats::report_names::MetricName;
 use kperf_report::{Report, Series};
-use run_result::workflow::{self, NAME_LABEL, Workflow};
+use run_result::workflow::{NAME_LABEL, Workflow};
 
 use super::{Selector, Statistic, Subject, ThresholdSpec, never_sent_ratio};
+use crate::names::metric;
 
 /// Error classes whose members are mostly timeouts and local errors.
 const CLIENT_CLASSES: [&str; 2] = ["connection/", "unknown/"];
@@ -72,9 +74,9 @@ impl ThresholdSpec {
             .any(|metric| {
                 let is_named =
                     |workflow: &&Workflow| metric.label(NAME_LABEL) == Some(&workflow.name);
-                let value = match (metric.name.as_str(), workflows.iter().find(is_named)) {
-                    (workflow::FAILED, _) => metric.value - client_errors as f64,
-                    (workflow::ERROR_RATIO, Some(workflow)) => {
+                let value = match (&MetricName(&metric.name), workflows.iter().find(is_named)) {
+                    (metric::WORKFLOW_FAILED, _) => metric.value - client_errors as f64,
+                    (metric::WORKFLOW_ERROR_RATIO, Some(workflow)) => {
                         let never_sent = never_sent_ratio(report, &[&report.overall]);
                         let errors = workflow.failed().saturating_sub(client_errors);
                         errors as f64 * (1.0 - never_sent) / workflow.finished() as f64

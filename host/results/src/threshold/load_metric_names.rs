@@ -1,53 +1,49 @@
 //! The results of a load that thresholds can refer to. A test compares [`LOAD_METRICS`] with the metrics reference.
 
 use kperf_engine::phase_result::counter;
-use run_result::workflow;
 
-use super::{API_CALL_LATENCY, selector::names_match};
-use crate::{
-    report_builder::WATCH_DELIVERY,
-    user_results::{USER_FAILED, USER_REJECTED, USER_RESPONSE, USER_SENT},
-};
+use super::selector::names_match;
+use crate::names::metric;
 
 /// Names of all distributions of a load.
 pub const LOAD_DISTRIBUTIONS: [&str; 4] = [
-    WATCH_DELIVERY,
-    USER_RESPONSE,
-    workflow::LATENCY,
-    API_CALL_LATENCY,
+    metric::WATCH_DELIVERY.as_str(),
+    metric::USER_RESPONSE.as_str(),
+    metric::WORKFLOW.as_str(),
+    metric::API_CALL_LATENCY.as_str(),
 ];
 
 /// Names of all metrics and counters of a load, except for the server's own metrics and the counters by status.
 pub const LOAD_METRICS: [&str; 50] = [
-    "achieved_rate",
-    "received_rate",
-    "request_throughput",
-    "arrival_period",
-    "iterations_stopped",
-    "completion_period",
-    "cpu",
-    "cpu_per_request",
-    "shard_cpu",
-    "shard_without_core",
-    "send_lag_p50",
-    "send_lag_p99",
-    "send_lag_max",
-    "send_lag_mean",
-    "stream_wait_p50",
-    "stream_wait_p99",
-    "stream_wait_max",
-    "stream_wait_mean",
-    "longest_gap",
-    "added_latency",
-    USER_SENT,
-    USER_FAILED,
-    USER_REJECTED,
-    workflow::STARTED,
-    workflow::SUCCEEDED,
-    workflow::FAILED,
-    workflow::ERROR_RATIO,
-    workflow::ITERATION_RATE,
-    workflow::GENERATOR_COUNTER,
+    metric::ACHIEVED_RATE.as_str(),
+    metric::RECEIVED_RATE.as_str(),
+    metric::REQUEST_THROUGHPUT.as_str(),
+    metric::ARRIVAL_PERIOD.as_str(),
+    metric::ITERATIONS_STOPPED.as_str(),
+    metric::COMPLETION_PERIOD.as_str(),
+    metric::CPU.as_str(),
+    metric::CPU_PER_REQUEST.as_str(),
+    metric::SHARD_CPU.as_str(),
+    metric::SHARD_WITHOUT_CORE.as_str(),
+    metric::SEND_LAG_P50.as_str(),
+    metric::SEND_LAG_P99.as_str(),
+    metric::SEND_LAG_MAX.as_str(),
+    metric::SEND_LAG_MEAN.as_str(),
+    metric::STREAM_WAIT_P50.as_str(),
+    metric::STREAM_WAIT_P99.as_str(),
+    metric::STREAM_WAIT_MAX.as_str(),
+    metric::STREAM_WAIT_MEAN.as_str(),
+    metric::LONGEST_GAP.as_str(),
+    metric::ADDED_LATENCY.as_str(),
+    metric::USER_SENT.as_str(),
+    metric::USER_FAILED.as_str(),
+    metric::USER_REJECTED.as_str(),
+    metric::WORKFLOW_STARTED.as_str(),
+    metric::WORKFLOW_SUCCEEDED.as_str(),
+    metric::WORKFLOW_FAILED.as_str(),
+    metric::WORKFLOW_ERROR_RATIO.as_str(),
+    metric::ITERATION_RATE.as_str(),
+    metric::GENERATOR_COUNTER.as_str(),
     "succeeded",
     "failed",
     counter::SCHEDULED,
@@ -99,11 +95,11 @@ pub fn is_series_counter(name: &str) -> bool {
 /// True for a metric or distribution whose label `name` selects a workflow.
 pub fn is_workflow_result(name: &str) -> bool {
     let names = [
-        workflow::LATENCY,
-        workflow::STARTED,
-        workflow::SUCCEEDED,
-        workflow::FAILED,
-        workflow::ERROR_RATIO,
+        metric::WORKFLOW,
+        metric::WORKFLOW_STARTED,
+        metric::WORKFLOW_SUCCEEDED,
+        metric::WORKFLOW_FAILED,
+        metric::WORKFLOW_ERROR_RATIO,
     ];
     names.iter().any(|known| names_match(known, name))
 }

@@ -7,6 +7,7 @@ use run_result::rates::Rates;
 
 use super::{ParseError, SeriesKind, ThresholdSpec, add_api_calls, parse::quote};
 use crate::{
+    names::metric,
     report_builder::{self, ExtraResults, MeasuredPhase},
     series_aggregation::{SeriesSum, sum_by_name},
     user_results::is_user_result,
@@ -51,7 +52,7 @@ impl ThresholdSpec {
     pub(super) fn load_problem(&self) -> Option<&'static str> {
         let name = self.load().and(self.metric_name())?.replace('-', "_");
         let is_user_count = is_user_result(&name) && !self.has_statistic();
-        (self.is_server_threshold() || self.is_on("added_latency") || is_user_count).then_some(
+        (self.is_server_threshold() || self.is_on(metric::ADDED_LATENCY) || is_user_count).then_some(
             "this metric describes the whole run, not one load; move the threshold to the top-level `thresholds`",
         )
     }
@@ -109,7 +110,7 @@ pub fn add_load_distributions(
         add_api_calls(&mut part, kind_of);
         for mut distribution in part.distributions {
             // The latency of a workflow also shows how many of its iterations may be in progress.
-            let is_workflow = distribution.name == run_result::workflow::LATENCY;
+            let is_workflow = distribution.name == metric::WORKFLOW;
             if specs
                 .iter()
                 .any(|spec| spec.is_on(&distribution.name) || is_workflow && spec.is_on_workflows())

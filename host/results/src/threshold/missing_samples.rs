@@ -3,15 +3,13 @@
 //! All three follow one rule: work without a latency counts as slower than the threshold's limit.
 
 use kperf_engine::phase_result::counter;
+use kperf_formats::report_names::MetricName;
 use kperf_report::{Distribution, Histogram, Phase, Report, Series};
 use run_result::workflow::{self, NAME_LABEL, Workflow};
 
 use super::{Statistic, Subject, ThresholdSpec, workflows};
-use crate::{histogram, workflow_results};
+use crate::{histogram, names::metric, workflow_results};
 
-/// The metric by which a benchmark declares that the missing objects of a distribution may have been slow. Otherwise, a few
-/// missing samples are normal: the start and end of a very fast object are reported together.
-const OBJECTS_WITHOUT_TIMES: &str = "objects_without_times";
 /// Up to this ratio of failures does not affect latency thresholds.
 const NEGLIGIBLE_FAILURES: f64 = 0.01;
 
@@ -91,7 +89,7 @@ impl<'a> Population<'a> {
 
     fn from_objects(latency: &'a Distribution, report: &Report) -> Self {
         let may_be_slow = report.metrics.iter().any(|metric| {
-            metric.name == OBJECTS_WITHOUT_TIMES
+            metric.name == metric::OBJECTS_WITHOUT_TIMES
                 && metric.label("transition") == Some(&latency.name)
                 && latency
                     .labels
@@ -208,9 +206,9 @@ impl ThresholdSpec {
         }
         self.selector()
             .distributions(report)
-            .map(|distribution| match distribution.name.as_str() {
-                workflow::LATENCY => Population::from_workflow(distribution, report),
-                super::API_CALL_LATENCY => Population::from_api_calls(distribution, report),
+            .map(|distribution| match &MetricName(&distribution.name) {
+                metric::WORKFLOW => Population::from_workflow(distribution, report),
+                metric::API_CALL_LATENCY => Population::from_api_calls(distribution, report),
                 _ => Population::from_objects(distribution, report),
             })
             .collect()

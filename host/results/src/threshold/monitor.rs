@@ -21,6 +21,7 @@ use self::{
 };
 pub use self::{concurrent_loads::LoadId, objects::ObjectProgress};
 use super::{Failures, SeriesKind, ThresholdSpec};
+use crate::names::code;
 
 mod concurrent_loads;
 mod in_flight;
@@ -34,11 +35,6 @@ mod window;
 
 pub(crate) use stored_intervals::evaluate_stored_intervals;
 pub use stored_intervals::parse_counters;
-
-/// Code of the finding that names the threshold that aborted the run.
-pub const ABORTED: &str = "threshold/aborted";
-/// Code of the finding that names the window of a threshold's value, unless the threshold's `reason` does.
-const WINDOW: &str = "threshold/window";
 
 #[derive(Clone, Debug)]
 pub struct Monitor {
@@ -228,8 +224,10 @@ impl Monitor {
             );
             report
                 .findings
-                .retain(|finding| finding.code != "self-check/interrupted");
-            report.findings.push(Finding::error(ABORTED, message));
+                .retain(|finding| finding.code != code::SELF_CHECK_INTERRUPTED);
+            report
+                .findings
+                .push(Finding::error(code::THRESHOLD_ABORTED, message));
             results.push(failure);
         }
         for MonitoredThreshold {
@@ -247,7 +245,7 @@ impl Monitor {
                     .any(|result| result.expression == spec.expression);
                 report
                     .findings
-                    .extend((!has_result).then(|| Finding::info(WINDOW, message)));
+                    .extend((!has_result).then(|| Finding::info(code::THRESHOLD_WINDOW, message)));
                 continue;
             }
             let mut worst: BTreeMap<String, Evaluation> = BTreeMap::new();
@@ -275,7 +273,7 @@ impl Monitor {
                 {
                     report
                         .findings
-                        .extend(note.map(|note| Finding::info(WINDOW, note)));
+                        .extend(note.map(|note| Finding::info(code::THRESHOLD_WINDOW, note)));
                     results.push(result);
                 }
             }

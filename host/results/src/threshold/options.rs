@@ -4,19 +4,19 @@ use std::{fmt, time::Duration};
 
 use kperf_engine::phase_result::counter;
 use kperf_formats::go_duration;
-use run_result::workflow;
 
 use super::{
-    API_CALL_LATENCY, Operator, Statistic, Subject, ThresholdSpec,
+    Operator, Statistic, Subject, ThresholdSpec,
     load_metric_names::{is_series_counter, is_workflow_result},
     selector::names_match,
 };
+use crate::names::metric;
 
 const RATES: [&str; 4] = [
-    "achieved_rate",
-    "received_rate",
-    "request_throughput",
-    workflow::ITERATION_RATE,
+    metric::ACHIEVED_RATE.as_str(),
+    metric::RECEIVED_RATE.as_str(),
+    metric::REQUEST_THROUGHPUT.as_str(),
+    metric::ITERATION_RATE.as_str(),
 ];
 /// The counters that each interval has for the whole load, but not for each series.
 const INTERVAL_COUNTERS: [&str; 6] = [
@@ -99,7 +99,7 @@ impl ThresholdSpec {
         let is_in_intervals = match self.metric_name() {
             None => true,
             Some(_) if self.has_statistic() => {
-                (self.is_on(workflow::LATENCY) || self.is_on(API_CALL_LATENCY))
+                (self.is_on(metric::WORKFLOW) || self.is_on(metric::API_CALL_LATENCY))
                     && self.statistic != Statistic::Missing
             }
             Some(name) => {
@@ -154,7 +154,7 @@ impl ThresholdSpec {
     }
 
     pub(super) fn is_error_ratio(&self) -> bool {
-        self.statistic == Statistic::Ratio || self.is_on(workflow::ERROR_RATIO)
+        self.statistic == Statistic::Ratio || self.is_on(metric::WORKFLOW_ERROR_RATIO)
     }
 
     /// Valid only for the metrics that intervals have.

@@ -3,14 +3,14 @@
 use kperf_report::{Report, Threshold};
 
 use super::{Statistic, ThresholdSpec};
-use crate::{lower_bound::is_lower_bound, terminal_summary::format_value};
+use crate::{lower_bound::is_lower_bound, names::metric, terminal_summary::format_value};
 
 impl ThresholdSpec {
     /// True if the threshold needs scrapes of the API servers during the run.
     pub fn needs_server_samples(&self) -> bool {
         let mut labels = self.selector().labels.iter();
         let includes_peak = labels.all(|(key, value)| key != "when" || value == "max");
-        self.is_on("server_memory") && includes_peak || self.is_on_server_intervals()
+        self.is_on(metric::SERVER_MEMORY) && includes_peak || self.is_on_server_intervals()
     }
 
     /// True if the threshold applies to each interval between two scrapes.

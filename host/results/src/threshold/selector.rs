@@ -8,6 +8,7 @@ use super::{
     Measurement,
     load_metric_names::{is_series_counter, status_of},
 };
+use crate::names::metric;
 
 /// The labels that select a series by its name. The Prometheus metrics of a run have the label `series`.
 pub(super) const SERIES_LABELS: [&str; 2] = [NAME_LABEL, "series"];
@@ -143,7 +144,8 @@ impl Selector {
             .iter()
             .any(|plugin| plugin.world == "benchmark");
         let has_metric = |name| report.metric(name).is_some();
-        let has_apf_metrics = has_metric("server_seats") || has_metric("server_queue_wait");
+        let has_apf_metrics =
+            has_metric(metric::SERVER_SEATS) || has_metric(metric::SERVER_QUEUE_WAIT);
         [
             (counter::LATE, true),
             (counter::DROPPED, true),
@@ -154,11 +156,17 @@ impl Selector {
                 counter::UNCOMPRESSED_BYTES,
                 has_load && report.overall.received_bytes == 0,
             ),
-            ("api_retries", is_benchmark),
-            ("server_requests_failed", has_metric("server_requests")),
-            ("server_restarted", has_metric("server_answered")),
-            ("server_rejected", has_apf_metrics),
-            ("server_rejected_sum", has_apf_metrics),
+            (metric::API_RETRIES.as_str(), is_benchmark),
+            (
+                metric::SERVER_REQUESTS_FAILED.as_str(),
+                has_metric(metric::SERVER_REQUESTS),
+            ),
+            (
+                metric::SERVER_RESTARTED.as_str(),
+                has_metric(metric::SERVER_ANSWERED),
+            ),
+            (metric::SERVER_REJECTED.as_str(), has_apf_metrics),
+            (metric::SERVER_REJECTED_SUM.as_str(), has_apf_metrics),
         ]
         .into_iter()
         .any(|(name, is_counted)| is_counted && self.matches_name(name))

@@ -1,12 +1,12 @@
 //! The rules for thresholds on workflows that follow from their failed, unfinished and dropped iterations.
 
 use kperf_report::{Phase, Report, labels};
-use run_result::workflow::{self, NAME_LABEL, REASON_LABEL, Workflow};
+use run_result::workflow::{NAME_LABEL, REASON_LABEL, Workflow};
 
 use super::{
     Measurement, ThresholdSpec, missing_samples::percent, never_sent_ratio, selector::Selector,
 };
-use crate::workflow_results;
+use crate::{names::metric, workflow_results};
 
 /// Returns the iterations of the phases that no interruption of the run cut short. Of a load that a benchmark
 /// stopped, the iterations that were still on time are omitted.
@@ -43,7 +43,7 @@ fn max_in_progress(workflow: &Workflow, phase: &Phase, report: &Report) -> u64 {
         .distributions
         .iter()
         .filter(|latency| {
-            latency.name == workflow::LATENCY && latency.label(NAME_LABEL) == Some(&workflow.name)
+            latency.name == metric::WORKFLOW && latency.label(NAME_LABEL) == Some(&workflow.name)
         })
         .map(|latency| latency.times.max_ns)
         .max();
@@ -54,12 +54,12 @@ fn max_in_progress(workflow: &Workflow, phase: &Phase, report: &Report) -> u64 {
 
 impl ThresholdSpec {
     pub(super) fn is_on_workflow_failures(&self) -> bool {
-        self.is_on(workflow::ERROR_RATIO) || self.is_on(workflow::FAILED)
+        self.is_on(metric::WORKFLOW_ERROR_RATIO) || self.is_on(metric::WORKFLOW_FAILED)
     }
 
     /// True if the unfinished iterations of the workflow count against this threshold.
     pub(crate) fn counts_unfinished(&self, workflow: &Workflow) -> bool {
-        let is_on_latency = self.is_on(workflow::LATENCY) && self.is_latency();
+        let is_on_latency = self.is_on(metric::WORKFLOW) && self.is_latency();
         (is_on_latency || self.is_on_workflow_failures())
             && self.is_upper_bound()
             && selects(self.selector(), workflow)

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use kperf_engine::config::EngineConfig;
 use kperf_report::Severity;
+use kperf_results::names::code;
 use kperf_runtime::Failure;
 
 use super::LoadRequest;
@@ -31,7 +32,7 @@ impl Host {
                 kperf_text::seconds(delay.as_secs_f64())
             );
             self.recorder
-                .add_finding(Severity::Warning, "load/late-start", message);
+                .add_finding(Severity::Warning, code::LOAD_LATE_START, message);
         }
         Ok(prepared)
     }

@@ -11,16 +11,15 @@ use std::{sync::Arc, time::Duration};
 
 use kperf_cluster::{OUTER_RUN_LABEL, RunId, Session, session::cleanup::CleanupReport};
 use kperf_engine::{StopSignal, histogram::TimeHistogram};
+use kperf_formats::report_names::MetricName;
 use kperf_pods::{Command, runner_group::delete_namespace};
 use kperf_report::{self as report, EndState, LoadGeneratorStatus, Severity};
 use kperf_results::{
-    overall_result::RUNNERS_FAILED,
+    names::{code, metric},
     report_builder::{MeasuredPhase, PLUGIN_FAILURE_PREFIX},
     workflow_results,
 };
 use kperf_runtime::{Failure, benchmark::LoadOutcome, failure};
-use run_result::SERVER_WARNING;
-use run_result::workflow;
 use serde_json::json;
 use tokio::sync::oneshot;
 
@@ -230,7 +229,7 @@ impl Host {
         for warning in &group.warnings {
             let message = format!("{name}: {warning}");
             self.recorder
-                .add_finding(Severity::Warning, "load/profile", message);
+                .add_finding(Severity::Warning, code::LOAD_PROFILE, message);
         }
         Ok(group)
     }
@@ -264,7 +263,7 @@ impl Host {
                 any_retained = true;
                 let message = describe_kept_group(&group);
                 self.recorder
-                    .add_final_finding(Severity::Info, "cleanup/kept", message);
+                    .add_final_finding(Severity::Info, code::CLEANUP_KEPT, message);
             }
         }
         if let Placement::Cluster { namespace, .. } = placement
@@ -285,7 +284,7 @@ impl Host {
             let message =
                 "a runner group has leftover objects; run `kperf-host rg delete` to retry";
             let recorder = &self.recorder;
-            recorder.add_final_finding(Severity::Error, "cleanup/left", message.to_owned());
+            recorder.add_final_finding(Severity::Error, code::CLEANUP_LEFT, message.to_owned());
         }
         has_leftovers
     }
@@ -366,7 +365,7 @@ impl GroupLoad {
         {
             let message = format!("{}: {failed}", self.name);
             self.recorder
-                .add_finding(Severity::Error, RUNNERS_FAILED, message);
+                .add_finding(Severity::Error, code::LOAD_RUNNERS, message);
         }
         if result.is_ok() {
             // All runners have exited, so the plugin may start as many new runners as soon as it has the outcome. After
@@ -452,7 +451,7 @@ impl GroupLoad {
         if self.group.bundle.plan.streams_intervals && !stream.covers(&merged) {
             let message = format!("{}: {LOST_INTERVALS}", self.name);
             self.recorder
-                .add_final_finding(Severity::Error, RUNNERS_FAILED, message);
+                .add_final_finding(Severity::Error, code::LOAD_RUNNERS, message);
         }
         // The report derives the results of workflows from the phases of the whole run.
         merged
@@ -464,10 +463,13 @@ impl GroupLoad {
         // The server's warnings belong to the run, so that several loads do not repeat them.
         for warning in merged
             .findings
-            .extract_if(.., |finding| finding.code == SERVER_WARNING)
+            .extract_if(.., |finding| finding.code == code::TARGET_SERVER_WARNING)
         {
-            self.recorder
-                .add_finding(Severity::Warning, SERVER_WARNING, warning.message);
+            self.recorder.add_finding(
+                Severity::Warning,
+                code::TARGET_SERVER_WARNING,
+                warning.message,
+            );
         }
         let phases = to_run_phases(&self.name, &merged);
         let mut outcome = load_outcome(&phases);
@@ -480,14 +482,14 @@ impl GroupLoad {
             );
             let message = format!("{}: {}", self.name, outcome.reason);
             self.recorder
-                .add_final_finding(Severity::Error, RUNNERS_FAILED, message);
+                .add_final_finding(Severity::Error, code::LOAD_RUNNERS, message);
         }
         self.recorder.add_runner_group(RunnerGroupInfo {
             load: self.name.clone(),
             placement: self.placement.as_str(),
             count,
             reported: count as usize - missing.len(),
-            start_skew_seconds: merged.metric("start_skew"),
+            start_skew_seconds: merged.metric(metric::START_SKEW),
         });
         let is_multi_phase = phases.len() > 1;
         for phase in phases {
@@ -503,8 +505,8 @@ impl GroupLoad {
         for metric in merged.metrics {
             // The report computes these metrics for the whole run.
             if matches!(
-                metric.name.as_str(),
-                "achieved_rate" | "received_rate" | "request_throughput"
+                &MetricName(&metric.name),
+                metric::ACHIEVED_RATE | metric::RECEIVED_RATE | metric::REQUEST_THROUGHPUT
             ) {
                 continue;
             }
@@ -557,7 +559,7 @@ fn to_run_phases(load: &str, merged: &report::Report) -> Vec<MeasuredPhase> {
             workflows: merged
                 .distributions
                 .iter()
-                .filter(|distribution| index == 0 && distribution.name == workflow::LATENCY)
+                .filter(|distribution| index == 0 && distribution.name == metric::WORKFLOW)
                 .cloned()
                 .collect(),
         })

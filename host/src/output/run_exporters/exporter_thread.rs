@@ -3,8 +3,9 @@
 use std::{sync::Arc, time::Duration};
 
 use anyhow::Context as _;
+use kperf_formats::report_names::FindingCode;
 use kperf_report as report;
-use kperf_results::interval_buffer::Intervals;
+use kperf_results::{interval_buffer::Intervals, names::code};
 use kperf_runtime::{BeginContext, Exporter, Reports};
 use tokio::sync::mpsc;
 
@@ -217,7 +218,10 @@ fn serialise(
     has_third_party: bool,
 ) -> serde_json::Result<[Arc<Reports>; 2]> {
     let quotes_server = |finding: &report::Finding| {
-        [run_result::SERVER_MESSAGE, run_result::SERVER_WARNING].contains(&finding.code.as_str())
+        matches!(
+            &FindingCode(&finding.code),
+            code::TARGET_SERVER_MESSAGE | code::TARGET_SERVER_WARNING
+        )
     };
     let has_messages = |report: &report::Report| report.findings.iter().any(quotes_server);
     let needs_redaction = has_third_party && reports.iter().any(has_messages);

@@ -5,6 +5,7 @@ use std::{collections::BTreeSet, time::Duration};
 use kperf_engine::StopSignal;
 use kperf_pods::{Command, Store, runner_group::Plan};
 use kperf_report::{Finding, Report};
+use kperf_results::names::code;
 use tokio::{
     sync::mpsc,
     task::JoinSet,
@@ -48,7 +49,7 @@ impl StreamSummary {
         let message = "the load was stopped because a threshold failed on the requests of single runners, before the data of the whole group had arrived";
         self.estimated_abort
             .is_stopped()
-            .then(|| Finding::warning("runner-group/estimated-abort", message))
+            .then(|| Finding::warning(code::RUNNER_GROUP_ESTIMATED_ABORT, message))
     }
 }
 

@@ -8,7 +8,8 @@ use super::{
     client::{Client, ClientError, QueryResponse, Series},
     queries_file::{Aggregate, OnEmpty, Queries, Query},
 };
-use kperf_results::threshold::ThresholdSpec;
+use kperf_formats::report_names::FindingCode;
+use kperf_results::{names::code, threshold::ThresholdSpec};
 
 use crate::process::shutdown;
 
@@ -71,16 +72,13 @@ impl QueryResults {
     }
 
     fn add_failure(&mut self, error: ClientError) {
-        self.add_finding(Severity::Error, "failed", error.to_string());
+        self.add_finding(Severity::Error, code::PROMETHEUS_FAILED, error.to_string());
         self.failures.push(error);
     }
 
-    fn add_finding(&mut self, severity: Severity, code: &str, message: String) {
-        self.findings.push(report::Finding::with_severity(
-            severity,
-            &format!("prometheus/{code}"),
-            message,
-        ));
+    fn add_finding(&mut self, severity: Severity, code: &FindingCode, message: String) {
+        self.findings
+            .push(report::Finding::with_severity(severity, code, message));
     }
 
     fn add_response(&mut self, query: &Query, response: Result<QueryResponse, ClientError>) {
@@ -88,7 +86,7 @@ impl QueryResults {
             Ok(response) => {
                 for warning in response.warnings {
                     let message = format!("query {}: {warning}", query.name);
-                    self.add_finding(Severity::Warning, "warning", message);
+                    self.add_finding(Severity::Warning, code::PROMETHEUS_WARNING, message);
                 }
                 let aggregate = query.aggregate.unwrap_or(Aggregate::Last);
                 let series = response
@@ -120,7 +118,7 @@ impl QueryResults {
             "{reason}, so these queries were skipped: {}; run them later with `kperf-host audit`",
             names.join(", ")
         );
-        self.add_finding(Severity::Error, "failed", message);
+        self.add_finding(Severity::Error, code::PROMETHEUS_FAILED, message);
         queries.iter().for_each(|query| self.add_thresholds(query));
     }
 
@@ -128,7 +126,7 @@ impl QueryResults {
         if series.len() > MAX_SERIES {
             self.add_finding(
                 Severity::Warning,
-                "series-cut",
+                code::PROMETHEUS_SERIES_CUT,
                 format!(
                     "query {}: Prometheus returned {} time series; thresholds are evaluated on all of them, but only {MAX_SERIES} are reported; aggregate them with `sum by` or `max by`",
                     query.name,
@@ -158,7 +156,7 @@ impl QueryResults {
                         "query {}: empty result; not a failure, because the queries file allows this query to be empty",
                         query.name
                     );
-                    self.add_finding(Severity::Info, "empty", message);
+                    self.add_finding(Severity::Info, code::PROMETHEUS_EMPTY, message);
                     return;
                 }
                 OnEmpty::Fail => {
@@ -166,7 +164,7 @@ impl QueryResults {
                         "query {}: empty result; check that the metric is scraped and that the time window is long enough",
                         query.name
                     );
-                    self.add_finding(Severity::Warning, "empty", message);
+                    self.add_finding(Severity::Warning, code::PROMETHEUS_EMPTY, message);
                 }
             }
         }
@@ -199,12 +197,16 @@ pub(super) async fn run_queries(
 ) -> QueryResults {
     let mut results = QueryResults::default();
     for warning in &queries.warnings {
-        results.add_finding(Severity::Warning, "ignored-key", warning.clone());
+        results.add_finding(
+            Severity::Warning,
+            code::PROMETHEUS_IGNORED_KEY,
+            warning.clone(),
+        );
     }
     if window.length() < queries.scrape_interval.saturating_mul(2) {
         results.add_finding(
             Severity::Warning,
-            "short-window",
+            code::PROMETHEUS_SHORT_WINDOW,
             format!(
                 "the scrape interval of Prometheus is {} s, but the queried time window is only {:.1} s, so rate queries may return no values",
                 queries.scrape_interval.as_secs_f64(),

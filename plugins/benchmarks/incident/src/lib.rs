@@ -24,6 +24,7 @@ mod key_aliases;
 mod load_kinds;
 mod load_result;
 mod load_variables;
+mod names;
 mod objects_config;
 mod preflight;
 mod provision_objects;

@@ -7,7 +7,9 @@ use kperf_sdk::benchmark::{
 use kperf_text::{line, seconds};
 use thresholds::{evaluate, report_latency_thresholds};
 
-use crate::{config::MeasuredLoad, recovery::recovery_seconds, timeline::phase_names};
+use crate::{
+    config::MeasuredLoad, names::metric, recovery::recovery_seconds, timeline::phase_names,
+};
 
 /// A load that takes longer to recover is degraded if the period after the incident is significantly worse.
 const MAX_RECOVERY_SECONDS: f64 = 3.0;
@@ -49,7 +51,7 @@ impl LoadResult {
         report_latency_thresholds(&load.thresholds, Some(name));
         let labels = [Label::from(("load", name.as_str()))];
         run::report_metric(
-            "incident_slowdown",
+            metric::INCIDENT_SLOWDOWN,
             slowdown(&impact_during),
             "times",
             &labels,
@@ -59,7 +61,7 @@ impl LoadResult {
             recovery_seconds(&run::seconds(&before), &run::seconds(&after), end_ns)
                 .filter(|_| !has_worsened(&impact_after, "workflow"));
         if let Some(seconds) = recovery_seconds {
-            run::report_metric("incident_recovery", seconds, "seconds", &labels);
+            run::report_metric(metric::INCIDENT_RECOVERY, seconds, "seconds", &labels);
         }
         let failures = evaluate(&during, &load.thresholds, &[], None)?
             .failures
@@ -78,7 +80,7 @@ impl LoadResult {
         };
         let is_degraded = !impact.worsened.is_empty();
         run::report_metric(
-            "incident_degraded",
+            metric::INCIDENT_DEGRADED,
             f64::from(u8::from(is_degraded)),
             "count",
             &labels,
@@ -92,7 +94,7 @@ impl LoadResult {
         if !is_degraded || !impact.is_valid || waits_between_requests {
             diagnosis.cause = None;
         }
-        let failed_iterations = evaluate(&phase, &[], &["workflow_failed"], None)?.values;
+        let failed_iterations = evaluate(&phase, &[], &[metric::WORKFLOW_FAILED], None)?.values;
         Ok(Self {
             has_failed_iterations: failed_iterations.iter().any(|count| *count > Some(0.0)),
             name: name.clone(),
@@ -205,19 +207,19 @@ fn report_stats(load: &str, phase: &str, stats: &RequestStats) {
     for (quantile, latency) in [("0.5", stats.p50_seconds), ("0.99", stats.p99_seconds)] {
         if let Some(latency) = latency {
             let labels = [&labels[..], &[Label::from(("quantile", quantile))]].concat();
-            run::report_metric("impact_latency", latency, "seconds", &labels);
+            run::report_metric(metric::IMPACT_LATENCY, latency, "seconds", &labels);
         }
     }
     let error_ratio = (stats.failed + stats.never_sent) as f64 / stats.scheduled.max(1) as f64;
-    run::report_metric("impact_error_ratio", error_ratio, "ratio", &labels);
+    run::report_metric(metric::IMPACT_ERROR_RATIO, error_ratio, "ratio", &labels);
     run::report_metric(
-        "impact_never_sent",
+        metric::IMPACT_NEVER_SENT,
         stats.never_sent as f64,
         "requests",
         &labels,
     );
     if let Some(gap) = stats.longest_gap_seconds {
-        run::report_metric("impact_longest_gap", gap, "seconds", &labels);
+        run::report_metric(metric::IMPACT_LONGEST_GAP, gap, "seconds", &labels);
     }
 }
 

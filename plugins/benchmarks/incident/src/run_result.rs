@@ -5,6 +5,7 @@ use kperf_sdk::benchmark::prelude::*;
 use crate::{
     config::{DisruptionKind, Incident},
     load_result::LoadResult,
+    names::{code, metric},
     timeline::Timeline,
 };
 
@@ -12,8 +13,8 @@ const DATABASE_FULL: &str = "the API server's database is full: compact and defr
 
 pub(crate) fn conclude(incident: &Incident, timeline: &Timeline) -> Result<Verdict, Failure> {
     for (name, at_ns) in [
-        ("incident_begin", timeline.start_ns),
-        ("incident_end", timeline.stop_ns),
+        (metric::INCIDENT_BEGIN, timeline.start_ns),
+        (metric::INCIDENT_END, timeline.stop_ns),
     ] {
         run::report_metric(name, at_ns as f64 / 1e9, "seconds", &[]);
     }
@@ -35,7 +36,7 @@ pub(crate) fn conclude(incident: &Incident, timeline: &Timeline) -> Result<Verdi
     let is_full = |reason: &String| reason.contains("database space exceeded");
     let is_database_full = timeline.incomplete.iter().any(is_full);
     if is_database_full {
-        findings::warning("database-full", DATABASE_FULL);
+        findings::warning(code::DATABASE_FULL, DATABASE_FULL);
     }
     report_diagnoses(&results);
     let Some(worst) = results.first() else {
@@ -110,7 +111,7 @@ fn report_diagnoses(results: &[LoadResult]) {
 
 /// A verdict has only two values, so a finding distinguishes an inconclusive run from a failed run.
 fn inconclusive(reason: &str) -> Verdict {
-    findings::info("inconclusive", "the impact of the incident is unknown");
+    findings::info(code::INCONCLUSIVE, "the impact of the incident is unknown");
     Verdict::failed(format!("inconclusive: {reason}"))
 }
 

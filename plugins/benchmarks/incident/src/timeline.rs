@@ -6,6 +6,7 @@ use serde_json::Map;
 
 use crate::{
     config::{Disruption, DisruptionKind, Incident, MeasuredLoad, Periods},
+    names::code,
     provision_objects,
     slow_webhooks::ActiveWebhook,
 };
@@ -98,7 +99,7 @@ pub(crate) fn run(
     if end_ns > run_start_ns + total_seconds * SECOND_NS {
         let message = "the incident outlasted the measured loads, so the recovery time is unknown: lower the counts and rates of \
                        the incident, or raise `periods.after`";
-        findings::warning("late-end", message);
+        findings::warning(code::LATE_END, message);
     }
 
     wait_until("after the incident", end_ns, periods.after)?;
@@ -241,7 +242,7 @@ fn stop_incident(
                     let message = format!(
                         "a command in `disruptions` was still running at the end of the incident and was terminated; last output: {last_line}"
                     );
-                    findings::warning("command-ended", &message);
+                    findings::warning(code::COMMAND_ENDED, &message);
                 }
             }
             ActiveDisruption::Objects(disruption, count) => {

@@ -23,6 +23,7 @@
 
 mod bottleneck;
 mod creation_rate;
+mod names;
 mod operator_rate_step;
 mod pod_rate_step;
 mod rate_bisection;

@@ -8,9 +8,9 @@ use crate::{
     Config, StepResult,
     bottleneck::{Evidence, Symptom, checkpoint},
     creation_rate::{CreationRate, MIN_OBJECTS},
+    names::metric,
 };
 
-const STARTUP_METRIC: &str = "pod_startup";
 /// The number of pods passed to the host in one call.
 const CHUNK_SIZE: usize = 100;
 /// The concurrency limit for creates is this value, or the pods of [`IN_FLIGHT_SECONDS`] if that is more.
@@ -113,7 +113,7 @@ impl PodWorkload {
             &TrackerOptions::new(name, kind.clone(), scope.clone())
                 .milestone(Milestone::new("ready").when(Check::condition("Ready"))),
         )?;
-        tracker.monitor_latency(STARTUP_METRIC, Some(name), "create", "ready", pods)?;
+        tracker.monitor_latency(metric::POD_STARTUP, Some(name), "create", "ready", pods)?;
         let created = self.create(rate, name, pods)?;
         let pending = created.succeeded.saturating_sub(ready_count(&tracker));
         let (has_timed_out, is_aborted) =
@@ -126,8 +126,13 @@ impl PodWorkload {
                 }
             };
         let labels = [Label::from(("part", name))];
-        let startup =
-            tracker.report_latency(STARTUP_METRIC, &labels, "sent", "ready", clock::RECEIVED)?;
+        let startup = tracker.report_latency(
+            metric::POD_STARTUP,
+            &labels,
+            "sent",
+            "ready",
+            clock::RECEIVED,
+        )?;
         checkpoint()?;
         let evaluation = evaluate(name, &self.thresholds, &["response p50"], reading.as_ref())?;
         evaluation.ensure_measured(startup.count > 0 && !is_aborted)?;
@@ -155,7 +160,7 @@ impl PodWorkload {
             && !evaluation
                 .failed_thresholds
                 .iter()
-                .any(|threshold| threshold.contains(STARTUP_METRIC));
+                .any(|threshold| threshold.contains(metric::POD_STARTUP.as_str()));
         if failures.is_empty() {
             failures.extend(self.creation_rate.check_backlog(
                 &created,

@@ -8,6 +8,7 @@ use thresholds::{evaluate, start_reading};
 use crate::{
     Config, StepResult,
     bottleneck::{Evidence, Symptom, checkpoint},
+    names::metric,
     request_rate_step::{RequestWorkload, max_latency_seconds},
 };
 
@@ -394,9 +395,14 @@ fn report_latencies(tracker: &Tracker, existing: usize, step: &str) {
     if missing > 0 {
         // The host counts these as missing in the distribution.
         let labels = [part.clone(), Label::from(("transition", "reached"))];
-        run::report_metric("objects_without_times", missing as f64, "objects", &labels);
+        run::report_metric(
+            metric::OBJECTS_WITHOUT_TIMES,
+            missing as f64,
+            "objects",
+            &labels,
+        );
     }
-    run::report_distribution("reached", &[part], &latencies);
+    run::report_distribution(metric::REACHED, &[part], &latencies);
 }
 
 /// Applies `operation` to each object in one bulk operation.

@@ -1,11 +1,10 @@
 //! Plots the metrics of a history across its runs, with markers at regressions and improvements.
 
 use kperf_sdk::report::{Metric, Report};
+use run_result::names::metric;
 
 use crate::chart::{Chart, Line, SECONDS, XAxis};
 
-/// Name of the report metrics that hold a metric's value in each run.
-const HISTORY_METRIC: &str = "history";
 /// Maximum number of lines. More lines would be hard to distinguish.
 const MAX_LINES: usize = 4;
 
@@ -14,7 +13,8 @@ pub(crate) fn chart(report: &Report) -> Chart {
     let mut lines: Vec<Line> = Vec::new();
     let mut markers: Vec<(f64, String)> = Vec::new();
     let metrics = report.metrics.iter();
-    for metric in metrics.filter(|metric| metric.name == HISTORY_METRIC && metric.unit == SECONDS) {
+    for metric in metrics.filter(|metric| metric.name == metric::HISTORY && metric.unit == SECONDS)
+    {
         let name = format!("{} {}", label(metric, "number"), label(metric, "measure"));
         if lines.len() < MAX_LINES && lines.iter().all(|line| line.name != name) {
             lines.push(Line::new(&*name, lines.len(), Vec::new()));

@@ -2,7 +2,7 @@
 
 use kperf_sdk::report::{Phase, Report};
 use maud::Markup;
-use run_result::{Impact, LoadImpact};
+use run_result::{Impact, LoadImpact, names::metric};
 
 use crate::{
     chart::SECONDS,
@@ -23,8 +23,8 @@ pub(crate) fn is_incident(report: &Report) -> bool {
 
 pub(crate) fn span(report: &Report) -> Option<Span> {
     Some(Span {
-        start: report.metric("incident_begin")?,
-        end: report.metric("incident_end")?,
+        start: report.metric(metric::INCIDENT_BEGIN)?,
+        end: report.metric(metric::INCIDENT_END)?,
     })
 }
 

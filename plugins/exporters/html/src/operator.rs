@@ -1,6 +1,7 @@
 //! The summary tiles of an operator benchmark.
 
 use kperf_sdk::report::Report;
+use run_result::names::metric;
 
 use crate::{
     tiles::Tile,
@@ -8,20 +9,31 @@ use crate::{
 };
 
 const DISTRIBUTIONS: [(&str, &str); 3] = [
-    ("create_to_ready", "Create to ready"),
-    ("update_to_reconciled", "Update to reconciled"),
-    ("delete_to_gone", "Delete to gone"),
+    (metric::CREATE_TO_READY.as_str(), "Create to ready"),
+    (
+        metric::UPDATE_TO_RECONCILED.as_str(),
+        "Update to reconciled",
+    ),
+    (metric::DELETE_TO_GONE.as_str(), "Delete to gone"),
 ];
 
 /// The metrics that get a tile, each with its title and detail.
 const METRICS: [(&str, &str, &str); 3] = [
     (
-        "reconcile_throughput",
+        metric::RECONCILE_THROUGHPUT.as_str(),
         "Reconcile throughput",
         "created objects",
     ),
-    ("controller_cpu_per_object", "Controller CPU", "per object"),
-    ("controller_peak_memory", "Controller memory", "peak"),
+    (
+        metric::CONTROLLER_CPU_PER_OBJECT.as_str(),
+        "Controller CPU",
+        "per object",
+    ),
+    (
+        metric::CONTROLLER_PEAK_MEMORY.as_str(),
+        "Controller memory",
+        "peak",
+    ),
 ];
 
 /// Returns `None` if the report is not that of an operator benchmark.

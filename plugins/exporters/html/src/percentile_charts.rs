@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use kperf_sdk::report::{Distribution, Histogram, Phase, Report};
-use run_result::{user, workflow::ITERATION_RATE};
+use run_result::{names::metric, user};
 
 use crate::{
     chart::{Chart, Line, MAX_LINES, SECONDS, XAxis},
@@ -157,7 +157,7 @@ fn with_rates(line: Line, report: &Report, q: f64) -> Line {
         .into_iter()
         .filter_map(|(rate, phase)| {
             let point = (rate, quantile_seconds(&phase.overall.response_time, q)?);
-            let unit = match phase.metric(ITERATION_RATE) {
+            let unit = match phase.metric(metric::ITERATION_RATE) {
                 Some(_) => "iterations-per-second",
                 None => "requests-per-second",
             };

@@ -2,13 +2,11 @@
 
 use kperf_sdk::report::{Distribution, Histogram, Labels, Report, Series};
 use maud::{Markup, html};
-use run_result::{Breakdown, Impact, rates::Rates, user, workflow};
+use run_result::{Breakdown, Impact, names::metric, rates::Rates, user, workflow};
 
 use crate::{
     comparison,
-    search::STEP_METRIC,
     table::{Cell, table},
-    threshold_lines::LATENCY_THRESHOLD_METRIC,
     units::format_nanos,
 };
 
@@ -17,7 +15,11 @@ const QUANTILES: [(&str, f64); 4] = [("p50", 0.5), ("p90", 0.9), ("p99", 0.99), 
 /// Maximum number of benchmark metrics shown.
 const MAX_METRICS: usize = 40;
 /// Metrics that other parts of the page show.
-const SHOWN_ELSEWHERE: [&str; 3] = ["threshold", STEP_METRIC, LATENCY_THRESHOLD_METRIC];
+const SHOWN_ELSEWHERE: [&str; 3] = [
+    metric::THRESHOLD.as_str(),
+    metric::SEARCH_STEP.as_str(),
+    metric::LATENCY_THRESHOLD.as_str(),
+];
 
 pub(crate) fn percentile_cells(histogram: &Histogram) -> impl Iterator<Item = Cell> + '_ {
     QUANTILES.iter().map(|(_, q)| {
@@ -183,29 +185,29 @@ fn server_rows(report: &Report, metrics: &[(&str, &str)]) -> Vec<(String, Vec<Ce
 pub(crate) fn server_tables(report: &Report) -> Markup {
     let rows = |metrics: &[(&str, &str)]| server_rows(report, metrics);
     let instances = rows(&[
-        ("server_answered", ""),
-        ("server_cores", ""),
-        ("server_cores_used", ""),
-        ("server_memory", "after"),
+        (metric::SERVER_ANSWERED, ""),
+        (metric::SERVER_CORES, ""),
+        (metric::SERVER_CORES_USED, ""),
+        (metric::SERVER_MEMORY, "after"),
     ]);
     let levels = rows(&[
-        ("server_seats_used", ""),
-        ("server_seats", ""),
-        ("server_queue_length", ""),
+        (metric::SERVER_SEATS_USED, ""),
+        (metric::SERVER_SEATS, ""),
+        (metric::SERVER_QUEUE_LENGTH, ""),
     ]);
     let webhooks = rows(&[
-        ("server_webhook_time", ""),
-        ("server_webhook_calls", ""),
-        ("server_webhook_latency", "0.99"),
+        (metric::SERVER_WEBHOOK_TIME, ""),
+        (metric::SERVER_WEBHOOK_CALLS, ""),
+        (metric::SERVER_WEBHOOK_LATENCY, "0.99"),
     ]);
-    let terminated_watches = rows(&[("server_terminated_watchers", "")]);
+    let terminated_watches = rows(&[(metric::SERVER_TERMINATED_WATCHERS, "")]);
     html! {
         (table("API servers", &["instance", "requests served", "CPU cores", "cores used", "memory"], &instances))
-        (table("Rejected by API Priority and Fairness", &["flow schema, priority level, reason", "requests"], &rows(&[("server_rejected", "")])))
+        (table("Rejected by API Priority and Fairness", &["flow schema, priority level, reason", "requests"], &rows(&[(metric::SERVER_REJECTED, "")])))
         (table("Priority levels", &["priority level", "seats in use", "seats", "queued requests"], &levels))
         (table("Webhooks", &["type, webhook", "total time", "calls", "p99"], &webhooks))
         (table("Watches terminated by the server (slow clients)", &["resource", "watches"], &terminated_watches))
-        (table("Storage", &["", "etcd database size"], &rows(&[("server_storage_size", "")])))
+        (table("Storage", &["", "etcd database size"], &rows(&[(metric::SERVER_STORAGE_SIZE, "")])))
     }
 }
 

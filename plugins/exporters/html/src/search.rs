@@ -2,7 +2,7 @@
 
 use kperf_sdk::report::{Histogram, Phase, Report};
 use maud::Markup;
-use run_result::Step;
+use run_result::{Step, names::metric};
 
 use crate::{
     chart::{Band, BandKind, Chart, Line, SECONDS, XAxis},
@@ -14,8 +14,6 @@ use crate::{
     tiles::Tile,
     units::{format_number, format_value, quantile_seconds},
 };
-
-pub(crate) const STEP_METRIC: &str = "search_step";
 
 pub(crate) struct Search<'a> {
     report: &'a Report,
@@ -34,9 +32,9 @@ impl<'a> Search<'a> {
             let mut metrics = report.metrics.iter();
             metrics.find(|metric| names.contains(&&*metric.name))
         };
-        let highest = find(&["highest_rate", "highest_count"]);
-        let lowest = find(&["lowest_rate_missed", "lowest_count_missed"]);
-        let unit = &highest.or(lowest).or(find(&[STEP_METRIC]))?.unit;
+        let highest = find(&[metric::HIGHEST_RATE, metric::HIGHEST_COUNT]);
+        let lowest = find(&[metric::LOWEST_RATE_MISSED, metric::LOWEST_COUNT_MISSED]);
+        let unit = &highest.or(lowest).or(find(&[metric::SEARCH_STEP]))?.unit;
         let highest_passed = highest.map(|metric| metric.value);
         let lowest_failed = lowest.map(|metric| metric.value);
         let mut steps = Step::from_report(report);

@@ -1,9 +1,7 @@
 //! Finds the thresholds that a chart shows as horizontal lines.
 
 use kperf_sdk::report::Report;
-
-/// Name of the metrics in which searches and incidents report their latency thresholds.
-pub(crate) const LATENCY_THRESHOLD_METRIC: &str = "latency_threshold";
+use run_result::names::metric;
 
 /// A threshold such as `"GET /version" response p99 <= 1s`.
 pub(crate) struct ThresholdLine<'a> {
@@ -22,7 +20,7 @@ pub(crate) fn on<'a>(report: &'a Report, subject: &str) -> Vec<ThresholdLine<'a>
     let of_benchmark = report
         .metrics
         .iter()
-        .filter(|metric| metric.name == LATENCY_THRESHOLD_METRIC)
+        .filter(|metric| metric.name == metric::LATENCY_THRESHOLD)
         .filter_map(|metric| Some((metric.label("expression")?, metric.value)));
     let mut lines: Vec<ThresholdLine<'a>> = of_run
         .chain(of_benchmark)

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kperf_sdk::report::Report;
+use run_result::names::metric;
 
 use crate::{
     chart::{Band, BandKind, Chart, Line, MAX_LINES, Point, SECONDS, XAxis},
@@ -50,11 +51,12 @@ pub(crate) fn of_run(report: &Report) -> Vec<Chart> {
     let mut throughput = Chart::new(THROUGHPUT, axis.clone(), "", throughput);
     // `achieved_rate` counts sent requests, so it matches the chart only if no request failed.
     if report.overall.failed == 0 {
-        throughput.thresholds = threshold_lines::matching(report, "achieved_rate", str::is_empty);
+        throughput.thresholds =
+            threshold_lines::matching(report, metric::ACHIEVED_RATE, str::is_empty);
     }
     throughput.thresholds.extend(threshold_lines::matching(
         report,
-        "request_throughput",
+        metric::REQUEST_THROUGHPUT,
         str::is_empty,
     ));
     if load_count > MAX_LINES {
@@ -225,7 +227,7 @@ fn request_types<'a>(load: &Load<'a>) -> Vec<&'a str> {
 fn server_cpu(report: &Report) -> BTreeMap<&str, Vec<Point>> {
     let mut instances: BTreeMap<&str, Vec<Point>> = BTreeMap::new();
     let metrics = report.metrics.iter();
-    for metric in metrics.filter(|metric| metric.name == "server_interval_cores_used") {
+    for metric in metrics.filter(|metric| metric.name == metric::SERVER_INTERVAL_CORES_USED) {
         let seconds = |label| metric.label(label).and_then(|text| text.parse().ok());
         let (end, length): (f64, f64) = seconds("at").zip(seconds("length")).unwrap_or_default();
         if length >= MIN_SCRAPE_SECONDS {

@@ -1,7 +1,10 @@
 //! Finds the problems of a run that deserve a warning: errors, stalls, a busy server, and the report's findings.
 
 use kperf_sdk::report::{Report, Severity};
-use run_result::named;
+use run_result::{
+    named,
+    names::{code, metric},
+};
 
 use crate::{
     stalls,
@@ -69,13 +72,13 @@ pub(crate) fn of_run(report: &Report) -> Vec<Warning> {
         .iter()
         .filter(|finding| {
             let is_duplicate =
-                finding.message == report.answer.message || finding.code == "target/failures";
+                finding.message == report.answer.message || finding.code == code::TARGET_FAILURES;
             finding.severity() != Some(Severity::Info) && !is_duplicate
         })
         .enumerate()
         // The host limits the number of the server's warnings.
         .filter(|(index, finding)| {
-            *index < MAX_LISTED || finding.code == run_result::SERVER_WARNING
+            *index < MAX_LISTED || finding.code == code::TARGET_SERVER_WARNING
         })
         .map(|(_, finding)| {
             let status = if finding.is_error() {
@@ -124,7 +127,7 @@ fn stall_warning(report: &Report) -> Option<Warning> {
 
 /// Reports the API Priority and Fairness (APF) rejection counter with the highest value, and its priority level.
 fn apf_rejection_warning(report: &Report) -> Option<Warning> {
-    let rejected = named(report, "server_rejected")
+    let rejected = named(report, metric::SERVER_REJECTED)
         .filter(|metric| metric.value > 0.0)
         .max_by(|a, b| a.value.total_cmp(&b.value))?;
     let level = rejected.labels.get("priority_level")?;
@@ -141,10 +144,10 @@ fn apf_rejection_warning(report: &Report) -> Option<Warning> {
 }
 
 fn cpu_warnings(report: &Report) -> Vec<Warning> {
-    named(report, "server_cores_used")
+    named(report, metric::SERVER_CORES_USED)
         .filter_map(|metric| {
             let instance = metric.label("instance")?;
-            let cores = named(report, "server_cores")
+            let cores = named(report, metric::SERVER_CORES)
                 .find(|cores| cores.label("instance") == Some(instance))?
                 .value;
             (metric.value >= cores * HIGH_CPU_UTILISATION).then(|| {

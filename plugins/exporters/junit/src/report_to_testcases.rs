@@ -16,10 +16,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kperf_formats::finding_subjects::{self, Subjects};
 use kperf_sdk::report::{self, EndState, Outcome};
-use run_result::legacy_messages;
-
-/// Code of findings about skipped measurements.
-const NOT_MEASURED: &str = "not-measured";
+use run_result::{
+    legacy_messages,
+    names::{code, metric},
+};
 
 fn read_subjects(report: &report::Report) -> Subjects {
     report
@@ -110,7 +110,7 @@ pub(crate) fn suite(report: &report::Report, suite: &str, test: &str) -> Suite {
     let measurements = report
         .metrics
         .iter()
-        .filter(|metric| metric.name == "case")
+        .filter(|metric| metric.name == metric::CASE)
         .map(|metric| measurement_case(report, &subjects, metric, test));
     let mut steps: Vec<(Option<u32>, Case)> = phases.chain(measurements).collect();
     // Sort phase steps and measurement steps by number, followed by everything else.
@@ -124,7 +124,7 @@ pub(crate) fn suite(report: &report::Report, suite: &str, test: &str) -> Suite {
     let not_measured = report
         .findings
         .iter()
-        .filter(|finding| finding.code == NOT_MEASURED)
+        .filter(|finding| finding.code == code::NOT_MEASURED)
         .map(|finding| Case {
             name: format!("{test}: {}", measurement_name(&subjects, &finding.message)),
             duration_ns: 0,
@@ -160,7 +160,10 @@ fn deduplicate_names(cases: &mut [Case]) {
 /// Returns the name of the ClusterLoader2 test config, if the run had one.
 fn test_config_name(report: &report::Report) -> Option<&str> {
     let mut distributions = report.distributions.iter();
-    let mut cases = report.metrics.iter().filter(|metric| metric.name == "case");
+    let mut cases = report
+        .metrics
+        .iter()
+        .filter(|metric| metric.name == metric::CASE);
     distributions
         .find_map(|distribution| {
             distribution

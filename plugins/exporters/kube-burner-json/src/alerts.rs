@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use kperf_sdk::report::{Document, Finding, Report, Severity};
-use run_result::legacy_messages;
+use run_result::{legacy_messages, names::code};
 use serde_json::Value;
 
 /// Name of the documents that list a job's alerts. Their `job` label names the job.
@@ -29,7 +29,7 @@ pub(crate) fn from_report(report: &Report) -> Vec<Alert<'_>> {
         report
             .findings
             .iter()
-            .filter(|finding| finding.code == "alert")
+            .filter(|finding| finding.code == code::ALERT)
             .map(from_legacy_finding)
             .filter(|alert| {
                 documented_jobs.is_empty()

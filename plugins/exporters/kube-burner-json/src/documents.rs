@@ -15,27 +15,55 @@ use std::collections::BTreeMap;
 
 use kperf_formats::rfc3339;
 use kperf_sdk::report::{self, Severity};
+use run_result::names::metric;
 use serde_json::{Value, json};
 
 use crate::alerts;
 
 /// Maps the benchmark's distribution names to kube-burner's document names.
 const LATENCY_DOCUMENTS: [(&str, &str); 11] = [
-    ("pod_latency", "podLatencyQuantilesMeasurement"),
-    ("vmi_latency", "vmiLatencyQuantilesMeasurement"),
-    ("vmim_latency", "vmimLatencyQuantilesMeasurement"),
-    ("job_latency", "jobLatencyQuantilesMeasurement"),
-    ("pvc_latency", "pvcLatencyQuantilesMeasurement"),
-    ("dv_latency", "dvLatencyQuantilesMeasurement"),
-    ("cudn_latency", "cudnLatencyQuantilesMeasurement"),
-    ("node_latency", "nodeLatencyQuantilesMeasurement"),
-    ("netpol_latency", "netpolLatencyQuantilesMeasurement"),
-    (SERVICE_LATENCY, "svcLatencyQuantilesMeasurement"),
-    ("vs_latency", "volumeSnapshotLatencyQuantilesMeasurement"),
+    (
+        metric::POD_LATENCY.as_str(),
+        "podLatencyQuantilesMeasurement",
+    ),
+    (
+        metric::VMI_LATENCY.as_str(),
+        "vmiLatencyQuantilesMeasurement",
+    ),
+    (
+        metric::VMIM_LATENCY.as_str(),
+        "vmimLatencyQuantilesMeasurement",
+    ),
+    (
+        metric::JOB_LATENCY.as_str(),
+        "jobLatencyQuantilesMeasurement",
+    ),
+    (
+        metric::PVC_LATENCY.as_str(),
+        "pvcLatencyQuantilesMeasurement",
+    ),
+    (metric::DV_LATENCY.as_str(), "dvLatencyQuantilesMeasurement"),
+    (
+        metric::CUDN_LATENCY.as_str(),
+        "cudnLatencyQuantilesMeasurement",
+    ),
+    (
+        metric::NODE_LATENCY.as_str(),
+        "nodeLatencyQuantilesMeasurement",
+    ),
+    (
+        metric::NETPOL_LATENCY.as_str(),
+        "netpolLatencyQuantilesMeasurement",
+    ),
+    (
+        metric::SVC_LATENCY.as_str(),
+        "svcLatencyQuantilesMeasurement",
+    ),
+    (
+        metric::VS_LATENCY.as_str(),
+        "volumeSnapshotLatencyQuantilesMeasurement",
+    ),
 ];
-
-/// kube-burner writes service latencies in nanoseconds and all other latencies in milliseconds.
-const SERVICE_LATENCY: &str = "svc_latency";
 
 /// Name of the document with a job's configuration, which is embedded in `jobSummary`.
 const JOB_CONFIG: &str = "jobConfig";
@@ -45,19 +73,19 @@ const STEP_ID_FIELD: &str = "incrementalLoadUUID";
 
 /// Metrics produced by the benchmark itself, as opposed to a user's metrics profile.
 const BUILT_IN_METRICS: [&str; 13] = [
-    "objects_without_times",
-    "job_start",
-    "job_elapsed",
-    "job_problems",
-    "step_start",
-    "step_elapsed",
-    "creation_rate",
+    metric::OBJECTS_WITHOUT_TIMES.as_str(),
+    metric::JOB_START.as_str(),
+    metric::JOB_ELAPSED.as_str(),
+    metric::JOB_PROBLEMS.as_str(),
+    metric::STEP_START.as_str(),
+    metric::STEP_ELAPSED.as_str(),
+    metric::CREATION_RATE.as_str(),
     "operations",
-    "churn_cycles",
-    "churn_start",
-    "churn_end",
-    "watch_events",
-    "watch_reconnects",
+    metric::CHURN_CYCLES.as_str(),
+    metric::CHURN_START.as_str(),
+    metric::CHURN_END.as_str(),
+    metric::WATCH_EVENTS.as_str(),
+    metric::WATCH_RECONNECTS.as_str(),
 ];
 
 /// Cluster metadata that kube-burner queries before the run, by key in the report's environment.
@@ -81,7 +109,7 @@ pub(crate) fn from_report(report: &report::Report) -> Files {
     let elapsed = report
         .metrics
         .iter()
-        .filter(|metric| metric.name == "job_elapsed");
+        .filter(|metric| metric.name == metric::JOB_ELAPSED);
     for elapsed in elapsed {
         let file = files.entry("jobSummary".to_owned()).or_default();
         file.extend(split_by_step(report, elapsed, job_summary(report, elapsed)));
@@ -239,7 +267,7 @@ fn job_end_ns(report: &report::Report, job: &str) -> Option<u64> {
             metrics.find(|metric| metric.labels.get("job").is_some_and(|label| label == job))?;
         Some(found.value)
     };
-    Some(((job_metric("job_start")? + job_metric("job_elapsed")?) * 1e9) as u64)
+    Some(((job_metric(metric::JOB_START)? + job_metric(metric::JOB_ELAPSED)?) * 1e9) as u64)
 }
 
 fn metric_document(report: &report::Report, metric: &report::Metric, end_ns: u64) -> Value {
@@ -266,7 +294,10 @@ fn job_summary(report: &report::Report, elapsed: &report::Metric) -> Value {
     };
     let label = |name: &str| elapsed.labels.get(name).map_or("", String::as_str);
     let number = |name: &str| label(name).parse::<f64>().unwrap_or(0.0);
-    let (start, problems) = (job_metric("job_start"), job_metric("job_problems"));
+    let (start, problems) = (
+        job_metric(metric::JOB_START),
+        job_metric(metric::JOB_PROBLEMS),
+    );
     let ns = |seconds: f64| (seconds * 1e9) as u64;
     let mut summary = json!({
         "metricName": "jobSummary",
@@ -294,8 +325,8 @@ fn job_summary(report: &report::Report, elapsed: &report::Metric) -> Value {
         summary["executionErrors"] = errors.join(", ").into();
     }
     for (metric_name, name) in [
-        ("churn_start", "churnStartTimestamp"),
-        ("churn_end", "churnEndTimestamp"),
+        (metric::CHURN_START, "churnStartTimestamp"),
+        (metric::CHURN_END, "churnEndTimestamp"),
     ] {
         let mut metrics = report
             .metrics
@@ -327,11 +358,11 @@ fn split_by_step(report: &report::Report, elapsed: &report::Metric, summary: Val
         part["elapsedTime"] = (end - start).into();
         part
     };
-    let start = job_metrics("job_start")
+    let start = job_metrics(metric::JOB_START)
         .next()
         .map_or(0.0, |metric| metric.value);
     let (mut parts, mut last_end) = (Vec::new(), start);
-    for (step, length) in job_metrics("step_start").zip(job_metrics("step_elapsed")) {
+    for (step, length) in job_metrics(metric::STEP_START).zip(job_metrics(metric::STEP_ELAPSED)) {
         if parts.is_empty() {
             parts.push(summary_between(start, step.value));
         }
@@ -392,7 +423,7 @@ fn quantiles_document(
         ("avg", histogram.mean_ns as u64),
     ] {
         insert_latency(&mut quantiles, name, ns);
-        if distribution.name == SERVICE_LATENCY {
+        if distribution.name == metric::SVC_LATENCY {
             quantiles[name] = ns.into();
         }
     }

@@ -2,7 +2,9 @@
 //! metrics of any other benchmark.
 
 use kperf_sdk::report::{Metric, Report, Series};
-use run_result::{Breakdown, Change, Impact, LoadImpact, Step, ThresholdStatus, user, workflow};
+use run_result::{
+    Breakdown, Change, Impact, LoadImpact, Step, ThresholdStatus, names::metric, user, workflow,
+};
 
 use crate::{
     conclusion::status_cell,
@@ -14,17 +16,14 @@ use crate::{
     inline,
 };
 
-pub(crate) const SEARCH_STEP: &str = "search_step";
-pub(crate) const INCIDENT_SLOWDOWN: &str = "incident_slowdown";
-
 /// Metrics that other sections show, or that exist for other exporters.
 const HIDDEN_METRICS: [&str; 6] = [
-    "achieved_rate",
-    "received_rate",
-    "request_throughput",
-    "threshold",
-    "latency_threshold",
-    "case",
+    metric::ACHIEVED_RATE.as_str(),
+    metric::RECEIVED_RATE.as_str(),
+    metric::REQUEST_THROUGHPUT.as_str(),
+    metric::THRESHOLD.as_str(),
+    metric::LATENCY_THRESHOLD.as_str(),
+    metric::CASE.as_str(),
 ];
 const HIDDEN_PREFIXES: [&str; 3] = ["server_", "network_", "incident_"];
 /// The label with the name of the compared metric, which all metrics of a comparison have.

@@ -2,7 +2,11 @@
 
 use kperf_sdk::report::{Finding, Report, Severity, Threshold};
 use kperf_text::Amount;
-use run_result::{GeneratorState, RunResult, ThresholdStatus, rates::Rates};
+use run_result::{
+    GeneratorState, RunResult, ThresholdStatus,
+    names::{code, metric},
+    rates::Rates,
+};
 
 use crate::{
     document::{
@@ -11,9 +15,6 @@ use crate::{
     },
     inline,
 };
-
-/// Code of the notes that name a measurement that was skipped, or a metric that could not be compared.
-const NOT_MEASURED: &str = "not-measured";
 
 pub(crate) fn write_result(
     report: &Report,
@@ -63,7 +64,7 @@ fn default_title(report: &Report) -> String {
     let mut plugins = report.plugins.iter();
     match plugins.find(|plugin| matches!(plugin.world.as_str(), "benchmark" | "tool")) {
         Some(plugin) => inline::code(&plugin.name),
-        None if report.metric("before").is_some() => "comparison".to_owned(),
+        None if report.metric(metric::BEFORE).is_some() => "comparison".to_owned(),
         None if report.phases.is_empty() => "kperf-host".to_owned(),
         None => "load test".to_owned(),
     }
@@ -159,7 +160,7 @@ pub(crate) fn write_warnings(report: &Report, document: &mut Document) {
     ] {
         let is_listed = |finding: &&Finding| {
             finding.severity().unwrap_or(Severity::Warning) == severity
-                && (severity != Severity::Info || finding.code == NOT_MEASURED)
+                && (severity != Severity::Info || finding.code == code::NOT_MEASURED)
                 && finding.message != report.answer.message
         };
         let findings = report.findings.iter().filter(is_listed);

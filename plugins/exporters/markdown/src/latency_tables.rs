@@ -1,10 +1,9 @@
 //! Writes the latencies and the errors of requests, and the latencies of other operations such as pod startup.
 
 use kperf_sdk::report::{Distribution, Histogram, Report, Series};
-use run_result::{Impact, user, workflow};
+use run_result::{Impact, names::metric, user, workflow};
 
 use crate::{
-    benchmark_tables::{INCIDENT_SLOWDOWN, SEARCH_STEP},
     document::{
         Column::{self, Number, Text},
         Document, Row,
@@ -14,9 +13,9 @@ use crate::{
 
 pub(crate) fn write(report: &Report, document: &mut Document) {
     write_distributions(report, document);
-    let is_search = report.metric(SEARCH_STEP).is_some();
+    let is_search = report.metric(metric::SEARCH_STEP).is_some();
     // Percentiles over all steps of a search, or over all periods of an incident, describe none of them.
-    let has_totals = !is_search && report.metric(INCIDENT_SLOWDOWN).is_none();
+    let has_totals = !is_search && report.metric(metric::INCIDENT_SLOWDOWN).is_none();
     if has_totals {
         write_overall(&report.overall, document);
     }

@@ -11,6 +11,7 @@ use kperf_formats::gzip_base64;
 use kperf_sdk::Failure;
 
 use kperf_sdk::report;
+use run_result::names::metric;
 
 use crate::format::{DataItem, PerfData};
 
@@ -32,11 +33,11 @@ pub(crate) struct Summary {
 /// Order of the items in a summary. ClusterLoader2's order is random; this order is taken from the runs used for
 /// comparison.
 const ITEM_ORDER: [&str; 5] = [
-    "run_to_watch",
-    "schedule_to_watch",
-    "pod_startup",
-    "create_to_schedule",
-    "schedule_to_run",
+    metric::RUN_TO_WATCH.as_str(),
+    metric::SCHEDULE_TO_WATCH.as_str(),
+    metric::POD_STARTUP.as_str(),
+    metric::CREATE_TO_SCHEDULE.as_str(),
+    metric::SCHEDULE_TO_RUN.as_str(),
 ];
 
 /// Returns the summaries of a report, starting with ClusterLoader2's in measurement order.

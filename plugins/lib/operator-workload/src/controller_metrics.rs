@@ -13,6 +13,8 @@ pub(crate) use endpoint::Endpoint;
 use sample_times::SampleTimes;
 use totals::{Totals, source};
 
+use crate::names::{code, metric};
+
 /// A controller counts a request or a reconcile only after the write that ends the measurement.
 const SETTLE_MS: u64 = 200;
 /// The first sample is early, so that a short measurement has a sample too.
@@ -91,7 +93,7 @@ impl<'a> Scraper<'a> {
     pub(crate) fn finish(mut self, objects: Option<u64>, labels: &[Label]) -> Result<(), Failure> {
         let last_scrape = objects.map_or(Ok(true), |_| self.scrape_last());
         let is_complete = !matches!(last_scrape, Ok(false));
-        let warn = |message: &str| findings::warning("controller-metrics", message);
+        let warn = |message: &str| findings::warning(code::CONTROLLER_METRICS, message);
         if let Some(reason) = self.failures.last() {
             let failed = kperf_text::count(self.failures.len(), "scrape");
             let effect = if is_complete {
@@ -131,44 +133,44 @@ impl<'a> Scraper<'a> {
         let queue_wait = increase(source::QUEUE_WAIT_SUM).zip(increase(source::QUEUE_WAIT_COUNT));
         let has_gap = objects.is_none() || self.sample_times.has_gap(self.endpoint.interval_ms);
         for (name, value, unit) in [
-            ("controller_cpu", increase(source::CPU), "seconds"),
+            (metric::CONTROLLER_CPU, increase(source::CPU), "seconds"),
             (
-                "controller_cpu_per_object",
+                metric::CONTROLLER_CPU_PER_OBJECT,
                 per_object(source::CPU),
                 "seconds",
             ),
             (
-                "controller_peak_memory",
+                metric::CONTROLLER_PEAK_MEMORY,
                 self.totals.peak(source::MEMORY),
                 "bytes",
             ),
             (
-                "controller_peak_queue_depth",
+                metric::CONTROLLER_PEAK_QUEUE_DEPTH,
                 self.totals.peak(source::QUEUE_DEPTH),
                 "count",
             ),
             (
-                "controller_queue_wait",
+                metric::CONTROLLER_QUEUE_WAIT,
                 queue_wait.map(|(sum, count)| sum / count),
                 "seconds",
             ),
             (
-                "controller_queue_retries",
+                metric::CONTROLLER_QUEUE_RETRIES,
                 increase(source::QUEUE_RETRIES),
                 "count",
             ),
             (
-                "controller_reconciles",
+                metric::CONTROLLER_RECONCILES,
                 increase(source::RECONCILES),
                 "count",
             ),
             (
-                "controller_reconcile_errors",
+                metric::CONTROLLER_RECONCILE_ERRORS,
                 increase(source::RECONCILE_ERRORS),
                 "count",
             ),
             (
-                "controller_requests_per_object",
+                metric::CONTROLLER_REQUESTS_PER_OBJECT,
                 per_object(source::REQUESTS),
                 "requests",
             ),

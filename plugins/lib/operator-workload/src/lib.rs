@@ -16,6 +16,7 @@
 mod controller_metrics;
 mod file;
 mod lifecycle;
+pub mod names;
 mod stage;
 mod template;
 

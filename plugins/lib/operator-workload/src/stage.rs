@@ -5,11 +5,12 @@ use std::collections::BTreeMap;
 use kperf_sdk::benchmark::{prelude::*, tracking::ObjectWrites};
 use workload::{bulk_operations, label, ms, tracked_objects};
 
-use crate::controller_metrics::Scraper;
+use crate::{
+    controller_metrics::Scraper,
+    names::{code, metric},
+};
 
 pub const CREATE_TO_READY: &str = "create_to_ready";
-const UPDATE_TO_RECONCILED: &str = "update_to_reconciled";
-const DELETE_TO_GONE: &str = "delete_to_gone";
 
 /// The maximum number of operations, and of their bytes, passed to the host in one call.
 const MAX_CHUNK_OPERATIONS: usize = 100;
@@ -40,9 +41,9 @@ impl Write {
 
     fn distribution(self) -> &'static str {
         match self {
-            Self::Create => CREATE_TO_READY,
-            Self::Update => UPDATE_TO_RECONCILED,
-            Self::Delete => DELETE_TO_GONE,
+            Self::Create => metric::CREATE_TO_READY,
+            Self::Update => metric::UPDATE_TO_RECONCILED,
+            Self::Delete => metric::DELETE_TO_GONE,
         }
     }
 
@@ -325,7 +326,7 @@ impl Stages<'_> {
             if latencies_ns.is_empty() {
                 self.problems.push(message);
             } else {
-                findings::warning("not-measured", &message);
+                findings::warning(code::NOT_MEASURED, &message);
             }
         }
         self.report_latencies(stage.write, &latencies_ns);
@@ -348,7 +349,7 @@ impl Stages<'_> {
             }
             let labels = [self.labels(), vec![label("operation", verb)]].concat();
             run::report_metric(
-                "reconcile_throughput",
+                metric::RECONCILE_THROUGHPUT,
                 throughput,
                 "objects-per-second",
                 &labels,

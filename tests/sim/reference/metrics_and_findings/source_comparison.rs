@@ -1,164 +1,246 @@
-//! Checks that the registry and the sources have the same metrics and finding codes.
+//! Checks that the registry has the same metrics and finding codes as the `names.rs` files, and that no source bypasses
+//! their constants.
 
-use std::sync::LazyLock;
+use std::{fs, sync::LazyLock};
 
 use kperf_tests::repo_root;
 
-use super::{
-    model::{FINDINGS, Location, metrics, to_pattern},
-    source_scan::{Emitted, Kind, read_sources, scan},
-};
+use super::model::{FINDINGS, Location, metrics};
 
-/// An entry of the registry, for one of the directories that report it.
-struct Registered {
-    kind: Kind,
-    pattern: String,
-    directory: &'static str,
+/// A registered name without a placeholder.
+struct Entry {
+    name: &'static str,
+    /// How the sources refer to the name: `metric::CPU`, `code::DRY_RUN`, or a literal for a counter or a failure code.
+    reference: String,
+    directories: &'static [String],
     /// The unit or the severities. Empty if any value is valid.
     attributes: &'static [String],
 }
 
-static REGISTERED: LazyLock<Vec<Registered>> = LazyLock::new(|| {
-    let mut registered = Vec::new();
-    let mut add = |kind, name: &str, directories: &'static [String], attributes| {
-        registered.extend(directories.iter().map(|directory| Registered {
-            kind,
-            pattern: to_pattern(name),
-            directory,
-            attributes,
-        }));
-    };
-    for metric in metrics().filter(|metric| !metric.is_in(Location::Series)) {
-        add(
-            Kind::Metric,
-            metric.name(),
-            metric.by(),
-            metric.entry.unit.as_slice(),
-        );
-    }
-    for section in FINDINGS.iter() {
-        for finding in &section.findings {
-            add(Kind::Finding, &finding.code, &section.by, &finding.severity);
+static REGISTRY: LazyLock<Vec<Entry>> = LazyLock::new(|| {
+    let identifier = |name: &str| name.replace(['-', '/'], "_").to_uppercase();
+    let metrics = metrics().filter(|metric| !metric.is_in(Location::Series));
+    let metrics = metrics.map(|metric| {
+        let locations = [Location::Run, Location::Phase, Location::Distributions];
+        let is_counter = !locations.iter().any(|location| metric.is_in(*location));
+        Entry {
+            name: metric.name(),
+            reference: match is_counter {
+                true => format!("{:?}", metric.name()),
+                false => format!("metric::{}", identifier(metric.name())),
+            },
+            directories: metric.by(),
+            attributes: metric.entry.unit.as_slice(),
         }
-    }
-    registered
+    });
+    let findings = FINDINGS.iter().flat_map(|section| {
+        section.findings.iter().map(move |finding| Entry {
+            name: &finding.code,
+            reference: match finding.code.strip_prefix("plugin/") {
+                Some(failure_code) => format!("{failure_code:?}"),
+                None => format!("code::{}", identifier(&finding.code)),
+            },
+            directories: &section.by,
+            attributes: &finding.severity,
+        })
+    });
+    let entries = metrics.chain(findings);
+    entries
+        .filter(|entry| !entry.name.contains(char::is_uppercase))
+        .collect()
 });
 
-impl Registered {
-    fn is_reported_by(&self, path: &str) -> bool {
-        // `host/src/plugins` is not the directory `plugins`.
-        let mut directories = path.split('/').take_while(|name| *name != "src");
-        directories.any(|name| name == self.directory)
-    }
-
-    fn describes(&self, emitted: &Emitted) -> bool {
-        let name = match emitted.kind {
-            // As in the host, which normalises the names of a benchmark's metrics.
-            Kind::Metric => emitted.name.replace('-', "_"),
-            Kind::Finding => emitted.name.clone(),
-        };
-        self.kind == emitted.kind && self.pattern == name && self.is_reported_by(&emitted.path)
-    }
-
-    /// True if the sources complete a code such as `plugin/*` to this one.
-    fn specialises(&self, emitted: &Emitted, sources: &[(String, String)]) -> bool {
-        let prefix = emitted.name.strip_suffix("/*");
-        let Some((family, code)) = self.pattern.split_once('/') else {
-            return false;
-        };
-        let literal = format!("\"{code}\"");
-        prefix == Some(family)
-            && sources
-                .iter()
-                .any(|(path, text)| self.is_reported_by(path) && text.contains(&literal))
-    }
-}
-
-fn differences(sources: &[(String, String)]) -> Vec<String> {
-    let (emitted, mut differences) = scan(sources);
-    for emitted in &emitted {
-        let Emitted {
-            kind,
-            path,
-            name,
-            attribute,
-        } = emitted;
-        let Some(registered) = REGISTERED.iter().find(|entry| entry.describes(emitted)) else {
-            differences.push(format!("{path}: {kind:?} `{name}` is not registered"));
+/// The paths and the code of the host, the libraries and the built-in plugins, without tests and indentation.
+static SOURCES: LazyLock<Vec<(String, String)>> = LazyLock::new(|| {
+    let root = repo_root();
+    let mut pending = ["host", "plugins", "lib"]
+        .map(|name| root.join(name))
+        .to_vec();
+    let mut sources = Vec::new();
+    while let Some(path) = pending.pop() {
+        let relative = path.strip_prefix(&root).unwrap().to_str().unwrap();
+        if path.ends_with("tests") || path.ends_with("target") || relative.ends_with("tests.rs") {
             continue;
-        };
-        let expected = registered.attributes;
-        if let Some(attribute) = attribute
-            && !expected.is_empty()
-            && !expected.contains(attribute)
-        {
-            differences.push(format!(
-                "{path}: `{name}` has `{attribute}`, but is registered with {expected:?}"
-            ));
         }
-    }
-    for entry in REGISTERED.iter() {
-        let is_emitted = |emitted| entry.describes(emitted) || entry.specialises(emitted, sources);
-        if !emitted.iter().any(is_emitted) {
-            let Registered {
-                kind,
-                pattern,
-                directory,
-                ..
-            } = entry;
-            differences.push(format!(
-                "{kind:?} `{pattern}` is registered, but no source in `{directory}` emits it"
-            ));
-        }
-    }
-    differences
-}
-
-#[test]
-fn registry_matches_the_sources() {
-    let differences = differences(&read_sources(&repo_root()));
-    assert!(
-        differences.is_empty(),
-        "docs/metrics_and_findings/ differs from the sources:\n{}",
-        differences.join("\n")
-    );
-}
-
-#[test]
-fn detects_unregistered_changed_and_unused_entries() {
-    let path = "plugins/benchmarks/incident/src/lib.rs";
-    let source = r#"
-        const CODE: &str = "brand-new";
-        fn run(dynamic: &str) {
-            // findings::info("in-a-comment", "");
-            findings::info(CODE, "");
-            findings::error("late-end", "");
-            for (name, value) in [("incident_begin", 1.0), ("incident_middle", 2.0)] {
-                run::report_metric(name, value, "minutes", &[]);
+        if path.is_dir() {
+            let entries = fs::read_dir(&path).unwrap();
+            pending.extend(entries.map(|entry| entry.unwrap().path()));
+        } else if relative.contains("/src/") && relative.ends_with(".rs") {
+            let text = fs::read_to_string(&path).unwrap();
+            let lines = text.lines().take_while(|line| *line != "mod tests {");
+            let lines = lines.map(str::trim).filter(|line| !line.starts_with("//"));
+            let mut code = String::from_iter(lines).replace(", ", ",");
+            if relative.starts_with("plugins/tools/") {
+                code = code.replace("metric::", "metric::NETWORK_");
             }
-            run::report_distribution(dynamic, &[], &[]);
+            sources.push((relative.to_owned(), code));
         }
-        #[cfg(test)]
-        mod tests { fn test() { findings::info("in-a-test", ""); } }
-    "#;
-    let differences = differences(&[(path.to_owned(), source.to_owned())]);
-    let mentions = |text: &str| differences.iter().any(|line| line.contains(text));
-    for expected in [
-        "Finding `brand-new` is not registered",
-        "Metric `incident_middle` is not registered",
-        "`late-end` has `error`",
-        "`incident_begin` has `minutes`",
-        "cannot determine the names of `dynamic`",
-        "Metric `incident_end` is registered, but no source",
-        "Finding `command-ended` is registered, but no source",
-    ] {
-        assert!(mentions(expected), "{expected}");
     }
-    for unexpected in [
-        "in-a-comment",
-        "in-a-test",
-        "`incident_begin` is registered",
-    ] {
-        assert!(!mentions(unexpected), "{unexpected}");
+    sources
+});
+
+/// Returns the names that a `names.rs` declares.
+fn declared_names(path: &str, code: &str) -> Vec<String> {
+    let prefix = if path.contains("/net-tool/") {
+        "network_"
+    } else {
+        ""
+    };
+    let mut names = Vec::new();
+    for list in code.split(['[', ']']).skip(1).step_by(2) {
+        for group in list.to_lowercase().split_terminator(';') {
+            let Some((family, codes)) = group.split_once(':') else {
+                names.extend(
+                    group
+                        .split_terminator(',')
+                        .map(|name| format!("{prefix}{name}")),
+                );
+                continue;
+            };
+            let family = family.trim_matches('"');
+            let codes = codes.trim().replace('_', "-");
+            names.extend(
+                codes
+                    .split(',')
+                    .map(|code| code.replacen(&family.replace('/', "-"), family, 1)),
+            );
+        }
     }
+    names
+}
+
+#[track_caller]
+fn assert_none(problems: &[String]) {
+    assert!(problems.is_empty(), "{}", problems.join("\n"));
+}
+
+#[test]
+fn every_constant_is_registered() {
+    let (mut problems, mut count) = (Vec::new(), 0);
+    for (path, code) in SOURCES.iter() {
+        let names = match code.split_once("pub mod counter {") {
+            Some((_, counters)) => {
+                let literals = counters
+                    .split("pub const ")
+                    .skip(1)
+                    .filter_map(|item| item.split('"').nth(1));
+                literals.map(str::to_owned).collect()
+            }
+            None if path.ends_with("/src/names.rs") && code.contains("kperf_formats::") => {
+                declared_names(path, code)
+            }
+            None => continue,
+        };
+        count += names.len();
+        for name in names {
+            // The report has `plugin/CODE` instead of this code.
+            let is_internal = name == "self-check/source-failed";
+            if !is_internal && !REGISTRY.iter().any(|entry| entry.name == name) {
+                problems.push(format!(
+                    "{path}: `{name}` is not in docs/metrics_and_findings"
+                ));
+            }
+        }
+    }
+    assert!(count > REGISTRY.len() / 2, "found only {count} constants");
+    assert_none(&problems);
+}
+
+#[test]
+fn every_entry_is_used_as_registered() {
+    let mut problems = Vec::new();
+    for entry in REGISTRY.iter() {
+        for directory in entry.directories {
+            let mut is_used = false;
+            for (path, code) in SOURCES.iter() {
+                // `host/src/plugins` is not the directory `plugins`.
+                let mut directories = path.split('/').take_while(|name| *name != "src");
+                if !directories.any(|name| name == directory) || !code.contains(&entry.reference) {
+                    continue;
+                }
+                for (start, reference) in code.match_indices(&entry.reference) {
+                    let (before, after) = (&code[..start], &code[start + reference.len()..]);
+                    if after.starts_with(|c: char| c == '_' || c.is_ascii_alphanumeric()) {
+                        continue;
+                    }
+                    is_used = true;
+                    if let Some(value) = attribute(before, after)
+                        && !entry.attributes.is_empty()
+                        && !entry.attributes.iter().any(|expected| expected == value)
+                    {
+                        problems.push(format!(
+                            "{path}: {reference} is not registered with `{value}`"
+                        ));
+                    }
+                }
+            }
+            if !is_used {
+                problems.push(format!(
+                    "no source in `{directory}` uses {}",
+                    entry.reference
+                ));
+            }
+        }
+    }
+    assert_none(&problems);
+}
+
+/// The code before the name in a call that reports a metric with its value and unit.
+const METRIC_CALLS: [&str; 3] = ["Metric::new(", "report_metric(", "metrics.add("];
+const OTHER_CALLS: [&str; 4] = [
+    "add_metric(",
+    "report_distribution(",
+    "report_latency(",
+    "report_latencies(",
+];
+/// The same for findings, by severity.
+const FINDING_CALLS: [(&str, &[&str]); 3] = [
+    (
+        "info",
+        &["Finding::info(", "findings::info(", "(Severity::Info,"],
+    ),
+    (
+        "warning",
+        &[
+            "Finding::warning(",
+            "findings::warning(",
+            "(Severity::Warning,",
+        ],
+    ),
+    (
+        "error",
+        &[
+            "Finding::error(",
+            "findings::error(",
+            "(Severity::Error,",
+            "problems.add(",
+            "report_problem(",
+        ],
+    ),
+];
+
+/// Returns the unit or the severity, if the call around a name spells it out.
+fn attribute<'a>(before: &str, after: &'a str) -> Option<&'a str> {
+    let is_called = |calls: &[&str]| calls.iter().any(|call| before.ends_with(call));
+    if is_called(&METRIC_CALLS) {
+        let unit = after.split(';').next()?.split(',').nth(2)?;
+        return unit.strip_prefix('"')?.split('"').next();
+    }
+    let (severity, _) = FINDING_CALLS.iter().find(|(_, calls)| is_called(calls))?;
+    Some(severity)
+}
+
+/// The functions of the SDK take any string, so the compiler cannot check this.
+#[test]
+fn no_source_reports_a_literal_name() {
+    let finding_calls = FINDING_CALLS.iter().flat_map(|(_, calls)| *calls);
+    let mut problems = Vec::new();
+    for call in METRIC_CALLS.iter().chain(&OTHER_CALLS).chain(finding_calls) {
+        let literal = format!("{call}\"");
+        let sources = SOURCES.iter().filter(|(_, code)| code.contains(&literal));
+        problems.extend(
+            sources.map(|(path, _)| format!("{path}: pass a constant from names.rs to `{call}`")),
+        );
+    }
+    assert_none(&problems);
 }

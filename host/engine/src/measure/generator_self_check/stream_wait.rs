@@ -9,6 +9,7 @@ use std::time::Duration;
 use super::{Finding, Severity, count, limit, ratio};
 use crate::{
     config::{Pacing, PhaseConfig},
+    names::code,
     phase_result::{PhaseResult, counter},
 };
 
@@ -45,7 +46,7 @@ pub(super) fn check(result: &PhaseResult, phase: &PhaseConfig) -> Option<Finding
     };
     Some(Finding {
         severity,
-        code: "stream-wait",
+        code: code::SELF_CHECK_STREAM_WAIT,
         message: format!(
             "{} of {} requests waited for an HTTP/2 stream (p50 {median:.1?}, max {max:.1?}) because {cause}; the wait counts \
              as response time, not as service time; raise --conns (`conns` in a profile)",

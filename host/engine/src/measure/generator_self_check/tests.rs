@@ -56,7 +56,11 @@ fn result(counters: &[(&'static str, u64)], cpu: Duration, lag: Duration) -> Pha
 }
 
 fn codes(check: &SelfCheckResult) -> Vec<&str> {
-    check.findings.iter().map(|finding| finding.code).collect()
+    check
+        .findings
+        .iter()
+        .map(|finding| finding.code.trim_start_matches("self-check/"))
+        .collect()
 }
 
 const OPEN: Pacing = Pacing::OpenLoop {
@@ -202,7 +206,9 @@ fn does_not_suggest_drain_flag_after_interrupt() {
     ] {
         abandoned.end_reason = end_reason;
         let findings = self_check(&abandoned, &phase_config(Pacing::ClosedLoop)).findings;
-        let finding = findings.iter().find(|finding| finding.code == "given-up");
+        let finding = findings
+            .iter()
+            .find(|finding| finding.code == "self-check/given-up");
         assert_eq!(finding.unwrap().message.contains("--drain"), is_advised);
     }
 }

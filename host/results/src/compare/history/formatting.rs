@@ -5,10 +5,13 @@ use std::time::SystemTime;
 use kperf_report::{Answer, Metric, Outcome, Report, labels};
 
 use super::{History, MIN_SEGMENT_LEN, RECENT_RUNS, Run, Trend};
-use crate::compare::{
-    Measure, Row,
-    formatting::{and_more, no_regression_message, report_from_rows, result_message},
-    inconclusive::{UNRESOLVED_SUMMARY, has_unresolved_metrics, unresolved_finding},
+use crate::{
+    compare::{
+        Measure, Row,
+        formatting::{and_more, no_regression_message, report_from_rows, result_message},
+        inconclusive::{UNRESOLVED_SUMMARY, has_unresolved_metrics, unresolved_finding},
+    },
+    names::metric,
 };
 
 impl History {
@@ -132,7 +135,7 @@ impl History {
         let runs = self.runs.iter().zip(&trend.values).enumerate();
         runs.filter_map(|(index, (run, value))| {
             let row = &trend.last;
-            let mut metric = Metric::new("history", (*value)?, row.measure.unit());
+            let mut metric = Metric::new(metric::HISTORY, (*value)?, row.measure.unit());
             metric.labels = labels([
                 ("number", row.name.clone()),
                 ("measure", row.measure.to_string()),

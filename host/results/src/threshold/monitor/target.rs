@@ -4,10 +4,11 @@ use std::slice;
 
 use kperf_engine::phase_result::{Interval, Series, counter};
 use kperf_report::{self as report, Metric, Phase, Report};
-use run_result::{rates::Rates, workflow::ITERATION_RATE};
+use run_result::rates::Rates;
 
 use super::{in_flight::Flow, window::Slice};
 use crate::{
+    names::metric,
     report_builder,
     threshold::{ApiCall, SeriesKind, ThresholdSpec},
     workflow_results,
@@ -120,7 +121,7 @@ impl Target {
                 let iterations =
                     report_builder::per_second(workflow_results::iterations(&phase), length_ns);
                 report.metrics.push(Metric::new(
-                    ITERATION_RATE,
+                    metric::ITERATION_RATE,
                     iterations,
                     "iterations-per-second",
                 ));

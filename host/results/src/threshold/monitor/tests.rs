@@ -132,7 +132,7 @@ fn window_aborts_as_soon_as_it_fails() {
     let load = [healthy(20), seconds(50, 96, 4, 10)];
     let (report, aborted) = run("errors ratio < 1% over 10s abort", &load);
     assert_eq!(aborted, Some(23));
-    assert_eq!(report.findings[0].code, ABORTED);
+    assert_eq!(report.findings[0].code, "threshold/aborted");
     assert_eq!(report.thresholds[0].measured, Some(0.012));
     assert_eq!(
         aborted_after("errors ratio < 1% over 10s abort after 40s", &load),
@@ -350,7 +350,7 @@ fn interval_that_ends_in_a_pause_is_evaluated_with_the_next() {
 fn run_shorter_than_the_window_is_left_to_the_final_evaluation() {
     let (report, aborted) = run("errors ratio < 1% over 1m abort", &[seconds(5, 50, 50, 10)]);
     assert_eq!((report.thresholds.len(), aborted), (0, None));
-    assert_eq!(report.findings[0].code, WINDOW);
+    assert_eq!(report.findings[0].code, "threshold/window");
 }
 
 #[test]

@@ -1,0 +1,5 @@
+//! The metric names of this crate.
+
+kperf_formats::metric_names! { pub(crate) [
+    OBJECTS_WITHOUT_TIMES, POD_STARTUP, REACHED,
+]}
