@@ -32,7 +32,6 @@ mod threshold_validation;
 mod virtual_nodes;
 
 use std::{
-    path::PathBuf,
     sync::Arc,
     time::{Duration, Instant, SystemTime},
 };
@@ -52,6 +51,7 @@ pub use self::{
     virtual_nodes::{PoolPlacement, eks},
 };
 use crate::{
+    input::document::Document,
     load_driver::required_grants,
     output::{live_progress::LiveView, run_exporters},
     plugins::{Plugins, file_access::FileAccess},
@@ -75,7 +75,7 @@ pub struct Benchmark {
     /// Already validated by [`Plugin::resolve_config`].
     pub config: Value,
     /// The file that `config` was read from, for the locations of errors.
-    pub config_file: Option<PathBuf>,
+    pub document: Option<Arc<Document>>,
     /// Files that the plugin may read.
     pub files: FileAccess,
     /// Whether the plugin is built in. A built-in plugin creates only the pods that the user's configuration describes,
@@ -107,7 +107,7 @@ impl Benchmark {
         Self {
             plugin,
             config,
-            config_file: None,
+            document: None,
             files,
             is_builtin,
             keep: false,

@@ -2,6 +2,7 @@
 
 pub mod benchmark_file;
 pub mod common_keys;
+pub mod document;
 pub mod duration;
 pub mod file_types;
 pub mod format_detection;

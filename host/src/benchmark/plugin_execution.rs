@@ -12,7 +12,6 @@ use kperf_runtime::{
     PluginError,
     benchmark::{BenchmarkHost, RunContext, Verdict},
 };
-use kperf_text::file::{self, Kind};
 
 use super::{
     Benchmark,
@@ -110,22 +109,15 @@ fn config_location(error: &PluginError, benchmark: &Benchmark) -> Option<String>
         .config_key
         .as_deref()
         .filter(|key| !key.is_empty())?;
-    // A pipe cannot be read twice.
-    let path = benchmark
-        .config_file
-        .as_deref()
-        .filter(|path| path.is_file())?;
-    let text = file::read(path, Kind::CONFIGURATION).ok()?;
+    let document = benchmark.document.as_ref()?;
     // A value that the file lacks comes from `--set` or is a default.
     let pointer = format!("/{}", key.replace('.', "/"));
-    let is_in_file = |file: serde_json::Value| file.pointer(&pointer).is_some();
-    if benchmark.config.pointer(&pointer).is_some()
-        && !crate::input::profile::yaml_to_json(&text).is_ok_and(is_in_file)
-    {
+    if benchmark.config.pointer(&pointer).is_some() && document.position(key).is_none() {
         return None;
     }
-    let (line, column) = yaml::locate(&text, key)?;
-    Some(format!("{}:{line}:{column}", path.display()))
+    let problem = document.problem(key, "");
+    let (line, column) = problem.position?;
+    Some(format!("{}:{line}:{column}", problem.file?.display()))
 }
 
 impl PluginOutcome {

@@ -10,10 +10,10 @@ use serde_json::{Map, Value};
 
 use super::{
     common_keys::{COMMON_KEYS, CommonKeys},
+    document::{Document, FieldReader, ProfileError},
     file_types::file_types,
     keys::key_names,
-    overrides::{Overrides, read_yaml},
-    profile::{Document, FieldReader, ProfileError},
+    overrides::Overrides,
     units,
     variables::{Format, ResolvedVariables},
 };
@@ -52,7 +52,7 @@ pub fn read(
     };
     let BenchmarkFile { config, common } = parts.or_exit(Exit::Usage)?;
     let config = units::resolve_config(plugin, Some(config))
-        .map_err(|error| add_error_locations(error, file, overrides))
+        .map_err(|error| add_error_locations(error, file, &common, overrides))
         .or_exit(Exit::Usage)?;
     Ok(BenchmarkFile { config, common })
 }
@@ -242,7 +242,7 @@ fn read_document(plugin: &Plugin, file: &Path) -> anyhow::Result<Document> {
         .iter()
         .any(|file_type| file_type.file.is_none() && file_type.yaml_rules() == rules)
     {
-        return Ok(Document::from_json(&read_yaml(file, rules)?, file));
+        return Document::read_with_rules(file, rules);
     }
     Ok(Document::parse(
         &file::read(file, Kind::CONFIGURATION)?,
@@ -255,19 +255,16 @@ fn read_document(plugin: &Plugin, file: &Path) -> anyhow::Result<Document> {
 fn add_error_locations(
     mut error: ConfigError,
     path: Option<&Path>,
+    common: &CommonKeys,
     overrides: &Overrides,
 ) -> anyhow::Error {
     let Some(path) = path else {
         return error.into();
     };
-    // A pipe cannot be read twice.
-    if path.is_file()
-        && overrides.is_empty()
-        && let Ok(text) = file::read(path, Kind::CONFIGURATION)
-    {
+    if overrides.is_empty() {
         for problem in &mut error.problems {
             let keys = problem.pointer.replace('/', ".");
-            if let Some((line, _)) = yaml::locate(&text, &keys) {
+            if let Some((line, _)) = common.problem(&keys, "").position {
                 problem.message = format!("{} (line {line})", problem.message);
             }
         }

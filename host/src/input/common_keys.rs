@@ -1,15 +1,23 @@
 //! The keys that have the same meaning in profiles, runner group files and benchmark files. The host reads them; a
 //! plugin gets only its own keys.
 
+mod grants;
+mod setup_entry;
+mod thresholds;
+
 use std::sync::Arc;
 
 use kperf_cluster::access::grant::Grant;
 use kperf_results::threshold::ThresholdSpec;
 use serde_json::{Map, Value};
 
+pub use self::{
+    setup_entry::{ManifestSource, Readiness, SETUP_KEYS, SetupEntry, SetupObjects},
+    thresholds::THRESHOLD_KEYS,
+};
 use super::{
+    document::{Document, FieldReader, Problem},
     keys::{Key, keys},
-    profile::{Document, FieldReader, Problem, SETUP_KEYS, SetupEntry, THRESHOLD_KEYS},
     variables::ResolvedVariables,
 };
 
@@ -22,7 +30,7 @@ pub const COMMON_KEYS: &[Key] = keys! {
     /// Pass/fail thresholds: expressions such as `response p99 < 1s`, or mappings with options.
     "thresholds": List(&AnyOf(&[String, Mapping(THRESHOLD_KEYS)]));
     /// API requests that third-party plugins may send, as `VERBS:RESOURCE[.GROUP][@NAMESPACE]`, such as `list:pods`.
-    "grants": NonEmptyList(&String);
+    "grants": List(&String);
 };
 
 #[derive(Clone, Debug, Default)]
@@ -37,7 +45,7 @@ pub struct CommonKeys {
     /// The API requests that third-party plugins may make.
     pub grants: Vec<Grant>,
     /// The source positions of keys. `None` without a file.
-    document: Option<Arc<Document>>,
+    pub document: Option<Arc<Document>>,
 }
 
 impl CommonKeys {

@@ -3,14 +3,12 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail, ensure};
-use kperf_text::{
-    file::{self, Kind},
-    flag,
-};
+use kperf_text::flag;
 use serde_json::{Map, Value};
-use yaml::{Node, Rules};
+use yaml::Rules;
 
 use super::{
+    document::{Document, ProfileError},
     duration::parse_duration,
     profile::ClientCount,
     units::{parse_percent, parse_rate},
@@ -210,7 +208,9 @@ impl Overrides {
         let mut overrides = Vec::new();
         for path in files {
             let origin = flag("--variables", path.display());
-            let mut document = read_yaml(path, rules)?;
+            let mut document = Document::read_with_rules(path, rules)?
+                .to_json()
+                .map_err(ProfileError::from)?;
             if rules == Rules::Kubernetes {
                 yaml::numbers_to_floats(&mut document);
             }
@@ -299,16 +299,6 @@ fn declared_types<'a>(
         types.extend(declared_types(root, target, path, references));
     }
     types
-}
-
-/// Reads the first YAML document of a file, using the parsing rules of the tool that the file was written for.
-pub fn read_yaml(path: &Path, rules: Rules) -> anyhow::Result<Value> {
-    let text = file::read(path, Kind::CONFIGURATION)?;
-    let result = match yaml::find_duplicate_key(&text) {
-        Some(duplicate) => Err(duplicate),
-        None => Node::parse_first(&text, rules).and_then(|document| document.to_json()),
-    };
-    result.with_context(|| path.display().to_string())
 }
 
 #[cfg(test)]

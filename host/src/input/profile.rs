@@ -8,7 +8,6 @@
 //! its requests; [`Profile::key_errors`] maps the plugin's errors to lines.
 
 mod client_count;
-mod diagnostic;
 mod flags_and_defaults;
 mod parse;
 mod request_entry;
@@ -16,13 +15,7 @@ mod request_kind;
 mod run_scope;
 mod runner_group_spec;
 mod serialize;
-mod setup_entry;
-mod source_map;
 mod stages;
-mod thresholds;
-mod unquoted_variables;
-mod yaml_document;
-mod yaml_fields;
 
 use std::{
     path::{Path, PathBuf},
@@ -30,7 +23,6 @@ use std::{
 };
 
 pub use client_count::ClientCount;
-pub use diagnostic::{KeyError, Problem, ProfileError};
 pub use flags_and_defaults::{
     Connections, MAX_AUTO_CLIENTS, MAX_CLIENTS, MAX_CONNS, ResolvedProfile,
 };
@@ -46,15 +38,12 @@ pub use request_kind::{REQUEST_KINDS, RequestKind};
 pub use run_scope::RunScope;
 pub use runner_group_spec::{GROUP_KEYS, GroupFile, MAX_RUNNERS, parse_group, read_group};
 use serde_json::Value;
-pub use setup_entry::{ManifestSource, Readiness, SETUP_KEYS, SetupEntry, SetupObjects};
 pub use stages::{MAX_STAGES, STAGE_KEYS, arrivals_name};
-pub use thresholds::THRESHOLD_KEYS;
-pub(super) use yaml_document::Document;
-pub use yaml_document::{from_yaml, yaml_to_json};
-pub(super) use yaml_fields::FieldReader;
 
+pub use super::document::{KeyError, Problem, ProfileError, from_yaml, yaml_to_json};
 use super::{
     common_keys::{COMMON_KEYS, CommonKeys},
+    document::{Document, source_map},
     keys::key_names,
     overrides::Overrides,
     variables,

@@ -7,8 +7,8 @@ use serde_json::{Map, Value};
 
 pub use self::report_facts::fingerprint;
 use super::{
+    document::{Document, Problem, ProfileError},
     overrides::{Override, Overrides},
-    profile::{Document, Problem, ProfileError},
 };
 use crate::terminal::did_you_mean::closest_match;
 

@@ -28,8 +28,8 @@ use self::{
 };
 use crate::{
     input::{
-        common_keys::CommonKeys,
-        profile::{Profile, Readiness, RunScope, SetupEntry, SetupObjects},
+        common_keys::{CommonKeys, Readiness, SetupEntry, SetupObjects},
+        profile::{Profile, RunScope},
     },
     plugins::file_access::FileAccess,
     process::exit_code::{Exit, ExitError, OrExit as _},

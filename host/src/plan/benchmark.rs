@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::{Mode, Resolver, RunPlan, Workload, input_file::PluginInput};
 use crate::{
     benchmark::Benchmark,
-    input::benchmark_file,
+    input::benchmark_file::{self, BenchmarkFile},
     load_driver::setup::Setup,
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     run::prepared_run::Job,
@@ -33,9 +33,10 @@ impl Resolver<'_> {
                 plugin.manifest().name
             );
         }
-        let (mut job, config) = self.read_benchmark_file(&plugin, input)?;
+        let (mut job, file) = self.read_benchmark_file(&plugin, input)?;
         job.target = job.target.with_simulator_addons();
-        let mut benchmark = self.new_benchmark(plugin, config, input);
+        let mut benchmark = self.new_benchmark(plugin, file.config, input);
+        benchmark.document = file.common.document;
         benchmark.split_between = self.request.runners;
         Ok(RunPlan {
             job,
@@ -44,13 +45,13 @@ impl Resolver<'_> {
         })
     }
 
-    /// Returns the job, and the plugin's own configuration. A built-in plugin gets the grants that it declares, because the
+    /// Returns the job, and the contents of the file. A built-in plugin gets the grants that it declares, because the
     /// user selected it by name. Other plugins get only the user's grants.
     pub(super) fn read_benchmark_file(
         &mut self,
         plugin: &Plugin,
         input: &PluginInput,
-    ) -> Result<(Job, Value), ExitError> {
+    ) -> Result<(Job, BenchmarkFile), ExitError> {
         let is_builtin = self.plugins.is_builtin(plugin);
         let files = input.files.for_plugin(is_builtin);
         let mut file = benchmark_file::read(
@@ -64,7 +65,7 @@ impl Resolver<'_> {
         }
         let setup =
             Setup::for_benchmark(plugin, &file.common, &files, self.request.namespace.clone())?;
-        Ok((self.job(&file.common, setup)?, file.config))
+        Ok((self.job(&file.common, setup)?, file))
     }
 
     pub(super) fn new_benchmark(
@@ -76,7 +77,6 @@ impl Resolver<'_> {
         let request = self.request;
         let is_builtin = self.plugins.is_builtin(&plugin);
         Benchmark {
-            config_file: input.config_file.clone(),
             keep: request.cleanup.keep,
             cleanup_timeout: request.cleanup.timeout,
             allowed_programs: request.allowed_programs.clone(),

@@ -16,6 +16,7 @@ use super::{
 };
 use crate::{
     input::{
+        benchmark_file::BenchmarkFile,
         common_keys::CommonKeys,
         profile::{self, ClientCount, Profile},
     },
@@ -53,7 +54,7 @@ enum StepWorkload {
     /// A pod manifest.
     Pods(Value),
     /// An operator file without its common keys.
-    Operator(Value),
+    Operator(Box<BenchmarkFile>),
 }
 
 impl Resolver<'_> {
@@ -85,20 +86,23 @@ impl Resolver<'_> {
             "clients": request.load.spec.client.and_then(ClientCount::fixed),
             "connections": request.load.spec.conns, "timeoutSeconds": request.timeout.map(|timeout| timeout.as_secs()),
         });
-        let mut input = self.named_plugin(shorthands::SEARCH, file)?;
+        let input = self.named_plugin(shorthands::SEARCH, file)?;
         // An operator file has the grants and the keys of its own plugin.
         if !matches!(workload, StepWorkload::Operator(_)) {
             job.access
                 .policy
                 .grants
                 .splice(..0, declared_grants(&search)?);
-            input.config_file = None;
         }
+        let mut document = None;
         match workload {
             StepWorkload::None => {}
             StepWorkload::Requests(profile) => config["profile"] = profile,
             StepWorkload::Pods(pod) => config["pod"] = pod,
-            StepWorkload::Operator(file) => config["operator"] = file,
+            StepWorkload::Operator(file) => {
+                config["operator"] = file.config;
+                document = file.common.document;
+            }
         }
         let mut max_step_duration = MAX_STEP_DURATION;
         if let Some(grow) = &options.grow {
@@ -107,7 +111,8 @@ impl Resolver<'_> {
         }
         job.timeout = request.timeout.map(|timeout| timeout + max_step_duration);
         let config = search.resolve_config(Some(config)).or_exit(Exit::Usage)?;
-        let benchmark = self.new_benchmark(search, config, &input);
+        let mut benchmark = self.new_benchmark(search, config, &input);
+        benchmark.document = document;
         Ok(RunPlan {
             job,
             workload: Workload::Benchmark(Box::new(benchmark)),
@@ -181,8 +186,8 @@ impl Resolver<'_> {
         }
         let input = self.named_plugin(shorthands::SEARCH_OPERATOR, Some(path))?;
         let plugin = self.plugins.load(&input.name).or_exit(Exit::Plugin)?;
-        let (job, config) = self.read_benchmark_file(&plugin, &input)?;
-        Ok((job, StepWorkload::Operator(config)))
+        let (job, file) = self.read_benchmark_file(&plugin, &input)?;
+        Ok((job, StepWorkload::Operator(Box::new(file))))
     }
 
     fn request_steps(

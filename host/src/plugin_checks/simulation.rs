@@ -10,7 +10,10 @@ use serde_json::Value;
 
 use crate::{
     benchmark::{self, Benchmark},
-    input::profile::{self, ClientCount, Profile, SetupEntry},
+    input::{
+        common_keys::SetupEntry,
+        profile::{self, ClientCount, Profile},
+    },
     load_driver::{phases::PreparedPhase, setup::Setup},
     output::live_progress::LiveView,
     plugins::{Plugins, file_access::FileAccess},

@@ -316,3 +316,30 @@ fn schemas_accept_the_common_keys_and_a_variable_for_any_value() {
         }
     }
 }
+
+/// Runners receive their profile in normal form.
+#[test]
+fn normal_form_preserves_strings() {
+    let parse = |text: &str| {
+        profile::parse(text, Path::new("p.yaml"), false)
+            .unwrap()
+            .profile
+    };
+    for text in [
+        "a\u{2028}b",
+        "a\u{85}b",
+        "a\n\u{2029}b",
+        " a\n\tb\n\n",
+        "\n",
+        "0400",
+        "0X1",
+        "1e3",
+        "\u{feff}\u{1b}",
+    ] {
+        let config = json!({"key": text});
+        let spec = json!({"requests": [{"shares": 1, "plugin": "any", "config": config}]});
+        let profile = parse(&json!({"version": 1, "specs": [spec]}).to_string());
+        let normal_form = profile.to_yaml(&profile.resolve().unwrap()).unwrap();
+        assert_eq!(parse(&normal_form).specs[0].entries[0].config, Some(config));
+    }
+}

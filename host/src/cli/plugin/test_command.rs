@@ -19,9 +19,9 @@ use crate::{
         sim,
     },
     input::{
+        common_keys::{ManifestSource, SetupEntry, SetupObjects},
         duration::parse_seconds_or_duration,
         overrides::Overrides,
-        profile::{ManifestSource, SetupEntry, SetupObjects},
     },
     output::run_exporters::Exporters,
     plan::generator_config,

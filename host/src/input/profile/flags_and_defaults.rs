@@ -9,11 +9,8 @@ use std::{ops::RangeInclusive, time::Duration};
 
 use kperf_engine::config::{ArrivalProcess, EngineConfig, Growth, Pacing, PhaseConfig, Protocol};
 
-use super::{
-    ClientCount, ContentType, LoadSpec, PhaseOrder, Profile,
-    diagnostic::{Problem, ProfileError},
-    source_map,
-};
+use super::{ClientCount, ContentType, LoadSpec, PhaseOrder, Profile};
+use crate::input::document::{Problem, ProfileError, source_map};
 
 /// Number of requests if neither `total` nor `duration` is set.
 const DEFAULT_TOTAL: i64 = 1000;

@@ -4,19 +4,17 @@ use std::time::Duration;
 
 use http::HeaderValue;
 use jiff::SignedDuration;
+use kperf_results::threshold::ThresholdSpec;
 use serde_yaml::{Mapping, Value as Yaml};
 
 use super::{
     ClientCount, ContentType, LoadSpec, MAX_CLIENTS, MAX_CONNS, ParsedProfile, PhaseOrder, Profile,
     RunScope, STAGE_KEYS,
-    diagnostic::ProfileError,
-    source_map,
-    yaml_document::Document,
-    yaml_fields::{FieldReader, get_non_null},
 };
-use crate::input::keys::{Key, keys};
 use crate::input::{
-    common_keys::{COMMON_KEYS, CommonKeys},
+    common_keys::{COMMON_KEYS, CommonKeys, THRESHOLD_KEYS},
+    document::{Document, FieldReader, ProfileError, get_non_null, source_map},
+    keys::{Key, keys},
     variables::ResolvedVariables,
 };
 
@@ -72,7 +70,7 @@ pub const SPEC_KEYS: &[Key] = keys! {
     /// Maximum number of retries after a 429 or 5xx response with `Retry-After`.
     "maxRetries": Integer, default("0");
     /// Thresholds on the requests of this phase alone, in the form of the top-level `thresholds`.
-    "thresholds": List(&AnyOf(&[String, Mapping(super::THRESHOLD_KEYS)]));
+    "thresholds": List(&AnyOf(&[String, Mapping(THRESHOLD_KEYS)]));
     /// The request mix.
     "requests": NonEmptyList(&Named("request")), required();
 };
@@ -195,6 +193,23 @@ impl FieldReader<'_> {
             .enumerate()
             .filter_map(|(index, value)| self.spec(&source_map::item_path(key, index), value))
             .collect()
+    }
+
+    /// Returns the thresholds of all specs, each restricted to its phase.
+    fn load_thresholds(&mut self, specs: &[LoadSpec]) -> Vec<ThresholdSpec> {
+        let mut thresholds = Vec::new();
+        for (index, spec) in specs.iter().enumerate() {
+            for threshold in &spec.thresholds {
+                match threshold.in_load(&spec.phase_name(index, specs.len())) {
+                    Ok(threshold) => thresholds.push(threshold),
+                    Err(error) => self.add_problem(
+                        &source_map::key_path(&spec.path, "thresholds"),
+                        error.to_string(),
+                    ),
+                }
+            }
+        }
+        thresholds
     }
 
     fn warm_up(&mut self, top: &Mapping) -> Option<Duration> {

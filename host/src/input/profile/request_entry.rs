@@ -9,11 +9,12 @@ use serde_yaml::{Mapping, Value as Yaml};
 use super::{
     EntryForm, PluginRef, RequestSpec,
     request_kind::{REQUEST_KINDS, RequestKind},
-    source_map,
-    yaml_fields::{FieldReader, get_non_null},
 };
 use crate::{
-    input::keys::{Key, Type, keys},
+    input::{
+        document::{FieldReader, get_non_null, source_map},
+        keys::{Key, Type, keys},
+    },
     plugins::{self, shorthands},
 };
 

@@ -7,15 +7,10 @@ use kperf_text::file::{self, Kind};
 use serde_json::Value;
 use serde_yaml::{Mapping, Value as Yaml};
 
-use super::{
-    Problem, Profile,
-    diagnostic::ProfileError,
-    parse, source_map,
-    yaml_document::Document,
-    yaml_fields::{FieldReader, get_non_null, to_string_list},
-};
+use super::{Profile, parse};
 use crate::input::{
     common_keys::COMMON_KEYS,
+    document::{Document, FieldReader, Problem, ProfileError, get_non_null, source_map},
     keys::{Key, key_names, keys},
     overrides::Overrides,
     variables,
@@ -319,35 +314,6 @@ impl FieldReader<'_> {
             .filter_map(Yaml::as_str)
             .filter_map(|key| Some((key.to_owned(), self.string("labels", entries, key)?)))
             .collect()
-    }
-
-    pub(in crate::input) fn grants(&mut self, top: &Mapping) -> Vec<Grant> {
-        let list = get_non_null(top, "grants")
-            .filter(|list| !list.as_sequence().is_some_and(Vec::is_empty));
-        let texts = self.string_list("grants", list);
-        let mut grants = Vec::with_capacity(texts.len());
-        for (index, text) in texts.iter().enumerate() {
-            match text.parse::<Grant>() {
-                Ok(grant) => grants.push(grant),
-                Err(error) => {
-                    self.add_problem(&source_map::item_path("grants", index), error.to_string())
-                }
-            }
-        }
-        grants
-    }
-
-    fn string_list(&mut self, path: &str, value: Option<&Yaml>) -> Vec<String> {
-        let Some(value) = value else {
-            return Vec::new();
-        };
-        match to_string_list(value) {
-            Some(texts) if !texts.is_empty() => texts,
-            _ => {
-                self.add_problem(path, "must be a non-empty list of strings");
-                Vec::new()
-            }
-        }
     }
 }
 

@@ -7,9 +7,9 @@ use kperf_formats::status_pattern::StatusPattern;
 use serde_yaml::{Mapping, Value as Yaml};
 
 use super::{
-    ClientCount, EntryForm, LoadSpec, Profile, RequestSpec, ResolvedProfile, SetupEntry,
-    arrivals_name,
+    ClientCount, EntryForm, LoadSpec, Profile, RequestSpec, ResolvedProfile, arrivals_name,
 };
+use crate::input::common_keys::SetupEntry;
 
 impl Profile {
     /// Writes YAML that resolves to `resolved`. kperf can read the result too, unless it has `plugin` entries. Plugin
@@ -61,7 +61,12 @@ impl Profile {
             .map(|(index, (spec, phase))| write_spec(resolved, index, spec, phase))
             .collect::<Result<_, _>>()?;
         top.insert(self.order.key().into(), Yaml::Sequence(specs));
-        serde_yaml::to_string(&Yaml::Mapping(top))
+        let text = serde_yaml::to_string(&top)?;
+        // The emitter indents the text after these characters, but they are line breaks only in YAML 1.1.
+        if text.contains(['\u{85}', '\u{2028}', '\u{2029}']) {
+            return serde_json::to_string_pretty(&top).map_err(serde::ser::Error::custom);
+        }
+        Ok(text)
     }
 }
 

@@ -7,12 +7,15 @@ use serde_yaml::{Mapping, Value as Yaml};
 
 use super::{
     LoadSpec, Profile,
-    diagnostic::Problem,
     flags_and_defaults::{MAX_DURATION, RATE_RANGE},
-    source_map::{item_path, key_path},
-    yaml_fields::{FieldReader, get_non_null},
 };
-use crate::input::keys::{Key, keys};
+use crate::input::{
+    document::{
+        FieldReader, Problem, get_non_null,
+        source_map::{item_path, key_path},
+    },
+    keys::{Key, keys},
+};
 
 pub const STAGE_KEYS: &[Key] = keys! {
     /// Length of the stage, in seconds or with a unit (`30s`). 0 jumps to the rate.

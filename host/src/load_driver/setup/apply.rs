@@ -17,7 +17,7 @@ use super::{
     readiness::{self, condition},
 };
 use crate::{
-    input::profile::Readiness,
+    input::common_keys::Readiness,
     output::live_progress::StepProgress,
     process::exit_code::{Exit, ExitError},
 };

@@ -7,7 +7,7 @@ use kperf_text::line;
 use kperf_variables::used_in;
 use serde_json::{Map, Value};
 
-use crate::{input::profile::ManifestSource, plugins::file_access::FileAccess};
+use crate::{input::common_keys::ManifestSource, plugins::file_access::FileAccess};
 
 /// The files of a directory that kubectl reads.
 const EXTENSIONS: [&str; 3] = ["json", "yaml", "yml"];

@@ -8,7 +8,7 @@ use kperf_variables::{ObjectValues, Variables, derive_seed, undefined, used_in};
 use serde_json::{Map, Value};
 
 use super::documents::Document;
-use crate::input::profile::SetupObjects;
+use crate::input::common_keys::SetupObjects;
 
 pub(super) const CRD_KIND: &str = "CustomResourceDefinition";
 /// Number of copies whose names are compared in advance. The server rejects later duplicates.

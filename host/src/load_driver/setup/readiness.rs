@@ -3,7 +3,7 @@
 use kperf_formats::json_pointer;
 use serde_json::Value;
 
-use crate::input::profile::Readiness;
+use crate::input::common_keys::Readiness;
 
 /// Returns the reason why the object is not ready, as an error.
 pub(super) fn check(readiness: &Readiness, object: &Value) -> Result<(), String> {

@@ -7,11 +7,7 @@ use kperf_runtime::key_for_synonym;
 use serde_json::Value;
 use serde_yaml::{Mapping, Value as Yaml};
 
-use super::{
-    diagnostic::Problem,
-    source_map,
-    yaml_document::{Document, to_json},
-};
+use super::{Document, Problem, source_map, to_json};
 use crate::{
     input::{
         duration::{parse_duration, parse_seconds_or_duration},
@@ -24,9 +20,9 @@ use crate::{
 /// Reads values from mappings and collects problems.
 pub(in crate::input) struct FieldReader<'a> {
     pub(in crate::input) document: &'a Document,
-    pub(super) lenient: bool,
+    pub(in crate::input) lenient: bool,
     pub(in crate::input) problems: Vec<Problem>,
-    pub(super) warnings: Vec<Problem>,
+    pub(in crate::input) warnings: Vec<Problem>,
 }
 
 impl<'a> FieldReader<'a> {
@@ -50,7 +46,7 @@ impl<'a> FieldReader<'a> {
     }
 
     /// Reports unknown keys, and integers outside their range. Returns whether all keys are known.
-    pub(super) fn check_keys(&mut self, path: &str, map: &Mapping, keys: &[Key]) -> bool {
+    pub(in crate::input) fn check_keys(&mut self, path: &str, map: &Mapping, keys: &[Key]) -> bool {
         for key in keys {
             if let Type::Range(min, max) = key.value_type
                 && let Some(value) = map.get(key.name).and_then(to_integer)
@@ -64,7 +60,12 @@ impl<'a> FieldReader<'a> {
     }
 
     /// Reports unknown keys. Returns whether all keys are known.
-    pub(super) fn check_key_names(&mut self, path: &str, map: &Mapping, known: &[&str]) -> bool {
+    pub(in crate::input) fn check_key_names(
+        &mut self,
+        path: &str,
+        map: &Mapping,
+        known: &[&str],
+    ) -> bool {
         let mut all_known = true;
         for key in map.keys() {
             let name = match key {
@@ -98,7 +99,12 @@ impl<'a> FieldReader<'a> {
     }
 
     /// Reads a string. As in kperf, an unquoted number or boolean is read as its source text.
-    pub(super) fn string(&mut self, path: &str, map: &Mapping, key: &str) -> Option<String> {
+    pub(in crate::input) fn string(
+        &mut self,
+        path: &str,
+        map: &Mapping,
+        key: &str,
+    ) -> Option<String> {
         let value = get_non_null(map, key)?;
         let path = source_map::key_path(path, key);
         match value {
@@ -121,7 +127,29 @@ impl<'a> FieldReader<'a> {
         }
     }
 
-    pub(super) fn integer(&mut self, path: &str, map: &Mapping, key: &str) -> Option<i64> {
+    pub(in crate::input) fn string_list(
+        &mut self,
+        path: &str,
+        value: Option<&Yaml>,
+    ) -> Vec<String> {
+        let Some(value) = value else {
+            return Vec::new();
+        };
+        match to_string_list(value) {
+            Some(texts) if !texts.is_empty() => texts,
+            _ => {
+                self.add_problem(path, "must be a non-empty list of strings");
+                Vec::new()
+            }
+        }
+    }
+
+    pub(in crate::input) fn integer(
+        &mut self,
+        path: &str,
+        map: &Mapping,
+        key: &str,
+    ) -> Option<i64> {
         let value = get_non_null(map, key)?;
         let path = source_map::key_path(path, key);
         let integer = to_integer(value);
@@ -135,7 +163,7 @@ impl<'a> FieldReader<'a> {
     }
 
     /// Reads a key of type [`Type::Range`]. [`Self::check_keys`] reports a value outside the range.
-    pub(super) fn bounded_integer<T: TryFrom<i64>>(
+    pub(in crate::input) fn bounded_integer<T: TryFrom<i64>>(
         &mut self,
         path: &str,
         map: &Mapping,
@@ -145,7 +173,7 @@ impl<'a> FieldReader<'a> {
     }
 
     /// Reads a number per second, or a rate with a unit such as `600/m`.
-    pub(super) fn rate(&mut self, path: &str, map: &Mapping, key: &str) -> Option<f64> {
+    pub(in crate::input) fn rate(&mut self, path: &str, map: &Mapping, key: &str) -> Option<f64> {
         let value = get_non_null(map, key)?;
         let rate = match value {
             Yaml::Number(number) => number.as_f64(),
@@ -166,7 +194,12 @@ impl<'a> FieldReader<'a> {
     }
 
     /// Reads a number of seconds, or a duration with a unit such as `1m30s`.
-    pub(super) fn duration(&mut self, path: &str, map: &Mapping, key: &str) -> Option<Duration> {
+    pub(in crate::input) fn duration(
+        &mut self,
+        path: &str,
+        map: &Mapping,
+        key: &str,
+    ) -> Option<Duration> {
         let value = get_non_null(map, key)?;
         let duration = match value {
             Yaml::Number(number) => parse_seconds_or_duration(&number.to_string()).ok(),
@@ -185,7 +218,12 @@ impl<'a> FieldReader<'a> {
         duration
     }
 
-    pub(super) fn boolean(&mut self, path: &str, map: &Mapping, key: &str) -> Option<bool> {
+    pub(in crate::input) fn boolean(
+        &mut self,
+        path: &str,
+        map: &Mapping,
+        key: &str,
+    ) -> Option<bool> {
         let value = get_non_null(map, key)?;
         let path = source_map::key_path(path, key);
         // kperf reads YAML 1.1, in which these words are booleans too.
@@ -206,12 +244,12 @@ impl<'a> FieldReader<'a> {
 }
 
 /// Returns the value of `key`, treating null as missing.
-pub(super) fn get_non_null<'a>(map: &'a Mapping, key: &str) -> Option<&'a Yaml> {
+pub(in crate::input) fn get_non_null<'a>(map: &'a Mapping, key: &str) -> Option<&'a Yaml> {
     map.get(key).filter(|value| !value.is_null())
 }
 
 /// Returns `None` unless the value is a list of strings.
-pub(super) fn to_string_list(value: &Yaml) -> Option<Vec<String>> {
+fn to_string_list(value: &Yaml) -> Option<Vec<String>> {
     value
         .as_sequence()?
         .iter()

@@ -1,4 +1,4 @@
-//! Errors and warnings in a profile, with their locations.
+//! Errors and warnings in an input file, with their locations.
 
 use std::{
     fmt,
@@ -29,7 +29,7 @@ pub struct KeyError {
 }
 
 impl Problem {
-    pub(super) fn in_file(file: &Path, message: impl Into<String>) -> Self {
+    pub(in crate::input) fn in_file(file: &Path, message: impl Into<String>) -> Self {
         Self {
             file: Some(file.to_owned()),
             position: None,

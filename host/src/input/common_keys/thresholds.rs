@@ -4,12 +4,13 @@
 use kperf_results::threshold::{API_SLOS_PRESET, Options, ThresholdSpec};
 use serde_yaml::{Mapping, Value as Yaml};
 
-use super::{
-    LoadSpec,
-    source_map::{item_path, key_path},
-    yaml_fields::{FieldReader, get_non_null},
+use crate::input::{
+    document::{
+        FieldReader, get_non_null,
+        source_map::{item_path, key_path},
+    },
+    keys::{Key, keys},
 };
-use crate::input::keys::{Key, keys};
 
 /// The keys of an item of `thresholds`.
 pub const THRESHOLD_KEYS: &[Key] = keys! {
@@ -45,22 +46,6 @@ impl FieldReader<'_> {
                 Vec::new()
             }
         }
-    }
-
-    /// Returns the thresholds of all specs, each restricted to its phase.
-    pub(super) fn load_thresholds(&mut self, specs: &[LoadSpec]) -> Vec<ThresholdSpec> {
-        let mut thresholds = Vec::new();
-        for (index, spec) in specs.iter().enumerate() {
-            for threshold in &spec.thresholds {
-                match threshold.in_load(&spec.phase_name(index, specs.len())) {
-                    Ok(threshold) => thresholds.push(threshold),
-                    Err(error) => {
-                        self.add_problem(&key_path(&spec.path, "thresholds"), error.to_string())
-                    }
-                }
-            }
-        }
-        thresholds
     }
 
     fn threshold(&mut self, path: &str, item: &Yaml) -> Option<ThresholdSpec> {

@@ -4,7 +4,10 @@ use serde_yaml::Value as Yaml;
 use yaml::{Content, Node, PathSegment, Position};
 
 /// Returns the node at a path, and the position of the key or list element that leads to it.
-pub(super) fn find_node<'a>(root: &'a Node, mut path: &str) -> Option<(Position, &'a Node)> {
+pub(in crate::input) fn find_node<'a>(
+    root: &'a Node,
+    mut path: &str,
+) -> Option<(Position, &'a Node)> {
     let (mut position, mut node) = (root.position, root);
     while !path.is_empty() {
         let segment;
@@ -12,6 +15,11 @@ pub(super) fn find_node<'a>(root: &'a Node, mut path: &str) -> Option<(Position,
         (position, node) = match (segment, &node.content) {
             (PathSegment::Item(index), Content::List(items)) => {
                 items.get(index).map(|item| (item.position, item))?
+            }
+            // Plugins also write `a.0` for `a[0]`.
+            (PathSegment::Key(key), Content::List(items)) => {
+                let item = items.get(key.parse::<usize>().ok()?)?;
+                (item.position, item)
             }
             (PathSegment::Item(_), _) => return None,
             (PathSegment::Key(key), _) => node
@@ -22,7 +30,7 @@ pub(super) fn find_node<'a>(root: &'a Node, mut path: &str) -> Option<(Position,
     Some((position, node))
 }
 
-pub(super) fn find_value<'a>(root: &'a Yaml, path: &str) -> Option<&'a Yaml> {
+pub(in crate::input) fn find_value<'a>(root: &'a Yaml, path: &str) -> Option<&'a Yaml> {
     if path.is_empty() {
         return Some(root);
     }
@@ -32,7 +40,7 @@ pub(super) fn find_value<'a>(root: &'a Yaml, path: &str) -> Option<&'a Yaml> {
     }
 }
 
-pub(super) fn join_segments(segments: &[PathSegment]) -> String {
+pub(in crate::input) fn join_segments(segments: &[PathSegment]) -> String {
     segments
         .iter()
         .fold(String::new(), |path, segment| match segment {
@@ -41,7 +49,7 @@ pub(super) fn join_segments(segments: &[PathSegment]) -> String {
         })
 }
 
-pub(super) fn key_path(path: &str, key: &str) -> String {
+pub(in crate::input) fn key_path(path: &str, key: &str) -> String {
     let simple = !key.is_empty()
         && key
             .chars()
@@ -53,12 +61,12 @@ pub(super) fn key_path(path: &str, key: &str) -> String {
     }
 }
 
-pub(super) fn item_path(path: &str, index: usize) -> String {
+pub(in crate::input) fn item_path(path: &str, index: usize) -> String {
     format!("{path}[{index}]")
 }
 
 /// The path of the enclosing list or map.
-pub(super) fn parent_path(path: &str) -> Option<&str> {
+pub(in crate::input) fn parent_path(path: &str) -> Option<&str> {
     if path.is_empty() {
         return None;
     }

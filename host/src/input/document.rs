@@ -1,41 +1,41 @@
 //! Parses YAML and records the source position of each value.
 
+mod diagnostic;
+mod field_reader;
 mod inline_manifests;
+pub(super) mod source_map;
+mod unquoted_variables;
 
 use std::{
     path::{Path, PathBuf},
     sync::Arc,
 };
 
+use anyhow::Context as _;
+use kperf_text::file::{self, Kind};
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Number, Value};
 use serde_yaml::{
     Value as Yaml,
     value::{Tag, TaggedValue},
 };
-use yaml::{Content, DuplicateKey, Node, Position, ScalarValue, YamlError};
+use yaml::{Content, DuplicateKey, Node, Position, Rules, ScalarValue, YamlError};
 
-use super::{
-    diagnostic::{Problem, ProfileError},
-    source_map, unquoted_variables,
-};
+pub use self::diagnostic::{KeyError, Problem, ProfileError};
+pub(super) use self::field_reader::{FieldReader, get_non_null};
 
 /// Parsed YAML values and their source positions.
 #[derive(Clone, Debug)]
-pub(in crate::input) struct Document {
+pub struct Document {
     pub(super) file: PathBuf,
-    pub(in crate::input) value: Yaml,
+    pub(super) value: Yaml,
     pub(super) warnings: Vec<Problem>,
     root: Option<Arc<Node>>,
 }
 
 impl Document {
     /// With `lenient`, the last of duplicate keys wins, as in kperf.
-    pub(in crate::input) fn parse(
-        text: &str,
-        file: &Path,
-        lenient: bool,
-    ) -> Result<Self, ProfileError> {
+    pub(super) fn parse(text: &str, file: &Path, lenient: bool) -> Result<Self, ProfileError> {
         let in_file = |problem: Problem| Problem {
             file: Some(file.to_owned()),
             ..problem
@@ -67,8 +67,23 @@ impl Document {
         Ok(document)
     }
 
+    /// Reads the first document of a file by the rules of another tool. Duplicate keys are errors.
+    pub(super) fn read_with_rules(path: &Path, rules: Rules) -> anyhow::Result<Self> {
+        let text = file::read(path, Kind::CONFIGURATION)?;
+        let file_name = || path.display().to_string();
+        if let Some(duplicate) = yaml::find_duplicate_key(&text) {
+            return Err(duplicate).with_context(file_name);
+        }
+        let root = Node::parse_first(&text, rules).with_context(file_name)?;
+        let value = root.to_json().with_context(file_name)?;
+        Ok(Self {
+            root: Some(Arc::new(root)),
+            ..Self::from_json(&value, path)
+        })
+    }
+
     /// Creates a document without source positions.
-    pub(in crate::input) fn from_json(value: &Value, file: &Path) -> Self {
+    pub(super) fn from_json(value: &Value, file: &Path) -> Self {
         Self {
             file: file.to_owned(),
             value: serde_yaml::to_value(value).unwrap_or_default(),
@@ -87,7 +102,7 @@ impl Document {
         })
     }
 
-    pub(super) fn position(&self, path: &str) -> Option<Position> {
+    pub fn position(&self, path: &str) -> Option<Position> {
         self.find_node(path).map(|(position, _)| position)
     }
 
@@ -109,18 +124,18 @@ impl Document {
         source_map::find_node(self.root.as_ref()?, path)
     }
 
-    pub(in crate::input) fn to_json(&self) -> Result<Value, Problem> {
+    pub(super) fn to_json(&self) -> Result<Value, Problem> {
         to_json("", &self.value).map_err(|(path, message)| self.problem(&path, message))
     }
 
     /// Replaces the values. All keys keep their positions, and unchanged scalars keep their source text.
-    pub(in crate::input) fn update(&mut self, value: &Value) {
+    pub(super) fn update(&mut self, value: &Value) {
         // YAML can represent every JSON value.
         self.value = serde_yaml::to_value(value).unwrap_or_default();
     }
 
     /// Creates a problem at `path`. If the path does not exist, the position is that of its nearest existing ancestor.
-    pub(in crate::input) fn problem(&self, path: &str, message: impl Into<String>) -> Problem {
+    pub fn problem(&self, path: &str, message: impl Into<String>) -> Problem {
         let mut nearest = Some(path);
         let mut position = None;
         while let Some(ancestor) = nearest {

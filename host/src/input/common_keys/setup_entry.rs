@@ -6,11 +6,10 @@ use kperf_formats::json_pointer;
 use serde_json::{Value, json};
 use serde_yaml::{Mapping, Value as Yaml};
 
-use super::{
-    source_map,
-    yaml_fields::{FieldReader, get_non_null},
+use crate::input::{
+    document::{FieldReader, get_non_null, source_map},
+    keys::{Key, keys},
 };
-use crate::input::keys::{Key, keys};
 
 /// The keys of an entry of `setup`.
 pub const SETUP_KEYS: &[Key] = keys! {
@@ -88,7 +87,7 @@ pub enum ManifestSource {
 
 impl SetupEntry {
     /// The entry in normal form.
-    pub(super) fn to_json(&self) -> Value {
+    pub(in crate::input) fn to_json(&self) -> Value {
         let objects = match self {
             Self::Wait(duration) => return json!({"wait": duration.as_secs_f64()}),
             Self::Objects(objects) => objects,
