@@ -14,7 +14,7 @@ fn load(name: &str, thresholds: Value) -> Value {
 
 fn incident(during: u64, own: Value, thresholds: Value) -> Value {
     json!({
-        "incident": "test", "periods": {"before": 3, "during": during, "after": 3},
+        "incident": "test", "periods": {"before": 8, "during": during, "after": 8},
         "loads": [load("reads", own)], "disruptions": [load("burst", json!([]))], "thresholds": thresholds,
     })
 }
@@ -127,6 +127,39 @@ fn unfinished_objects_and_bulk_requests_abort_an_operator_benchmark() {
 }
 
 #[test]
+fn queued_objects_of_an_aborted_run_are_no_errors() {
+    let command = [
+        "run",
+        "--set=count=900",
+        "--set=rate=1",
+        "--threshold=errors count == 0",
+    ];
+    let (_, report) = run(&command, &operator("sent < 1 abort"), 3);
+    assert_eq!(result(&report, "errors count == 0")["passed"], true);
+}
+
+#[test]
+fn each_phase_of_a_distributed_load_has_its_own_workflow_latency() {
+    let plugin = scripted("benchmark");
+    let workflow =
+        json!({"name": "w", "steps": [{"name": "get", "path": "/api/v1/namespaces/default"}]});
+    let specs = [2, 3].map(|total| json!({"total": total, "requests": [workflow], "thresholds": [format!("workflow count == {total}")]}));
+    let step = json!({"op": "load", "name": "probe", "profile": {"version": 1, "specs": specs}});
+    let command = [
+        "run",
+        "--local",
+        "--plugin",
+        plugin.to_str().unwrap(),
+        "--config",
+    ];
+    let (_, report) = run(&command, &json!({"steps": [step]}), 0);
+    assert_eq!(
+        result(&report, r#"workflow count == 3 in "probe-2""#)["passed"],
+        true
+    );
+}
+
+#[test]
 fn abort_ends_the_step_of_a_request_search() {
     let file = json!({"version": 1, "specs": [load("reads", json!(["sent < 2 abort"]))]});
     assert_step_aborted_by(&run(&ONE_LONG_STEP, &file, 3).1, "`sent < 2 abort`");
@@ -151,22 +184,22 @@ fn rejects_typos_and_options_without_an_effect() {
     for (command, file, expected) in [
         (
             "run",
-            incident(3, none(), json!(["incident_recovry < 1s"])),
+            incident(8, none(), json!(["incident_recovry < 1s"])),
             "`incident_recovery`?",
         ),
         (
             "run",
-            incident(3, json!(["respnse p99 < 1s"]), none()),
+            incident(8, json!(["respnse p99 < 1s"]), none()),
             "`response`?",
         ),
         (
             "run",
-            incident(3, json!(["respnse p99 < 1s abort"]), none()),
+            incident(8, json!(["respnse p99 < 1s abort"]), none()),
             "`response`?",
         ),
         (
             "run",
-            incident(3, none(), json!(["failed < 1 over 1ms"])),
+            incident(8, none(), json!(["failed < 1 over 1ms"])),
             "--interval",
         ),
         ("run", operator("server_latncy < 1s"), "`server_latency`?"),

@@ -54,7 +54,7 @@ pub use api_slos::{API_SLOS_PRESET, ApiCall, Scope, SeriesKind, add_api_calls};
 pub use load_metric_names::{
     LOAD_DISTRIBUTIONS, LOAD_METRICS, is_series_counter, is_workflow_result,
 };
-pub use load_scope::add_load_distributions;
+pub use load_scope::{add_load_distributions, load_distributions};
 pub(crate) use monitor::evaluate_stored_intervals;
 pub use monitor::{LoadId, Monitor, ObjectProgress, parse_counters};
 pub use options::Options;
@@ -142,11 +142,6 @@ impl ThresholdSpec {
     /// Parses a threshold. The caller must reject the options that its kind of run cannot evaluate.
     pub fn parse(expression: &str) -> Result<Self, ParseError> {
         parse::parse_expression(expression, Limit::Required)
-    }
-
-    /// The same as [`Self::parse`].
-    pub fn parse_for_load(expression: &str) -> Result<Self, ParseError> {
-        Self::parse(expression)
     }
 
     /// Parses a threshold, or an expression without a comparison, such as `response p99`. Every value passes such an

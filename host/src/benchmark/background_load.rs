@@ -459,6 +459,7 @@ struct IntervalListener {
 
 impl PhaseListener for IntervalListener {
     fn on_start(&mut self, plan: &PhaseConfig) {
+        self.thresholds.start_phase(&plan.name);
         self.phase = Arc::from(&*plan.name);
         if let Some(started_tx) = self.started_tx.take() {
             started_tx.send(()).ok();
@@ -474,6 +475,7 @@ impl PhaseListener for IntervalListener {
     }
 
     fn on_end(&mut self, phase: &MeasuredPhase) {
+        self.thresholds.end_phase(&phase.report.name);
         let mut phase = phase.clone();
         if self.stop.is_stopped() {
             kperf_results::workflow_results::mark_stopped(&mut phase.report);

@@ -119,6 +119,7 @@ impl LiveThresholds {
     pub fn feed(&self, stop: &StopSignal) -> LoadFeed {
         LoadFeed {
             id: self.state.lock().monitor.start_load(),
+            phases: BTreeMap::new(),
             thresholds: self.clone(),
             stop: stop.clone(),
         }
@@ -201,20 +202,49 @@ impl LiveThresholds {
 #[derive(Debug)]
 pub struct LoadFeed {
     thresholds: LiveThresholds,
+    /// Sequential phases share this ID, so that the other loads wait for them between two phases.
     id: LoadId,
+    /// The running phases.
+    phases: BTreeMap<String, LoadId>,
     stop: StopSignal,
 }
 
 impl LoadFeed {
+    pub fn start_phase(&mut self, name: &str) {
+        let id = if self.phases.is_empty() {
+            self.id
+        } else {
+            self.thresholds.state.lock().monitor.start_load()
+        };
+        self.phases.insert(name.to_owned(), id);
+    }
+
+    pub fn end_phase(&mut self, name: &str) {
+        match self.phases.remove(name) {
+            Some(id) if self.phases.is_empty() => self.id = id,
+            Some(id) => self.end_load(id),
+            None => {}
+        }
+    }
+
+    fn end_load(&self, id: LoadId) {
+        let run = &self.thresholds;
+        let kind_of = |series: &str| run.classes.kind(series);
+        let mut state = run.state.lock();
+        if state.monitor.end_load(id, &kind_of, !run.stop.is_stopped()) {
+            run.stop.stop();
+        }
+    }
+
     /// Evaluates an interval. Returns true if a threshold has just aborted the run or this load.
     pub fn observe(&self, interval: &Interval) -> bool {
         let run = &self.thresholds;
         let kind_of = |series: &str| run.classes.kind(series);
         let mut state = run.state.lock();
-        let aborts_run =
-            state
-                .monitor
-                .observe_load(self.id, interval, &kind_of, !run.stop.is_stopped());
+        let id = *self.phases.get(&interval.phase).unwrap_or(&self.id);
+        let aborts_run = state
+            .monitor
+            .observe_load(id, interval, &kind_of, !run.stop.is_stopped());
         if aborts_run {
             run.stop.stop();
         }
@@ -233,15 +263,8 @@ impl LoadFeed {
 
 impl Drop for LoadFeed {
     fn drop(&mut self) {
-        let run = &self.thresholds;
-        let kind_of = |series: &str| run.classes.kind(series);
-        if run
-            .state
-            .lock()
-            .monitor
-            .end_load(self.id, &kind_of, !run.stop.is_stopped())
-        {
-            run.stop.stop();
+        for id in self.phases.values().chain([&self.id]) {
+            self.end_load(*id);
         }
     }
 }

@@ -1,7 +1,6 @@
 //! Runs a load test: opens the connections, then runs the loads.
 
 use std::{
-    collections::BTreeMap,
     sync::{
         Arc,
         mpsc::{self, RecvTimeoutError},
@@ -155,9 +154,7 @@ pub fn run_load_with(
         launcher,
         intervals: run.exporters.interval_sender(),
         observer: observer.as_ref(),
-        thresholds: &thresholds,
-        feeds: BTreeMap::new(),
-        stop,
+        thresholds: thresholds.feed(stop),
     };
     let start = SystemTime::now();
     let (measured_phases, timed_out_after) =
@@ -340,10 +337,7 @@ struct ProgressListener<'a, 'member> {
     live: &'a mut LiveView,
     intervals: IntervalSender,
     observer: Option<&'a Observer>,
-    thresholds: &'a LiveThresholds,
-    /// One for each running phase.
-    feeds: BTreeMap<String, LoadFeed>,
-    stop: &'a StopSignal,
+    thresholds: LoadFeed,
 }
 
 impl PhaseListener for ProgressListener<'_, '_> {
@@ -352,8 +346,7 @@ impl PhaseListener for ProgressListener<'_, '_> {
             launcher.on_start(phase);
         }
         self.live.start_phase(phase);
-        self.feeds
-            .insert(phase.name.clone(), self.thresholds.feed(self.stop));
+        self.thresholds.start_phase(&phase.name);
     }
 
     fn on_interval(&mut self, phase: &PhaseConfig, interval: Interval) {
@@ -366,11 +359,7 @@ impl PhaseListener for ProgressListener<'_, '_> {
             self.live.show_server_metrics(&point);
         }
         self.intervals.send(&interval);
-        if self
-            .feeds
-            .get(&phase.name)
-            .is_some_and(|feed| feed.observe(&interval))
-        {
+        if self.thresholds.observe(&interval) {
             self.live
                 .print_message("a threshold failed: aborting the run");
         }
@@ -387,7 +376,7 @@ impl PhaseListener for ProgressListener<'_, '_> {
         if let Some(launcher) = &mut self.launcher {
             launcher.on_end(phase);
         }
-        self.feeds.remove(&phase.report.name);
+        self.thresholds.end_phase(&phase.report.name);
         self.live.end_phase(&phase.report.name);
     }
 }

@@ -164,7 +164,7 @@ pub fn prepare(
         profile
             .common
             .thresholds
-            .extend(ThresholdSpec::parse_for_load(API_SLOS_PRESET));
+            .extend(ThresholdSpec::parse(API_SLOS_PRESET));
     }
     profile.common.grants.clear();
     let profile = profile

@@ -214,7 +214,7 @@ impl ReportCollector {
             .thresholds
             .iter()
             .filter_map(|text| {
-                ThresholdSpec::parse_for_load(text)
+                ThresholdSpec::parse(text)
                     .with_context(|| text.clone())
                     .inspect_err(|error| tracing::warn!("threshold not evaluated: {error:#}"))
                     .ok()

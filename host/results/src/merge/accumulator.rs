@@ -40,7 +40,7 @@ const MAX_ENTRIES: usize = 10_000;
 fn is_worse(result: &Threshold, other: &Threshold) -> bool {
     match (result.measured, other.measured) {
         (Some(value), Some(other_value)) if result.passed == other.passed => {
-            let spec = ThresholdSpec::parse_for_load(&result.expression);
+            let spec = ThresholdSpec::parse(&result.expression);
             spec.is_ok_and(|spec| spec.is_worse(value, other_value))
         }
         _ => other.passed && !result.passed,

@@ -36,7 +36,7 @@ impl Merged {
         let mut specs: Vec<ThresholdSpec> = Vec::new();
         let mut stored = Vec::new();
         for threshold in std::mem::take(&mut report.thresholds) {
-            match ThresholdSpec::parse_for_load(&threshold.expression) {
+            match ThresholdSpec::parse(&threshold.expression) {
                 Ok(spec) if spec.options().is_empty() => specs.push(spec),
                 Ok(_) if count == 1 => stored.push(threshold),
                 _ => {

@@ -10,7 +10,7 @@ use crate::{
 pub(crate) fn remove_redundant(report: &mut Report) {
     let thresholds = report.thresholds.iter();
     let specs: Vec<ThresholdSpec> = thresholds
-        .filter_map(|threshold| ThresholdSpec::parse_for_load(&threshold.expression).ok())
+        .filter_map(|threshold| ThresholdSpec::parse(&threshold.expression).ok())
         .collect();
     let (on_workflows, on_requests): (Vec<_>, Vec<_>) =
         specs.iter().partition(|spec| spec.is_on_workflows());

@@ -70,23 +70,28 @@ impl ThresholdSpec {
         let series = sum_by_name(phases.iter().flat_map(|phase| &phase.series));
         let mut metrics = workflow_results::run_metrics(&phases);
         metrics.extend(report_builder::rate_metrics(Rates::from_phases(&phases)));
-        let distributions = report.distributions.iter().filter_map(|stored| {
-            let name = stored.name.strip_prefix(DISTRIBUTION_PREFIX)?.to_owned();
-            (stored.label(LOAD_LABEL) == Some(load)).then(|| Distribution {
-                name,
-                ..stored.clone()
-            })
-        });
         Cow::Owned(Report {
             overall: SeriesSum::total("overall", &series),
             series,
             metrics,
-            distributions: distributions.collect(),
+            distributions: load_distributions(report, load),
             phases: phases.into_iter().cloned().collect(),
             ended: report.ended.clone(),
             ..Report::default()
         })
     }
+}
+
+/// Returns the distributions that [`add_load_distributions`] has added for one load, with their original names and labels.
+pub fn load_distributions(report: &Report, load: &str) -> Vec<Distribution> {
+    let distributions = report.distributions.iter().filter_map(|stored| {
+        let mut distribution = Distribution {
+            name: stored.name.strip_prefix(DISTRIBUTION_PREFIX)?.to_owned(),
+            ..stored.clone()
+        };
+        (distribution.labels.remove(LOAD_LABEL)? == load).then_some(distribution)
+    });
+    distributions.collect()
 }
 
 /// Adds the distributions of single loads that the thresholds need. `phases` are those of the report.

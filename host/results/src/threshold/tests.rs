@@ -535,7 +535,7 @@ fn preset_has_no_samples_of_expected_rejections() {
                 scope: Scope::Resource,
             })
         });
-        let preset = ThresholdSpec::parse_for_load(API_SLOS_PRESET).unwrap();
+        let preset = ThresholdSpec::parse(API_SLOS_PRESET).unwrap();
         evaluate(&report, &[preset]).remove(0)
     };
     assert!(evaluate_calls("status_404", 100).passed);

@@ -17,6 +17,7 @@ use kperf_report::{self as report, EndState, LoadGeneratorStatus, Severity};
 use kperf_results::{
     names::{code, metric},
     report_builder::{MeasuredPhase, PLUGIN_FAILURE_PREFIX},
+    threshold::{ThresholdSpec, load_distributions},
     workflow_results,
 };
 use kperf_runtime::{Failure, benchmark::LoadOutcome, failure};
@@ -157,14 +158,17 @@ impl Host {
         move |phase, event| {
             let feed = feed.get_or_insert_with(|| thresholds.feed(&stop));
             match event {
-                PhaseEvent::Start => {}
+                PhaseEvent::Start => feed.start_phase(phase),
                 PhaseEvent::Interval(interval) => {
                     exporters.send(&interval);
                     feed.observe(&interval);
                     request_log.add(&interval);
                     recorder.add_second(&phase.into(), to_second(&interval, epoch));
                 }
-                PhaseEvent::End => recorder.expect_phase(phase),
+                PhaseEvent::End => {
+                    feed.end_phase(phase);
+                    recorder.expect_phase(phase);
+                }
             }
         }
     }
@@ -210,6 +214,13 @@ impl Host {
         file.profile.files.clone_from(&request.profile.files);
         // The run evaluates the thresholds of its loads.
         file.profile.common.thresholds.clear();
+        if let phases @ [_, _, ..] = &request.resolved.phases[..] {
+            // These thresholds only make the runners report the latency of the workflows of each phase.
+            let by_phase = phases.iter().flat_map(|phase| {
+                ThresholdSpec::parse("workflow count >= 0")?.in_load(&phase.name)
+            });
+            file.profile.common.thresholds.extend(by_phase);
+        }
         file.profile.scope = request.profile.resolved_scope();
         let group_name = unique_name(name, run, index);
         let plugins = Arc::clone(&self.loads.plugins);
@@ -555,13 +566,15 @@ fn to_run_phases(load: &str, merged: &report::Report) -> Vec<MeasuredPhase> {
             },
             watch_delivery: TimeHistogram::default(),
             users: Vec::new(),
-            // The merged distributions cover all phases, so only one phase carries them.
-            workflows: merged
-                .distributions
-                .iter()
-                .filter(|distribution| index == 0 && distribution.name == metric::WORKFLOW)
-                .cloned()
-                .collect(),
+            workflows: if is_multi_phase {
+                load_distributions(merged, &phase.name)
+            } else {
+                let distributions = merged.distributions.iter();
+                distributions
+                    .filter(|distribution| distribution.name == metric::WORKFLOW)
+                    .cloned()
+                    .collect()
+            },
         })
         .collect()
 }

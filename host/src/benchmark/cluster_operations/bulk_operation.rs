@@ -7,7 +7,10 @@ use kperf_cluster::{
     api::Code,
     session::bulk::{self, Bulk},
 };
-use kperf_engine::measure::{Finding, SelfCheckResult, SelfCheckStatus, Severity};
+use kperf_engine::{
+    measure::{Finding, SelfCheckResult, SelfCheckStatus, Severity},
+    phase_result::counter,
+};
 use kperf_results::report_builder::MeasuredPhase;
 use kperf_runtime::{
     Failure, async_trait,
@@ -16,9 +19,12 @@ use kperf_runtime::{
 };
 
 use super::{bulk_intervals::BulkIntervals, parse_patch_type};
-use crate::benchmark::{
-    host_state::{Host, to_plugin_failure},
-    result_recorder::Recorder,
+use crate::{
+    benchmark::{
+        host_state::{Host, to_plugin_failure},
+        result_recorder::Recorder,
+    },
+    run::LiveThresholds,
 };
 
 /// Maximum number of error messages that are returned to the plugin.
@@ -30,6 +36,7 @@ pub(super) struct RunningBulk {
     bulk: Bulk,
     options: bulk::BulkOptions,
     recorder: Arc<Recorder>,
+    thresholds: LiveThresholds,
     _intervals: Option<Arc<BulkIntervals>>,
 }
 
@@ -46,6 +53,7 @@ impl RunningBulk {
         let bulk = Bulk::start(&host.session, &session_options).map_err(to_plugin_failure)?;
         host.progress.add_bulk(&options.name, bulk.unfinished());
         Ok(Self {
+            thresholds: host.loads.thresholds.clone(),
             _intervals: BulkIntervals::start(&bulk, &options.name, &host.loads.thresholds),
             bulk,
             options: session_options,
@@ -106,7 +114,11 @@ impl BulkHandle for RunningBulk {
     }
 
     async fn finish(self: Box<Self>) -> Result<BulkOutcome, Failure> {
-        let outcome = self.bulk.finish().await;
+        let mut outcome = self.bulk.finish().await;
+        // Actions are queued before they are due. The run has already failed, so they must not fail other thresholds.
+        if self.thresholds.has_aborted() {
+            outcome.phase.counters.insert(counter::DROPPED, 0);
+        }
         self.recorder.add_phase(to_phase(&self.options, &outcome));
         match outcome.error {
             Some(error) => Err(to_plugin_failure(error)),
