@@ -1,6 +1,6 @@
 //! Values that override those of a file: `--set`, `--variables`, and the flags that stand for a key.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use anyhow::{Context as _, bail, ensure};
 use kperf_text::flag;
