@@ -65,10 +65,10 @@ fn runners_send_all_loads_concurrently() {
     kperf.write("p.yaml", PROFILE);
     run(
         &kperf,
-        "rg run --local 2 --sim --runnergroup p.yaml --output json=r.json",
+        "run p.yaml --runners 2 --local --sim --output json=r.json",
     )
     .assert_exit_code(0);
-    assert_time_counts_once(&kperf.json("r.json"), 2);
+    assert_time_counts_once(&kperf.json("r.json"), 1);
 }
 
 #[test]
@@ -93,12 +93,7 @@ fn rejects_ambiguous_loads() {
         ("ramp", "steady", "run", "loads[1].name"),
         ("version: 1", "", "run", "needs `version: 1`"),
         ("", "", "run --client 5", "multiple loads"),
-        (
-            "stages: [{duration: 4s, rate: 10}]",
-            "rate: 1",
-            "search",
-            "exactly one",
-        ),
+        ("", "", "search", "a single load"),
     ] {
         kperf.write("p.yaml", &PROFILE.replacen(old, new, 1));
         let output = run(&kperf, &format!("{command} p.yaml --sim")).assert_exit_code(2);

@@ -10,9 +10,7 @@ use kperf_results::compare::SETTING_PREFIX;
 use parking_lot::Mutex;
 use serde_json::Value;
 
-use crate::input::overrides::key_aliases;
-
-use crate::input::variables::fingerprint;
+use crate::input::{overrides::key_aliases, variables::fingerprint};
 
 #[derive(Default)]
 pub(super) struct Settings {

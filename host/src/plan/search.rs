@@ -18,7 +18,7 @@ use crate::{
     input::{
         benchmark_file::BenchmarkFile,
         common_keys::CommonKeys,
-        profile::{self, ClientCount, Profile},
+        profile::{self, ClientCount, PhaseOrder, Profile},
     },
     load_driver::{kind_discovery, object_hints, setup::Setup},
     plugins::shorthands,
@@ -196,6 +196,12 @@ impl Resolver<'_> {
         options: &SearchOptions,
     ) -> Result<(Job, StepWorkload), ExitError> {
         let request = self.request;
+        if profile.order == PhaseOrder::Concurrent {
+            let location = profile.location("loads");
+            bail_usage!(
+                "{location}: a search varies the rate of a single load; mix the requests in one load with `shares`"
+            );
+        }
         if let Some(spec) = profile.specs.iter().find(|spec| !spec.stages.is_empty()) {
             let location = profile.location(&format!("{}.stages", spec.path));
             bail_usage!(
