@@ -43,6 +43,7 @@ mod http2_stream_limit;
 mod incident_fork;
 mod incident_impact;
 mod incident_keys;
+mod inline_manifests;
 mod input_limits;
 mod invalid_input;
 mod kperf_scenarios;
