@@ -46,7 +46,6 @@ fn run_with_overrides(command: &str, file: &str) -> (usize, Value) {
     for (name, value) in [("speed", "600/m"), ("copies", "3"), ("version", "1.30")] {
         assert_eq!(report["environment"][format!("variable/{name}")], value);
     }
-    assert!(report.to_string().contains(" < 73"), "{output:?}");
     let created = fs::read_to_string(kperf.path("audit.log"))
         .unwrap()
         .lines()
@@ -72,7 +71,9 @@ fn overrides_reach_runners() {
 
 #[test]
 fn overrides_reach_a_search() {
-    let (created, _) = run_with_overrides("search --from 20 --to 40 --step 1s", PROFILE);
+    // A threshold on the median keeps the steps short.
+    let profile = PROFILE.replace("thresholds: [", "thresholds: ['response p50 < 1s', ");
+    let (created, _) = run_with_overrides("search --from 20 --to 40 --step 1s", &profile);
     assert!(created > 3 + 3, "{created}");
 }
 
@@ -97,7 +98,9 @@ file: $source.yaml
 ready: {field: /data/text}
 thresholds: ['create_to_ready p99 < ${slo}m']
 "#;
-    assert_eq!(run_with_overrides("run", file).0, 3);
+    let (created, report) = run_with_overrides("run", file);
+    assert_eq!(created, 3);
+    assert!(report["thresholds"].to_string().contains("p99 < 73m"));
 }
 
 #[test]
@@ -107,7 +110,8 @@ incident: test
 variables: {speed: 1, copies: 1, slo: 0, version: "1.29", price: $5, name: more-$index}
 periods: {before: 8s, during: 8s, after: 8s}
 setup: [{count: $copies, file: map.yaml}]
-loads: [{name: reads, rate: $speed, requests: [{request: {path: /version}}], thresholds: ['errors ratio < $slo%']}]
+loads: [{name: reads, rate: $speed, requests: [{request: {path: /version}}]}]
+thresholds: ['errors ratio < $slo%']
 disruptions:
   - name: objects
     count: $copies
@@ -118,7 +122,13 @@ disruptions:
       metadata: {name: $name, namespace: $namespace}
       data: {text: 'app:$version $price $$price ^a$'}
 "#;
-    assert_eq!(run_with_overrides("run", file).0, 3 + 3);
+    let (created, report) = run_with_overrides("run", file);
+    assert_eq!(created, 3 + 3);
+    assert!(
+        report["thresholds"]
+            .to_string()
+            .contains("errors ratio < 73%")
+    );
 }
 
 #[test]

@@ -15,7 +15,7 @@ use crate::{
 
 #[derive(Clone, Debug, Default, Args)]
 pub struct ParameterArgs {
-    /// Set a variable, or a key of the plugin's configuration.
+    /// Set a variable, or a key of the file or of the plugin's configuration.
     ///
     /// VALUE is parsed as JSON if possible, unless the variable or key is declared as a string. Overrides the file, or
     /// else the plugin's default configuration (see `plugin inspect`). Repeatable.

@@ -2,33 +2,17 @@
 
 use serde_json::Value;
 
-use crate::{Reference, Variables, to_text};
+use crate::{Reference, Variables, substitution::map_strings, to_text};
 
 impl Variables {
     /// Replaces the references to defined variables, and `$$name` by the text `$name`. All other text is unchanged.
     pub fn substitute_declared(&self, value: &Value) -> Value {
-        match value {
-            Value::String(text) => match self.declared_at(text) {
-                Some((reference, value)) if reference.source == text => {
-                    reference.convert(value.clone())
-                }
-                _ => self.substitute_declared_text(text).into(),
-            },
-            Value::Array(items) => items
-                .iter()
-                .map(|item| self.substitute_declared(item))
-                .collect(),
-            Value::Object(map) => map
-                .iter()
-                .map(|(key, value)| {
-                    (
-                        self.substitute_declared_text(key),
-                        self.substitute_declared(value),
-                    )
-                })
-                .collect(),
-            other => other.clone(),
-        }
+        map_strings(value, &mut |text| match self.declared_at(text) {
+            Some((reference, value)) if reference.source == text => {
+                reference.convert(value.clone())
+            }
+            _ => self.substitute_declared_text(text).into(),
+        })
     }
 
     /// Like [`Self::substitute_declared`], but the result is always text.

@@ -47,7 +47,8 @@ impl Variables {
                         |built_in| built_in.to_reference(false),
                     )
                 })
-                .collect()
+                .collect::<String>()
+                .into()
         });
         (value, is_constant)
     }
@@ -114,21 +115,14 @@ impl<'a> Rewriter<'a> {
     }
 
     fn rewrite(&mut self, value: &Value) -> Value {
-        match value {
-            Value::String(text) => match self.variables.tokens(text).as_slice() {
-                [Token::Variable(reference)] => match self.constant(reference) {
-                    Some(value) => reference.convert(value),
-                    None => self.rewrite_text(text).into(),
-                },
-                _ => self.rewrite_text(text).into(),
-            },
-            Value::Array(items) => items.iter().map(|item| self.rewrite(item)).collect(),
-            Value::Object(map) => map
-                .iter()
-                .map(|(key, value)| (self.rewrite_text(key), self.rewrite(value)))
-                .collect(),
-            other => other.clone(),
-        }
+        map_strings(value, &mut |text| {
+            if let [Token::Variable(reference)] = self.variables.tokens(text).as_slice()
+                && let Some(value) = self.constant(reference)
+            {
+                return reference.convert(value);
+            }
+            self.rewrite_text(text).into()
+        })
     }
 
     fn rewrite_text(&mut self, text: &str) -> String {

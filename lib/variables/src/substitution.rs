@@ -172,7 +172,8 @@ impl Renderer<'_> {
                     let value = built_in.and_then(|built_in| self.evaluate(built_in));
                     value.unwrap_or_else(|| source.to_owned())
                 })
-                .collect()
+                .collect::<String>()
+                .into()
         })
     }
 }
@@ -203,16 +204,16 @@ impl Variables {
 }
 
 /// Applies `replace` to every string and key.
-pub(crate) fn map_strings(value: &Value, replace: &mut impl FnMut(&str) -> String) -> Value {
+pub(crate) fn map_strings(value: &Value, replace: &mut impl FnMut(&str) -> Value) -> Value {
     match value {
-        Value::String(text) => replace(text).into(),
+        Value::String(text) => replace(text),
         Value::Array(items) => items
             .iter()
             .map(|item| map_strings(item, replace))
             .collect(),
         Value::Object(map) => map
             .iter()
-            .map(|(key, value)| (replace(key), map_strings(value, replace)))
+            .map(|(key, value)| (to_text(replace(key)), map_strings(value, replace)))
             .collect(),
         other => other.clone(),
     }

@@ -5,7 +5,8 @@
 
 use std::borrow::Cow;
 
-use serde_json::Value;
+use kperf_variables::Variables;
+use serde_json::{Map, Value};
 
 use super::{PluginRef, Profile, RequestSpec};
 use crate::plugins::shorthands;
@@ -72,8 +73,14 @@ impl Profile {
         if scope.namespace.is_none() && !self.entries().any(|entry| entry.refers_to("run")) {
             return Cow::Borrowed(self);
         }
-        let mut variables = vec![("run", scope.run())];
-        variables.extend(scope.namespace.as_deref().map(|name| ("namespace", name)));
+        let mut values = Map::from_iter([("run".to_owned(), scope.run().into())]);
+        values.extend(
+            scope
+                .namespace
+                .as_deref()
+                .map(|name| ("namespace".to_owned(), name.into())),
+        );
+        let variables = Variables::declared(values);
         let mut profile = self.clone();
         let entries = profile.specs.iter_mut().flat_map(|spec| &mut spec.entries);
         for entry in entries.filter(|entry| !entry.has_own_variables()) {
@@ -138,7 +145,7 @@ fn strip_variable<'a>(text: &'a str, name: &str) -> Option<&'a str> {
     }
 }
 
-fn substitute_in(value: &mut Value, variables: &[(&str, &str)]) {
+fn substitute_in(value: &mut Value, variables: &Variables) {
     let substitute_item = |item: &mut Value| substitute_in(item, variables);
     match value {
         Value::String(text) => *text = substitute(text, variables),
@@ -148,25 +155,13 @@ fn substitute_in(value: &mut Value, variables: &[(&str, &str)]) {
     }
 }
 
-/// `$$NAME` yields the literal text `$NAME`.
-fn substitute(text: &str, variables: &[(&str, &str)]) -> String {
-    let mut result = String::with_capacity(text.len());
-    let mut rest = text;
-    while let Some((before, after)) = rest.split_once('$') {
-        result.push_str(before);
-        let unescaped = after.strip_prefix('$');
-        let variable = variables.iter().find_map(|(name, value)| {
-            Some((*value, strip_variable(unescaped.unwrap_or(after), name)?))
-        });
-        let (replacement, remaining) = match (variable, unescaped) {
-            (Some(_), Some(unescaped)) => ("$", unescaped),
-            (Some(variable), None) => variable,
-            (None, _) => ("$", after),
-        };
-        result.push_str(replacement);
-        rest = remaining;
-    }
-    result + rest
+/// Neither variable is a number, so `${{NAME}}` is literal text.
+fn substitute(text: &str, variables: &Variables) -> String {
+    let parts: Vec<_> = text
+        .split("${{")
+        .map(|part| variables.substitute_declared_text(part))
+        .collect();
+    parts.join("${{")
 }
 
 #[cfg(test)]
@@ -181,7 +176,7 @@ mod tests {
             ("$patch $runner $$ 5$ ${run", "$patch $runner $$ 5$ ${run"),
         ] {
             assert_eq!(
-                substitute(text, &[("namespace", "ns"), ("run", "r1")]),
+                substitute(text, &Variables::new(Map::new(), "ns", "r1")),
                 expected
             );
         }
