@@ -284,6 +284,9 @@
       severity: [warning]
       meaning: "A pod was rejected, or the pods that the benchmark waits for do not start. The message has the reason."
       fix: "Correct the pod's manifest or image, or the namespace's policy."
+    - code: existing-object
+      severity: [info]
+      meaning: "A CRD or a namespace of `setup` already exists. The run uses it unchanged, and does not delete it."
     - code: api/retries
       severity: [warning]
       meaning: "A benchmark retried transient API errors. Its latencies include the retries."

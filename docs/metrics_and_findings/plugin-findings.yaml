@@ -61,9 +61,6 @@
       severity: [error]
       meaning: "Objects have no latency: a request failed, the controller did not reconcile them before the timeout, or the update did not change their generation."
       fix: "See [missing objects](../guides/operators.md#missing-objects)."
-    - code: existing-object
-      severity: [info]
-      meaning: "A CRD or a namespace of `setup` already exists. The run uses it unchanged, and does not delete it."
     - code: controller-metrics
       severity: [warning]
       meaning: "The controller's metrics are incomplete: the endpoint lacks a metric, a scrape failed, the controller restarted, or several replicas responded."

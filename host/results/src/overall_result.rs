@@ -282,9 +282,6 @@ pub(crate) fn unfinished_workflow(report: &Report) -> Option<(Outcome, String)> 
     Some((Outcome::Inconclusive, message))
 }
 
-/// Finding code for a load that exceeded `--timeout`.
-pub const TIMED_OUT: &str = "run/timeout";
-
 /// The result of a run in which no request succeeded, or no iteration of one of its workflows.
 pub(crate) fn no_success_outcome(report: &Report) -> Option<(Outcome, String)> {
     no_successful_request(report).or_else(|| {

@@ -45,8 +45,6 @@ use crate::{
 /// Timeout for the plugin's dry run when the user did not request the preview.
 const SILENT_DRY_RUN_TIMEOUT: Duration = Duration::from_secs(60);
 const MAX_LOADS: usize = 32;
-/// The finding code with which a plugin reports that it could not declare all of its changes.
-pub(super) const INCOMPLETE_PREVIEW_CODE: &str = "preview-incomplete";
 /// Bounds the memory that such findings use.
 const MAX_FAILURES: usize = 20;
 

@@ -8,6 +8,7 @@ use std::{
 use kperf_cluster::access::grant::Grant;
 use kperf_engine::{StopSignal, phase_result::EndReason, request::SourceError};
 use kperf_report::Severity;
+use kperf_results::names::code;
 use kperf_runtime::{
     PluginError,
     benchmark::{BenchmarkHost, RunContext, Verdict},
@@ -151,15 +152,24 @@ impl PluginOutcome {
                 message,
             })
         };
-        let add_finding =
-            |severity, code, message| host.recorder.add_final_finding(severity, code, message);
+        let add_finding = |severity, code: &str, message| {
+            host.recorder.add_final_finding(severity, code, message)
+        };
         let info = host.benchmark.plugin.manifest();
         let name = &info.name;
         match self {
             Self::Returned(verdict) => {
                 let (severity, code, default_message) = match verdict.passed {
-                    true => (Severity::Info, "benchmark/passed", "the benchmark passed"),
-                    false => (Severity::Error, "benchmark/failed", "the benchmark failed"),
+                    true => (
+                        Severity::Info,
+                        code::BENCHMARK_PASSED,
+                        "the benchmark passed",
+                    ),
+                    false => (
+                        Severity::Error,
+                        code::BENCHMARK_FAILED,
+                        "the benchmark failed",
+                    ),
                 };
                 let message = match &*verdict.message {
                     "" => default_message,
@@ -186,7 +196,7 @@ impl PluginOutcome {
                     let flags = required_grants::format_flags(&requested_grants);
                     let message =
                         format!("to give {name} all the access that it declares, use {flags}");
-                    add_finding(Severity::Info, "access/wanted", message);
+                    add_finding(Severity::Info, code::ACCESS_WANTED, message);
                 }
                 failed(details.code, message)
             }
@@ -195,7 +205,7 @@ impl PluginOutcome {
                     "{name} timed out after {:.0} s (--timeout)",
                     timeout.as_secs_f64()
                 );
-                add_finding(Severity::Error, "plugin/timeout", message.clone());
+                add_finding(Severity::Error, code::PLUGIN_TIMEOUT, message.clone());
                 failed("timeout", message)
             }
             Self::Interrupted => EndReason::Interrupted,

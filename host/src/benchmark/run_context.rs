@@ -5,12 +5,13 @@ pub(super) mod local_programs;
 use std::{sync::atomic::Ordering::Relaxed, time::Duration};
 
 use kperf_report::Severity;
+use kperf_results::names::code;
 use kperf_runtime::{
     Failure, Label, async_trait,
     benchmark::{Diagnosis, Judged, LoadImpact, ProgramHandle, RunHost, Second, SetupSummary},
 };
 
-use super::{dry_run_preview, host_state::Host};
+use super::host_state::Host;
 
 #[async_trait]
 impl RunHost for Host {
@@ -119,7 +120,7 @@ impl RunHost for Host {
     }
 
     async fn report_finding(&self, severity: String, code: String, message: String) {
-        if self.benchmark.dry_run && code == dry_run_preview::INCOMPLETE_PREVIEW_CODE {
+        if self.benchmark.dry_run && code == code::PREVIEW_INCOMPLETE {
             return self.declare_incomplete(&message);
         }
         let severity = Severity::parse(&severity).unwrap_or(Severity::Info);

@@ -2,6 +2,7 @@
 
 use kperf_cluster::session::bulk::{BulkOptions, BulkOutcome};
 use kperf_report::Severity;
+use kperf_results::names::code;
 use kperf_runtime::{Failure, failure};
 
 use super::{
@@ -45,7 +46,7 @@ impl Host {
             // A dry run may target the simulator, which lacks kinds of the real cluster.
             if let Err(error) = runtime.block_on(self.setup.check_kinds(&self.session)) {
                 self.recorder
-                    .add_finding(Severity::Warning, "dry-run", error.to_string());
+                    .add_finding(Severity::Warning, code::DRY_RUN, error.to_string());
             }
             return Ok(());
         }
@@ -169,7 +170,7 @@ impl SetupListener for SetupReporter<'_> {
     fn on_existing_object(&self, message: String) {
         self.host
             .recorder
-            .add_finding(Severity::Info, "existing-object", message);
+            .add_finding(Severity::Info, code::EXISTING_OBJECT, message);
     }
 
     fn on_created(&self, options: &BulkOptions, outcome: &BulkOutcome) {

@@ -7,8 +7,6 @@ use kperf_report::{Counts, Histogram, Metric, Report};
 
 use crate::names::metric;
 
-/// One metric for each [`REASON_LABEL`].
-pub const FAILED: &str = "workflow_failed";
 pub const NAME_LABEL: &str = "name";
 pub const REASON_LABEL: &str = "reason";
 

@@ -11,7 +11,7 @@ use kperf_engine::{
     measure::{Finding, SelfCheckResult, SelfCheckStatus, Severity},
     phase_result::counter,
 };
-use kperf_results::report_builder::MeasuredPhase;
+use kperf_results::{names::code, report_builder::MeasuredPhase};
 use kperf_runtime::{
     Failure, async_trait,
     benchmark::{Action, BulkHandle, BulkOptions, BulkOutcome, Operation},
@@ -205,7 +205,7 @@ fn self_check(outcome: &bulk::BulkOutcome) -> SelfCheckResult {
         status: SelfCheckStatus::Degraded,
         findings: vec![Finding {
             severity: Severity::Warning,
-            code: "bulk-late",
+            code: code::SELF_CHECK_BULK_LATE,
             message: format!(
                 "{:.1} % of the bulk operation's actions started late because the in-flight limit was reached; the server cannot keep up with the rate, \
                  or the in-flight limit is too low",

@@ -4,6 +4,7 @@ use kperf_sdk::benchmark::prelude::*;
 
 use crate::{
     config::{DisruptionKind, Incident},
+    names::code,
     provision_objects,
 };
 
@@ -34,7 +35,7 @@ pub(crate) fn declare(incident: &Incident) {
                     let name = &disruption.name;
                     let message =
                         format!("{name}: the dry run covers only {max} of {count} objects");
-                    findings::warning("preview-incomplete", &message);
+                    findings::warning(code::PREVIEW_INCOMPLETE, &message);
                 }
             }
             DisruptionKind::Webhook(webhook) => {

@@ -37,6 +37,8 @@ use kperf_sdk::benchmark::prelude::*;
 
 use config::{Config, DisruptionKind, Incident};
 
+use crate::names::code;
+
 struct IncidentBenchmark;
 
 impl Benchmark for IncidentBenchmark {
@@ -59,7 +61,7 @@ impl Benchmark for IncidentBenchmark {
         if context.dry_run {
             dry_run_preview::declare(&incident);
             for line in describe_plan(&incident) {
-                findings::info("dry-run", &line);
+                findings::info(code::DRY_RUN, &line);
             }
             return Ok(Verdict::passed("nothing was created"));
         }

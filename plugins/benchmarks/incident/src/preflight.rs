@@ -7,6 +7,7 @@ use kperf_sdk::benchmark::prelude::*;
 use crate::{
     config::{DisruptionKind, Incident},
     load_kinds,
+    names::code,
     objects_config::Objects,
     slow_webhooks::{self, WebhookConfig},
     timeline,
@@ -16,7 +17,7 @@ pub(crate) fn check(incident: &Incident, is_dry_run: bool) -> Result<(), Failure
     // A dry run only warns, because the command line of the real run may still provide the missing setting.
     let reject_or_warn = |key: String, message: String| {
         if is_dry_run {
-            findings::warning("dry-run", &format!("{key}: {message}"));
+            findings::warning(code::DRY_RUN, &format!("{key}: {message}"));
             return Ok(());
         }
         Err(Failure::invalid_config(key, message))

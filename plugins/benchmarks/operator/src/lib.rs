@@ -5,7 +5,7 @@
 //! results.
 
 use kperf_sdk::benchmark::prelude::*;
-use operator_workload::{OperatorFile, OperatorWorkload};
+use operator_workload::{OperatorFile, OperatorWorkload, names::code};
 
 struct OperatorBenchmark;
 
@@ -39,7 +39,7 @@ impl Benchmark for OperatorBenchmark {
         run::apply_setup()?;
         let measurement = workload.measure(file.count, file.rate, None)?;
         for problem in &measurement.problems {
-            findings::error("objects-missing", problem);
+            findings::error(code::OBJECTS_MISSING, problem);
         }
         Ok(match measurement.problems.into_iter().next() {
             Some(problem) => Verdict::failed(problem),

@@ -33,7 +33,10 @@ mod workflow_timing;
 
 use kperf_sdk::benchmark::prelude::*;
 
+use kperf_formats::report_names::MetricName;
 use rate_bisection::{RateSearch, StepOutcome};
+
+use crate::names::{code, metric};
 
 /// The configuration of a capacity search. Set one of `profile`, `pod` and `operator`.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
@@ -121,7 +124,7 @@ struct Dimension {
     /// The suffix that follows a value in the name of a step. If empty, `display_unit` is used.
     step_suffix: &'static str,
     /// The names of the metrics for the highest passing value and the lowest failing value. `unit` is their unit.
-    metric_names: [&'static str; 2],
+    metric_names: [&'static MetricName<'static>; 2],
     unit: &'static str,
     /// The explanation for a search that ends although all thresholds pass.
     upper_bound_hint: &'static str,
@@ -132,7 +135,7 @@ struct Dimension {
 const REQUESTS: Dimension = Dimension {
     display_unit: "req/s",
     step_suffix: "/s",
-    metric_names: ["highest_rate", "lowest_rate_missed"],
+    metric_names: [metric::HIGHEST_RATE, metric::LOWEST_RATE_MISSED],
     unit: "requests-per-second",
     upper_bound_hint: RAISE_TO_HINT,
     load_generator_hint: None,
@@ -188,7 +191,7 @@ impl Benchmark for Search {
                 register_thresholds(load.thresholds())?;
                 load.validate(config.from)?;
                 if context.dry_run {
-                    findings::info("dry-run", &load.describe_plan());
+                    findings::info(code::DRY_RUN, &load.describe_plan());
                     return Ok(Verdict::passed("no requests were sent"));
                 }
                 let dimension = if load.has_workflows() {
@@ -207,7 +210,7 @@ impl Benchmark for Search {
                 let mut workload = pod_rate_step::PodWorkload::new(&context, pod, &config)?;
                 register_thresholds(workload.thresholds())?;
                 if context.dry_run {
-                    findings::info("dry-run", &workload.describe_plan());
+                    findings::info(code::DRY_RUN, &workload.describe_plan());
                     declare_objects(&context, pod);
                     return Ok(Verdict::passed("nothing was created"));
                 }
@@ -289,7 +292,7 @@ fn search_growth(
     register_thresholds(workload.thresholds())?;
     workload.validate()?;
     if context.dry_run {
-        findings::info("dry-run", &workload.describe_plan());
+        findings::info(code::DRY_RUN, &workload.describe_plan());
         if let scale_step::Grow::Objects { manifest, .. } = grow {
             declare_objects(context, manifest);
         }
@@ -299,7 +302,7 @@ fn search_growth(
     let dimension = Dimension {
         display_unit: workload.noun(),
         step_suffix: "",
-        metric_names: ["highest_count", "lowest_count_missed"],
+        metric_names: [metric::HIGHEST_COUNT, metric::LOWEST_COUNT_MISSED],
         unit: "count",
         upper_bound_hint: RAISE_TO_HINT,
         load_generator_hint: None,
@@ -332,7 +335,7 @@ fn report_step(name: &str, value: f64, unit: &str, step: &StepResult) {
         ("result", result),
         ("reason", reason.as_str()),
     ];
-    run::report_metric("search_step", value, unit, &labels.map(Label::from));
+    run::report_metric(metric::SEARCH_STEP, value, unit, &labels.map(Label::from));
 }
 
 /// The reason why a search stopped before it reached the requested precision.
@@ -506,7 +509,7 @@ fn search(
         is_conclusive,
     );
     if !verdict.passed {
-        findings::info("inconclusive", "the search did not find the capacity");
+        findings::info(code::INCONCLUSIVE, "the search did not find the capacity");
     }
     Ok(verdict)
 }

@@ -1,5 +1,10 @@
-//! The metric names of this crate.
+//! The metric names and finding codes of this crate.
 
 kperf_formats::metric_names! { pub(crate) [
-    OBJECTS_WITHOUT_TIMES, POD_STARTUP, REACHED,
+    CREATE_TO_READY, HIGHEST_COUNT, HIGHEST_RATE, LOWEST_COUNT_MISSED, LOWEST_RATE_MISSED, OBJECTS_WITHOUT_TIMES,
+    POD_STARTUP, REACHED, SEARCH_STEP,
+]}
+
+kperf_formats::finding_codes! { pub(crate) [
+    "": DRY_RUN, INCONCLUSIVE;
 ]}

@@ -3,13 +3,14 @@
 use std::cell::Cell;
 
 use kperf_sdk::benchmark::prelude::*;
-use operator_workload::{CREATE_TO_READY, OperatorFile, OperatorWorkload};
+use operator_workload::{OperatorFile, OperatorWorkload};
 use thresholds::{evaluate, start_reading};
 
 use crate::{
     Config, StepResult,
     bottleneck::{Evidence, Symptom, checkpoint},
     creation_rate::{CreationRate, MIN_OBJECTS},
+    names::{code, metric},
 };
 
 const DEFAULT_THRESHOLD: &str = "create_to_ready p99 < 5s";
@@ -60,7 +61,7 @@ impl OperatorSteps {
         self.workload.preview(context, &amount);
         let thresholds = self.thresholds.join(", ");
         findings::info(
-            "dry-run",
+            code::DRY_RUN,
             &format!("raises the rate until one of these thresholds fails: {thresholds}"),
         );
     }
@@ -112,7 +113,7 @@ impl OperatorSteps {
             || evaluation
                 .failed_thresholds
                 .iter()
-                .any(|threshold| threshold.contains(CREATE_TO_READY));
+                .any(|threshold| threshold.contains(metric::CREATE_TO_READY.as_str()));
         Ok(StepResult {
             is_final: !is_complete && create.requests.failed == 0,
             failures,

@@ -30,8 +30,10 @@ use controller_metrics::Endpoint;
 pub use file::OperatorFile;
 use file::Readiness;
 pub use lifecycle::Measurement;
-pub use stage::{CREATE_TO_READY, StageResult};
+pub use stage::StageResult;
 use template::{Renderer, Template};
+
+use crate::names::code;
 
 /// A validated operator file.
 pub struct OperatorWorkload {
@@ -98,7 +100,7 @@ impl OperatorWorkload {
                 .map(|endpoint| format!("scrapes the controller's metrics from {endpoint}")),
         );
         for line in lines {
-            findings::info("dry-run", &line);
+            findings::info(code::DRY_RUN, &line);
         }
 
         // The host denies these calls, and records them for its preview.

@@ -10,8 +10,6 @@ use crate::{
     names::{code, metric},
 };
 
-pub const CREATE_TO_READY: &str = "create_to_ready";
-
 /// The maximum number of operations, and of their bytes, passed to the host in one call.
 const MAX_CHUNK_OPERATIONS: usize = 100;
 const MAX_CHUNK_BYTES: usize = 4 << 20;

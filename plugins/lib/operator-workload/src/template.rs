@@ -5,6 +5,8 @@ use kperf_variables::{ObjectValues, Variables, derive_seed};
 use serde_json::Map;
 use workload::manifest;
 
+use crate::names::code;
+
 /// The values that all templates of a run share.
 #[derive(Clone, Debug)]
 pub(crate) struct Renderer {
@@ -104,7 +106,7 @@ impl Template {
             Err(failure) if failure.code != "no-such-kind" => return Err(failure),
             // A dry run may target the simulator, which lacks the custom resources of the real cluster.
             Err(failure) if is_dry_run => {
-                findings::warning("dry-run", &format!("{}: {}", self.key, failure.message));
+                findings::warning(code::DRY_RUN, &format!("{}: {}", self.key, failure.message));
                 true
             }
             Err(failure) => {

@@ -1,7 +1,7 @@
 //! Checks that the registry has the same metrics and finding codes as the `names.rs` files, and that no source bypasses
 //! their constants.
 
-use std::{fs, sync::LazyLock};
+use std::{collections::HashMap, fs, sync::LazyLock};
 
 use kperf_tests::repo_root;
 
@@ -146,39 +146,63 @@ fn every_constant_is_registered() {
     assert_none(&problems);
 }
 
+/// An occurrence of a constant or a literal, with the code around it.
+struct Use {
+    path: &'static str,
+    before: &'static str,
+    after: &'static str,
+}
+
+/// The uses of all constants, and of all literals that could be names.
+static USES: LazyLock<HashMap<&str, Vec<Use>>> = LazyLock::new(|| {
+    let mut uses: HashMap<&str, Vec<Use>> = HashMap::new();
+    for (path, code) in SOURCES.iter() {
+        for prefix in ["metric::", "code::", "\""] {
+            for (start, _) in code.match_indices(prefix) {
+                let is_name = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '-' | '/');
+                let rest = code[start + prefix.len()..].trim_start_matches(is_name);
+                let after = rest.strip_prefix('"').unwrap_or(rest);
+                let (before, reference) = code[..code.len() - after.len()].split_at(start);
+                uses.entry(reference).or_default().push(Use {
+                    path,
+                    before,
+                    after,
+                });
+            }
+        }
+    }
+    uses
+});
+
 #[test]
 fn every_entry_is_used_as_registered() {
     let mut problems = Vec::new();
     for entry in REGISTRY.iter() {
+        let reference = entry.reference.as_str();
         for directory in entry.directories {
-            let mut is_used = false;
-            for (path, code) in SOURCES.iter() {
-                // `host/src/plugins` is not the directory `plugins`.
-                let mut directories = path.split('/').take_while(|name| *name != "src");
-                if !directories.any(|name| name == directory) || !code.contains(&entry.reference) {
-                    continue;
-                }
-                for (start, reference) in code.match_indices(&entry.reference) {
-                    let (before, after) = (&code[..start], &code[start + reference.len()..]);
-                    if after.starts_with(|c: char| c == '_' || c.is_ascii_alphanumeric()) {
-                        continue;
-                    }
-                    is_used = true;
-                    if let Some(value) = attribute(before, after)
-                        && !entry.attributes.is_empty()
-                        && !entry.attributes.iter().any(|expected| expected == value)
-                    {
-                        problems.push(format!(
-                            "{path}: {reference} is not registered with `{value}`"
-                        ));
-                    }
-                }
+            let uses: Vec<&Use> = USES
+                .get(reference)
+                .into_iter()
+                .flatten()
+                .filter(|site| {
+                    // `host/src/plugins` is not the directory `plugins`.
+                    let mut directories = site.path.split('/').take_while(|name| *name != "src");
+                    directories.any(|name| name == directory)
+                })
+                .collect();
+            if uses.is_empty() {
+                problems.push(format!("no source in `{directory}` uses {reference}"));
             }
-            if !is_used {
-                problems.push(format!(
-                    "no source in `{directory}` uses {}",
-                    entry.reference
-                ));
+            for site in uses {
+                if let Some(value) = attribute(site.before, site.after)
+                    && !entry.attributes.is_empty()
+                    && !entry.attributes.iter().any(|expected| expected == value)
+                {
+                    problems.push(format!(
+                        "{}: {reference} is not registered with `{value}`",
+                        site.path
+                    ));
+                }
             }
         }
     }
@@ -234,13 +258,14 @@ fn attribute<'a>(before: &str, after: &'a str) -> Option<&'a str> {
 #[test]
 fn no_source_reports_a_literal_name() {
     let finding_calls = FINDING_CALLS.iter().flat_map(|(_, calls)| *calls);
+    let calls = Vec::from_iter(METRIC_CALLS.iter().chain(&OTHER_CALLS).chain(finding_calls));
     let mut problems = Vec::new();
-    for call in METRIC_CALLS.iter().chain(&OTHER_CALLS).chain(finding_calls) {
-        let literal = format!("{call}\"");
-        let sources = SOURCES.iter().filter(|(_, code)| code.contains(&literal));
-        problems.extend(
-            sources.map(|(path, _)| format!("{path}: pass a constant from names.rs to `{call}`")),
-        );
+    for (literal, uses) in USES.iter().filter(|(text, _)| text.starts_with('"')) {
+        for site in uses {
+            if calls.iter().any(|call| site.before.ends_with(**call)) {
+                problems.push(format!("{}: declare {literal} in names.rs", site.path));
+            }
+        }
     }
     assert_none(&problems);
 }

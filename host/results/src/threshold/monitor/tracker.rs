@@ -53,7 +53,9 @@ impl Evaluation {
         let mut threshold = self.threshold;
         let [start, end] = [self.start, self.end].map(|time| time.as_secs_f64());
         let period = format!("from {start:.1} s to {end:.1} s of the load");
-        if threshold.passed || threshold.reason == GENERATOR_SATURATED {
+        let is_saturated =
+            self.status == ThresholdStatus::NotEvaluated && threshold.measured.is_some();
+        if threshold.passed || is_saturated {
             let note = format!(
                 "the worst window of threshold `{}` was {period}",
                 threshold.expression
