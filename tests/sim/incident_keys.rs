@@ -54,7 +54,7 @@ fn aliases_work_in_files_overrides_and_errors() {
 #[test]
 fn disruption_ends_with_its_last_stage_or_with_the_incident() {
     let kperf = kperf!();
-    kperf.write("i.yaml", INCIDENT);
+    kperf.write("i.yaml", &INCIDENT.replace("periods", "times"));
     // On a busy machine, the result may be inconclusive.
     run(&kperf, "run i.yaml --sim --output json=r.json");
     let report = kperf.json("r.json");
@@ -64,6 +64,6 @@ fn disruption_ends_with_its_last_stage_or_with_the_incident() {
         assert_eq!(phase["settings"]["stages"], stages);
         assert!((1..=max_sent).contains(&phase["overall"]["sent"].as_u64().unwrap()));
     }
-    // `compare` matches these names with those of earlier reports.
-    assert!(report["environment"]["setting/times"].is_string());
+    // `compare` matches settings by their standard keys.
+    assert!(report["environment"]["setting/periods"].is_string());
 }

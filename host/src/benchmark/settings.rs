@@ -23,8 +23,7 @@ impl Settings {
         self.file_digests.lock().insert(sha256(text.as_bytes()));
     }
 
-    /// Returns one fact for each top-level key of `config`, and one for all files. A key with an alias is recorded under the
-    /// alias, which is its name in earlier reports.
+    /// Returns one fact for each top-level key of `config`, and one for all files. An alias is recorded under its standard key.
     pub(super) fn to_facts(
         &self,
         config: &Value,
@@ -43,9 +42,9 @@ impl Settings {
             .flatten()
             .filter(|(_, value)| !value.is_null())
             .map(|(key, value)| {
-                let alias = key_aliases(schema).find(|(_, standard)| standard == key);
+                let alias = key_aliases(schema).find(|(alias, _)| alias == key);
                 (
-                    alias.map_or(key.as_str(), |(alias, _)| alias),
+                    alias.map_or(key.as_str(), |(_, standard)| standard),
                     describe(value, run_id),
                 )
             })
