@@ -62,7 +62,7 @@ use crate::{
     },
     run::{
         FinishedRun, Run,
-        prepared_run::Job,
+        prepared_run::{Job, Mode},
         signals::{self, CleanupGuard},
     },
     runner_group::Placement,
@@ -81,16 +81,11 @@ pub struct Benchmark {
     /// Whether the plugin is built in. A built-in plugin creates only the pods that the user's configuration describes,
     /// so the host enforces no Pod Security level of its own.
     pub is_builtin: bool,
-    /// Whether to skip the cleanup and keep the objects that the run created.
-    pub keep: bool,
     /// Names of local programs that the plugin may run.
     pub allowed_programs: Vec<String>,
     /// URLs that a third-party plugin may get.
     pub allowed_urls: Vec<String>,
-    pub dry_run: bool,
-    /// Whether the dry run only validates, without printing a preview.
-    pub validate_only: bool,
-    pub cleanup_timeout: Duration,
+    pub mode: Mode,
     pub pools: PoolPlacement,
     /// Where runner groups run. `None` means that this process sends the loads.
     pub runners: Option<Placement>,
@@ -101,7 +96,7 @@ pub struct Benchmark {
 }
 
 impl Benchmark {
-    /// Creates a benchmark that sends loads from this process and deletes every object that it creates.
+    /// Creates a benchmark that sends loads from this process.
     #[must_use]
     pub fn new(plugin: Arc<Plugin>, config: Value, files: FileAccess, is_builtin: bool) -> Self {
         Self {
@@ -110,17 +105,18 @@ impl Benchmark {
             document: None,
             files,
             is_builtin,
-            keep: false,
             allowed_programs: Vec::new(),
             allowed_urls: Vec::new(),
-            dry_run: false,
-            validate_only: false,
-            cleanup_timeout: Duration::from_secs(300),
+            mode: Mode::Execute,
             pools: PoolPlacement::default(),
             runners: None,
             split_between: None,
             kperf: None,
         }
+    }
+
+    fn is_dry_run(&self) -> bool {
+        self.mode != Mode::Execute
     }
 }
 
@@ -139,7 +135,7 @@ pub fn run(
     signals::install(&stop);
     let setup = signals::SetupGuard::start();
     let (target, dry_run) = dry_run_preview::prepare(&mut job, &benchmark, &stop, live)?;
-    if benchmark.dry_run {
+    if benchmark.is_dry_run() {
         // A dry run has no samples to evaluate.
         job.thresholds.clear();
         // Its empty report must not replace the results of a real run on a server.
@@ -209,7 +205,7 @@ pub fn run(
             is_kperf_written = false;
         }
     }
-    if cleanup_guard.is_some() && !benchmark.dry_run {
+    if cleanup_guard.is_some() && !benchmark.is_dry_run() {
         run.checkpoint(&report, "the cleanup");
     }
     let conclusion_inputs = ConclusionInputs {
@@ -219,11 +215,11 @@ pub fn run(
     drop(cleanup_guard);
 
     // A failed dry run prints only the reason for the failure.
-    run.job.summary_on_stderr |= benchmark.dry_run && !outcome.is_pass();
+    run.job.summary_on_stderr |= benchmark.is_dry_run() && !outcome.is_pass();
     // Finish after the cleanup, which gives Prometheus time to scrape the end of the run.
     let mut finished = run.finish(report, window, &conclusion_inputs, &stop, live);
     finished.missing_grants = host.session.gate().missing_grants();
-    if benchmark.dry_run {
+    if benchmark.is_dry_run() {
         crate::terminal::summary::discard_results();
     }
     if !is_kperf_written && finished.exit == Exit::Success {
@@ -251,7 +247,11 @@ fn print_start(run: &Run, benchmark: &Benchmark, live: &LiveView) {
         benchmark.plugin.manifest().name
     ));
     // A validation contacts no cluster.
-    if let Some(granted) = run.granted.as_ref().filter(|_| !benchmark.validate_only) {
+    if let Some(granted) = run
+        .granted
+        .as_ref()
+        .filter(|_| benchmark.mode != Mode::Validate)
+    {
         live.print_message(&format!(
             "run {}: the plugin has these grants: {granted}",
             run.id
@@ -260,7 +260,7 @@ fn print_start(run: &Run, benchmark: &Benchmark, live: &LiveView) {
 }
 
 fn start_observer(run: &Run, benchmark: &Benchmark) -> Option<Observer> {
-    if benchmark.dry_run {
+    if benchmark.is_dry_run() {
         return None;
     }
     let is_simulator = is_own_simulator(run, benchmark);

@@ -28,10 +28,11 @@ use self::input_file::{PluginInput, Source};
 pub use self::{
     benchmark::declared_grants,
     load::Load,
-    request::{Input, LoadOptions, Mode, RunRequest, TargetRequest},
+    request::{Input, LoadOptions, RunRequest, TargetRequest},
     runner_groups::GroupRequest,
     search::SearchOptions,
 };
+pub use crate::run::prepared_run::Mode;
 use crate::{
     benchmark::Benchmark,
     input::{common_keys::CommonKeys, format_detection::FileKind, profile::Problem},

@@ -96,24 +96,13 @@ const COMPLETED_RUN: &[Feature] = &[
         has_effect: |run| run.has_failed("p50 < 3ms"),
     },
     Feature {
-        name: "the SLO preset",
-        except: &[Kind::Operator],
-        // Requests without a latency count against the 99th percentile.
-        configure: |test| {
-            test.add_threshold(json!("kubernetes-api-slos"));
-            test.faults.push("respond=500:get:nodes:3");
-        },
-        has_effect: |run| {
-            run.has_failed("api_call_latency") || run.has_failed("kubernetes-api-slos")
-        },
-    },
-    Feature {
         name: "a window",
         except: &[Kind::Search, Kind::Operator],
         // The three failed requests are at most 7.5% of the run.
         configure: |test| {
             test.add_threshold(json!("errors ratio < 10%"));
             test.add_threshold(json!({"expression": "errors ratio < 11%", "window": "1s"}));
+            test.faults.push("respond=500:get:nodes:3");
         },
         has_effect: |run| run.has_failed("< 11%") && !run.has_failed("< 10%"),
     },
@@ -156,6 +145,18 @@ const ABORTED_RUN: &[Feature] = &[
         has_effect: |run| run.remaining_config_maps == 3,
     },
 ];
+
+const SLO_PRESET: Feature = Feature {
+    name: "the SLO preset",
+    except: &[],
+    configure: |test| {
+        test.add_threshold(json!("kubernetes-api-slos"));
+        // The objective for a request on one object is one second.
+        test.faults = vec!["latency=1100ms"];
+        test.flags.push("--server-metrics=off");
+    },
+    has_effect: |run| run.has_failed("api_call_latency") || run.has_failed("kubernetes-api-slos"),
+};
 
 const MISSPELT_METRIC: Feature = Feature {
     name: "a misspelt metric",
@@ -205,6 +206,11 @@ macro_rules! test_kinds {
                 let completed = check(Kind::$kind, COMPLETED_RUN).random_values();
                 let aborted = check(Kind::$kind, ABORTED_RUN).random_values();
                 assert!(!completed.is_disjoint(&aborted), "--seed has no effect");
+            }
+
+            #[test]
+            fn slow_server_fails_the_slo_preset() {
+                check(Kind::$kind, &[SLO_PRESET]);
             }
 
             #[test]

@@ -8,10 +8,7 @@ use super::host_state::Host;
 use crate::{
     output::live_progress::LiveView,
     process::blocking_runtime::BlockingRuntime,
-    run::{
-        Run,
-        cleanup::{CleanupOptions, delete_objects},
-    },
+    run::{Run, cleanup::delete_objects},
 };
 
 impl Host {
@@ -24,13 +21,7 @@ impl Host {
         live: &LiveView,
     ) -> bool {
         let loads = self.load_objects(run);
-        let mut outcome = delete_objects(
-            &self.session,
-            loads.clone(),
-            self.cleanup_options(),
-            runtime,
-            live,
-        );
+        let mut outcome = delete_objects(&self.session, loads.clone(), self.cleanup, runtime, live);
         for finding in outcome.findings.drain(..) {
             let severity = finding.severity().unwrap_or(Severity::Info);
             self.recorder
@@ -45,7 +36,7 @@ impl Host {
                 .findings
                 .retain(|finding| finding.code != code::CLEANUP_REMAINING);
         }
-        if !self.benchmark.dry_run {
+        if !self.benchmark.is_dry_run() {
             run.report_load_objects(&loads, &outcome, report);
         }
         has_leftover_pools || outcome.has_leftovers
@@ -56,7 +47,7 @@ impl Host {
         let mut objects = self.session.gate().load_objects().clone();
         objects.is_deletion_requested |= run.job.deletes_load_objects;
         objects.is_deletion_requested &=
-            !benchmark.keep && !benchmark.dry_run && !run.target.in_process_server();
+            !self.cleanup.keep && !benchmark.is_dry_run() && !run.target.in_process_server();
         // Runners report their objects themselves, so the record lacks them. The loads of a third-party benchmark can
         // create objects only in the run's namespaces.
         if benchmark.runners.is_some() {
@@ -64,12 +55,5 @@ impl Host {
             objects.is_partial |= objects.is_deletion_requested && benchmark.is_builtin;
         }
         objects
-    }
-
-    pub(super) fn cleanup_options(&self) -> CleanupOptions {
-        CleanupOptions {
-            keep: self.benchmark.keep,
-            timeout: self.benchmark.cleanup_timeout,
-        }
     }
 }

@@ -38,7 +38,10 @@ use crate::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _},
     },
-    run::{Run, prepared_run::Job},
+    run::{
+        Run,
+        prepared_run::{Job, Mode},
+    },
     target::{self, RunTarget, TargetChoice},
 };
 
@@ -63,14 +66,14 @@ impl Host {
         &self,
         operation: impl FnOnce() -> Operation,
     ) -> Result<(), Failure> {
-        if self.benchmark.dry_run {
+        if self.benchmark.is_dry_run() {
             self.declared.lock().intents.add_operation(&operation());
         }
         self.check_can_modify()
     }
 
     pub(super) fn declare_access(&self, verbs: &[Verb], gvk: &Kind, namespace: &str) {
-        if self.benchmark.dry_run {
+        if self.benchmark.is_dry_run() {
             let intents = &mut self.declared.lock().intents;
             for &verb in verbs {
                 intents.add_access(verb, &gvk.api_version, &gvk.kind, namespace);
@@ -79,7 +82,7 @@ impl Host {
     }
 
     pub(super) fn declare_load(&self, name: String, specs: Vec<PreparedPhase>) {
-        if !self.benchmark.dry_run {
+        if !self.benchmark.is_dry_run() {
             return;
         }
         let mut declared = self.declared.lock();
@@ -111,9 +114,12 @@ pub(super) fn prepare(
     stop: &StopSignal,
     live: &LiveView,
 ) -> Result<(RunTarget, Option<DryRun>), ExitError> {
-    if benchmark.dry_run {
+    if benchmark.is_dry_run() {
         let (target, dry_run) = DryRun::prepare(job, benchmark, stop, live)?;
-        return Ok((target, (!benchmark.validate_only).then_some(dry_run)));
+        return Ok((
+            target,
+            (benchmark.mode != Mode::Validate).then_some(dry_run),
+        ));
     }
     let target = target::resolve(&job.target)?;
     job.assign_run_id(&target)?;
@@ -197,7 +203,7 @@ impl DryRun {
                 self.cluster.is_some(),
             ));
         }
-        if !host.benchmark.keep {
+        if !host.cleanup.keep {
             intents.add_cleanup();
         }
         if intents.is_empty() && self.cluster.is_some() {
@@ -258,7 +264,7 @@ fn silent_dry_run(
     };
     let (plugin, config) = (Arc::clone(&benchmark.plugin), benchmark.config.clone());
     let dry_run_benchmark = Benchmark {
-        dry_run: true,
+        mode: Mode::Preview,
         allowed_programs: benchmark.allowed_programs.clone(),
         allowed_urls: benchmark.allowed_urls.clone(),
         runners: benchmark.runners.clone(),
@@ -274,7 +280,7 @@ fn silent_dry_run(
     let run = Run::start(job, target, None, live)?;
     let plugins = Plugins::new()
         .or_exit(Exit::Failure)?
-        .sending_load(!benchmark.dry_run);
+        .sending_load(!benchmark.is_dry_run());
     let runtime = BlockingRuntime::with_threads(2).or_exit(Exit::Failure)?;
     let _runtime_guard = runtime.enter();
     let host = Host::new(

@@ -22,7 +22,7 @@ use crate::{
     },
     output::live_progress::LiveView,
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    run::prepared_run::Job,
+    run::prepared_run::{Job, Mode},
     run_id,
     runner_group::Placement,
     target::TargetChoice,
@@ -36,7 +36,7 @@ pub(super) fn check(job: &Job, benchmark: &Benchmark, live: &LiveView) -> Result
             .runners
             .as_ref()
             .is_some_and(Placement::is_simulator);
-    if benchmark.is_builtin || benchmark.validate_only || targets_simulator {
+    if benchmark.is_builtin || benchmark.mode == Mode::Validate || targets_simulator {
         return Ok(());
     }
     let manifest = benchmark.plugin.manifest();
@@ -83,7 +83,7 @@ impl Host {
         // A load may be validated before its namespace is created.
         let access = self.session.gate().access();
         let access = access.with_run_namespace(profile.created_namespace());
-        if self.benchmark.dry_run && !self.benchmark.is_builtin {
+        if self.benchmark.is_dry_run() && !self.benchmark.is_builtin {
             // A failure recurs when the preview samples the load, and is reported then.
             kind_discovery::connect(phases, &self.target, &[], UnknownKind::Guess).ok();
         }
@@ -94,7 +94,8 @@ impl Host {
     /// Returns the grants that a sample of a generator's requests lacks, even after the benchmark has created its namespaces.
     fn sample_grants(&self, entry: &WeightedGenerator, access: &Access) -> MissingGrants {
         // Sampling would delay the loads of a built-in benchmark, which may have to start together.
-        let is_skipped = access.trusts_builtin && (entry.is_builtin || !self.benchmark.dry_run);
+        let is_skipped =
+            access.trusts_builtin && (entry.is_builtin || !self.benchmark.is_dry_run());
         if is_skipped || entry.discovery.is_guessing() {
             return MissingGrants::default();
         }

@@ -45,7 +45,7 @@ use crate::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _},
     },
-    run::Run,
+    run::{Run, cleanup::CleanupOptions},
     server_metrics::prometheus::{Client, ClientError},
 };
 
@@ -55,6 +55,7 @@ pub(super) struct Host {
     pub(super) setup: Setup,
     /// Set once a deferred set-up has been applied.
     pub(super) deferred_setup: OnceCell<()>,
+    pub(super) cleanup: CleanupOptions,
     pub(super) settings: Settings,
     pub(super) recorder: Arc<Recorder>,
     pub(super) progress: Arc<ProgressDisplay>,
@@ -131,6 +132,7 @@ impl Host {
             session: Arc::new(session.with_access(access)),
             setup: run.job.setup.clone(),
             deferred_setup: OnceCell::new(),
+            cleanup: run.job.cleanup,
             settings: Settings::default(),
             recorder,
             progress: Arc::new(ProgressDisplay::new(live.is_plain())),
@@ -154,7 +156,7 @@ impl Host {
     }
 
     pub(super) fn check_can_modify(&self) -> Result<(), Failure> {
-        if self.benchmark.dry_run {
+        if self.benchmark.is_dry_run() {
             return Err(failure("denied", "cannot modify the cluster in a dry run"));
         }
         self.has_started.store(true, Relaxed);

@@ -36,7 +36,7 @@ pub(super) enum PluginOutcome {
 pub(super) async fn run_plugin(host: &Arc<Host>, run: &Run, stop: &StopSignal) -> PluginOutcome {
     let benchmark = &host.benchmark;
     let plugin = benchmark.plugin.run_benchmark(
-        run_context(run, benchmark.dry_run),
+        run_context(run, benchmark.is_dry_run()),
         &benchmark.config,
         Arc::clone(host) as Arc<dyn BenchmarkHost>,
     );

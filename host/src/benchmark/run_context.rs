@@ -120,14 +120,14 @@ impl RunHost for Host {
     }
 
     async fn report_finding(&self, severity: String, code: String, message: String) {
-        if self.benchmark.dry_run && code == code::PREVIEW_INCOMPLETE {
+        if self.benchmark.is_dry_run() && code == code::PREVIEW_INCOMPLETE {
             return self.declare_incomplete(&message);
         }
         let severity = Severity::parse(&severity).unwrap_or(Severity::Info);
         // Print the warning now, so that the user can still stop the run. The summary is only printed afterwards.
         if severity == Severity::Warning
             && !self.has_started.load(Relaxed)
-            && !self.benchmark.dry_run
+            && !self.benchmark.is_dry_run()
         {
             self.progress.warn(&message);
         }

@@ -42,7 +42,7 @@ impl Host {
                 entry.count, entry.payload_bytes
             ));
         }
-        if self.benchmark.dry_run {
+        if self.benchmark.is_dry_run() {
             // A dry run may target the simulator, which lacks kinds of the real cluster.
             if let Err(error) = runtime.block_on(self.setup.check_kinds(&self.session)) {
                 self.recorder
@@ -63,7 +63,7 @@ impl Host {
             &self.setup,
             &self.session,
             (&run.target, runtime),
-            self.cleanup_options(),
+            self.cleanup,
             reporter,
             live,
         )?;
@@ -93,7 +93,7 @@ impl Host {
     }
 
     pub(super) async fn apply_deferred_setup(&self) -> Result<(), Failure> {
-        if self.benchmark.dry_run || !self.is_setup_deferred() {
+        if self.benchmark.is_dry_run() || !self.is_setup_deferred() {
             return Ok(());
         }
         self.check_can_modify()?;

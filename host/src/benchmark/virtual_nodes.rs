@@ -143,7 +143,7 @@ impl Host {
                 "`kperf-host vc nodepool delete {}`",
                 kperf_text::shell_quote(&name)
             );
-            if self.benchmark.keep {
+            if self.cleanup.keep {
                 let message = format!(
                     "cleanup of node pool {name} skipped; run {delete_command} to delete it"
                 );
@@ -152,7 +152,7 @@ impl Host {
                 continue;
             }
             let options = PoolOptions {
-                timeout: self.benchmark.cleanup_timeout,
+                timeout: self.cleanup.timeout,
                 ..PoolOptions::default()
             };
             // Use a new stop signal: the cleanup must also work after the run was stopped.

@@ -6,8 +6,11 @@ use std::ffi::OsString;
 use clap::{CommandFactory as _, Parser as _};
 
 use super::{Cli, flag_hints, rewrite_args::normalise_args};
-pub(super) use crate::output::url_redaction::{is_url, redact_urls};
-use crate::{process::exit_code::Exit, terminal};
+use crate::{
+    output::url_redaction::{is_url, redact_urls},
+    process::exit_code::Exit,
+    terminal,
+};
 
 /// Parses the command line. If there is nothing to run, prints the help or the usage error and returns the exit code.
 pub fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Cli, Exit> {

@@ -32,7 +32,7 @@ use crate::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _},
     },
-    run::{FinishedRun, prepared_run::Job},
+    run::{FinishedRun, cleanup::CleanupOptions, prepared_run::Job},
     runner_group::Placement,
     target::{self, RunTarget},
 };
@@ -192,11 +192,14 @@ impl WarmupArgs {
         let access = Access::for_user_profile(plan::declared_grants(&plugin)?);
         let load = self.engine.to_engine_config(None)?;
         let job = Job {
+            cleanup: CleanupOptions {
+                keep: false,
+                timeout: self.timeout,
+            },
             summary_on_stderr: self.output != ListFormat::Table,
             ..Job::new(target, access, load, self.engine.seed()?)
         };
         let benchmark = Benchmark {
-            cleanup_timeout: self.timeout,
             pools: PoolPlacement {
                 affinity: node_affinity_flags::to_map(&self.vc_affinity),
                 kwok_image: self.kwok_image.clone(),

@@ -7,7 +7,7 @@ use kperf_cluster::access::grant::Grant;
 use kperf_runtime::Plugin;
 use serde_json::Value;
 
-use super::{Mode, Resolver, RunPlan, Workload, input_file::PluginInput};
+use super::{Resolver, RunPlan, Workload, input_file::PluginInput};
 use crate::{
     benchmark::Benchmark,
     input::benchmark_file::{self, BenchmarkFile},
@@ -77,12 +77,9 @@ impl Resolver<'_> {
         let request = self.request;
         let is_builtin = self.plugins.is_builtin(&plugin);
         Benchmark {
-            keep: request.cleanup.keep,
-            cleanup_timeout: request.cleanup.timeout,
             allowed_programs: request.allowed_programs.clone(),
             allowed_urls: request.allowed_urls.clone(),
-            dry_run: request.mode != Mode::Execute,
-            validate_only: request.mode == Mode::Validate,
+            mode: request.mode,
             runners: request.placement.clone(),
             ..Benchmark::new(
                 plugin,

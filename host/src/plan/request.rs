@@ -15,7 +15,7 @@ use crate::{
     output::selection::OutputSelection,
     plugins::Plugins,
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    run::cleanup::CleanupOptions,
+    run::{cleanup::CleanupOptions, prepared_run::Mode},
     runner_group::Placement,
     server_metrics::{ServerMetrics, prometheus::ClientConfig},
     target::TargetChoice,
@@ -67,16 +67,6 @@ pub enum Input {
         name: String,
         config: Option<PathBuf>,
     },
-}
-
-/// How far a run goes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Mode {
-    /// `validate`: contacts no cluster.
-    Validate,
-    /// `--dry-run`: only reads from the cluster.
-    Preview,
-    Execute,
 }
 
 #[derive(Clone, Debug)]

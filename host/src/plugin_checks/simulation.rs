@@ -135,13 +135,14 @@ impl Simulation {
         };
         let job = Job {
             setup,
+            cleanup: CleanupOptions {
+                keep: true,
+                ..CleanupOptions::default()
+            },
             ..Job::new(target, access, self.engine.clone(), Some(SEED))
         };
         let is_builtin = plugins.is_builtin(plugin);
-        let benchmark = Benchmark {
-            keep: true,
-            ..Benchmark::new(Arc::clone(plugin), config.clone(), files, is_builtin)
-        };
+        let benchmark = Benchmark::new(Arc::clone(plugin), config.clone(), files, is_builtin);
         benchmark::run(self.bound(job), benchmark, plugins, &LiveView::silent())
     }
 

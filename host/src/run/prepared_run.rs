@@ -25,6 +25,16 @@ use crate::{
     target::{RunTarget, TargetChoice},
 };
 
+/// How far a run goes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Mode {
+    /// `validate`: contacts no cluster.
+    Validate,
+    /// `--dry-run`: only reads from the cluster.
+    Preview,
+    Execute,
+}
+
 /// The settings that loads and benchmarks have in common.
 pub struct Job {
     pub description: String,
@@ -41,7 +51,6 @@ pub struct Job {
     pub setup: Setup,
     /// The namespaces and CRDs of a set-up that another process has applied.
     pub containers: Containers,
-    /// The cleanup of a load. A benchmark has its own settings.
     pub cleanup: CleanupOptions,
     /// Whether the objects that loads create outside the run's own namespaces are deleted too.
     pub deletes_load_objects: bool,

@@ -106,8 +106,8 @@ impl Host {
             session: Arc::clone(&self.session),
             recorder: Arc::clone(&self.recorder),
             progress: Arc::clone(&self.progress),
-            keep: self.benchmark.keep,
-            cleanup_timeout: self.benchmark.cleanup_timeout,
+            keep: self.cleanup.keep,
+            cleanup_timeout: self.cleanup.timeout,
             stop: stop.clone(),
             permit: Some(permit),
         };
@@ -249,7 +249,10 @@ impl Host {
     /// leftovers.
     pub(super) async fn finish_groups(&self, placement: &Placement, live: &LiveView) -> bool {
         let started = std::mem::take(&mut *self.loads.groups.lock());
-        if started.is_empty() && self.benchmark.split_between.is_some() && !self.benchmark.dry_run {
+        if started.is_empty()
+            && self.benchmark.split_between.is_some()
+            && !self.benchmark.is_dry_run()
+        {
             live.warn("no runner was started, because the benchmark sent no load");
         }
         for (stop, _) in &started {
@@ -281,7 +284,7 @@ impl Host {
             && !any_retained
         {
             let cluster = self.session.cluster();
-            let timeout = self.benchmark.cleanup_timeout;
+            let timeout = self.cleanup.timeout;
             match delete_namespace(cluster, namespace, timeout).await {
                 Ok(true) => live.print_message(&format!("deleted namespace {namespace}")),
                 Ok(false) => {}
