@@ -284,7 +284,11 @@ fn rate_not_supported_error(name: &str, plugin: &Plugin) -> anyhow::Error {
 }
 
 /// Rejects thresholds on metrics that the run will not measure, before any load is sent.
-fn check_thresholds(job: &Job, phases: &[PreparedPhase], has_runners: bool) -> anyhow::Result<()> {
+pub(super) fn check_thresholds(
+    job: &Job,
+    phases: &[PreparedPhase],
+    has_runners: bool,
+) -> anyhow::Result<()> {
     ensure!(
         job.prometheus
             .as_ref()

@@ -5,7 +5,7 @@ use std::cell::LazyCell;
 use anyhow::{Context as _, bail};
 use kperf_cluster::access::grant::Grant;
 
-use super::{Resolver, RunRequest, Warning};
+use super::{Resolver, RunRequest, Warning, load::check_thresholds};
 use crate::{
     input::{common_keys::CommonKeys, profile::GroupFile},
     load_driver::{required_grants, setup::Setup},
@@ -86,6 +86,7 @@ impl GroupRequest {
             if is_untrusted(uri) {
                 check_untrusted_load(&group).or_exit(Exit::Usage)?;
             }
+            check_thresholds(&job, group.phases(), true).or_exit(Exit::Usage)?;
             live.warn_all(&group.warnings);
             groups.push(group);
             jobs.push(job);
@@ -155,9 +156,7 @@ impl GroupRequest {
 /// Rejects the settings that need a launcher until the end of the load.
 fn check_detached(file: &GroupFile, job: &Job) -> Result<(), ExitError> {
     let in_file = |setting: &str| format!("{}: {setting}", file.location("loadProfile"));
-    let (setting, task) = if job.server.is_explicit() {
-        ("--server-metrics".to_owned(), "scrape the server")
-    } else if file.profile.needs_namespace() {
+    let (setting, task) = if file.profile.needs_namespace() {
         (
             in_file("a load with `setup`, `$namespace` or a manifest"),
             "delete the run's namespace",

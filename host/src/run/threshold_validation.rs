@@ -103,15 +103,6 @@ impl<'a> PlannedLoad<'a> {
         }
     }
 
-    /// The load of a runner group.
-    #[must_use]
-    pub fn from_runners(phases: &'a [PreparedPhase]) -> Self {
-        Self {
-            has_runners: true,
-            ..Self::new(phases)
-        }
-    }
-
     /// Fails if a threshold can never have a value, or has options that this load does not support.
     pub fn check_thresholds(&self, thresholds: &[ThresholdSpec]) -> anyhow::Result<()> {
         let names = LazyCell::new(|| self.names(None));

@@ -21,7 +21,7 @@ use crate::{
     output::live_progress::LiveView,
     plugins::Plugins,
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    run::{PlannedLoad, Run, cleanup::print_cleanup_report, prepared_run::Job, signals},
+    run::{Run, cleanup::print_cleanup_report, prepared_run::Job, signals},
     run_id,
     server_metrics::Observer,
     target::{self, ClusterConnection, TargetChoice},
@@ -130,14 +130,6 @@ impl Launcher {
         {
             group.stream_intervals(&job.thresholds);
         }
-        let load = PlannedLoad {
-            deadline: job.load.deadline,
-            interval: job.load.interval,
-            has_queries: job.prometheus.is_some(),
-            ..PlannedLoad::from_runners(group.phases())
-        };
-        load.check_thresholds(&job.thresholds)
-            .or_exit(Exit::Usage)?;
         Ok(group)
     }
 

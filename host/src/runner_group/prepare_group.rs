@@ -13,7 +13,10 @@ use kperf_pods::runner_group::{Bundle, Component, EngineSettings, FlowControl, G
 
 use kperf_results::threshold::{API_SLOS_PRESET, ThresholdSpec};
 
-use super::{check_split, resources::ResourceOverrides};
+use super::{
+    load_split::{check_split, rounding_warning},
+    resources::ResourceOverrides,
+};
 use crate::{
     input::profile::{GroupFile, Profile},
     load_driver::{
@@ -199,7 +202,9 @@ pub fn prepare(
     plan.description.clone_from(&file.profile.description);
     plan.thresholds = file.profile.common.threshold_expressions();
     if let Some(multiple) = options.total_load {
-        check_split(&phases, count.div_ceil(multiple))?;
+        let runners = count.div_ceil(multiple);
+        check_split(&phases, runners)?;
+        warnings.extend(rounding_warning(&phases, runners));
     }
     plan.environment
         .clone_from(&file.profile.common.variable_facts);

@@ -230,6 +230,9 @@ impl ReportCollector {
             );
             report.report.labels.extend(plan.labels.clone());
             report.report.environment.extend(plan.environment.clone());
+            if plan.total_load.is_some() {
+                round_rates(&mut report.report);
+            }
             flag_start_skew(&mut report.report);
             report
         });
@@ -239,6 +242,22 @@ impl ReportCollector {
             report,
             runners: self.runners,
             clock_skew_warning,
+        }
+    }
+}
+
+/// Removes the floating-point error from the sum of the runners' rates, so that `compare` sees the profile's rate.
+fn round_rates(report: &mut Report) {
+    for rate in report
+        .phases
+        .iter_mut()
+        .filter_map(|phase| phase.settings.get_mut("rate"))
+    {
+        if let Ok(rounded) = rate
+            .parse::<f64>()
+            .and_then(|sum| format!("{sum:.10e}").parse::<f64>())
+        {
+            *rate = rounded.to_string();
         }
     }
 }

@@ -366,3 +366,49 @@ fn pods_abort_by_themselves_while_the_server_is_stalled() {
         "{report:#}"
     );
 }
+
+#[test]
+fn pods_of_a_disruption_wait_on_standby() {
+    let kperf = kperf!();
+    let server = kperf.start_sim(&[]);
+    let client = Client::from_kubeconfig(&server.kubeconfig).unwrap();
+    let load = "rate: 10, requests: [{request: {path: /api/v1/nodes}}]";
+    let incident = format!(
+        "incident: test\nperiods: {{before: 8s, during: 10m}}\nloads: [{{name: reads, {load}}}]\n\
+         disruptions: [{{name: storm, thresholds: [sent < 5 abort], {load}}}]"
+    );
+    kperf.write("i.yaml", &incident);
+    let mut launcher = kperf.start(&[
+        "run",
+        "i.yaml",
+        "--runner-image=x",
+        "--rg-affinity=no=node",
+        "--output=json=r.json",
+        "--kubeconfig",
+        server.kubeconfig(),
+    ]);
+    let jobs = eventually("both Jobs exist", || {
+        let jobs = get(&client, "/apis/batch/v1/jobs");
+        jobs["items"][1]
+            .is_object()
+            .then(|| jobs.clone())
+            .ok_or_else(|| jobs.to_string())
+    });
+    let _runners = [0, 1].map(|index| {
+        let (pod, group) = (
+            kperf!(),
+            jobs["items"][index]["metadata"]["name"].as_str().unwrap(),
+        );
+        let plan_dir = mount_projected_volume(&pod, &client, group);
+        (start_runner(&pod, &server, &plan_dir, group, 0), pod)
+    });
+    let _ = launcher.wait().assert_exit_code(3);
+    let report = kperf.json("r.json");
+    assert_eq!(report["phases"][0]["name"], "reads before");
+    assert_eq!(report["phases"][0]["ended"], "completed");
+    assert!(
+        finding(&report, "threshold/aborted").is_some(),
+        "{report:#}"
+    );
+    kperf.assert_no_leftovers(server.kubeconfig(), None);
+}

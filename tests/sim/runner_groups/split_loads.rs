@@ -74,7 +74,7 @@ fn timeout_stops_the_runners() {
     assert!(finding(&kperf.json("r.json"), "run/timeout").is_some());
 }
 
-/// Each runner alone would stay below the limit for the whole hour.
+/// Each runner alone would stay below the limit for an hour.
 #[test]
 fn group_aborts_on_the_sum_of_its_runners() {
     let kperf = kperf!();
@@ -82,7 +82,7 @@ fn group_aborts_on_the_sum_of_its_runners() {
         "g.yaml",
         &format!(
             "{{count: 2, loadProfile: {}}}",
-            profile("rate: 1/h, duration: 1h")
+            profile("rate: 1/h, duration: 2h")
         ),
     );
     let run = [
@@ -106,7 +106,7 @@ fn group_aborts_on_the_sum_of_its_runners() {
 /// With 200 clients and a server capacity of 100 req/s, each request waits 2 s.
 fn incident(during: &str) -> String {
     format!(
-        "incident: storm\nperiods: {{before: 5s, during: {during}, after: 8s}}\n\
+        "incident: storm\nperiods: {{before: 8s, during: {during}, after: 8s}}\n\
          loads: [{{name: reads, rate: 20, {REQUESTS}}}]\n\
          disruptions: [{{name: storm, client: 200, conns: 2, {REQUESTS}}}]"
     )
@@ -115,7 +115,7 @@ fn incident(during: &str) -> String {
 #[test]
 fn incident_has_impact_and_diagnosis() {
     let kperf = kperf!();
-    let output = run(&kperf, &incident("5s"), &["--sim-faults=capacity=100"]);
+    let output = run(&kperf, &incident("8s"), &["--sim-faults=capacity=100"]);
     assert!(
         output
             .text()

@@ -133,7 +133,10 @@ impl Host {
         if !is_split && !self.loads.thresholds.needs_classes() {
             return;
         }
-        group.stream_intervals(&self.loads.thresholds.specs());
+        // The run does not have the thresholds of a load on standby yet.
+        group.stream_intervals(
+            &[self.loads.thresholds.specs(), request.thresholds.clone()].concat(),
+        );
         let (plan, phases) = (&mut group.bundle.plan, &request.resolved.phases);
         plan.is_on_standby = is_split;
         for (index, phase) in phases.iter().enumerate() {

@@ -17,6 +17,12 @@ use crate::{
 };
 
 pub(super) fn run(args: RunArgs, live: &LiveView) -> Result<Exit, ExitError> {
+    let waits = args.wait || args.local.is_some();
+    if args.server.scrape_schedule()?.is_explicit() && !waits {
+        bail_usage!(
+            "--server-metrics requires --wait or --local: this process must keep running to scrape the server"
+        );
+    }
     let uris = parse_each(&args.groups, |text| Ok((text.parse()?, text.to_owned())))?;
     let options = GroupOptions {
         affinity: node_affinity_flags::to_map(&args.affinity)
@@ -38,7 +44,7 @@ pub(super) fn run(args: RunArgs, live: &LiveView) -> Result<Exit, ExitError> {
                 namespace: args.place.namespace.clone(),
             },
         },
-        supervision: if args.wait || args.local.is_some() {
+        supervision: if waits {
             Supervision::Attached
         } else {
             Supervision::Detached
