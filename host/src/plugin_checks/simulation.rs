@@ -135,10 +135,6 @@ impl Simulation {
         };
         let job = Job {
             setup,
-            cleanup: CleanupOptions {
-                keep: true,
-                ..CleanupOptions::default()
-            },
             ..Job::new(target, access, self.engine.clone(), Some(SEED))
         };
         let is_builtin = plugins.is_builtin(plugin);
