@@ -1,7 +1,7 @@
 //! The set-up of loads and benchmarks, `$namespace`, `--namespace` and the cleanup.
 
 use kperf_control_plane::Client;
-use kperf_tests::{ClusterCli, Kperf, SimServer, kperf, plugin_build};
+use kperf_tests::{ChildProcess, ClusterCli, Kperf, SimServer, kperf, plugin_build};
 use serde_json::{Value, json};
 
 /// The pattern shows that the schemas of a CRD are not substituted.
@@ -522,4 +522,25 @@ fn third_party_benchmark_needs_grants_in_the_namespaces_of_the_setup() {
         assert!(output.text().contains(missing), "{output:?}");
         fixture.assert_no_leftovers();
     }
+}
+
+#[test]
+fn dry_run_of_a_benchmark_discovers_kinds_in_the_current_context() {
+    let fixture = Fixture::start();
+    let file = "operator: o\nready: {condition: Ready}\nmanifest: {apiVersion: example.com/v1, kind: Widget, metadata: {name: w-$index}}\n";
+    fixture.kperf.write("operator.yaml", file);
+    let warns = || {
+        let args = ["run", "operator.yaml", "--dry-run"];
+        let mut command = fixture.kperf.command(&args);
+        command.env("KUBECONFIG", fixture.server.kubeconfig());
+        let output = ChildProcess::start(command).wait();
+        output.assert_exit_code(0).text().contains("unknown kind")
+    };
+    assert!(warns());
+    fixture.write_profile("[file: crd.yaml]", "total: 1", GET_VERSION);
+    fixture
+        .cli()
+        .run("run profile.yaml --keep")
+        .assert_exit_code(0);
+    assert!(!warns());
 }

@@ -73,7 +73,7 @@ impl ClusterHost for Host {
     }
 
     async fn create_namespace(&self, name: String, labels: Vec<Label>) -> Result<(), Failure> {
-        if self.is_existing_namespace(&name) {
+        if self.is_provided_namespace(&name) {
             return Ok(());
         }
         self.check_can_create_namespace(&name)?;
@@ -86,7 +86,7 @@ impl ClusterHost for Host {
     }
 
     async fn delete_namespace(&self, name: String) -> Result<(), Failure> {
-        if self.is_existing_namespace(&name) {
+        if self.is_provided_namespace(&name) {
             return Ok(());
         }
         self.check_can_perform(|| {
@@ -101,7 +101,7 @@ impl ClusterHost for Host {
         mut names: Vec<String>,
         timeout_ms: u64,
     ) -> Result<(), Failure> {
-        names.retain(|name| !self.is_existing_namespace(name));
+        names.retain(|name| !self.is_provided_namespace(name));
         let timeout = Duration::from_millis(timeout_ms);
         let gone = self
             .session

@@ -82,14 +82,10 @@ impl Host {
 
     /// In a namespace that it owns, an untrusted plugin could use the set-up's secrets and service accounts.
     fn is_setup_protected(&self) -> bool {
-        let has_opted_in = self
-            .benchmark
-            .plugin
-            .manifest()
-            .declarations
-            .setup
-            .is_some();
-        has_opted_in && !self.benchmark.is_builtin && self.setup.manifests().next().is_some()
+        let declarations = &self.benchmark.plugin.manifest().declarations;
+        declarations.common_keys.is_some()
+            && !self.benchmark.is_builtin
+            && self.setup.manifests().next().is_some()
     }
 
     pub(super) async fn apply_deferred_setup(&self) -> Result<(), Failure> {
@@ -113,7 +109,7 @@ impl Host {
     }
 
     /// Returns whether the host provides this namespace, and the plugin does not own it.
-    pub(super) fn is_existing_namespace(&self, name: &str) -> bool {
+    pub(super) fn is_provided_namespace(&self, name: &str) -> bool {
         self.setup.namespace() == Some(name)
             && (self.setup.existing_namespace().is_some() || self.is_setup_protected())
     }

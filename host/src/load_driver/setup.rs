@@ -105,10 +105,11 @@ impl Setup {
         namespace: Option<String>,
     ) -> Result<Self, ExitError> {
         let mut setup = Self::in_namespace(namespace);
-        let Some(options) = plugin.manifest().declarations.setup.clone() else {
+        let declarations = &plugin.manifest().declarations;
+        if declarations.common_keys.is_none() {
             return Ok(setup);
-        };
-        setup.options = options;
+        }
+        setup.options.clone_from(&declarations.setup);
         let id = setup.scope.run.insert(run_id::generate());
         setup
             .scope

@@ -129,7 +129,7 @@ impl Simulation {
         let access = Access::for_user_profile(Vec::new());
         let target = self.target().with_simulator_addons();
         let profile = self.profile("", None);
-        let setup = match plugin.manifest().declarations.setup {
+        let setup = match plugin.manifest().declarations.common_keys {
             Some(_) => Setup::for_benchmark(plugin, &profile.common, &files, None)?,
             None => Setup::from_profile(&profile)?,
         };

@@ -27,8 +27,8 @@ pub struct Declarations {
     pub shares_schedule: bool,
     /// `x-common-keys`. Without it, the host reads only `thresholds` and `grants` from a benchmark's file.
     pub common_keys: Option<CommonKeysOptIn>,
-    /// `x-setup`. `None` unless the benchmark has `x-common-keys`.
-    pub setup: Option<SetupOptions>,
+    /// `x-setup`. It has no effect without `x-common-keys`.
+    pub setup: SetupOptions,
     /// `x-query-files`.
     pub query_files: QueryFiles,
     /// `x-file-types`, which earlier releases called `recognises`. Format detection validates the value on demand,
@@ -142,9 +142,7 @@ impl Declarations {
             live_results: strings(&schema["x-live-results"]).unwrap_or_default(),
             shares_schedule: schema["x-shares-schedule"] == true,
             common_keys: CommonKeysOptIn::parse(&schema["x-common-keys"]),
-            setup: schema
-                .get("x-common-keys")
-                .map(|_| SetupOptions::parse(&schema["x-setup"])),
+            setup: SetupOptions::parse(&schema["x-setup"]),
             query_files: QueryFiles {
                 any_key: query_keys("anyKey"),
                 any_item_key: query_keys("anyItemKey"),
