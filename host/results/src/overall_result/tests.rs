@@ -81,7 +81,7 @@ fn saturated_load_generator_makes_latency_thresholds_inconclusive() {
             Outcome::Inconclusive
         );
         assert!(!report.thresholds[0].passed);
-        assert_eq!(report.thresholds[0].reason, GENERATOR_SATURATED);
+        assert_eq!(report.thresholds[0].reason, run_result::GENERATOR_SATURATED);
     }
     // Pod startup latency does not depend on the load generator.
     let mut report = load_report(100, "");

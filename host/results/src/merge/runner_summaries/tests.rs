@@ -39,7 +39,7 @@ fn runner_metrics_are_labelled_and_omit_missing_p99() {
     assert!(
         metrics
             .iter()
-            .all(|metric| metric.name != runner_metric::P99)
+            .all(|metric| metric.name != crate::names::metric::RUNNER_P99)
     );
     assert!(
         metrics
