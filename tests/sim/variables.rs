@@ -201,3 +201,23 @@ specs:
     assert!(!format!("{report}{}", output.text()).contains("hunter"));
     assert_eq!(report["environment"]["variable/format"], "protobuf");
 }
+
+#[test]
+fn size_limit_counts_every_kind_of_reference() {
+    let kperf = kperf!();
+    let references = "$a".repeat(1000);
+    for (value, description) in [
+        (
+            json!("x".repeat(50_000)),
+            json!(format!("$random({references})")),
+        ),
+        (json!("$payload".repeat(5000)), json!(references)),
+        (json!(vec![0; 2000]), json!(vec!["$a"; 1000])),
+    ] {
+        let profile = json!({"version": 1, "variables": {"a": value}, "description": description, "specs": []});
+        kperf.write("huge.yaml", &profile.to_string());
+        run(&kperf, "validate huge.yaml")
+            .assert_exit_code(2)
+            .assert_stderr_contains(&["adds more than 32 MiB"]);
+    }
+}

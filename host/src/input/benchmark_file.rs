@@ -15,14 +15,12 @@ use super::{
     keys::key_names,
     overrides::Overrides,
     units,
-    variables::{Format, ResolvedVariables},
+    variables::{Format, ResolvedVariables, check_growth},
 };
 use crate::{
     plugins::file_access::FileAccess,
     process::exit_code::{Exit, ExitError, OrExit as _},
 };
-
-const MAX_MANIFEST_BYTES: u64 = 32 << 20;
 
 #[derive(Clone, Debug)]
 pub struct BenchmarkFile {
@@ -193,7 +191,7 @@ fn complete_templates(
             config.get(key).is_none_or(Value::is_null),
             "{location}: set either `{key}` or `{file_key}`"
         );
-        let manifest = read_manifest(path, files, &variables).context(location)?;
+        let manifest = read_manifest(path, files, &common.variables).context(location)?;
         let manifest = if opt_in.templates.contains(key) {
             variables.substitute_in_template(&manifest)
         } else {
@@ -208,7 +206,11 @@ fn complete_templates(
     Ok(())
 }
 
-fn read_manifest(path: &str, files: &FileAccess, variables: &Variables) -> anyhow::Result<Value> {
+fn read_manifest(
+    path: &str,
+    files: &FileAccess,
+    variables: &Map<String, Value>,
+) -> anyhow::Result<Value> {
     let text = files
         .read(path)
         .map_err(|failure| anyhow!(failure.message))?;
@@ -216,11 +218,7 @@ fn read_manifest(path: &str, files: &FileAccess, variables: &Variables) -> anyho
     let Ok([manifest]) = <[Value; 1]>::try_from(documents) else {
         bail!("{path} must have exactly one manifest; put other objects into `setup`");
     };
-    ensure!(
-        variables.rendered_size(&manifest, 0) <= MAX_MANIFEST_BYTES,
-        "{path} is larger than {} MiB with its variables substituted",
-        MAX_MANIFEST_BYTES >> 20
-    );
+    check_growth(&manifest, variables).map_err(|message| anyhow!("{path}: {message}"))?;
     Ok(manifest)
 }
 

@@ -6,14 +6,12 @@ mod substitution;
 use serde_json::{Map, Value};
 
 pub use self::report_facts::fingerprint;
+pub(super) use self::substitution::check_growth;
 use super::{
     document::{Document, Problem, ProfileError},
     overrides::{Override, Overrides},
 };
 use crate::terminal::did_you_mean::closest_match;
-
-/// How much larger a file may become by substitution.
-const MAX_GROWTH_BYTES: u64 = 32 << 20;
 
 /// The properties of a file format that affect overrides and substitution.
 pub(super) struct Format<'a> {
@@ -104,13 +102,7 @@ impl Format<'_> {
             .apply(file, self.schema)
             .map_err(|error| flag_problem(format!("{error:#}")))?;
         let values = read_values(&file, document)?;
-        if substitution::growth_bytes(&file, &values) > MAX_GROWTH_BYTES {
-            let message = format!(
-                "substituting the variables adds more than {} MiB to the file",
-                MAX_GROWTH_BYTES >> 20
-            );
-            return Err(document.problem("variables", message).into());
-        }
+        check_growth(&file, &values).map_err(|message| document.problem("variables", message))?;
         document.update(&substitution::substitute_file(&file, &values, self));
         Ok(ResolvedVariables {
             facts: report_facts::describe(&file, &values),

@@ -53,6 +53,10 @@ impl Resolver<'_> {
         input: &PluginInput,
     ) -> Result<(Job, BenchmarkFile), ExitError> {
         let is_builtin = self.plugins.is_builtin(plugin);
+        // The host may read manifest files for the plugin before it connects.
+        if !is_builtin {
+            self.request.register_credentials();
+        }
         let files = input.files.for_plugin(is_builtin);
         let mut file = benchmark_file::read(
             plugin,

@@ -1,6 +1,10 @@
 //! A benchmark can read only the files that the user allows, and never credentials.
 
-use kperf_tests::{kperf, plugin_build::scripted};
+use kperf_tests::{
+    kperf,
+    plugin_build::{self, scripted},
+    repo_root,
+};
 
 #[test]
 fn untrusted_benchmark_reads_only_allowed_files() {
@@ -38,4 +42,25 @@ fn untrusted_benchmark_reads_only_allowed_files() {
             "`../sim.kubeconfig` is not a relative path",
         ]);
     }
+}
+
+#[test]
+fn manifest_file_with_credentials_is_withheld() {
+    let kperf = kperf!();
+    let server = kperf.start_sim(&[]);
+    let plugin = plugin_build::build(&repo_root().join("tests/fixture-plugins"), "steady_load");
+    kperf.write("config.yaml", "file: copy.yaml");
+    std::fs::copy(server.kubeconfig(), kperf.path("copy.yaml")).unwrap();
+    kperf
+        .run(&[
+            "run",
+            "--config=config.yaml",
+            "--files=.",
+            "--plugin",
+            plugin.to_str().unwrap(),
+            "--kubeconfig",
+            server.kubeconfig(),
+        ])
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["`copy.yaml` contains credentials"]);
 }

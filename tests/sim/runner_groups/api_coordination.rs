@@ -412,3 +412,34 @@ fn pods_of_a_disruption_wait_on_standby() {
     );
     kperf.assert_no_leftovers(server.kubeconfig(), None);
 }
+
+#[test]
+fn config_map_omits_unused_variables() {
+    let kperf = kperf!();
+    let server = kperf.start_sim(&[]);
+    let client = Client::from_kubeconfig(&server.kubeconfig).unwrap();
+    kperf.write("body.yaml", "metadata: {name: $object}");
+    kperf.write(
+        "group.yaml",
+        "
+name: group
+count: 1
+variables: {object: used-value, password: unused-value}
+loadProfile:
+  version: 1
+  specs:
+    - total: 1
+      requests: [{request: {method: POST, path: /api/v1/namespaces/default/configmaps, file: body.yaml}}]
+",
+    );
+    let run = [
+        "run",
+        "--runner-image=x",
+        "--affinity=no=node",
+        "--runnergroup=group.yaml",
+    ];
+    let _ = rg(&kperf, &server, &run).assert_exit_code(0);
+    let stored = get(&client, &format!("{NAMESPACE}/configmaps")).to_string();
+    assert!(stored.contains("object: used-value"), "{stored}");
+    assert!(!stored.contains("unused-value"), "{stored}");
+}

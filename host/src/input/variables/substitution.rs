@@ -1,20 +1,60 @@
 //! Selects the kind of substitution for each part of a file. A part that is rendered again keeps its escapes.
 
+use std::collections::BTreeMap;
+
 use kperf_variables::Variables;
 use serde_json::{Map, Value};
 
 use super::Format;
 use crate::plugins::shorthands;
 
-/// Estimates how much larger [`substitute_file`] makes a file.
-pub(super) fn growth_bytes(file: &Value, values: &Map<String, Value>) -> u64 {
-    let size = |values| Variables::declared(values).rendered_size(file, 0);
+/// How much larger a file may become by substitution.
+const MAX_GROWTH_BYTES: usize = 32 << 20;
+
+/// Rejects a file that substitution would make too large. Every `$NAME` counts, because the parts of a file have different escapes.
+pub(in crate::input) fn check_growth(
+    file: &Value,
+    values: &Map<String, Value>,
+) -> Result<(), String> {
+    let sizes: BTreeMap<&str, usize> = values
+        .iter()
+        .map(|(name, value)| (name.as_str(), memory_bytes(value)))
+        .collect();
+    let text = file.to_string();
     // Each request with a `file` gets a copy of all variables.
-    let copies = file.to_string().matches(r#""file":"#).count();
-    let copied_bytes = copies.saturating_mul(file["variables"].to_string().len());
-    size(values.clone())
-        .saturating_sub(size(Map::new()))
-        .saturating_add(copied_bytes as u64)
+    let copied_bytes = text
+        .matches(r#""file":"#)
+        .count()
+        .saturating_mul(memory_bytes(&file["variables"]));
+    let growth_bytes = text
+        .split('$')
+        .filter_map(|rest| {
+            rest.trim_start_matches('{')
+                .split(|c: char| !c.is_ascii_alphanumeric() && c != '_')
+                .next()
+        })
+        .filter_map(|name| sizes.get(name).copied())
+        .fold(copied_bytes, usize::saturating_add);
+    if growth_bytes > MAX_GROWTH_BYTES {
+        return Err(format!(
+            "substituting the variables adds more than {} MiB to the file",
+            MAX_GROWTH_BYTES >> 20
+        ));
+    }
+    Ok(())
+}
+
+fn memory_bytes(value: &Value) -> usize {
+    let content_bytes = match value {
+        Value::String(text) => text.len(),
+        Value::Array(items) => items.iter().map(memory_bytes).sum(),
+        Value::Object(entries) => entries
+            .iter()
+            .map(|(key, value)| key.len() + memory_bytes(value))
+            .sum(),
+        _ => 0,
+    };
+    size_of::<Value>() + content_bytes
 }
 
 pub(super) fn substitute_file(

@@ -5,7 +5,7 @@ use kperf_sdk::benchmark::prelude::*;
 #[derive(Deserialize, JsonSchema)]
 #[serde(crate = "kperf_sdk::serde", deny_unknown_fields)]
 #[schemars(crate = "kperf_sdk::schemars", extend(
-    "x-common-keys" = {},
+    "x-common-keys" = {"manifest_files": {"file": "steadyLoad"}},
     "x-results" = ["steady_requests"],
     "x-file-types" = [{"name": "steady load", "keys": ["steadyLoad"]}],
 ))]
@@ -13,6 +13,9 @@ struct Config {
     /// The spec of a load profile.
     #[serde(rename = "steadyLoad")]
     spec: Value,
+    /// A file from which the host reads `steadyLoad`.
+    #[serde(rename = "file")]
+    _file: Option<String>,
 }
 
 struct SteadyLoad;
