@@ -25,6 +25,15 @@ pub struct ParameterArgs {
     /// override earlier ones, and --set overrides all. Repeatable.
     #[arg(long, value_name = "FILE", aliases = ["testoverrides", "user-data"], help_heading = "Input", hide_short_help = true)]
     pub variables: Vec<PathBuf>,
+    /// Directory below which plugins and `setup` may read files [default: for built-in plugins, the directory of the input
+    /// file or else the working directory; for other plugins, none].
+    #[arg(
+        long = "files",
+        value_name = "DIR",
+        help_heading = "Input",
+        hide_short_help = true
+    )]
+    pub files_directory: Option<PathBuf>,
 }
 
 impl ParameterArgs {

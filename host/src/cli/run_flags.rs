@@ -1,6 +1,6 @@
 //! Combines the flag groups of `run`, `search` and `bench` into a [`RunRequest`].
 
-use std::{path::PathBuf, time::Duration};
+use std::time::Duration;
 
 use clap::{Args, Command};
 
@@ -23,15 +23,6 @@ use crate::{
 pub struct CommonArgs {
     #[command(flatten)]
     pub parameters: ParameterArgs,
-    /// Directory below which plugins and `setup` may read files [default: for built-in plugins, the directory of the input
-    /// file or else the working directory; for other plugins, none].
-    #[arg(
-        long,
-        value_name = "DIR",
-        help_heading = "Input",
-        hide_short_help = true
-    )]
-    pub files: Option<PathBuf>,
     #[command(flatten)]
     pub target: TargetArgs,
     #[command(flatten)]
@@ -106,7 +97,7 @@ impl CommonArgs {
             summary_on_stderr: false,
             grants: self.grants.grants.clone(),
             enforces_baseline: self.grants.pod_security_baseline,
-            files: self.files.clone(),
+            files: self.parameters.files_directory.clone(),
             allowed_programs: Vec::new(),
             allowed_urls: Vec::new(),
             plugin_memory_mib: None,

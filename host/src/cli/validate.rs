@@ -33,7 +33,6 @@ pub fn run(args: &ValidateArgs, live: &LiveView) -> Result<Exit, ExitError> {
     };
     let mut request = common.to_request(input, &LoadArgs::default(), &defaults()?)?;
     request.mode = Mode::Validate;
-    request.files.clone_from(&args.directory);
     request.load.lenient = args.lenient;
     request.summary_on_stderr = args.output == Format::Json;
     let mut results = Vec::with_capacity(args.files.len());
@@ -73,14 +72,6 @@ pub struct ValidateArgs {
     pub files: Vec<PathBuf>,
     #[command(flatten)]
     pub parameters: ParameterArgs,
-    /// Directory below which plugins and `setup` may read files, as for `run`.
-    #[arg(
-        long = "files",
-        value_name = "DIR",
-        help_heading = "Input",
-        hide_short_help = true
-    )]
-    pub directory: Option<PathBuf>,
     /// Warn about unknown keys in profiles instead of failing.
     #[arg(long)]
     pub lenient: bool,

@@ -372,6 +372,12 @@ impl Profile {
         self.files.clone().unwrap_or_else(default_files)
     }
 
+    /// Applies `--files`.
+    pub fn set_files_directory(&mut self, directory: Option<&Path>) {
+        let profile_path = self.document.as_ref().map(|document| &*document.file);
+        self.files = Some(FileAccess::new(directory, profile_path, true));
+    }
+
     /// Reads the lock file next to the profile, which pins its plugins. Returns an empty lock if there is no such file.
     pub fn lock(&self) -> anyhow::Result<Lock> {
         match &self.document {

@@ -19,7 +19,7 @@ use crate::{
         phases::PreparedPhase, prepare_phases::prepare_phases, required_grants, setup::Setup,
     },
     output::live_progress::LiveView,
-    plugins::{Plugins, file_access::FileAccess},
+    plugins::Plugins,
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     run::{self, PlannedLoad, prepared_run::Job},
     run_id,
@@ -98,7 +98,7 @@ impl Resolver<'_> {
         let parsed = profile::read(path, request.load.lenient, &overrides).or_exit(Exit::Usage)?;
         self.warn_all(&parsed.warnings);
         let mut profile = parsed.profile;
-        profile.files = Some(FileAccess::new(request.files.as_deref(), Some(path), true));
+        profile.set_files_directory(request.files.as_deref());
         Ok(profile)
     }
 

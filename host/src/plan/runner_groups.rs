@@ -74,6 +74,8 @@ impl GroupRequest {
                     .or_exit(Exit::Usage)?;
                 // An untrusted file must not be able to send local files to the cluster.
                 file.profile.files = Some(FileAccess::none());
+            } else {
+                file.profile.set_files_directory(self.run.files.as_deref());
             }
             if launcher.supervision == Supervision::Detached {
                 check_detached(&file, &job)?;

@@ -20,13 +20,13 @@ use crate::{
         common_keys::CommonKeys,
         profile::{self, ClientCount, PhaseOrder, Profile},
     },
-    load_driver::{kind_discovery, object_hints, setup::Setup},
+    load_driver::{
+        kind_discovery, object_hints, phases::check_shards, prepare_phases::prepare_phases,
+        setup::Setup,
+    },
     plugins::shorthands,
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    run::{
-        PlannedLoad,
-        prepared_run::{self, Job},
-    },
+    run::{PlannedLoad, prepared_run::Job},
 };
 
 /// Upper bound on the duration of a step, including its warm-up and cleanup.
@@ -214,8 +214,10 @@ impl Resolver<'_> {
         }
         self.assign_scope(&mut profile);
         // Validate the profile here, because errors from the plugin cannot include line numbers.
-        let (_, phases) = prepared_run::check_profile(&profile, &mut self.plugins)?;
+        let resolved = profile.resolve().or_exit(Exit::Usage)?;
         let job = self.job(&profile.common, Setup::from_profile(&profile)?)?;
+        let phases = prepare_phases(&profile, &resolved, &mut self.plugins)?;
+        check_shards(None, resolved.conns, &phases, false)?;
         // With `--grow`, steps have more metrics than those of the load.
         if options.grow.is_none() {
             let load = PlannedLoad {

@@ -87,9 +87,12 @@ impl Resolver<'_> {
             .parameters
             .to_overrides()
             .or_exit(Exit::Usage)?;
-        let group = profile::read_group(file, self.request.load.lenient, &overrides)
+        let mut group = profile::read_group(file, self.request.load.lenient, &overrides)
             .or_exit(Exit::Usage)?;
         self.warn_all(&group.warnings);
+        group
+            .profile
+            .set_files_directory(self.request.files.as_deref());
         // The flags of `rg run` may supply the image and the grants later.
         let options = GroupOptions {
             image: Some(group.image.clone().unwrap_or_else(|| "image".to_owned())),

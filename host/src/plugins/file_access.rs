@@ -200,8 +200,9 @@ impl FileAccess {
         let mut roots = roots.iter().flatten().filter(|_| self.is_builtin);
         let relative = roots
             .find_map(|candidate| Some((candidate.as_path(), path.strip_prefix(candidate).ok()?)));
+        let is_empty = path.as_os_str().is_empty();
         let (root, path) = relative.unwrap_or((root, path));
-        if path.as_os_str().is_empty() || !path.components().all(is_plain) {
+        if is_empty || !path.components().all(is_plain) {
             let mut failure = path_denied(root, label, "is not a relative path without `..`");
             if self.is_builtin {
                 let flag = flag(

@@ -1,21 +1,14 @@
 //! A job: the settings of a run, parsed, validated and loaded before the first request.
 
-use std::{path::Path, time::Duration};
+use std::time::Duration;
 
 use kperf_cluster::access::{authorization_gate::Access, load_objects::Containers};
 use kperf_engine::config::EngineConfig;
 use kperf_results::threshold::ThresholdSpec;
 
 use crate::{
-    input::{
-        overrides::Overrides,
-        profile::{self, Profile, ResolvedProfile},
-    },
-    load_driver::{
-        phases::{PreparedPhase, check_shards},
-        prepare_phases::prepare_phases,
-        setup::Setup,
-    },
+    input::profile::Profile,
+    load_driver::{phases::PreparedPhase, prepare_phases::prepare_phases, setup::Setup},
     output::{live_progress::LiveView, run_exporters::ExportTarget},
     plugins::Plugins,
     process::exit_code::{Exit, ExitError, OrExit as _},
@@ -110,18 +103,6 @@ impl Job {
     }
 }
 
-/// Reads a profile and prints its warnings. With `lenient`, unknown keys are warnings instead of errors.
-pub fn read_profile(
-    path: &Path,
-    lenient: bool,
-    overrides: &Overrides,
-    live: &LiveView,
-) -> Result<Profile, ExitError> {
-    let parsed = profile::read(path, lenient, overrides).or_exit(Exit::Usage)?;
-    live.warn_all(&parsed.warnings);
-    Ok(parsed.profile)
-}
-
 /// Builds the job for a profile: applies defaults, loads plugins and validates their configurations. The caller adds
 /// the settings that a profile does not have: outputs, labels, server metrics and Prometheus.
 pub fn from_profile(
@@ -150,16 +131,4 @@ pub fn from_profile(
         ..Job::new(target, access, config, seed)
     };
     Ok((job, phases))
-}
-
-/// Validates a profile: applies defaults and opens every plugin once.
-pub fn check_profile(
-    profile: &Profile,
-    plugins: &mut Plugins,
-) -> Result<(ResolvedProfile, Vec<PreparedPhase>), ExitError> {
-    let resolved = profile.resolve().or_exit(Exit::Usage)?;
-    Setup::from_profile(profile)?;
-    let phases = prepare_phases(profile, &resolved, plugins)?;
-    check_shards(None, resolved.conns, &phases, false)?;
-    Ok((resolved, phases))
 }

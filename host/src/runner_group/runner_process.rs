@@ -28,7 +28,7 @@ use super::{
     coordination::LauncherLink, load_split::reduce_to_share, local_processes::TEMP_DIR_PREFIX,
 };
 use crate::{
-    input::overrides::Overrides,
+    input::{overrides::Overrides, profile},
     load_driver::{phases::PreparedPhase, setup::Setup},
     output::{live_progress::LiveView, run_exporters::ExportTarget, sink::Destination},
     plugins::{Plugins, file_access::FileAccess, shorthands},
@@ -247,12 +247,10 @@ fn build_job(
     live: &LiveView,
 ) -> Result<(Job, Vec<PreparedPhase>), ExitError> {
     let mut plugins = Plugins::with_memory(256).or_exit(Exit::Failure)?;
-    let mut profile = prepared_run::read_profile(
-        &runner.work_dir.join(PROFILE_FILE),
-        false,
-        &Overrides::default(),
-        live,
-    )?;
+    let path = runner.work_dir.join(PROFILE_FILE);
+    let parsed = profile::read(&path, false, &Overrides::default()).or_exit(Exit::Usage)?;
+    live.warn_all(&parsed.warnings);
+    let mut profile = parsed.profile;
     let copies = plan
         .data_files
         .iter()

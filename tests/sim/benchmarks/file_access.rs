@@ -64,3 +64,33 @@ fn manifest_file_with_credentials_is_withheld() {
         .assert_exit_code(2)
         .assert_stderr_contains(&["`copy.yaml` contains credentials"]);
 }
+
+#[test]
+fn files_flag_allows_a_setup_directory_in_every_command() {
+    let kperf = kperf!();
+    let profile = "{version: 1, setup: [{file: ../shared}], specs: [{total: 1, requests: [{request: {path: /version}}]}]}";
+    kperf.write("test/profile.yaml", profile);
+    kperf.write(
+        "test/group.yaml",
+        &format!("count: 1\nloadProfile: {profile}"),
+    );
+    kperf.write(
+        "shared/map.yaml",
+        "{apiVersion: v1, kind: ConfigMap, metadata: {name: map}}",
+    );
+    for command in [
+        "validate test/profile.yaml",
+        "validate test/group.yaml",
+        "search test/profile.yaml --sim --dry-run",
+        "runner run --config test/profile.yaml --sim",
+        "rg run --runnergroup test/group.yaml --local --sim",
+    ] {
+        let mut arguments: Vec<&str> = command.split(' ').collect();
+        kperf
+            .run(&arguments)
+            .assert_exit_code(2)
+            .assert_stderr_contains(&["--files"]);
+        arguments.push("--files=shared");
+        let _ = kperf.run(&arguments).assert_exit_code(0);
+    }
+}
