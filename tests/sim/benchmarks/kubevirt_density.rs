@@ -207,7 +207,10 @@ fn density_workload_applies_and_validates_options() {
     );
     let denied = run(&global, 5);
     let text = denied.text();
-    assert!(text.contains("are cluster-scoped, but namespace"), "{text}");
+    assert!(
+        text.contains("deletecollection:priorityclasses.scheduling.k8s.io"),
+        "{text}"
+    );
     kperf.assert_no_leftovers(sim.kubeconfig(), None);
     let output = kperf
         .run(&[
