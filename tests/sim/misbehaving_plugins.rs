@@ -64,14 +64,12 @@ fn misbehaving_generator_fails_run_but_partial_results_are_kept() {
             "4",
             "--output",
             "json=r.json",
-            "--threshold=response p99 < 1m",
         ])
         .assert_exit_code(5);
     let summary = kperf.run(&["report", "r.json"]).stdout;
     assert!(summary.contains("generator plugin failed"), "{summary}");
     assert!(!summary.contains("saturated"), "{summary}");
     let report = kperf.json("r.json");
-    assert_eq!(report["documents"][0]["text"], "generator-failed");
     assert_eq!(report["ended"], "failed");
     assert!(
         report["overall"]["sent"].as_u64().unwrap() > 0,

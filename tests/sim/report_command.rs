@@ -154,6 +154,26 @@ fn threshold_code_is_independent_of_the_wording() {
 }
 
 #[test]
+fn failed_generator_plugin_is_not_shown_as_saturation() {
+    let kperf = kperf!();
+    let mut report = read("2026-12-24/reports/load.json");
+    report["verdict"] = json!("invalid");
+    report["ended"] = json!("failed");
+    report["phases"][0]["ended"] = json!("failed");
+    report["findings"] = json!([{"severity": "error", "code": "plugin/trap", "message": "a trap"}]);
+    kperf.write("failed.json", &report.to_string());
+    let threshold = "--threshold=response p99 < 1m";
+    let _ = kperf.run(&["merge", "failed.json", threshold, "--output=json=m.json"]);
+    let merged = kperf.json("m.json");
+    assert_eq!(merged["documents"][0]["text"], "generator-failed");
+    let summary = kperf.run(&["report", "m.json"]).stdout;
+    assert!(
+        summary.contains("NOT EVALUATED") && !summary.contains("saturated"),
+        "{summary}"
+    );
+}
+
+#[test]
 fn inconclusive_comparison_shows_no_passed_metric() {
     let kperf = kperf!();
     let mut run = read("2026-12-26/reports/load.json");

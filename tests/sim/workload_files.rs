@@ -396,8 +396,20 @@ fn clusterloader2_suite_applies_overrides_per_test() {
     let args = ["run", "tests/config.yaml", "--variables", "tests/many.yaml"];
     let extra_args = ["--testoverrides", "tests/few.yaml", "--sim", "--output"];
     let _ = kperf
-        .run(&[&args[..], &extra_args, &["junit=junit.xml"]].concat())
+        .run(
+            &[
+                &args[..],
+                &extra_args,
+                &["junit=junit.xml", "--output=json=r.json"],
+            ]
+            .concat(),
+        )
         .assert_exit_code(0);
+    let report = kperf.json("r.json");
+    let subjects = report["documents"].as_array().unwrap().last().unwrap();
+    assert_eq!(subjects["name"], "finding-subjects");
+    let subjects = subjects["text"].as_str().unwrap();
+    assert!(subjects.contains(r#":"DnsPropagation""#), "{subjects}");
     let junit = fs::read_to_string(kperf.path("junit.xml")).unwrap();
     let skipped = "<skipped message=\"DnsPropagation is not supported";
     assert!(junit.contains(skipped), "{junit}");
