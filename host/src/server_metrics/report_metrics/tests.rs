@@ -11,7 +11,7 @@ fn overall_p99_weights_histograms_by_request_count() {
     let fast = Buckets::from_counts([("0.1", 900.0), ("0.5", 900.0), ("+Inf", 900.0)]);
     let overall_p99 = |rows: &[Buckets], served| {
         let mut builder = MetricsBuilder::default();
-        builder.add_overall_p99("time", rows.iter(), served);
+        builder.add_overall_p99(metric::SERVER_TIME_IN_ETCD_P99, rows.iter(), served);
         builder.0.first().map(|metric| metric.value)
     };
     assert_eq!(overall_p99(&[], 1000.0), None);
