@@ -221,3 +221,23 @@ fn size_limit_counts_every_kind_of_reference() {
             .assert_stderr_contains(&["adds more than 32 MiB"]);
     }
 }
+
+#[test]
+fn rejects_a_manifest_file_with_oversized_aliases() {
+    let kperf = kperf!();
+    kperf.write(
+        "map.yaml",
+        &format!(
+            "a: &a {}\nb: [{}]",
+            "x".repeat(100_000),
+            "*a, ".repeat(3000)
+        ),
+    );
+    kperf.write(
+        "operator.yaml",
+        "operator: test\nfile: map.yaml\nready: {field: /data}",
+    );
+    run(&kperf, "validate operator.yaml")
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["when its aliases are expanded"]);
+}

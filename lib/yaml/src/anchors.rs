@@ -53,8 +53,12 @@ impl Anchors {
             return Err(describe_excessive_depth(MAX_DEPTH));
         }
         self.copied.add_child(*size);
-        if rules == Rules::Core && self.copied.bytes > MAX_COPIED_BYTES {
-            let mebibytes = MAX_COPIED_BYTES >> 20;
+        let max_bytes = match rules {
+            Rules::Core => MAX_COPIED_BYTES,
+            Rules::Go | Rules::Kubernetes => MAX_STORED_BYTES,
+        };
+        if self.copied.bytes > max_bytes {
+            let mebibytes = max_bytes >> 20;
             return Err(format!(
                 "the document is larger than {mebibytes} MiB when its aliases are expanded"
             ));
