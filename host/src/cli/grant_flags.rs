@@ -1,7 +1,7 @@
 //! The flags that define what plugins may do, shared by all commands that run plugins.
 
 use clap::Args;
-use kperf_cluster::access::{grant::Grant, policy::Policy};
+use kperf_cluster::access::grant::Grant;
 
 #[derive(Clone, Debug, Default, Args)]
 pub struct GrantArgs {
@@ -23,11 +23,4 @@ pub struct GrantArgs {
     /// generator with a grant such as `*:*.*@_run` can take over a node. Existing namespaces are not changed.
     #[arg(long, help_heading = "Plugins", hide_short_help = true)]
     pub pod_security_baseline: bool,
-}
-
-impl GrantArgs {
-    pub(super) fn add_to(&self, policy: &mut Policy) {
-        policy.grants.extend(self.grants.iter().cloned());
-        policy.enforces_baseline = self.pod_security_baseline;
-    }
 }
