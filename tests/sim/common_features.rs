@@ -104,7 +104,12 @@ const COMPLETED_RUN: &[Feature] = &[
             test.add_threshold(json!({"expression": "errors ratio < 11%", "window": "1s"}));
             test.faults.push("respond=500:get:nodes:3");
         },
-        has_effect: |run| run.has_failed("< 11%") && !run.has_failed("< 10%"),
+        has_effect: |run| {
+            run.has_failed("< 11%")
+                && run
+                    .thresholds("< 10%")
+                    .any(|whole_run| whole_run["measured"].as_f64() < Some(0.1))
+        },
     },
     Feature {
         name: "--label",
@@ -133,6 +138,8 @@ const ABORTED_RUN: &[Feature] = &[
         except: &[],
         configure: |test| {
             test.seconds = 600;
+            // The delays of a busy machine must not explain the latency.
+            test.faults = vec!["latency=300ms"];
             let expression = format!("{} p50 < 1ms", test.kind.latency_metric());
             test.add_threshold(json!({"expression": expression, "abortOnFail": true}));
         },

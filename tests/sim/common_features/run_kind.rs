@@ -206,7 +206,7 @@ impl Outcome {
         uris.chain(labels).map(Value::to_string).collect()
     }
 
-    fn thresholds(&self, text: &'static str) -> impl Iterator<Item = &Value> {
+    pub(super) fn thresholds(&self, text: &'static str) -> impl Iterator<Item = &Value> {
         let thresholds = self.report["thresholds"].as_array().into_iter().flatten();
         thresholds.filter(move |threshold| threshold["expression"].as_str().unwrap().contains(text))
     }

@@ -330,6 +330,16 @@ fn pause_of_the_load_generator_is_not_blamed_on_the_server() {
 }
 
 #[test]
+fn earlier_pause_does_not_prevent_an_abort_without_a_window() {
+    let mut paused = seconds(1, 100, 0, 450);
+    paused[0].max_send_lag = Duration::from_millis(400);
+    let start = [healthy(3), paused, healthy(5)].concat();
+    let threshold = "response p99 < 100ms abort";
+    assert_eq!(aborted_after(threshold, &start), None);
+    assert!(aborted_after(threshold, &[start, seconds(3, 100, 0, 300)].concat()).is_some());
+}
+
+#[test]
 fn interval_that_ends_in_a_pause_is_evaluated_with_the_next() {
     let mut paused = [seconds(1, 5, 0, 10), seconds(1, 195, 0, 10)].concat();
     paused[0].length = Duration::from_millis(1100);

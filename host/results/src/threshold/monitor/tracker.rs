@@ -180,8 +180,17 @@ impl Tracker {
     }
 
     fn add(&mut self, slice: Slice) -> Option<Evaluation> {
-        self.window.push(slice, self.tolerance);
         let spec = &self.spec;
+        // A pause never leaves the window of a whole run, so it must excuse only the latencies of its own interval.
+        if spec.options.window.is_none() && spec.is_latency() {
+            let report = self.target.report(&slice);
+            let value = spec.evaluate(&report).measured;
+            if value.is_some_and(|value| spec.is_explained_by_pause(value, &slice, &report)) {
+                return None;
+            }
+            self.window.clear_pauses();
+        }
+        self.window.push(slice, self.tolerance);
         let (mut evaluation, sum) = self.evaluate()?;
         let value = evaluation.threshold.measured;
         let is_decided = value.is_some_and(|value| spec.is_irreversible(value))

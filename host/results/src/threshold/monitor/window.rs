@@ -94,6 +94,12 @@ impl Window {
         }
     }
 
+    pub(super) fn clear_pauses(&mut self) {
+        for slice in &mut self.slices {
+            slice.pause = Duration::ZERO;
+        }
+    }
+
     /// True once the window has reached its length.
     pub(super) fn is_full(&self) -> bool {
         self.is_full
