@@ -333,10 +333,10 @@ fn pause_of_the_load_generator_is_not_blamed_on_the_server() {
 fn earlier_pause_does_not_prevent_an_abort_without_a_window() {
     let mut paused = seconds(1, 100, 0, 450);
     paused[0].max_send_lag = Duration::from_millis(400);
-    let start = [healthy(3), paused, healthy(5)].concat();
+    let start = [healthy(3), paused, healthy(5)];
     let threshold = "response p99 < 100ms abort";
     assert_eq!(aborted_after(threshold, &start), None);
-    assert!(aborted_after(threshold, &[start, seconds(3, 100, 0, 300)].concat()).is_some());
+    assert!(aborted_after(threshold, &[start.concat(), seconds(3, 100, 0, 300)]).is_some());
 }
 
 #[test]
