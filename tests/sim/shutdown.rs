@@ -158,6 +158,21 @@ fn sigterm_cancels_periodic_pushes_to_a_hanging_pushgateway() {
 }
 
 #[test]
+fn split_load_pushes_intervals_during_the_run() {
+    let kperf = kperf!();
+    let server = HangingServer::after(0);
+    let command_line = format!(
+        "run --plugin stale_get --sim --local --runners 2 --rate 10 --duration 1h --output pushgateway={} \
+         --output-set pushgateway.perInterval=true",
+        server.url
+    );
+    let mut run = kperf.start(&command_line.split_whitespace().collect::<Vec<_>>());
+    server.wait_until_hanging(&mut run);
+    send_signal(run.id(), "TERM");
+    let _ = run.wait().assert_exit_code(130);
+}
+
+#[test]
 fn output_to_file_descriptor_gets_only_the_final_report() {
     let kperf = kperf!();
     let server = HangingServer::after(usize::MAX);

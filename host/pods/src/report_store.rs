@@ -214,16 +214,17 @@ impl Store {
         }
     }
 
-    /// Appends a numbered message to the queue from a runner to the launcher.
+    /// Appends a numbered message to the queue from a runner to the launcher. Returns the number of unread messages in a
+    /// cluster, and 0 for local runners, which end with their launcher.
     pub async fn enqueue(
         &self,
         runner: u32,
         number: u64,
         message: &[u8],
-    ) -> Result<(), StoreError> {
+    ) -> Result<usize, StoreError> {
         match self {
             Self::Cluster(store) => store.enqueue(runner, number, message).await,
-            Self::Directory(store) => store.enqueue(runner, number, message),
+            Self::Directory(store) => store.enqueue(runner, number, message).map(|()| 0),
         }
     }
 

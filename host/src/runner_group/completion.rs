@@ -15,8 +15,8 @@ use kperf_results::{names::code, overall_result::ConclusionInputs};
 use tokio::task::JoinSet;
 
 use super::{
-    Coordinator, GroupResult, LOST_INTERVALS, RunningGroup, StreamSummary,
-    coordination::PhaseFeeds, lookup::join_ordered,
+    Coordinator, GroupResult, LOST_INTERVALS, PhaseEvent, RunningGroup, StreamSummary,
+    lookup::join_ordered,
 };
 use crate::{
     output::live_progress::LiveView,
@@ -126,7 +126,11 @@ pub(super) fn wait(
     // Fetch the reports after the final scrape, so that these requests are not counted as load.
     let observed = observer.map(|observer| observer.finish(stop));
     let merging = finished.into_iter().map(|(mut group, status)| {
-        let stop = stop.clone();
+        // An owned group is deleted next, so a signal must not cancel the retries for its reports.
+        let stop = match supervision {
+            Supervision::Owned => StopSignal::new(),
+            _ => stop.clone(),
+        };
         async move {
             let (outcome, has_failed) = merge(&mut group.running, status, &stop).await;
             ((group, has_failed), outcome)
@@ -191,13 +195,17 @@ impl PendingGroup {
             Arc::clone(&classes),
             &abort,
         );
-        let mut feeds = PhaseFeeds::new(thresholds.clone());
-        let mut on_event = |phase: &str, event| {
+        let mut feed = thresholds.feed(&abort);
+        let exporters = self.run.exporters.interval_sender();
+        let mut on_event = |phase: &str, event: PhaseEvent| {
+            if let PhaseEvent::Interval(interval) = &event {
+                exporters.send(interval);
+            }
             // A failure after a signal is not the reason for the end.
             if stop.is_stopped() {
                 abort.stop();
             }
-            if feeds.observe(phase, &event) {
+            if event.apply_to(&mut feed, phase) {
                 print(&format!(
                     "a threshold failed: aborting runner group {}",
                     plan.name

@@ -14,15 +14,15 @@ mod interval_sums;
 mod launcher_link;
 mod message;
 
-use std::{collections::BTreeMap, time::Duration};
+use std::time::Duration;
 
 pub use coordinator::{Coordinator, StreamSummary};
-use kperf_engine::{StopSignal, phase_result::Interval};
+use kperf_engine::phase_result::Interval;
 use kperf_pods::Store;
 pub(super) use launcher_link::LauncherLink;
 use serde::{Deserialize, Serialize};
 
-use crate::run::{LiveThresholds, LoadFeed};
+use crate::run::LoadFeed;
 
 pub const LOST_INTERVALS: &str =
     "the launcher did not receive all intervals of the runners; see the runners' logs";
@@ -37,6 +37,18 @@ pub enum PhaseEvent {
     End,
 }
 
+impl PhaseEvent {
+    /// Passes the event to the thresholds. Returns the same as [`LoadFeed::observe`].
+    pub fn apply_to(&self, feed: &mut LoadFeed, phase: &str) -> bool {
+        match self {
+            Self::Start => feed.start_phase(phase),
+            Self::Interval(interval) => return feed.observe(interval),
+            Self::End => feed.end_phase(phase),
+        }
+        false
+    }
+}
+
 /// Returns the time between two messages of a runner.
 fn post_period(store: &Store, runner: u32, count: u32) -> Duration {
     let (shortest, per_runner) = match store {
@@ -47,38 +59,6 @@ fn post_period(store: &Store, runner: u32, count: u32) -> Duration {
         shortest
     } else {
         shortest.max(per_runner * (count - SAMPLE_SIZE))
-    }
-}
-
-/// Passes the events of a load test to its thresholds.
-pub(super) struct PhaseFeeds {
-    thresholds: LiveThresholds,
-    feeds: BTreeMap<String, LoadFeed>,
-}
-
-impl PhaseFeeds {
-    pub(super) fn new(thresholds: LiveThresholds) -> Self {
-        Self {
-            thresholds,
-            feeds: BTreeMap::new(),
-        }
-    }
-
-    /// Returns true if a threshold has just aborted the run.
-    pub(super) fn observe(&mut self, phase: &str, event: &PhaseEvent) -> bool {
-        match event {
-            PhaseEvent::Start => self
-                .feeds
-                .insert(phase.to_owned(), self.thresholds.feed(&StopSignal::new())),
-            PhaseEvent::End => self.feeds.remove(phase),
-            PhaseEvent::Interval(interval) => {
-                return self
-                    .feeds
-                    .get(phase)
-                    .is_some_and(|feed| feed.observe(interval));
-            }
-        };
-        false
     }
 }
 

@@ -125,9 +125,12 @@ impl Launcher {
         };
         let mut group = prepare(file, name, options, plugins)?;
         group.bundle.plan.labels.clone_from(&job.labels);
-        if self.supervision != Supervision::Detached
-            && job.thresholds.iter().any(|spec| !spec.options().is_empty())
-        {
+        let needs_intervals = job.thresholds.iter().any(|spec| !spec.options().is_empty())
+            || job
+                .outputs
+                .iter()
+                .any(|output| output.config["perInterval"] == true);
+        if self.supervision != Supervision::Detached && needs_intervals {
             group.stream_intervals(&job.thresholds);
         }
         Ok(group)

@@ -10,7 +10,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kperf_control_plane::Client;
 use kperf_tests::{
     ChildProcess, Kperf, ProcessOutput, SimServer, eventually, kperf,
-    report_assertions::finding,
+    report_assertions::{finding, metric},
     runner_group_fixtures::{assert_start_offsets, write_mixed_example},
     send_signal,
 };
@@ -19,7 +19,14 @@ use serde_json::Value;
 const NAMESPACE: &str = "/api/v1/namespaces/runnergroups-kperf-io";
 
 fn get(client: &Client, path: &str) -> Value {
-    client.get(path).unwrap().error_for_status().unwrap().json()
+    eventually("the server accepts the request", || {
+        client
+            .get(path)
+            .unwrap()
+            .error_for_status()
+            .map_err(|error| error.to_string())
+    })
+    .json()
 }
 
 /// Writes the files of a runner pod's projected volume to a directory, and returns its path.
@@ -365,6 +372,49 @@ fn pods_abort_by_themselves_while_the_server_is_stalled() {
         finding(&report, "threshold/aborted").is_some(),
         "{report:#}"
     );
+}
+
+#[test]
+fn reports_are_fetched_from_an_overloaded_server_after_a_signal() {
+    let kperf = kperf!();
+    let server = kperf.start_sim(&["--faults=429=0.2:0s"]);
+    let (mut launcher, mut runners) = start_split_load(&kperf, &server, "sent > 0");
+    for runner in &mut runners {
+        runner.wait_for_stderr("2 of 2 runners start in");
+    }
+    // The simulator's pods have no grace period, so the runners must report first.
+    send_signal(launcher.id(), "STOP");
+    for runner in &mut runners {
+        send_signal(runner.id(), "TERM");
+        let _ = runner.wait();
+    }
+    send_signal(launcher.id(), "TERM");
+    send_signal(launcher.id(), "CONT");
+    let _ = launcher.wait().assert_exit_code(130);
+    assert_eq!(metric(&kperf.json("r.json"), "runners", &[]), Some(2.0));
+}
+
+#[test]
+fn pods_stop_posting_to_an_unread_queue() {
+    let kperf = kperf!();
+    let server = kperf.start_sim(&[]);
+    let client = Client::from_kubeconfig(&server.kubeconfig).unwrap();
+    let (launcher, [mut runner, _other]) = start_split_load(&kperf, &server, "sent < 5 abort");
+    send_signal(launcher.id(), "KILL");
+    let jobs = get(&client, "/apis/batch/v1/jobs");
+    let group = jobs["items"][0]["metadata"]["name"].as_str().unwrap();
+    let unread: Value = (1000..1200)
+        .map(|number| (number.to_string(), "AAAA"))
+        .collect();
+    let path = format!("{NAMESPACE}/configmaps/{group}.queue-0");
+    let patch = serde_json::json!({"binaryData": unread});
+    client
+        .merge_patch(&path, &patch)
+        .unwrap()
+        .error_for_status()
+        .unwrap();
+    runner.wait_for_stderr("no further intervals are sent");
+    runner.wait_for_stderr("aborting the load");
 }
 
 #[test]

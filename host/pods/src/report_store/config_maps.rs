@@ -230,10 +230,13 @@ impl ClusterStore {
         runner: u32,
         number: u64,
         message: &[u8],
-    ) -> Result<(), StoreError> {
+    ) -> Result<usize, StoreError> {
         let name = queue_config_map_name(&self.group, runner);
         let patch = json!({"binaryData": {number.to_string(): STANDARD.encode(message)}});
-        self.patch(&name, &patch).await.map(drop)
+        let queue = self.patch(&name, &patch).await?;
+        Ok(queue["binaryData"]
+            .as_object()
+            .map_or(0, serde_json::Map::len))
     }
 
     /// Needs one request, because the response to a patch contains the object.

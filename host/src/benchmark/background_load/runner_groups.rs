@@ -159,19 +159,15 @@ impl Host {
         let (exporters, thresholds) = (self.loads.feed.clone(), self.loads.thresholds.clone());
         let (stop, epoch, mut feed) = (stop.clone(), self.epoch, None);
         move |phase, event| {
-            let feed = feed.get_or_insert_with(|| thresholds.feed(&stop));
+            event.apply_to(feed.get_or_insert_with(|| thresholds.feed(&stop)), phase);
             match event {
-                PhaseEvent::Start => feed.start_phase(phase),
+                PhaseEvent::Start => {}
                 PhaseEvent::Interval(interval) => {
                     exporters.send(&interval);
-                    feed.observe(&interval);
                     request_log.add(&interval);
                     recorder.add_second(&phase.into(), to_second(&interval, epoch));
                 }
-                PhaseEvent::End => {
-                    feed.end_phase(phase);
-                    recorder.expect_phase(phase);
-                }
+                PhaseEvent::End => recorder.expect_phase(phase),
             }
         }
     }

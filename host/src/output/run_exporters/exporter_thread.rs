@@ -177,7 +177,9 @@ async fn serve(
             .for_each(|interval| intervals.push(interval));
         match next {
             Some(Message::Checkpoint(mut report, _done)) => {
-                report.intervals = intervals.clone().into_sorted();
+                if report.intervals.is_empty() {
+                    report.intervals = intervals.clone().into_sorted();
+                }
                 if let Err(error) = write_checkpoint(checkpointed, *report).await {
                     // If the failure persists, it is reported with the final report.
                     tracing::debug!("cannot save a provisional report: {error:#}");

@@ -35,14 +35,17 @@ pub struct Coordinator<'a> {
 #[derive(Default)]
 pub struct StreamSummary {
     sent: u64,
+    finished: u64,
     /// Triggered if the runners' own estimates stop the load.
     estimated_abort: StopSignal,
 }
 
 impl StreamSummary {
-    /// Returns whether the intervals had all requests of the merged report.
+    /// Returns whether the intervals had all requests and responses of the merged report. The last intervals may have
+    /// only responses, which are the slowest.
     pub fn covers(&self, report: &Report) -> bool {
-        self.sent >= report.overall.sent
+        let all = &report.overall;
+        self.sent >= all.sent && self.finished >= all.succeeded.saturating_add(all.failed)
     }
 
     pub fn finding(&self) -> Option<Finding> {
@@ -161,11 +164,10 @@ impl Coordinator<'_> {
             }
             while let Some(sum) = sums.pop(&awaited) {
                 if let PhaseEvent::Interval(interval) = &sum.event {
-                    summary.sent += interval
-                        .series
-                        .iter()
-                        .map(|series| series.sent)
-                        .sum::<u64>();
+                    for series in &interval.series {
+                        summary.sent += series.sent;
+                        summary.finished += series.succeeded + series.failed;
+                    }
                 }
                 on_event(&sum.phase, sum.event);
             }

@@ -15,13 +15,16 @@ use tokio::{
 };
 
 use super::{
-    PhaseEvent, PhaseFeeds, SAMPLE_SIZE,
+    PhaseEvent, SAMPLE_SIZE,
     message::{Message, TimedEvent},
     post_period,
 };
 use crate::{
-    load_driver::phases::PhaseListener, process::blocking_runtime::BlockingRuntime,
-    run::LiveThresholds, server_metrics::request_labels::SeriesClasses, terminal::print_message,
+    load_driver::phases::PhaseListener,
+    process::blocking_runtime::BlockingRuntime,
+    run::{LiveThresholds, LoadFeed},
+    server_metrics::request_labels::SeriesClasses,
+    terminal::print_message,
 };
 
 /// A runner whose message takes longer cannot rely on the launcher for an abort.
@@ -31,6 +34,8 @@ const POST_ATTEMPTS: u32 = 3;
 const RETRY_DELAY: Duration = Duration::from_secs(2);
 /// Further events are dropped while the store is unavailable. The launcher detects the gap.
 const MAX_BUFFERED_EVENTS: usize = 10_000;
+/// With more unread messages, the launcher is gone. Each further message would rewrite an ever larger ConfigMap.
+const MAX_UNREAD_MESSAGES: usize = 150;
 
 pub(crate) struct LauncherLink<'a> {
     store: &'a Store,
@@ -42,6 +47,8 @@ pub(crate) struct LauncherLink<'a> {
     pub(crate) start: Notify,
     /// Triggered when a threshold fails on the runner's own requests.
     failure: StopSignal,
+    /// Triggered when the queue exceeds [`MAX_UNREAD_MESSAGES`].
+    abandoned: StopSignal,
 }
 
 impl<'a> LauncherLink<'a> {
@@ -54,6 +61,7 @@ impl<'a> LauncherLink<'a> {
             classes: Arc::default(),
             start: Notify::new(),
             failure: StopSignal::new(),
+            abandoned: StopSignal::new(),
         }
     }
 
@@ -81,7 +89,7 @@ impl<'a> LauncherLink<'a> {
             scope.spawn(|| runtime.block_on(self.exchange_messages(receiver)));
             load(Some(&mut EventSender {
                 plan: self.plan,
-                feeds: PhaseFeeds::new(thresholds),
+                feed: thresholds.feed(&self.failure),
                 events,
             }))
         })
@@ -146,19 +154,31 @@ impl<'a> LauncherLink<'a> {
         }
     }
 
-    /// Returns true if the runner has stopped its load, because a threshold failed while the message was overdue.
+    /// Returns true if the runner has stopped its load, because a threshold failed while the launcher was unreachable.
     async fn post_or_abort(&self, number: u64, message: &Message) -> bool {
+        if self.abandoned.is_stopped() {
+            if message.has_failed {
+                self.abort();
+            }
+            return message.has_failed;
+        }
         let mut post = pin!(self.post(number, message));
         if timeout(MAX_POST_TIME, &mut post).await.is_ok() {
             return false;
         }
         tokio::select! {
             () = &mut post => return false,
-            () = self.failure.stopped(), if !self.stop.is_stopped() => self.stop.stop(),
+            () = self.failure.stopped(), if !self.stop.is_stopped() => self.abort(),
         }
-        print_message("a threshold failed, and the launcher is unreachable: aborting the load");
         post.await;
         true
+    }
+
+    fn abort(&self) {
+        if !self.stop.is_stopped() {
+            self.stop.stop();
+            print_message("a threshold failed, and the launcher is unreachable: aborting the load");
+        }
     }
 
     async fn post(&self, number: u64, message: &Message) {
@@ -166,7 +186,13 @@ impl<'a> LauncherLink<'a> {
         let bytes = message.encode().unwrap_or_default();
         for _ in 0..POST_ATTEMPTS {
             match self.store.enqueue(self.runner, number, &bytes).await {
-                Ok(()) => return,
+                Ok(unread) if unread > MAX_UNREAD_MESSAGES => {
+                    print_message(
+                        "the launcher has stopped reading: no further intervals are sent",
+                    );
+                    return self.abandoned.stop();
+                }
+                Ok(_) => return,
                 Err(error) => tracing::warn!("cannot post the intervals: {error}"),
             }
             sleep(RETRY_DELAY).await;
@@ -176,7 +202,7 @@ impl<'a> LauncherLink<'a> {
 
 struct EventSender<'a> {
     plan: &'a Plan,
-    feeds: PhaseFeeds,
+    feed: LoadFeed,
     events: mpsc::Sender<TimedEvent>,
 }
 
@@ -191,7 +217,7 @@ impl EventSender<'_> {
         if let PhaseEvent::Interval(interval) = &mut event {
             interval.phase.clone_from(&phase);
         }
-        self.feeds.observe(&phase, &event);
+        event.apply_to(&mut self.feed, &phase);
         let time = SystemTime::now();
         self.events.try_send(TimedEvent { phase, time, event }).ok();
     }

@@ -1,6 +1,9 @@
-use std::{collections::BTreeSet, time::UNIX_EPOCH};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::UNIX_EPOCH,
+};
 
-use kperf_engine::phase_result::Series;
+use kperf_engine::{StopSignal, phase_result::Series};
 use kperf_pods::{DirectoryStore, runner_group::Plan};
 
 use super::{
@@ -89,4 +92,34 @@ async fn half_of_the_sample_stops_a_large_group() {
     };
     let (_, summary) = coordinator.run(async {}, runners, &mut |_, _| {}).await;
     assert!(stopped.is_stopped() && summary.finding().is_some());
+}
+
+#[tokio::test]
+async fn lost_interval_with_only_responses_is_detected() {
+    let directory = tempfile::tempdir().unwrap();
+    let store = Store::Directory(DirectoryStore::new(directory.path()));
+    let mut plan = Plan::new("g", "r", 1, 0);
+    plan.streams_intervals = true;
+    let message = Message {
+        events: vec![interval(0, 5)],
+        ..Message::default()
+    };
+    store
+        .enqueue(0, 0, &message.encode().unwrap())
+        .await
+        .unwrap();
+    let coordinator = Coordinator {
+        store,
+        plan: &plan,
+        classes: &Default::default(),
+        stop: &StopSignal::new(),
+    };
+    let (_, summary) = coordinator
+        .run(async {}, async { Ok(true) }, &mut |_, _| {})
+        .await;
+    let mut report = kperf_report::Report::default();
+    report.overall.sent = 5;
+    assert!(summary.covers(&report));
+    report.overall.failed = 5;
+    assert!(!summary.covers(&report));
 }
