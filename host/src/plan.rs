@@ -151,6 +151,7 @@ impl<'a> Resolver<'a> {
         let request = self.request;
         let mut access = Access::for_user_profile([&common.grants[..], &request.grants].concat());
         access.policy.enforces_baseline = request.enforces_baseline;
+        setup.set_seed(request.seed)?;
         setup.set_pod_security(&access.policy)?;
         let outputs = request.outputs.prepare(&mut self.plugins)?;
         let prometheus = request.prometheus.clone().map(|config| {

@@ -240,3 +240,17 @@ test_kinds! {
     operator: Operator,
     third_party_benchmark: ThirdPartyBenchmark,
 }
+
+#[test]
+fn seed_determines_the_random_values_of_the_setup() {
+    let [first, repeated, other] = ["--seed=1", "--seed=1", "--seed=2"].map(|seed| {
+        let mut test = Test::new(Kind::Operator);
+        let manifest = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "map-$random(1000000000)"}});
+        test.file["setup"] = json!([{"manifest": manifest}]);
+        test.flags = vec![seed];
+        test.seconds = 1;
+        test.run().requests("create", "configmaps")[0]["requestObject"]["metadata"]["name"].clone()
+    });
+    assert_eq!(first, repeated);
+    assert_ne!(first, other);
+}

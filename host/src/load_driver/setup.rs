@@ -53,6 +53,7 @@ pub struct Setup {
     /// Whether new namespaces get the Pod Security level `baseline`.
     enforces_baseline: bool,
     options: SetupOptions,
+    seed: u64,
     variables: Map<String, Value>,
     /// The source of the steps.
     entries: Vec<(SetupEntry, Vec<Arc<Document>>)>,
@@ -153,8 +154,8 @@ impl Setup {
                 }
             };
             let first_step = self.steps.len();
-            for (number, document) in (0..).zip(documents) {
-                let renderer = Renderer::new(objects, number, document, &variables);
+            for (seed, document) in (self.seed..).zip(documents) {
+                let renderer = Renderer::new(objects, seed, document, &variables);
                 let template = Arc::new(ObjectTemplate::new(objects, renderer, namespace)?);
                 template.check_names(&mut names)?;
                 if objects.count > 0 {
@@ -230,6 +231,13 @@ impl Setup {
         if self.namespace().is_some() && !self.namespace_exists {
             self.scope.namespace = Some(self.options.namespace(id));
         }
+        self.build_steps().or_exit(Exit::Usage)
+    }
+
+    /// Without `--seed`, `$random` has the same values in every run.
+    pub fn set_seed(&mut self, seed: Option<u64>) -> Result<(), ExitError> {
+        let Some(seed) = seed else { return Ok(()) };
+        self.seed = seed;
         self.build_steps().or_exit(Exit::Usage)
     }
 

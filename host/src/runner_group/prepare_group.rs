@@ -150,6 +150,7 @@ pub fn prepare(
         .run
         .get_or_insert_with(|| run.to_string());
     let mut setup = Setup::from_profile(&file.profile)?;
+    setup.set_seed(options.seed)?;
     // Check the cheap settings first: opening thousands of generators takes long.
     let mut profile = file.profile.clone();
     let mut components = collect_components(&mut profile, plugins)?;

@@ -47,10 +47,10 @@ enum Substitution {
 }
 
 impl Renderer {
-    /// `number` is the position of the document in its entry.
+    /// Each document of an entry has its own `seed`.
     pub(super) fn new(
         entry: &SetupObjects,
-        number: u64,
+        seed: u64,
         document: &Arc<Document>,
         variables: &Arc<Variables>,
     ) -> Self {
@@ -63,7 +63,7 @@ impl Renderer {
                 (false, true) => Substitution::Everywhere,
             },
             payload_bytes: usize::try_from(entry.payload_bytes).unwrap_or(usize::MAX),
-            seed: derive_seed(number, &entry.path),
+            seed: derive_seed(seed, &entry.path),
         }
     }
 
