@@ -372,9 +372,12 @@ pub fn evaluate(report: &Report, specs: &[ThresholdSpec]) -> Vec<Threshold> {
         .iter()
         .flat_map(|spec| spec.expand(report))
         .map(|spec| {
-            let report = &*spec.scope(report);
-            let threshold = spec.evaluate_with(report, spec.failures_among(&all, report));
-            spec.check_lower_bound(threshold, report)
+            let scope = &*spec.scope(report);
+            let mut threshold = spec.evaluate_with(scope, spec.failures_among(&all, scope));
+            if let Some(reason) = spec.missing_load_reason(report) {
+                (threshold.passed, threshold.reason) = (false, reason);
+            }
+            spec.check_lower_bound(threshold, scope)
         })
         .collect()
 }

@@ -424,11 +424,11 @@ impl InProcessLoad {
             _ => invalid_load(&name, failed),
         })?;
         let connected = PhaseRunner::connect(&engine, &specs, Arc::clone(session.gate()), &stop);
-        let runner = connected.map_err(|failed| match failed.exit {
+        let mut runner = connected.map_err(|failed| match failed.exit {
             Exit::Interrupted => interrupted(),
             _ => failure("unreachable", failed.to_string()),
         })?;
-        let mut runner = runner.with_classes(classes);
+        runner.set_classes(&classes);
         runner.warm_up(&specs, &stop, &mut |interval| request_log.add(interval));
         let mut listener = IntervalListener {
             stop: stop.clone(),

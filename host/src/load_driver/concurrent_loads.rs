@@ -7,7 +7,7 @@ use std::{
         Arc,
         mpsc::{self, RecvTimeoutError, Sender},
     },
-    time::{Duration, SystemTime},
+    time::Duration,
 };
 
 use kperf_cluster::access::authorization_gate::Gate;
@@ -15,7 +15,7 @@ use kperf_engine::{StopSignal, config::PhaseConfig, phase_result::Interval};
 use kperf_results::report_builder::MeasuredPhase;
 
 use super::phases::{LoadSettings, PhaseListener, PhaseRunner, PreparedPhase, split_into_loads};
-use crate::{process::exit_code::ExitError, server_metrics::request_labels::SeriesClasses};
+use crate::process::exit_code::ExitError;
 
 const STOP_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
@@ -38,25 +38,8 @@ impl<'a> ConcurrentLoads<'a> {
         loads.collect::<Result<_, _>>().map(Self)
     }
 
-    /// See [`PhaseRunner::with_classes`].
-    #[must_use]
-    pub fn with_classes(self, classes: Arc<SeriesClasses>) -> Self {
-        self.map(|runner| runner.with_classes(Arc::clone(&classes)))
-    }
-
-    /// See [`PhaseRunner::starting_at`].
-    #[must_use]
-    pub fn starting_at(self, start_time: Option<SystemTime>) -> Self {
-        self.map(|runner| runner.starting_at(start_time))
-    }
-
-    fn map(self, change: impl Fn(PhaseRunner) -> PhaseRunner) -> Self {
-        Self(
-            self.0
-                .into_iter()
-                .map(|(runner, phases)| (change(runner), phases))
-                .collect(),
-        )
+    pub fn runners(&mut self) -> impl Iterator<Item = &mut PhaseRunner> {
+        self.0.iter_mut().map(|(runner, _)| runner)
     }
 
     pub fn warm_up(&mut self, stop: &StopSignal) {

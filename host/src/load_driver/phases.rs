@@ -182,17 +182,13 @@ impl PhaseRunner {
     }
 
     /// Records, for each series, the labels under which the API server reports its requests.
-    #[must_use]
-    pub fn with_classes(mut self, classes: Arc<SeriesClasses>) -> Self {
-        self.classes = Some(classes);
-        self
+    pub fn set_classes(&mut self, classes: &Arc<SeriesClasses>) {
+        self.classes = Some(Arc::clone(classes));
     }
 
     /// Starts the next phase at a wall-clock time, or immediately if that time has passed.
-    #[must_use]
-    pub fn starting_at(mut self, start_time: Option<SystemTime>) -> Self {
-        self.start_at = start_time;
-        self
+    pub fn set_start(&mut self, start_time: SystemTime) {
+        self.start_at = Some(start_time);
     }
 
     /// If a warm-up is configured, sends the load of the first phase without reporting its measurements.

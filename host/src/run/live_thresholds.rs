@@ -159,12 +159,6 @@ impl LiveThresholds {
         self.state.lock().monitor.has_aborted()
     }
 
-    /// Adds the distributions that the thresholds need, and then the results. `phases` are those of the report.
-    pub fn add_to_report(&self, report: &mut Report, phases: &[MeasuredPhase]) {
-        self.add_distributions(report, phases, &self.run_specs());
-        self.add_results(report);
-    }
-
     /// Adds the results from during the run. Every [`LoadFeed`] must have been dropped.
     pub fn add_results(&self, report: &mut Report) {
         self.state.lock().monitor.clone().finish(report);

@@ -116,14 +116,14 @@ pub fn run_load_with(
         run.job.server,
         &run.job.thresholds,
     );
-    let mut runner = ConcurrentLoads::connect(&run.load_settings(), phases, &gate, stop)?;
+    let mut loads = ConcurrentLoads::connect(&run.load_settings(), phases, &gate, stop)?;
     if let Some(observer) = &mut observer {
         observer.wait_until_ready();
     }
     drop(setup);
     if let Some(warm_up) = phases.iter().filter_map(|phase| phase.warm_up).max() {
         live.print_message(&format!("warming up for {} s", warm_up.as_secs_f64()));
-        runner.warm_up(stop);
+        loads.warm_up(stop);
         if let Some(observer) = &observer {
             observer.exclude_earlier_requests();
         }
@@ -132,9 +132,11 @@ pub fn run_load_with(
         let connected = Instant::now();
         run.start = (member.ready)()?;
         if connected.elapsed() > MAX_IDLE_TIME {
-            runner = ConcurrentLoads::connect(&run.load_settings(), phases, &gate, stop)?;
+            loads = ConcurrentLoads::connect(&run.load_settings(), phases, &gate, stop)?;
         }
-        runner = runner.starting_at(Some(run.start));
+        loads
+            .runners()
+            .for_each(|runner| runner.set_start(run.start));
     }
     let (classes, launcher, live_specs) = match &mut role {
         Role::Standalone => (Arc::default(), None, &run.job.thresholds[..]),
@@ -147,7 +149,9 @@ pub fn run_load_with(
         stop,
     );
     if observer.is_some() || launcher.is_some() || !run.job.thresholds.is_empty() {
-        runner = runner.with_classes(Arc::clone(&classes));
+        loads
+            .runners()
+            .for_each(|runner| runner.set_classes(&classes));
     }
     let mut listener = ProgressListener {
         live: &mut live,
@@ -158,7 +162,7 @@ pub fn run_load_with(
     };
     let start = SystemTime::now();
     let (measured_phases, timed_out_after) =
-        run_with_timeout(run.job.timeout, stop, || runner.run(stop, &mut listener));
+        run_with_timeout(run.job.timeout, stop, || loads.run(stop, &mut listener));
     drop(listener);
     let end = SystemTime::now();
     // A timeout or an abort applies only to the load. The final scrape and the Prometheus queries run in full.

@@ -617,3 +617,18 @@ fn unfinished_objects_add_to_the_slow_samples() {
         assert_eq!(first_passes(&report, &[expression]), passed, "{expression}");
     }
 }
+
+#[test]
+fn threshold_on_an_unknown_phase_lists_the_phases() {
+    let phase = Phase {
+        name: "reads during".to_owned(),
+        ..Phase::default()
+    };
+    let report = Report {
+        phases: vec![phase],
+        ..Report::default()
+    };
+    let spec = ThresholdSpec::parse(r#"errors count == 0 in "reads""#).unwrap();
+    let result = &super::evaluate(&report, &[spec])[0];
+    assert!(!result.passed && result.reason.ends_with(r#"only "reads during""#));
+}
