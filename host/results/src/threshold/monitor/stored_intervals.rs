@@ -1,12 +1,14 @@
 //! Evaluates a window on the intervals of a stored or merged report. These have counts, but no histograms.
 
 use std::{
+    collections::BTreeMap,
     slice,
     time::{Duration, UNIX_EPOCH},
 };
 
 use kperf_engine::phase_result::{Counters, Interval, Series, counter};
 use kperf_report::{self as report, Report, Threshold};
+use run_result::rates::is_concurrent;
 
 use super::Monitor;
 use crate::threshold::{LOAD_METRICS, SeriesKind, ThresholdSpec};
@@ -54,13 +56,41 @@ pub(crate) fn evaluate_stored_intervals(report: &mut Report, spec: &ThresholdSpe
         }
     };
     let mut monitor = Monitor::new(slice::from_ref(spec), median.unwrap_or_default());
-    for stored in &report.intervals {
-        monitor.observe(&interval(stored), &kind_of, false);
+    if report.phases.iter().any(is_concurrent) {
+        replay_concurrent_loads(report, &mut monitor, &kind_of);
+    } else {
+        for stored in &report.intervals {
+            monitor.observe(&interval(stored), &kind_of, false);
+        }
     }
     let earlier = report.thresholds.len();
     monitor.finish(report);
     let result = report.thresholds.split_off(earlier).pop();
     result.unwrap_or_else(|| spec.evaluate(&spec.scope(report)))
+}
+
+/// Passes the intervals to the monitor in the order of their start times, with each phase as one load.
+fn replay_concurrent_loads(
+    report: &Report,
+    monitor: &mut Monitor,
+    kind_of: &dyn Fn(&str) -> SeriesKind,
+) {
+    let mut intervals = Vec::from_iter(&report.intervals);
+    intervals.sort_by_key(|stored| stored.start_unix_us);
+    let mut loads = BTreeMap::new();
+    for (index, stored) in intervals.iter().enumerate() {
+        let (_, last_index) = loads
+            .entry(&stored.phase)
+            .or_insert_with(|| (monitor.start_load(), index));
+        *last_index = index;
+    }
+    for (index, stored) in intervals.iter().enumerate() {
+        let (load, last_index) = loads[&stored.phase];
+        monitor.observe_load(load, &interval(stored), kind_of, false);
+        if index == last_index {
+            monitor.end_load(load, kind_of, false);
+        }
+    }
 }
 
 fn interval(stored: &report::Interval) -> Interval {
@@ -80,7 +110,7 @@ fn interval(stored: &report::Interval) -> Interval {
     Interval {
         phase: stored.phase.clone(),
         index: stored.index,
-        start: UNIX_EPOCH,
+        start: UNIX_EPOCH + Duration::from_micros(stored.start_unix_us),
         length: Duration::from_nanos(stored.length_ns),
         series: series.collect(),
         workflows: Vec::new(),

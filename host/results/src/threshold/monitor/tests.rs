@@ -459,6 +459,35 @@ fn stored_intervals_have_windows_for_counts() {
 }
 
 #[test]
+fn stored_intervals_of_concurrent_loads_are_summed() {
+    let mut report = Report::default();
+    for (name, length) in [("long", 30), ("short", 20)] {
+        report.phases.push(kperf_report::Phase {
+            name: name.to_owned(),
+            settings: kperf_report::labels([(run_result::rates::CONCURRENT, "true")]),
+            ..Default::default()
+        });
+        for (second, interval) in (0..).zip(healthy(length)) {
+            report.intervals.push(report_builder::interval(&Interval {
+                phase: name.to_owned(),
+                start: UNIX_EPOCH + SECOND * second,
+                ..interval
+            }));
+        }
+    }
+    for (expression, worst) in [
+        ("sent < 300 over 2s", 400.0),
+        ("achieved_rate > 150 over 2s", 100.0),
+    ] {
+        let spec = ThresholdSpec::parse(expression).unwrap();
+        assert_eq!(
+            evaluate_stored_intervals(&mut report, &spec).measured,
+            Some(worst)
+        );
+    }
+}
+
+#[test]
 fn memory_does_not_grow_with_the_window() {
     for (length, max_slices) in [(None, 1), (Some(SECOND * 600), 61)] {
         let mut window = Window::new(length, Rounding::Up);
