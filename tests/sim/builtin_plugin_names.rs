@@ -15,9 +15,11 @@ const HOMONYMS: &[(&str, &[&str])] = &[
     ("cluster/src/api/request.rs", &["json"]),
     ("sim/src/discovery_and_health.rs", &["json"]),
     ("src/input/profile.rs", &["json"]),
+    ("src/input/profile/parse.rs", &["json"]),
     // An option of a program.
     ("network/src/command_allow_list.rs", &["json"]),
     // File extensions, and flags of other tools.
+    ("src/load_driver/setup/documents.rs", &["json"]),
     ("src/output/sink/write_policy.rs", &["csv", "html", "json"]),
     (
         "src/cli/flag_hints.rs",

@@ -248,6 +248,8 @@ pub enum ArrivalProcess {
     /// Evenly, at the current rate.
     #[default]
     Uniform,
+    /// Evenly, and in turn with those of other engines at the same rate. This engine is number `index` of `count`.
+    Interleaved { index: u32, count: u32 },
     /// With independent, exponentially distributed gaps. The times depend on the seed, but not on the number of shards.
     Poisson { seed: u64 },
 }

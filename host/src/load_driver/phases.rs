@@ -365,7 +365,7 @@ impl PhaseRunner {
         if let Pacing::Staged(stages) = &phase.pacing {
             settings.push(("stages", stages.to_string()));
         }
-        if phase.arrivals != ArrivalProcess::Uniform {
+        if matches!(phase.arrivals, ArrivalProcess::Poisson { .. }) {
             settings.push(("arrivals", arrivals_name(phase.arrivals).to_owned()));
         }
         if phase.growth != Growth::Fixed {

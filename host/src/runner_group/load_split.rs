@@ -1,5 +1,6 @@
 //! Splits a load between the runners of a group.
 
+use kperf_engine::config::ArrivalProcess;
 use kperf_pods::runner_group::Plan;
 
 use crate::{
@@ -7,9 +8,6 @@ use crate::{
     load_driver::phases::PreparedPhase,
     process::exit_code::{ExitError, bail_usage},
 };
-
-/// With fewer requests in a phase, rounding can change the load of a runner by more than 5%.
-const MIN_REQUESTS_PER_RUNNER: f64 = 20.0;
 
 /// Fails if the load cannot be split between this many runners.
 pub fn check_split(phases: &[PreparedPhase], runners: u32) -> Result<(), ExitError> {
@@ -34,14 +32,16 @@ pub fn check_split(phases: &[PreparedPhase], runners: u32) -> Result<(), ExitErr
     Ok(())
 }
 
-/// Returns a warning if the shares of the runners are too small to add up to the planned load.
-pub(super) fn rounding_warning(phases: &[PreparedPhase], runners: u32) -> Option<String> {
-    phases.iter().map(|phase| &phase.config).find_map(|phase| {
-        let share = phase.pacing.count_by(phase.duration?) / f64::from(runners);
-        (runners > 1 && share > 0.0 && share < MIN_REQUESTS_PER_RUNNER).then(|| {
-            format!("{}: each runner has only {share:.1} requests to send, so rounding can change the rate and the duration; use fewer runners", kperf_text::line(&phase.name))
-        })
-    })
+/// Makes the runners of a split load take turns. With equal schedules, their requests would arrive in bursts.
+pub(super) fn interleave(phases: &mut [PreparedPhase], plan: &Plan, runner: u32) {
+    for phase in phases {
+        if plan.total_load.is_some() && phase.config.arrivals == ArrivalProcess::Uniform {
+            phase.config.arrivals = ArrivalProcess::Interleaved {
+                index: runner,
+                count: plan.count,
+            };
+        }
+    }
 }
 
 /// Reduces a profile in normal form to the share of one runner, if the plan splits the load.

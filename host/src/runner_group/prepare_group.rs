@@ -13,10 +13,7 @@ use kperf_pods::runner_group::{Bundle, Component, EngineSettings, FlowControl, G
 
 use kperf_results::threshold::{API_SLOS_PRESET, ThresholdSpec};
 
-use super::{
-    load_split::{check_split, rounding_warning},
-    resources::ResourceOverrides,
-};
+use super::{load_split::check_split, resources::ResourceOverrides};
 use crate::{
     input::profile::{GroupFile, Profile},
     load_driver::{
@@ -212,7 +209,6 @@ pub fn prepare(
     if let Some(multiple) = options.total_load {
         let runners = count.div_ceil(multiple);
         check_split(&phases, runners)?;
-        warnings.extend(rounding_warning(&phases, runners));
     }
     plan.environment
         .clone_from(&file.profile.common.variable_facts);

@@ -25,7 +25,9 @@ use kperf_results::{names::code, threshold::ThresholdSpec};
 use serde_json::{Value, json};
 
 use super::{
-    coordination::LauncherLink, load_split::reduce_to_share, local_processes::TEMP_DIR_PREFIX,
+    coordination::LauncherLink,
+    load_split::{interleave, reduce_to_share},
+    local_processes::TEMP_DIR_PREFIX,
 };
 use crate::{
     input::{overrides::Overrides, profile},
@@ -270,6 +272,7 @@ fn build_job(
     let target = runner.target.clone();
     let (mut job, mut phases) =
         prepared_run::from_profile(&profile, load, seed, target, &mut plugins, live)?;
+    interleave(&mut phases, plan, runner.index);
     for entry in phases.iter_mut().flat_map(|phase| &mut phase.generators) {
         entry.runner = Some((runner.index, plan.count));
     }

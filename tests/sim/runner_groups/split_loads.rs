@@ -168,3 +168,20 @@ fn abort_ends_the_step_of_a_search() {
     let _ = kperf.run(&search).assert_exit_code(3);
     assert_eq!(kperf.json("r.json")["phases"][0]["ended"], "interrupted");
 }
+
+#[test]
+fn small_shares_add_up_to_the_planned_load() {
+    let kperf = kperf!();
+    for requests in [1, 3] {
+        let _ = run(
+            &kperf,
+            &profile(&format!("rate: 1, duration: {requests}")),
+            &[],
+        )
+        .assert_exit_code(0);
+        assert_eq!(
+            kperf.json("r.json")["phases"][0]["counters"]["scheduled"],
+            requests
+        );
+    }
+}

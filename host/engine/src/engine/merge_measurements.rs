@@ -78,7 +78,10 @@ impl Merger {
         Self {
             name: phase.name.clone(),
             rate_per_sec: match (&phase.pacing, phase.arrivals) {
-                (Pacing::OpenLoop { rate_per_sec }, ArrivalProcess::Uniform) => *rate_per_sec,
+                (
+                    Pacing::OpenLoop { rate_per_sec },
+                    ArrivalProcess::Uniform | ArrivalProcess::Interleaved { .. },
+                ) => *rate_per_sec,
                 _ => 0.0,
             },
             duration: phase.duration,

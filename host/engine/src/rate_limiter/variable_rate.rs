@@ -1,6 +1,6 @@
-//! Arrivals with unequal gaps: stages, Poisson arrivals, or both.
+//! Arrivals that are not at multiples of one gap: stages, Poisson arrivals and interleaved arrivals.
 //!
-//! Each arrival has a position that depends only on its index: `index + 0.5`, or a point of a Poisson process with rate 1.
+//! Each arrival has a position that depends only on its index: `index + offset`, or a point of a Poisson process with rate 1.
 //! The arrival is scheduled when the integral of the rate reaches that position.
 
 use std::cell::Cell;
@@ -17,6 +17,8 @@ use crate::config::{ArrivalProcess, Pacing, PhaseConfig};
 pub(crate) struct VariableRate {
     pacing: Pacing,
     poisson: Option<PoissonProcess>,
+    /// The midpoint of the gap, or of this engine's part of it, so that the number of arrivals up to any time is the rounded integral.
+    offset: f64,
     share: ShardShare,
     /// The previous phase-wide result of [`Self::count_until`], where the next search starts.
     last_count: Cell<u64>,
@@ -27,8 +29,14 @@ impl VariableRate {
         Self {
             pacing,
             poisson: match arrivals {
-                ArrivalProcess::Uniform => None,
+                ArrivalProcess::Uniform | ArrivalProcess::Interleaved { .. } => None,
                 ArrivalProcess::Poisson { seed } => Some(PoissonProcess::new(seed)),
+            },
+            offset: match arrivals {
+                ArrivalProcess::Interleaved { index, count } => {
+                    (f64::from(index) + 0.5) / f64::from(count)
+                }
+                _ => 0.5,
             },
             share,
             last_count: Cell::new(0),
@@ -44,8 +52,7 @@ impl VariableRate {
         let position = match &self.poisson {
             _ if index >= MAX_ARRIVALS => return u64::MAX,
             Some(poisson) => poisson.point(index),
-            // With the midpoint, the number of arrivals up to any time is the rounded integral.
-            None => index as f64 + 0.5,
+            None => index as f64 + self.offset,
         };
         self.pacing.time_of_ns(position).unwrap_or(u64::MAX)
     }

@@ -29,7 +29,7 @@ pub const MAX_STAGES: usize = 1000;
 /// The value of `arrivals` in a profile.
 pub fn arrivals_name(arrivals: ArrivalProcess) -> &'static str {
     match arrivals {
-        ArrivalProcess::Uniform => "uniform",
+        ArrivalProcess::Uniform | ArrivalProcess::Interleaved { .. } => "uniform",
         ArrivalProcess::Poisson { .. } => "poisson",
     }
 }

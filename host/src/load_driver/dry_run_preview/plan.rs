@@ -119,7 +119,7 @@ fn format_steps(steps: &[ExampleStep]) -> Vec<String> {
 fn describe_paced(phase: &PreparedPhase, unit: &str) -> [String; 3] {
     let config = &phase.config;
     let (about, arrivals) = match (config.arrivals, config.total) {
-        (ArrivalProcess::Uniform, _) => ("", ""),
+        (ArrivalProcess::Uniform | ArrivalProcess::Interleaved { .. }, _) => ("", ""),
         (ArrivalProcess::Poisson { .. }, None) => ("about ", ", Poisson arrivals"),
         (ArrivalProcess::Poisson { .. }, Some(_)) => ("", ", Poisson arrivals"),
     };

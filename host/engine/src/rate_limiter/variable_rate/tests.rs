@@ -184,3 +184,18 @@ fn arrival_count_terminates_at_extreme_rates() {
         }
     }
 }
+
+#[test]
+fn interleaved_engines_share_the_schedule_of_one_engine() {
+    let whole = staged(&[(3, 10.0), (2, 10.0)]);
+    let mut times: Vec<u64> = (0..8)
+        .flat_map(|index| {
+            times_ns(&schedule(
+                &whole.scaled(0.125),
+                ArrivalProcess::Interleaved { index, count: 8 },
+            ))
+        })
+        .collect();
+    times.sort_unstable();
+    assert_eq!(times, times_ns(&schedule(&whole, ArrivalProcess::Uniform)));
+}
