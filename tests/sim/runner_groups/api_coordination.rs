@@ -488,8 +488,16 @@ loadProfile:
         "--affinity=no=node",
         "--runnergroup=group.yaml",
     ];
-    let _ = rg(&kperf, &server, &run).assert_exit_code(0);
-    let stored = get(&client, &format!("{NAMESPACE}/configmaps")).to_string();
-    assert!(stored.contains("object: used-value"), "{stored}");
+    let mut command = kperf.command(&["rg", "--kubeconfig", server.kubeconfig()]);
+    command.args(run).arg("--wait");
+    let _launcher = ChildProcess::start(command);
+    let stored = eventually("the runners' profile is stored", || {
+        let stored = get(&client, &format!("{NAMESPACE}/configmaps")).to_string();
+        if stored.contains("object: used-value") {
+            Ok(stored)
+        } else {
+            Err(stored)
+        }
+    });
     assert!(!stored.contains("unused-value"), "{stored}");
 }
