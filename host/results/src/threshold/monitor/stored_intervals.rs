@@ -19,20 +19,14 @@ const MAX_COUNT: u64 = 1 << 40;
 /// Evaluates a threshold with options, and adds its findings to the report.
 pub(crate) fn evaluate_stored_intervals(report: &mut Report, spec: &ThresholdSpec) -> Threshold {
     let window = spec.options.window.unwrap_or(Duration::MAX);
-    let mut lengths: Vec<u64> = report
-        .intervals
-        .iter()
-        .map(|interval| interval.length_ns)
-        .collect();
-    lengths.sort_unstable();
-    let median = lengths
-        .get(lengths.len() / 2)
-        .copied()
-        .map(Duration::from_nanos);
+    let median = median_length(report.intervals.iter());
     let problem = spec.merged_reports_problem().or(match median {
         None => Some("the report has no intervals"),
         Some(length) if length.saturating_sub(length / 10) > window => {
             Some("the intervals of the report are longer than the window")
+        }
+        Some(length) if has_other_resolution(report, length) => {
+            Some("the intervals of the concurrent loads were stored at different resolutions")
         }
         Some(_) => None,
     });
@@ -67,6 +61,32 @@ pub(crate) fn evaluate_stored_intervals(report: &mut Report, spec: &ThresholdSpe
     monitor.finish(report);
     let result = report.thresholds.split_off(earlier).pop();
     result.unwrap_or_else(|| spec.evaluate(&spec.scope(report)))
+}
+
+fn median_length<'a>(intervals: impl Iterator<Item = &'a report::Interval>) -> Option<Duration> {
+    let mut lengths: Vec<u64> = intervals.map(|interval| interval.length_ns).collect();
+    lengths.sort_unstable();
+    lengths
+        .get(lengths.len() / 2)
+        .copied()
+        .map(Duration::from_nanos)
+}
+
+/// Each load of a long run is downsampled separately, by a power of two.
+fn has_other_resolution(report: &Report, length: Duration) -> bool {
+    report
+        .phases
+        .iter()
+        .filter(|phase| is_concurrent(phase))
+        .filter_map(|phase| {
+            let intervals = report
+                .intervals
+                .iter()
+                .filter(|stored| stored.phase == phase.name);
+            // The last interval is shorter.
+            median_length(intervals.rev().skip(1))
+        })
+        .any(|own| own.abs_diff(length) > own.min(length) / 2)
 }
 
 /// Passes the intervals to the monitor in the order of their start times, with each phase as one load.

@@ -485,6 +485,11 @@ fn stored_intervals_of_concurrent_loads_are_summed() {
             Some(worst)
         );
     }
+    for downsampled in &mut report.intervals[30..] {
+        downsampled.length_ns *= 2;
+    }
+    let spec = ThresholdSpec::parse("sent < 900 over 4s").unwrap();
+    assert_eq!(evaluate_stored_intervals(&mut report, &spec).measured, None);
 }
 
 #[test]
