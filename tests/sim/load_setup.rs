@@ -132,6 +132,14 @@ fn keeps_objects_on_request_and_reuses_an_existing_crd() {
         .run("run profile.yaml")
         .assert_exit_code(0)
         .assert_stderr_contains(&["widgets.example.com already exists"]);
+    fixture
+        .kperf
+        .write("crd.yaml", &CRD.replace("name: v1", "name: v2"));
+    fixture
+        .cli()
+        .run("run profile.yaml")
+        .assert_exit_code(2)
+        .assert_stderr_contains(&[r#"serves the versions ["v1"], but the manifest has ["v2"]"#]);
     assert_eq!(fixture.names(CRDS), ["widgets.example.com"]);
     let _ = fixture
         .cli()
@@ -147,6 +155,16 @@ fn existing_object_fails_the_setup_and_is_not_deleted() {
     let before = fixture.get(MAPS)["items"].clone();
     let setup = "[{count: 3, manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: mine-$index, namespace: default}}}]";
     fixture.write_profile(setup, "total: 1", GET_WIDGET);
+    fixture
+        .cli()
+        .run("run profile.yaml --dry-run")
+        .assert_exit_code(0)
+        .assert_stderr_contains(&[
+            "create 3 × ConfigMap (mine-0 in default, …)",
+            "the run would fail",
+            "ConfigMap default/mine-1",
+            "remove it from the file",
+        ]);
     fixture
         .cli()
         .run("run profile.yaml")
@@ -471,6 +489,88 @@ fn waits_until_objects_are_ready() {
         .assert_stderr_contains(&["setup[0].manifest", "Deployment web is not ready"]);
     }
     fixture.assert_no_leftovers();
+}
+
+fn job_setup(mut spec: Value) -> String {
+    spec["template"] = json!({"spec": {"restartPolicy": "Never", "containers": [{"name": "c", "image": "pause"}]}});
+    let metadata = json!({"name": "init", "namespace": "default"});
+    let job = json!({"apiVersion": "batch/v1", "kind": "Job", "metadata": metadata, "spec": spec});
+    format!("[{{ready: true, manifest: {job}}}]")
+}
+
+#[test]
+fn expired_job_is_ready() {
+    let fixture = Fixture::start();
+    let setup = job_setup(json!({"ttlSecondsAfterFinished": 0}));
+    fixture.write_profile(&setup, "total: 1", GET_VERSION);
+    fixture.cli().run("run profile.yaml").assert_exit_code(0);
+    fixture.assert_no_leftovers();
+}
+
+#[test]
+fn failed_job_fails_the_setup_with_its_reason() {
+    let fixture = Fixture::start();
+    fixture.write_profile(
+        &job_setup(json!({"suspend": true})),
+        "total: 1",
+        GET_VERSION,
+    );
+    let mut run = fixture.kperf.start(&[
+        "run",
+        "profile.yaml",
+        "--kubeconfig",
+        fixture.server.kubeconfig(),
+    ]);
+    let path = "/apis/batch/v1/namespaces/default/jobs/init/status";
+    let failed = json!({"type": "Failed", "status": "True", "reason": "DeadlineExceeded", "message": "too slow"});
+    let patch = json!({"status": {"conditions": [failed]}});
+    kperf_tests::eventually("the Job is marked as failed", || {
+        let response = fixture.client.merge_patch(path, &patch).unwrap();
+        response
+            .error_for_status()
+            .map(drop)
+            .map_err(|error| error.to_string())
+    });
+    run.wait()
+        .assert_exit_code(1)
+        .assert_stderr_contains(&["Job init failed: DeadlineExceeded: too slow"]);
+    fixture.assert_no_leftovers();
+}
+
+#[test]
+fn explains_common_mistakes_at_their_line() {
+    let kperf = kperf!();
+    kperf.write("kustomization.yaml", "resources: [owned.yaml]");
+    kperf.write(
+        "owned.yaml",
+        "{apiVersion: v1, kind: ConfigMap, metadata: {name: a, ownerReferences: [{uid: b}]}}",
+    );
+    for (entry, exit_code, message) in [
+        ("file: owned.yaml", 0, "remove `metadata.ownerReferences`"),
+        (
+            "file: owned.yaml, count: $copis",
+            2,
+            "did you mean `copies`?",
+        ),
+        ("file: $copis.yaml", 2, "did you mean `copies`?"),
+        ("file: owned.yaml, ready: Ready", 2, "{condition: Ready}"),
+        ("file: 'https://127.0.0.1/a.yaml'", 2, "download the file"),
+        ("file: kustomization.yaml", 2, "kubectl kustomize"),
+    ] {
+        let profile = format!("{{version: 1, specs: [{{total: 1, requests: [{GET_VERSION}]}}]}}");
+        let group = format!(
+            "count: 1\nvariables: {{copies: 1}}\nsetup: [{{{entry}}}]\nloadProfile: {profile}\n"
+        );
+        kperf.write("group.yaml", &group);
+        kperf
+            .run(&["validate", "group.yaml", "--show"])
+            .assert_exit_code(exit_code)
+            .assert_stderr_contains(&[
+                "group.yaml:3:",
+                message,
+                "--show applies only to load profiles",
+            ]);
+    }
 }
 
 #[test]

@@ -54,9 +54,24 @@ impl Inspector {
         response.unwrap_or_else(|_| Err(timed_out()))
     }
 
-    /// `None` if the server does not serve the kind.
+    /// Returns whether an object exists and the user may get it.
+    pub async fn can_get(&self, resource: &Resource, namespace: &str, name: &str) -> bool {
+        self.query(self.cluster.get(resource, namespace, name))
+            .await
+            .is_ok()
+    }
+
     async fn resource(&mut self, intent: &Intent) -> Result<Option<Arc<Resource>>, ApiFailure> {
-        let key = (intent.api_version.clone(), intent.kind.clone());
+        self.resolve_kind(&intent.api_version, &intent.kind).await
+    }
+
+    /// `None` if the server does not serve the kind.
+    pub async fn resolve_kind(
+        &mut self,
+        api_version: &str,
+        kind: &str,
+    ) -> Result<Option<Arc<Resource>>, ApiFailure> {
+        let key = (api_version.to_owned(), kind.to_owned());
         let resource = match self.resources.get(&key) {
             Some(cached) => cached.clone(),
             None => {

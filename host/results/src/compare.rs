@@ -16,7 +16,7 @@ mod formatting;
 mod history;
 mod inconclusive;
 mod metric_extraction;
-mod own_traffic;
+pub(crate) mod own_traffic;
 mod run_selection;
 mod significance;
 

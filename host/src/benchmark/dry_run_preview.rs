@@ -213,7 +213,7 @@ impl DryRun {
         let preview = self
             .cluster
             .as_ref()
-            .map(|cluster| Preview::query(cluster, &intents, stop));
+            .map(|cluster| Preview::query(cluster, &intents, &host.setup, stop));
         dry_run_preview::print_dry_run(preview.transpose()?.as_ref(), &intents);
         Ok(())
     }

@@ -23,6 +23,7 @@ use yaml::{Content, DuplicateKey, Node, Position, Rules, ScalarValue, YamlError}
 
 pub use self::diagnostic::{KeyError, Problem, ProfileError};
 pub(super) use self::field_reader::{FieldReader, get_non_null};
+use crate::terminal::did_you_mean::closest_match;
 
 /// Parsed YAML values and their source positions.
 #[derive(Clone, Debug)]
@@ -92,13 +93,40 @@ impl Document {
         }
     }
 
-    /// Returns the value of `key` as a document. Positions still refer to the whole file.
-    pub(super) fn subdocument(&self, key: &str) -> Option<Self> {
+    /// Returns the value of `key` as a document. Positions still refer to the whole file. `moved_keys` may have been moved
+    /// into the value from the top level.
+    pub(super) fn subdocument<'a>(
+        &self,
+        key: &str,
+        moved_keys: impl Iterator<Item = &'a str>,
+    ) -> Option<Self> {
+        let mut root = self.find_node(key).map(|(_, node)| node.clone());
+        if let Some(Content::Map(entries)) = root.as_mut().map(|root| &mut root.content) {
+            entries.extend(moved_keys.filter_map(|key| self.root.as_ref()?.entry(key).cloned()));
+        }
         Some(Self {
             file: self.file.clone(),
             value: self.value.get(key)?.clone(),
             warnings: Vec::new(),
-            root: self.find_node(key).map(|(_, node)| Arc::new(node.clone())),
+            root: root.map(Arc::new),
+        })
+    }
+
+    /// Returns a suffix for an error about the value at `path`, if the value refers to an undefined variable.
+    pub fn undefined_variable_hint(&self, path: &str) -> Option<String> {
+        let text = source_map::find_value(&self.value, path)?.as_str()?;
+        let variables = self.value.get("variables").and_then(Yaml::as_mapping);
+        let declared: Vec<&str> = variables
+            .into_iter()
+            .flatten()
+            .filter_map(|(name, _)| name.as_str())
+            .collect();
+        let name = kperf_variables::used_in(text, &Map::new())
+            .into_iter()
+            .find(|name| !declared.contains(name))?;
+        Some(match closest_match(name, declared) {
+            Some(closest) => format!("; undefined variable `{name}`; did you mean `{closest}`?"),
+            None => format!("; undefined variable `{name}`; add it to `variables`"),
         })
     }
 

@@ -31,7 +31,10 @@ use kperf_engine::StopSignal;
 pub use request_sampling::Coverage;
 
 use crate::{
-    load_driver::phases::PreparedPhase,
+    load_driver::{
+        phases::PreparedPhase,
+        setup::{EXISTING_OBJECT_HINT, Setup},
+    },
     process::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _},
@@ -126,6 +129,8 @@ fn resolve_and_probe(choice: &TargetChoice) -> Result<RunTarget, ExitError> {
 pub struct Preview {
     target: String,
     objects: Vec<AffectedObject>,
+    /// The objects of the set-up that already exist.
+    conflicts: Vec<String>,
     /// The error is the reason why the permissions could not be checked.
     missing_permissions: Result<Vec<String>, String>,
 }
@@ -134,10 +139,14 @@ impl Preview {
     pub fn query(
         target: &RunTarget,
         intents: &Intents,
+        setup: &Setup,
         stop: &StopSignal,
     ) -> Result<Self, ExitError> {
         let objects = inspect(target, stop, async |inspector| {
             inspector.affected_objects(intents).await
+        })?;
+        let conflicts = inspect(target, stop, async |inspector| {
+            setup.find_conflicts(inspector).await
         })?;
         let missing = inspect(target, stop, async |inspector| {
             inspector.missing_permissions(intents).await
@@ -145,6 +154,7 @@ impl Preview {
         Ok(Self {
             target: format!("{} at {}", target.description, target.server.url()),
             objects,
+            conflicts,
             missing_permissions: missing.map_err(|failure| match failure.code {
                 Code::NotFound => "the server does not serve SelfSubjectAccessReview".to_owned(),
                 _ => failure.to_string(),
@@ -168,6 +178,14 @@ pub fn print_dry_run(preview: Option<&Preview>, intents: &Intents) {
         warn(UNKNOWN_OBJECTS);
     } else {
         print_message("found no existing object that the run would modify or delete");
+    }
+    if !preview.conflicts.is_empty() {
+        let mut lines = truncated(preview.conflicts.clone(), MAX_OBJECTS);
+        lines.push(EXISTING_OBJECT_HINT.to_owned());
+        warn(format_list(
+            "the run would fail, because objects of the set-up already exist:",
+            lines,
+        ));
     }
     match &preview.missing_permissions {
         Ok(_) if intents.is_empty() => {

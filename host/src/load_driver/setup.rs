@@ -14,8 +14,8 @@ use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
 use anyhow::bail;
 use kperf_cluster::{
     access::{grant::Verb, policy::Policy},
-    api::Resource,
-    run_preview::Intents,
+    api::{Resource, json_accessors::full_name},
+    run_preview::{Inspector, Intents},
 };
 use kperf_runtime::{Plugin, SetupOptions};
 use kperf_variables::Variables;
@@ -34,7 +34,7 @@ use crate::{
     plugins::file_access::FileAccess,
     process::exit_code::{Exit, ExitError, OrExit as _},
     run_id,
-    terminal::print_message,
+    terminal::{print_message, warn},
 };
 
 /// Half of etcd's default storage quota.
@@ -43,6 +43,10 @@ const MAX_TOTAL_BYTES: u64 = 1 << 30;
 const MAX_OBJECT_BYTES: u64 = 16 << 20;
 /// Maximum number of steps that the plan lists.
 const MAX_PLAN_STEPS: usize = 50;
+/// A dry run checks whether this many objects exist, and at most `MAX_CHECKED_COPIES` of each manifest.
+const MAX_CHECKED_OBJECTS: usize = 200;
+const MAX_CHECKED_COPIES: u64 = 10;
+pub(super) const EXISTING_OBJECT_HINT: &str = "the set-up never changes an existing object: delete the object, remove it from the file, or put `$run` into its name";
 
 /// A validated set-up. The default does nothing.
 #[derive(Clone, Debug, Default)]
@@ -123,16 +127,29 @@ impl Setup {
         self.variables.clone_from(&common.variables);
         for entry in &common.setup {
             let documents = match entry {
-                SetupEntry::Objects(objects) => {
-                    documents::read(&objects.source, &common.location(&objects.path), files)?
-                }
+                SetupEntry::Objects(objects) => documents::read(objects, common, files)?,
                 SetupEntry::Wait(_) => Vec::new(),
             };
             self.entries
                 .push((entry.clone(), documents.into_iter().map(Arc::new).collect()));
         }
         self.build_steps()?;
+        self.warn_about_owners();
         Ok(self)
+    }
+
+    fn warn_about_owners(&self) {
+        let mut owned = self.templates().filter(|template| {
+            template.first().value["metadata"]["ownerReferences"][0].is_object()
+        });
+        if let Some(first) = owned.next() {
+            warn(format_args!(
+                "{}: the garbage collector deletes an object whose owners do not exist; \
+                 remove `metadata.ownerReferences` from exported objects (found in {})",
+                first.location(),
+                kperf_text::count(owned.count() + 1, "manifest")
+            ));
+        }
     }
 
     fn build_steps(&mut self) -> anyhow::Result<()> {
@@ -313,6 +330,14 @@ impl Setup {
         } else {
             format!("create namespace {namespace}")
         }];
+        if self
+            .templates()
+            .any(|template| template.first().namespace.is_empty())
+        {
+            lines.push(format!(
+                "use {namespace} for namespaced objects that name no namespace"
+            ));
+        }
         let steps = self.steps.iter().take(MAX_PLAN_STEPS);
         lines.extend(steps.map(|step| match step {
             Step::WaitUntilReady { .. } => {
@@ -325,6 +350,39 @@ impl Setup {
         lines.extend((omitted > 0).then(|| format!("and {omitted} more")));
         let lines: Vec<String> = lines.iter().map(|line| kperf_text::line(line)).collect();
         print_message(format_args!("setup:\n  {}", lines.join("\n  ")));
+    }
+
+    /// Describes the existing objects that would fail the set-up. Skips objects that the user may not get.
+    pub(super) async fn find_conflicts(&self, inspector: &mut Inspector) -> Vec<String> {
+        let mut objects = Vec::new();
+        for index in 0..MAX_CHECKED_COPIES {
+            let templates = self.templates().filter(|template| {
+                index < template.count
+                    && !matches!(template.first().kind.as_str(), CRD_KIND | "Namespace")
+            });
+            objects.extend(templates.map(|template| (template, index)));
+        }
+        objects.truncate(MAX_CHECKED_OBJECTS);
+        let new_namespace = self.namespace().filter(|_| !self.namespace_exists);
+        let mut conflicts = Vec::new();
+        for (template, index) in objects {
+            let (version, kind) = (&template.first().api_version, &template.first().kind);
+            let Ok(Some(resource)) = inspector.resolve_kind(version, kind).await else {
+                continue;
+            };
+            let manifest = template.render_for(&resource, index);
+            let namespace = manifest["metadata"]["namespace"]
+                .as_str()
+                .unwrap_or_default();
+            let name = apply::name(&manifest);
+            if !name.is_empty()
+                && new_namespace != Some(namespace)
+                && inspector.can_get(&resource, namespace, name).await
+            {
+                conflicts.push(format!("{kind} {}", full_name(namespace, name)));
+            }
+        }
+        conflicts
     }
 
     /// Adds the requests of the set-up and of its cleanup, for the check of permissions.

@@ -32,6 +32,12 @@ pub fn validate(
 ) -> Result<String, ExitError> {
     let kind = detect_file_kind(file).or_exit(Exit::Usage)?;
     result.set_kind(&kind);
+    if show && !matches!(kind, FileKind::Profile) {
+        live.warn(format_args!(
+            "{}: --show applies only to load profiles",
+            file.display()
+        ));
+    }
     let request = &RunRequest {
         input: Input::Files {
             paths: vec![file.to_owned()],

@@ -41,7 +41,8 @@ pub fn preview_load(job: &Job, phases: &[PreparedPhase]) -> Result<(), ExitError
     job.setup.print_plan();
     let mut intents = dry_run_preview::print_plan("plan:", phases, cluster.is_some());
     job.setup.add_intents(&mut intents);
-    let preview = cluster.map(|cluster| Preview::query(&cluster, &intents, &StopSignal::new()));
+    let preview =
+        cluster.map(|cluster| Preview::query(&cluster, &intents, &job.setup, &StopSignal::new()));
     dry_run_preview::print_dry_run(preview.transpose()?.as_ref(), &intents);
     Ok(())
 }

@@ -21,6 +21,7 @@ fn load_events(log: &str) -> impl Iterator<Item = &str> {
     let is_load = |line: &&str| {
         line.contains(r#""userAgent":"kperf-host/"#)
             && !line.contains("(server-metrics)")
+            && !line.contains("(api-client)")
             && line.contains(r#""stage":"ResponseComplete""#)
     };
     log.lines().filter(is_load)

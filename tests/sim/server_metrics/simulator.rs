@@ -141,3 +141,35 @@ fn server_metrics_count_requests_rejected_with_429() {
         "{rejected} {client_429s}"
     );
 }
+
+#[test]
+fn summary_omits_the_latency_of_other_clients() {
+    let kperf = kperf!();
+    kperf.write(
+        "p.yaml",
+        "version: 1\nspecs: [{total: 3, requests: [{request: {path: /version}}]}]",
+    );
+    kperf
+        .run(&["run", "p.yaml", "--sim", "--output", "json=r.json"])
+        .assert_exit_code(0);
+    let mut report = kperf.json("r.json");
+    let labels = serde_json::json!({"verb": "WATCH", "resource": "pods", "quantile": "0.5"});
+    report["metrics"] = serde_json::json!([
+        {"name": "server_requests", "value": 3, "unit": "requests", "labels": {"verb": "WATCH", "resource": "pods"}},
+        {"name": "server_latency", "value": 60, "unit": "seconds", "labels": labels},
+    ]);
+    for (series, is_shown) in [
+        ("GET /version", false),
+        ("named", false),
+        ("WATCH /api/v1/pods", true),
+    ] {
+        report["phases"][0]["series"][0]["name"] = series.into();
+        kperf.write("r.json", &report.to_string());
+        let output = kperf.run(&["report", "r.json"]).assert_exit_code(0);
+        assert_eq!(
+            output.stdout.contains("from /metrics"),
+            is_shown,
+            "{series}: {output:?}"
+        );
+    }
+}

@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use http::{Request, Response, StatusCode};
+use http::{HeaderValue, Request, Response, StatusCode, header};
 use hyper::body::Incoming;
 use hyper_rustls::{FixedServerNameResolver, HttpsConnector};
 use hyper_util::{
@@ -17,6 +17,7 @@ use tower::{BoxError, Layer as _};
 use super::server_warnings;
 use crate::target::{tcp_connector::Dialer, tls};
 
+const USER_AGENT: &str = concat!("kperf-host/", env!("CARGO_PKG_VERSION"), " (api-client)");
 /// The same as in kube's default client.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 /// How often to poll while credentials are being refreshed.
@@ -83,6 +84,8 @@ where
 {
     let headers = credentials.headers();
     let (mut head, body) = request.into_parts();
+    head.headers
+        .insert(header::USER_AGENT, HeaderValue::from_static(USER_AGENT));
     let retry_parts = body.try_clone().map(|body| (head.clone(), body));
     head.headers.extend(headers.clone());
     let response = http.request(Request::from_parts(head, body)).await?;

@@ -15,6 +15,8 @@ use crate::names::{code, metric};
 const MIN_COUNT_RATIO: f64 = 0.05;
 /// A priority level belongs to a load if it served at least this fraction of the load's request count.
 const MIN_PRIORITY_LEVEL_RATIO: f64 = 0.5;
+/// A series with a custom name can be of a request type that counts at least this fraction of its requests.
+const MIN_NAMED_SERIES_RATIO: f64 = 0.5;
 /// Findings which show that the server's CPU time covers other requests than the report.
 const OTHER_REQUESTS: [&str; 3] = [
     code::SERVER_OF_ALL_GROUPS.as_str(),
@@ -182,6 +184,24 @@ impl<'a> RequestType<'a> {
             _ => matches!(self.verb, "LIST" | "WATCH" | "DELETE"),
         }
     }
+}
+
+/// Returns true if the run sent the type of request that the server counted in `requests`.
+pub(crate) fn is_own_request_type(report: &Report, requests: &Metric) -> bool {
+    let verb = canonical_verb(requests.label("verb").unwrap_or_default());
+    let resource = requests.label("resource").unwrap_or_default();
+    report
+        .phases
+        .iter()
+        .flat_map(|phase| &phase.series)
+        .any(|series| match RequestType::from_series_name(&series.name) {
+            Some(request) => request.verb == verb && request.resource == resource,
+            // The report has no server-side metrics for non-resource paths such as `/version`.
+            None if series.name.starts_with("GET /") => false,
+            None => {
+                verb != "WATCH" && requests.value >= series.sent as f64 * MIN_NAMED_SERIES_RATIO
+            }
+        })
 }
 
 /// Unifies the verbs for which series names and the server's metrics differ.

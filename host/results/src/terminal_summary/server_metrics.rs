@@ -9,7 +9,7 @@ use super::{
     layout::{Field, Layout, Row, Table, Tone},
     number_format::{self, NO_VALUE},
 };
-use crate::{lower_bound::BOUND_LABEL, names::metric};
+use crate::{compare::own_traffic::is_own_request_type, lower_bound::BOUND_LABEL, names::metric};
 
 const MAX_REQUESTS: usize = 5;
 /// Maximum number of lines about instances, priority levels, webhooks or watches.
@@ -124,14 +124,17 @@ pub(super) fn has_rejections(report: &report::Report) -> bool {
     report.metric(metric::SERVER_REJECTED).is_some()
 }
 
-/// Returns the server-side latency, if the server saw only one type of request. The quantiles of several types cannot
-/// be combined.
+/// Returns the server-side latency, if the server saw only one type of request, and the run sent that type. The quantiles
+/// of several types cannot be combined.
 pub(super) fn single_latency(report: &report::Report, quantiles: &[f64]) -> Option<Vec<String>> {
     let metrics = Metrics::new(report);
     let mut types = metrics.named(metric::SERVER_REQUESTS);
     let (Some(only), None) = (types.next(), types.next()) else {
         return None;
     };
+    if !is_own_request_type(report, only) {
+        return None;
+    }
     let cells = metrics.latency_cells(metric::SERVER_LATENCY, &request_labels(only), quantiles);
     cells.iter().any(|cell| cell != NO_VALUE).then_some(cells)
 }

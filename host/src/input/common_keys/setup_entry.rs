@@ -186,9 +186,18 @@ impl FieldReader<'_> {
                 self.add_problem(&source_map::key_path(path, "timeout"), "requires `ready`");
                 None
             }
-            _ => self
-                .boolean(path, map, "ready")?
-                .then_some(Readiness::ByKind),
+            None => None,
+            Some(_) => {
+                let is_enabled = self.boolean(path, map, "ready");
+                if is_enabled.is_none()
+                    && let Some(problem) = self.problems.last_mut()
+                {
+                    problem.message.push_str(
+                        "; to wait for a condition, use a mapping such as `{condition: Ready}`",
+                    );
+                }
+                is_enabled?.then_some(Readiness::ByKind)
+            }
         };
         Some((readiness?, timeout.unwrap_or(DEFAULT_TIMEOUT)))
     }

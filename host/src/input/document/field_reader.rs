@@ -154,9 +154,13 @@ impl<'a> FieldReader<'a> {
         let path = source_map::key_path(path, key);
         let integer = to_integer(value);
         if integer.is_none() {
+            let hint = self
+                .document
+                .undefined_variable_hint(&path)
+                .unwrap_or_default();
             self.add_problem(
                 &path,
-                format!("must be an integer, not {}", describe_value(value)),
+                format!("must be an integer, not {}{hint}", describe_value(value)),
             );
         }
         integer

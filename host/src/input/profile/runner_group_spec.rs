@@ -150,7 +150,7 @@ pub fn parse_group(
         ..
     } = reader;
     let profile = document
-        .subdocument("loadProfile")
+        .subdocument("loadProfile", movable_keys())
         .map(|subdocument| parse::from_document(subdocument, variables, lenient));
     let profile = match profile {
         Some(Ok(parsed)) => {

@@ -12,7 +12,7 @@ use serde_json::Value;
 use tokio::time::Instant;
 
 use super::{
-    Setup, Step,
+    EXISTING_OBJECT_HINT, Setup, Step,
     object_template::{CRD_KIND, ObjectTemplate, served_resources},
     readiness::{self, condition},
 };
@@ -75,6 +75,8 @@ impl Setup {
         // The user wrote the set-up, so it needs no grants.
         let session = &Arc::new(session.without_grant_checks());
         let mut settled_at = Instant::now();
+        let total: u64 = self.templates().map(|template| template.count).sum();
+        let mut done = 0;
         for step in &self.steps {
             match step {
                 Step::Wait(duration) => {
@@ -89,7 +91,10 @@ impl Setup {
                 } => {
                     let started = Instant::now();
                     let steps = self.steps.get(steps.clone()).unwrap_or_default();
-                    for template in steps.iter().filter_map(Step::template) {
+                    let mut templates: Vec<_> = steps.iter().filter_map(Step::template).collect();
+                    // Check Jobs first: a failed Job may keep the other objects from becoming ready.
+                    templates.sort_by_key(|template| template.first().kind != "Job");
+                    for template in templates {
                         let ready = wait_until_ready(
                             session,
                             template,
@@ -106,9 +111,11 @@ impl Setup {
                         self.options.phase(*entry + 1),
                         template,
                         namespace,
+                        (done, total),
                         listener,
                     )
                     .await;
+                    done += template.count;
                     let created = created.map_err(at(template.location()))?;
                     if created > 0 && template.first().kind == CRD_KIND && !is_simulator {
                         settled_at = Instant::now() + NEW_CRD_PERIOD;
@@ -190,11 +197,13 @@ impl Setup {
 }
 
 /// Creates the objects of a template, and returns their number. Existing namespaces and CRDs are used as they are.
+/// `done` and `total` count the objects of the whole set-up.
 async fn create(
     session: &Arc<Session>,
     phase: String,
     template: &ObjectTemplate,
     run_namespace: &str,
+    (done, total): (u64, u64),
     listener: &dyn SetupListener,
 ) -> Result<u64, ApiFailure> {
     let first = template.first();
@@ -217,7 +226,7 @@ async fn create(
         }
         indices.push(index);
     }
-    let total = indices.len() as u64;
+    let count = indices.len() as u64;
     let options = BulkOptions {
         name: phase,
         rate_per_sec: template.rate_per_sec,
@@ -230,14 +239,14 @@ async fn create(
         let manifest = template.render_for(&resource, index);
         Operation::from_manifest(OperationType::Create, manifest.to_string())
     });
-    let label = format!("setup: {resource}");
-    let on_progress = |created: u64, _: u64| listener.on_progress(&label, created, total);
+    let on_progress = |created: u64, _: u64| {
+        listener.on_progress("setup: creating objects", done + created, total)
+    };
     let outcome = perform_all(session, &options, operations, &on_progress).await?;
     listener.on_created(&options, &outcome);
     if let Some(mut failure) = outcome.error {
         if failure.code == Code::AlreadyExists {
-            let hint = "; the set-up never changes an existing object: delete the object, or put `$run` into its name";
-            failure.message.push_str(hint);
+            failure.message.extend(["; ", EXISTING_OBJECT_HINT]);
         }
         return Err(failure);
     }
@@ -246,7 +255,7 @@ async fn create(
             wait_until_served(session, &template.render(index)).await?;
         }
     }
-    Ok(total)
+    Ok(count)
 }
 
 async fn wait_until_ready(
@@ -266,10 +275,21 @@ async fn wait_until_ready(
                 .unwrap_or_default(),
             name(&manifest),
         );
-        while let Err(reason) = readiness::check(
-            readiness,
-            &session.get(version, kind, namespace, name).await?,
-        ) {
+        let awaits_job = resource.is("batch", "jobs") && readiness::awaits_completion(readiness);
+        let expires = awaits_job && manifest["spec"]["ttlSecondsAfterFinished"].is_number();
+        loop {
+            let object = match session.get(version, kind, namespace, name).await {
+                // The TTL controller has deleted the finished Job.
+                Err(failure) if failure.code == Code::NotFound && expires => break,
+                object => object?,
+            };
+            let Err(reason) = readiness::check(readiness, &object) else {
+                break;
+            };
+            if awaits_job && let Some(reason) = readiness::job_failure(&object) {
+                let message = kperf_text::line(&format!("Job {name} failed: {reason}"));
+                return Err(ApiFailure::new(Code::Conflict, message));
+            }
             let status = kperf_text::line(&format!("{kind} {name} is not ready: {reason}"));
             if started.elapsed() >= timeout {
                 let seconds = kperf_text::seconds(timeout.as_secs_f64());
@@ -296,7 +316,9 @@ async fn exists(
         return Ok(false);
     }
     match session.get(&version, &resource.kind, "", name).await {
-        Ok(object) if object["metadata"]["deletionTimestamp"].is_null() => Ok(true),
+        Ok(object) if object["metadata"]["deletionTimestamp"].is_null() => {
+            check_versions(manifest, &object).map(|()| true)
+        }
         Ok(_) => Err(ApiFailure::new(
             Code::Conflict,
             format!(
@@ -311,6 +333,25 @@ async fn exists(
         }
         Err(failure) => Err(failure),
     }
+}
+
+/// Fails if an existing CRD does not serve all versions of its manifest.
+fn check_versions(manifest: &Value, existing: &Value) -> Result<(), ApiFailure> {
+    let [required, served]: [Vec<String>; 2] = [manifest, existing].map(|definition| {
+        served_resources(definition)
+            .into_iter()
+            .map(|resource| resource.version)
+            .collect()
+    });
+    if required.iter().all(|version| served.contains(version)) {
+        return Ok(());
+    }
+    let message = format!(
+        "the existing {CRD_KIND} {:?} serves the versions {served:?}, but the manifest has {required:?}; \
+         upgrade the CRD, or remove it from the set-up",
+        name(manifest)
+    );
+    Err(ApiFailure::new(Code::Invalid, message))
 }
 
 async fn wait_until_served(session: &Session, definition: &Value) -> Result<(), ApiFailure> {

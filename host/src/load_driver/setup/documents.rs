@@ -1,13 +1,16 @@
 //! Reads the manifests of a set-up entry as `kubectl create -f` does.
 
-use std::sync::Arc;
+use std::{path::Path, sync::Arc};
 
 use anyhow::{anyhow, bail};
 use kperf_text::line;
 use kperf_variables::used_in;
 use serde_json::{Map, Value};
 
-use crate::{input::common_keys::ManifestSource, plugins::file_access::FileAccess};
+use crate::{
+    input::common_keys::{CommonKeys, ManifestSource, SetupObjects},
+    plugins::file_access::FileAccess,
+};
 
 /// The files of a directory that kubectl reads.
 const EXTENSIONS: [&str; 3] = ["json", "yaml", "yml"];
@@ -75,14 +78,20 @@ impl Document {
 }
 
 pub(super) fn read(
-    source: &ManifestSource,
-    location: &str,
+    entry: &SetupObjects,
+    common: &CommonKeys,
     files: &FileAccess,
 ) -> anyhow::Result<Vec<Document>> {
-    let path = match source {
+    let location = common.location(&entry.path);
+    let path = match &entry.source {
+        ManifestSource::File(path)
+            if path.starts_with("http://") || path.starts_with("https://") =>
+        {
+            bail!("{location}: URLs are not supported; download the file, and use its path");
+        }
         ManifestSource::File(path) => path,
         ManifestSource::Inline(manifest) => {
-            let (location, manifest) = (location.to_owned(), manifest.clone());
+            let manifest = manifest.clone();
             return Ok(Document {
                 location,
                 manifest,
@@ -91,7 +100,13 @@ pub(super) fn read(
             .flatten());
         }
     };
-    let unreadable = |failure: kperf_runtime::Failure| anyhow!("{location}: {}", failure.message);
+    let hint = common
+        .document
+        .as_ref()
+        .and_then(|document| document.undefined_variable_hint(&entry.path))
+        .unwrap_or_default();
+    let unreadable =
+        |failure: kperf_runtime::Failure| anyhow!("{location}: {}{hint}", failure.message);
     let mut documents = Vec::new();
     for name in files
         .expand_directory(path, &EXTENSIONS)
@@ -102,6 +117,14 @@ pub(super) fn read(
             .map_err(unreadable)?;
         let location = format!("{location}: {}", line(&name));
         let manifests = parse(&text).map_err(|error| anyhow!("{location}: {error}"))?;
+        if manifests
+            .iter()
+            .any(|manifest| is_kustomization(&name, manifest))
+        {
+            bail!(
+                "{location}: a Kustomization is not a manifest; use the output of `kubectl kustomize`"
+            );
+        }
         let (count, file) = (manifests.len(), Some(Arc::new((line(&name), text))));
         for (number, manifest) in (1..).zip(manifests) {
             let location = match count {
@@ -122,6 +145,16 @@ pub(super) fn read(
         bail!("{location}: {} contains no manifest", line(path));
     }
     Ok(documents)
+}
+
+/// `apiVersion` is optional in a Kustomization. Flux has a custom resource of the same kind.
+fn is_kustomization(file: &str, manifest: &Value) -> bool {
+    match manifest["apiVersion"].as_str() {
+        Some(version) => version.starts_with("kustomize.config.k8s.io/"),
+        None => Path::new(file)
+            .file_stem()
+            .is_some_and(|stem| stem == "kustomization"),
+    }
 }
 
 /// Parses YAML documents, or a stream of JSON objects.

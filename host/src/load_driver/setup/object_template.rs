@@ -165,16 +165,20 @@ impl ObjectTemplate {
         manifest
     }
 
-    /// `ConfigMap settings` or `100 × Widget (w-0, …)`.
+    /// `ConfigMap settings in shop` or `100 × Widget (w-0, …)`.
     pub(super) fn describe(&self) -> String {
         let Manifest { kind, value, .. } = &self.first;
         let name = match value["metadata"]["generateName"].as_str() {
             Some(prefix) if self.first.name.is_empty() => format!("{prefix}*"),
             _ => self.first.name.clone(),
         };
+        let namespace = match self.first.namespace.as_str() {
+            "" => String::new(),
+            namespace => format!(" in {namespace}"),
+        };
         match self.count {
-            1 => format!("{kind} {name}"),
-            count => format!("{count} × {kind} ({name}, …)"),
+            1 => format!("{kind} {name}{namespace}"),
+            count => format!("{count} × {kind} ({name}{namespace}, …)"),
         }
     }
 

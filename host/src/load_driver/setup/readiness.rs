@@ -24,6 +24,28 @@ pub(super) fn check(readiness: &Readiness, object: &Value) -> Result<(), String>
     }
 }
 
+/// Returns whether a Job must complete to be ready.
+pub(super) fn awaits_completion(readiness: &Readiness) -> bool {
+    match readiness {
+        Readiness::ByKind => true,
+        Readiness::Condition(name) => name == "Complete",
+        Readiness::Field { .. } => false,
+    }
+}
+
+/// Returns the reason why a Job has failed. `FailureTarget` is set first, while the Job's pods are terminating.
+pub(super) fn job_failure(job: &Value) -> Option<String> {
+    let failed = ["Failed", "FailureTarget"]
+        .into_iter()
+        .map(|name| condition(job, name))
+        .find(|condition| condition["status"] == "True")?;
+    Some(
+        ["reason", "message"]
+            .map(|key| failed[key].as_str().unwrap_or_default())
+            .join(": "),
+    )
+}
+
 fn check_by_kind(object: &Value) -> Result<(), String> {
     let (status, text) = (&object["status"], |key: &str| {
         object[key].as_str().unwrap_or_default()
