@@ -147,3 +147,15 @@ fn scenario_fails_if_most_requests_fail() {
     let output = kperf.run(&args).assert_exit_code(3);
     assert!(output.text().contains("warmup: only "), "{output:?}");
 }
+
+#[test]
+fn pause_saturates_a_load_with_few_requests() {
+    let kperf = kperf!();
+    let args = "run --sim --plugin stale_list --set resource=nodes --rate 2 --client auto --duration 10s --output json=r.json";
+    let mut load = kperf.start_load(&Vec::from_iter(args.split_whitespace()));
+    send_signal(load.id(), "STOP");
+    std::thread::sleep(std::time::Duration::from_secs(4));
+    send_signal(load.id(), "CONT");
+    let output = load.wait();
+    assert_eq!(kperf.json("r.json")["verdict"], "invalid", "{output:?}");
+}

@@ -257,3 +257,47 @@ fn each_iteration_can_impersonate_another_user() {
         .collect();
     assert_eq!(users, BTreeSet::from(["a0", "a1", "b0", "b1", "fixed"]));
 }
+
+#[test]
+fn search_needs_a_grant_for_the_impersonation_header_but_not_for_as() {
+    let kperf = kperf!();
+    let server = kperf.start_sim(&["--audit-log", "audit.log"]);
+    let cli = ClusterCli {
+        kperf: &kperf,
+        kubeconfig: server.kubeconfig(),
+    };
+    let search = |user: &str, headers: &str, flags: &str| {
+        let requests = format!("[{{request: {{path: {MAPS}, headers: {{{headers}}}}}}}]");
+        kperf.write("p.yaml", &format!("{{version: 1, specs: [{{as: {user}, requests: {requests}}}], thresholds: [response p50 < 60s]}}"));
+        let output = cli.run(&format!(
+            "search p.yaml --from 20 --to 20 --step 1s {flags}"
+        ));
+        let log = std::fs::read_to_string(kperf.path("audit.log")).unwrap();
+        (log.contains(user), output.text())
+    };
+    for (user, flags) in [("tenant-a", ""), ("tenant-b", "--local --runners 2")] {
+        let (was_sent, text) = search(user, "Impersonate-User: other", flags);
+        assert!(!was_sent && text.contains("impersonate:users"), "{text}");
+        let (was_sent, text) = search(user, "", flags);
+        assert!(was_sent, "{text}");
+    }
+}
+
+#[test]
+fn warns_about_a_literal_variable_in_as() {
+    let kperf = kperf!();
+    for (user, warns) in [("$tenat", true), ("t-$random(3)", true), ("$tenant", false)] {
+        let spec =
+            format!("{{as: {user}, total: 1, requests: [{{request: {{path: {MAPS}/$tenant}}}}]}}");
+        kperf.write(
+            "p.yaml",
+            &format!("{{version: 1, variables: {{tenant: a}}, specs: [{spec}]}}"),
+        );
+        let output = kperf.run(&["validate", "p.yaml"]).assert_exit_code(0);
+        assert_eq!(
+            output.text().contains("sent literally"),
+            warns,
+            "{output:?}"
+        );
+    }
+}

@@ -18,7 +18,7 @@ use run_result::rates::{Rates, total_length_ns};
 
 pub use self::measured_phase::MeasuredPhase;
 pub(crate) use self::{
-    failure_findings::{HIGH_ERROR_RATIO, error_ratio_finding},
+    failure_findings::{ERROR_THRESHOLD_ADVICE, HIGH_ERROR_RATIO},
     phase_metrics::{add_rates, cpu_per_request, rate_metrics},
 };
 use crate::{

@@ -268,6 +268,7 @@ fn silent_dry_run(
         allowed_programs: benchmark.allowed_programs.clone(),
         allowed_urls: benchmark.allowed_urls.clone(),
         runners: benchmark.runners.clone(),
+        has_trusted_impersonation: benchmark.has_trusted_impersonation,
         ..Benchmark::new(
             plugin,
             config,

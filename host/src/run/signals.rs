@@ -109,7 +109,7 @@ fn listen() {
         shutdown::request();
         current_run().stop();
         tokio::spawn(exit_if_setup_hangs());
-        print_message("stopping: waiting for in-flight requests; interrupt again to abort them (results are still saved)");
+        print_message("stopping: waiting for any in-flight requests and cleanup; interrupt again to abort the requests (results are still saved)");
         signals.next().await;
         current_run().abort();
         print_message("aborting in-flight requests; interrupt again to exit without results");

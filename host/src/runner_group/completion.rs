@@ -112,12 +112,13 @@ pub(super) fn wait(
     stop: &StopSignal,
     live: &LiveView,
 ) -> Vec<MergedGroup> {
+    let classes = Arc::new(SeriesClasses::default());
     let finished = runtime.block_on(async {
         let observed = pending.iter().filter(|_| observer.is_some());
         let starts = observed.map(|group| group.running.start_time()).collect();
         let waiting = pending
             .into_iter()
-            .map(|group| group.wait(supervision, stop.clone()));
+            .map(|group| group.wait(supervision, stop.clone(), Arc::clone(&classes)));
         tokio::select! {
             finished = join_ordered(waiting) => finished,
             () = show_server_metrics(observer.as_ref(), starts, live) => Vec::new(),
@@ -138,7 +139,7 @@ pub(super) fn wait(
     });
     let (groups, outcomes): (Vec<_>, Vec<_>) =
         runtime.block_on(join_ordered(merging)).into_iter().unzip();
-    let server = observed.map(|observed| combined_server_results(&observed, &outcomes));
+    let server = observed.map(|observed| combined_server_results(&observed, &outcomes, &classes));
     let merged = groups
         .into_iter()
         .zip(outcomes)
@@ -164,11 +165,12 @@ pub(super) fn wait(
 }
 
 impl PendingGroup {
-    /// The status is `Ok(true)` if all runners have finished.
+    /// The status is `Ok(true)` if all runners have finished. Adds the classes that the runners stream to `all_classes`.
     async fn wait(
         mut self,
         supervision: Supervision,
         stop: StopSignal,
+        all_classes: Arc<SeriesClasses>,
     ) -> (Self, Result<bool, ExitError>) {
         let print = |text: &str| terminal::print_message(text);
         let (running, job) = (&mut self.running, &self.run.job);
@@ -219,6 +221,7 @@ impl PendingGroup {
             stop: &abort,
         };
         let (status, stream) = coordinator.run(start_time, finished, &mut on_event).await;
+        all_classes.import(classes.export());
         self.live_results = Some((thresholds, stream));
         (self, status)
     }
@@ -369,6 +372,7 @@ async fn show_server_metrics(
 fn combined_server_results(
     observed: &Observations,
     outcomes: &[Result<GroupResult, ExitError>],
+    classes: &SeriesClasses,
 ) -> ServerResults {
     let reports = outcomes
         .iter()
@@ -380,7 +384,7 @@ fn combined_server_results(
     let mut server = server_metrics::results(observed, &sent);
     let has_metrics = !server.metrics.is_empty();
     let phases = reports.flat_map(|report| &report.report.phases);
-    server.add_latency_breakdown(Some(observed), phases, &SeriesClasses::default());
+    server.add_latency_breakdown(Some(observed), phases, classes);
     if outcomes.len() > 1 && has_metrics {
         server.findings.push(Finding::info(
             code::SERVER_OF_ALL_GROUPS,

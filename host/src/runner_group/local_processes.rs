@@ -29,6 +29,7 @@ use crate::{
         exit_code::{Exit, ExitError, OrExit as _},
     },
     target::{ALLOW_PROTECTED_FLAG, ClusterChoice, TargetChoice},
+    terminal::warn,
 };
 
 /// Prefix of a group's temporary directory.
@@ -225,6 +226,7 @@ impl LocalGroup {
         let store = self.store();
         loop {
             self.reap_exited().await?;
+            self.warn_about_paused_runners();
             let finished = self
                 .runners
                 .iter()
@@ -298,6 +300,22 @@ impl LocalGroup {
             }
         }
         Ok(())
+    }
+
+    /// Detects nothing on systems without `/proc`.
+    fn warn_about_paused_runners(&self) {
+        for (index, runner) in self.runners.iter().enumerate() {
+            let pid = runner.child.id();
+            let is_paused = runner.exit_status.is_none()
+                && std::fs::read_to_string(format!("/proc/{pid}/status"))
+                    .is_ok_and(|status| status.contains("State:\tT"));
+            if is_paused {
+                warn(format_args!(
+                    "runner {}-{index} is paused, so the run cannot finish; resume the runner with `kill -CONT {pid}`",
+                    self.plan.name
+                ));
+            }
+        }
     }
 
     fn signal(&self, signal: Signal) {

@@ -332,3 +332,28 @@ fn rejects_invalid_groups_and_flags_before_starting() {
             "expected PriorityLevel:MatchingPrecedence format, but got exempt",
         ]);
 }
+
+#[test]
+fn warns_once_about_a_paused_runner() {
+    let kperf = kperf!();
+    let name = format!("paused-{}", std::process::id());
+    write_mixed_example(&kperf, |text| {
+        text.replace("name: mixed", &format!("name: {name}"))
+    });
+    let mut group = kperf.start(&[
+        "rg",
+        "run",
+        "--local",
+        "1",
+        "--sim",
+        "--runnergroup=mixed.yaml",
+    ]);
+    let runner = group.wait_until("the runner has started", || {
+        Ok(find_runner_processes(&name).pop().ok_or("no runner")?)
+    });
+    send_signal(runner.pid, "STOP");
+    let warning = format!("runner {name}-0 is paused");
+    group.wait_for_stderr(&warning);
+    send_signal(runner.pid, "CONT");
+    assert_eq!(group.wait().stderr.matches(&warning).count(), 1);
+}

@@ -185,3 +185,29 @@ fn small_shares_add_up_to_the_planned_load() {
         );
     }
 }
+
+#[test]
+fn streaming_group_attributes_the_latency_of_named_requests() {
+    let kperf = kperf!();
+    let flags = [
+        "--sim-faults=latency=50ms",
+        "--threshold=errors count == 0 over 1s",
+    ];
+    let output = run(&kperf, &profile("rate: 20, total: 60"), &flags);
+    let labels = [("load", "overall"), ("component", "apiserver")];
+    let seconds = metric(&kperf.json("r.json"), "added_latency", &labels);
+    assert!(seconds > Some(0.0), "{output:?}");
+}
+
+#[test]
+fn merged_report_does_not_advise_an_existing_threshold() {
+    let kperf = kperf!();
+    let flags = [
+        "--sim-faults=5xx=0.2,seed=7",
+        "--threshold=errors ratio < 1%",
+    ];
+    let _ = run(&kperf, &profile("total: 200, maxRetries: 0"), &flags);
+    let report = kperf.json("r.json");
+    let message = finding(&report, "target/failures").unwrap();
+    assert!(!message.contains("set a threshold"), "{message}");
+}

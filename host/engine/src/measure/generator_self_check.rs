@@ -29,6 +29,8 @@ pub(crate) mod limit {
     pub(super) const LAG_DEGRADED: Duration = Duration::from_millis(1);
     /// A p99 send lag that is as long as many API requests.
     pub(super) const LAG_SATURATED: Duration = Duration::from_millis(20);
+    /// A send lag that is not scheduling noise, however few samples there are.
+    pub(super) const LAG_PAUSED: Duration = Duration::from_secs(2);
     /// Fraction of a latency that may be caused by the engine's own lag. A smaller fraction is within run-to-run
     /// variance.
     pub(super) const OVERHEAD_DEGRADED: f64 = 0.05;
@@ -152,10 +154,16 @@ struct SendLag {
 }
 
 impl SendLag {
-    /// Returns `None` if there are too few samples.
+    /// Returns `None` if there are too few samples, unless they show a pause of the load generator.
     fn new(result: &PhaseResult, tick: Duration) -> Option<Self> {
-        let has_enough_samples = |histogram: &&TimeHistogram| histogram.len() >= limit::MIN_SAMPLES;
         let lag = sum(result.shards.iter().map(|shard| &shard.send_lag));
+        let was_paused = Duration::from_nanos(lag.max()) >= limit::LAG_PAUSED;
+        let min_samples = if was_paused {
+            lag.len().min(limit::MIN_SAMPLES)
+        } else {
+            limit::MIN_SAMPLES
+        };
+        let has_enough_samples = |histogram: &&TimeHistogram| histogram.len() >= min_samples;
         let lag = Some(&lag).filter(has_enough_samples)?;
         let measured_at = |q| Duration::from_nanos(lag.quantile(q).unwrap_or_default());
         // Ticks delay requests by design, so up to one tick does not count as lag.

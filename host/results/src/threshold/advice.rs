@@ -3,10 +3,11 @@
 use kperf_report::{Finding, Report};
 
 use crate::{
-    names::metric, report_builder::error_ratio_finding, threshold::ThresholdSpec, workflow_results,
+    names::metric, report_builder::ERROR_THRESHOLD_ADVICE, threshold::ThresholdSpec,
+    workflow_results,
 };
 
-/// The findings are built before the report has thresholds, so this builds them again without the advice.
+/// The findings are built before the report has thresholds, so they always include the advice.
 pub(crate) fn remove_redundant(report: &mut Report) {
     let thresholds = report.thresholds.iter();
     let specs: Vec<ThresholdSpec> = thresholds
@@ -20,17 +21,17 @@ pub(crate) fn remove_redundant(report: &mut Report) {
     let limits_failed_iterations = on_workflows
         .iter()
         .any(|spec| spec.is_error_ratio() || spec.is_on(metric::WORKFLOW_FAILED));
+    if limits_errors {
+        for finding in &mut report.findings {
+            finding.message = finding.message.replace(ERROR_THRESHOLD_ADVICE, "");
+        }
+    }
     let phases = Vec::from_iter(&report.phases);
-    let is_load = phases.iter().all(|phase| !phase.is_bulk());
     // Findings that were copied from runners, or from a benchmark's runner group, describe only a part of the run.
     let runners = report
         .metrics
         .iter()
         .find(|metric| metric.name == metric::RUNNERS);
-    if limits_errors && runners.is_none() {
-        let finding = error_ratio_finding(&report.overall, is_load, false);
-        replace(&mut report.findings, finding);
-    }
     if limits_failed_iterations && runners.is_none_or(|runners| runners.label("load").is_none()) {
         let findings = workflow_results::failure_findings(&phases, false);
         replace(&mut report.findings, findings);

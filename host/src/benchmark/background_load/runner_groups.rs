@@ -88,6 +88,11 @@ impl Host {
         self.configure_streaming(&mut group, request);
         self.check_load_grants(&request.name, &request.profile, group.phases())?;
         for grant in &group.grants {
+            // Only the runners' service account gets this permission; their generators have the grants of the run.
+            if self.benchmark.has_trusted_impersonation && grant.to_string() == "impersonate:users"
+            {
+                continue;
+            }
             self.session
                 .authorize_grant(grant)
                 .map_err(to_plugin_failure)?;

@@ -269,8 +269,13 @@ impl FieldReader<'_> {
 
     fn user(&mut self, path: &str, map: &Mapping) -> Option<String> {
         let user = self.string(path, map, "as")?;
+        let path = source_map::key_path(path, "as");
+        if user.trim_end_matches('$').contains('$') {
+            let message = "the user name is sent literally, including `$`; declare the variable in `variables`, or use the \
+                           request header `Impersonate-User` for built-in variables such as `$random(3)`";
+            self.warnings.push(self.document.problem(&path, message));
+        }
         if HeaderValue::from_str(&user).is_err() {
-            let path = source_map::key_path(path, "as");
             self.add_problem(
                 &path,
                 "the user name contains characters that are not allowed in an HTTP header",
