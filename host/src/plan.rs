@@ -157,6 +157,13 @@ impl<'a> Resolver<'a> {
         let prometheus = request.prometheus.clone().map(|config| {
             PrometheusSource::new(config, request.queries_file.as_deref(), &mut self.plugins)
         });
+        let thresholds = [&common.thresholds[..], &request.thresholds].concat();
+        for warning in thresholds
+            .iter()
+            .filter_map(|threshold| threshold.ratio_warning())
+        {
+            (self.warn)(Warning::General(warning));
+        }
         Ok(Job {
             labels: request.labels.clone(),
             variable_facts: common.variable_facts.clone(),
@@ -166,7 +173,7 @@ impl<'a> Resolver<'a> {
             server: request.server,
             prometheus: prometheus.transpose().or_exit(Exit::Usage)?,
             timeout: request.timeout,
-            thresholds: [&common.thresholds[..], &request.thresholds].concat(),
+            thresholds,
             outputs,
             summary_on_stderr: request.summary_on_stderr,
             ..Job::new(

@@ -228,3 +228,31 @@ fn rejects_typos_and_options_without_an_effect() {
         assert!(text.contains(expected), "{expected}: {text}");
     }
 }
+
+#[test]
+fn creations_without_a_response_abort_an_operator_benchmark() {
+    let command = [
+        "run",
+        "--sim-faults=latency=3s",
+        "--interval=100ms",
+        "--server-metrics=off",
+    ];
+    for threshold in [
+        "create_to_ready max < 100ms abort",
+        "api_call_latency max < 100ms abort",
+    ] {
+        let (_, report) = run(&command, &operator(threshold), 3);
+        assert_aborted_by(&report, threshold);
+        // A value from a response would include the whole latency.
+        assert!(result(&report, threshold)["measured"].as_f64().unwrap() < 3.0);
+    }
+}
+
+#[test]
+fn name_of_a_measured_load_is_rejected_with_its_phases() {
+    let command = ["run", r#"--threshold=errors count == 0 abort in "reads""#];
+    let text = run(&command, &incident(8, json!([]), json!([])), 2)
+        .0
+        .text();
+    assert!(text.contains(r#""reads during""#), "{text}");
+}

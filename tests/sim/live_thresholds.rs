@@ -236,6 +236,8 @@ fn invalid_thresholds_are_rejected_with_their_line() {
             "{expression: failed < 1, delayAbortEval: 5s}",
             "requires `abortOnFail: true`",
         ),
+        ("kubernetes-api-slo", "the preset `kubernetes-api-slos`?"),
+        (r#"response{load="a"} p99 < 1s"#, r#"in "NAME""#),
         ("{preset: slos}", "expected `kubernetes-api-slos`"),
     ] {
         let profile = profile("total: 1", GET, &["dropped == 0", item]);
@@ -295,4 +297,38 @@ fn thresholds_of_a_spec_that_never_ran_do_not_pass() {
             (r#"errors count == 0 in "load-2""#, false)
         ]
     );
+}
+
+#[test]
+fn timeouts_below_the_limit_fail_the_preset() {
+    let list = "{request: {method: GET, path: /api/v1/namespaces/default/pods}}";
+    let profile = profile("rate: 20, total: 2", list, &["kubernetes-api-slos"]);
+    let flags = [
+        "--sim-faults=latency=2s",
+        "--deadline=200ms",
+        "--server-metrics=off",
+    ];
+    let kperf = kperf!();
+    let _ = run(&kperf, &profile, &flags);
+    let result = &kperf.json("r.json")["thresholds"][0];
+    assert_eq!(result["passed"], false);
+    assert!(
+        result["reason"].as_str().unwrap().contains("timed out"),
+        "{result}"
+    );
+}
+
+#[test]
+fn warns_about_thresholds_that_cannot_fail_or_abort() {
+    let thresholds = [
+        "errors ratio < 5",
+        "response p99 < 1s over 5m abort",
+        "failed == 0 abort after 1h",
+        "errors count == 0 over 5m abort",
+        "errors ratio < 0.5 over 5s abort",
+    ];
+    let profile = profile("rate: 5, duration: 40s", GET, &thresholds);
+    let output = run(&kperf!(), &profile, &["--dry-run"]).assert_exit_code(0);
+    output.assert_stderr_contains(&["`5%`?", "shorten the window", "shorten the delay"]);
+    assert_eq!(output.stderr.matches("the threshold `").count(), 3);
 }

@@ -9,6 +9,7 @@ pub mod bulk;
 pub mod cleanup;
 pub(crate) mod object_operation;
 mod owned_namespaces;
+pub mod pending_operations;
 mod pod_security_labels;
 pub(crate) mod raw_get_and_exec;
 mod retry_stats;
@@ -52,6 +53,7 @@ pub struct Session {
     terminating: Mutex<BTreeSet<String>>,
     objects: Arc<Mutex<RunObjects>>,
     timings: Arc<RequestTimings>,
+    pending: pending_operations::PendingOperations,
     rejections: Mutex<Rejections>,
     /// Whether the cluster's default policy rejects pods that the Pod Security level `baseline` allows. Determined on
     /// first use.
@@ -87,6 +89,7 @@ impl Session {
             terminating: Mutex::default(),
             objects: Arc::new(Mutex::new(RunObjects::with_timings(Arc::clone(&timings)))),
             timings,
+            pending: Default::default(),
             rejections: Mutex::default(),
             strict_default: OnceCell::new(),
             epoch,

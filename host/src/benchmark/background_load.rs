@@ -173,6 +173,8 @@ impl Host {
         let thresholds =
             run_thresholds(&name, &profile).map_err(|error| invalid_load(&name, error))?;
         self.thresholds.check(&thresholds)?;
+        self.thresholds
+            .check_phase_names(&name, &phase_names(&name, &profile))?;
         Ok(LoadRequest {
             thresholds,
             name,
@@ -362,13 +364,25 @@ fn parse_profile(
 }
 
 fn run_thresholds(load: &str, profile: &Profile) -> Result<Vec<ThresholdSpec>, ParseError> {
-    let thresholds = profile.specs.iter().enumerate().flat_map(|(index, spec)| {
-        let phase = phase_name(load, spec.name.as_deref(), index, profile.specs.len() > 1);
-        spec.thresholds
-            .iter()
-            .map(move |threshold| threshold.in_load(&phase))
-    });
+    let thresholds = profile
+        .specs
+        .iter()
+        .zip(phase_names(load, profile))
+        .flat_map(|(spec, phase)| {
+            spec.thresholds
+                .iter()
+                .map(move |threshold| threshold.in_load(&phase))
+        });
     thresholds.collect()
+}
+
+fn phase_names(load: &str, profile: &Profile) -> Vec<String> {
+    profile
+        .specs
+        .iter()
+        .enumerate()
+        .map(|(index, spec)| phase_name(load, spec.name.as_deref(), index, profile.specs.len() > 1))
+        .collect()
 }
 
 fn phase_name(load: &str, spec: Option<&str>, index: usize, is_multi_phase: bool) -> String {

@@ -35,6 +35,22 @@ impl PluginThresholds {
             .map_err(|error| failure("invalid", error.to_string()))
     }
 
+    /// Fails if a threshold of the run names this load instead of one of its phases.
+    pub(super) fn check_phase_names(&self, load: &str, phases: &[String]) -> Result<(), Failure> {
+        let specs = self.live.run_specs();
+        match specs.iter().find(|spec| spec.load() == Some(load)) {
+            Some(spec) if phases.iter().all(|phase| phase != load) => {
+                let message = format!(
+                    "the threshold `{}` can never pass: `in` selects a phase; write one of \"{}\"",
+                    spec.expression(),
+                    phases.join("\", \"")
+                );
+                Err(failure("invalid", message))
+            }
+            _ => Ok(()),
+        }
+    }
+
     pub(super) fn monitor(&self, part: String, expressions: &[String]) -> Result<(), Failure> {
         if part.len() > MAX_PART_BYTES {
             return Err(failure(

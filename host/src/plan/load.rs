@@ -248,6 +248,9 @@ impl Resolver<'_> {
             }
             checked => checked.or_exit(Exit::Usage)?,
         }
+        for warning in PlannedLoad::new(phases).abort_warnings(&job.thresholds) {
+            warn(warning);
+        }
         // A third-party generator may read the label `namespace`.
         let is_builtin = phases
             .iter()

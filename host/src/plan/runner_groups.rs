@@ -15,6 +15,7 @@ use crate::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     },
+    run::PlannedLoad,
     run::prepared_run::Job,
     runner_group::{
         Group, GroupOptions, Launcher, Site, SpecUri, Supervision, connect, find_groups,
@@ -89,6 +90,7 @@ impl GroupRequest {
                 check_untrusted_load(&group).or_exit(Exit::Usage)?;
             }
             check_thresholds(&job, group.phases(), true).or_exit(Exit::Usage)?;
+            live.warn_all(&PlannedLoad::new(group.phases()).abort_warnings(&job.thresholds));
             live.warn_all(&group.warnings);
             groups.push(group);
             jobs.push(job);

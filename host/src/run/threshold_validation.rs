@@ -143,6 +143,31 @@ impl<'a> PlannedLoad<'a> {
         Ok(())
     }
 
+    /// Returns a warning for each threshold that could abort only after the end of its load.
+    #[must_use]
+    pub fn abort_warnings(&self, thresholds: &[ThresholdSpec]) -> Vec<String> {
+        thresholds
+            .iter()
+            .filter_map(|threshold| threshold.late_abort_warning(self.duration(threshold.load())?))
+            .collect()
+    }
+
+    /// The duration of one load or of all. `None` if a load has only a `total`.
+    fn duration(&self, load: Option<&str>) -> Option<Duration> {
+        self.phases
+            .iter()
+            .filter(|phase| load.is_none_or(|load| load == phase.config.name))
+            .try_fold(Duration::ZERO, |total, phase| {
+                let duration = phase.config.duration?;
+                let is_concurrent = phase.own_connections.is_some();
+                Some(if is_concurrent {
+                    total.max(duration)
+                } else {
+                    total.saturating_add(duration)
+                })
+            })
+    }
+
     fn options_problem(&self, threshold: &ThresholdSpec) -> Option<String> {
         window_problem(threshold, self.interval)
     }
@@ -281,8 +306,12 @@ fn series_label_problem(threshold: &ThresholdSpec) -> Option<String> {
     let label = threshold
         .required_labels()
         .find(|label| !matches!(*label, "name" | "series"))?;
+    let hint = match label {
+        "load" | "phase" => r#"select a load with a suffix, as in `response p99 < 1s in "NAME"`"#,
+        _ => r#"select a request by its name, as in `response{name="NAME"}`"#,
+    };
     Some(format!(
-        "the series of a load have no label `{label}`; select a request by its name, as in `response{{name=\"NAME\"}}`"
+        "the series of a load have no label `{label}`; {hint}"
     ))
 }
 

@@ -418,7 +418,14 @@ async fn run_action(
         if shared.is_stopped() {
             break;
         }
-        match shared.session.perform(operation).await {
+        let mut started = None;
+        let on_send = |series: &str| {
+            if let Some(recent) = &shared.recorder.lock().recent {
+                recent.record_start(series);
+                started = Some(series.to_owned());
+            }
+        };
+        match shared.session.perform(operation, on_send).await {
             Ok(outcome) => {
                 let scheduled = next_scheduled.unwrap_or(outcome.sent_at);
                 let mut recorder = shared.recorder.lock();
@@ -434,7 +441,12 @@ async fn run_action(
             }
             Err(failure) if failure.code == Code::Interrupted => shared.stop_with(&failure),
             Err(failure) => {
-                shared.recorder.lock().record_unsent(&failure);
+                let mut recorder = shared.recorder.lock();
+                recorder.record_unsent(&failure);
+                if let Some(recent) = &recorder.recent {
+                    recent.record_unsent(started.as_deref(), &failure);
+                }
+                drop(recorder);
                 if shared.stop_on_failure || failure.code == Code::Denied {
                     shared.stop_with(&failure);
                 }

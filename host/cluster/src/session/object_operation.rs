@@ -20,6 +20,7 @@ use crate::{
     },
     object_tracking::request_timing::{RequestTiming, Write},
     session::Session,
+    session::pending_operations::PendingOperation,
 };
 
 /// Maximum number of retries after a conflict with another client's write. The API server uses the same number.
@@ -179,9 +180,12 @@ impl PreparedOperation {
 impl Session {
     /// Performs an operation. Fails only if no request could be sent, for example because of a malformed manifest, an
     /// unknown kind or a missing grant. Such a failure does not appear in any report.
+    ///
+    /// Calls `on_send` with the name of the series before the first attempt.
     pub(crate) async fn perform(
         &self,
         operation: &Operation,
+        mut on_send: impl FnMut(&str),
     ) -> Result<OperationOutcome, ApiFailure> {
         let stop = self.stop();
         let mut conflict_retries = 0;
@@ -195,6 +199,9 @@ impl Session {
                 () = stop.aborted() => return Err(ApiFailure::interrupted()),
                 prepared = self.prepare(operation) => prepared?,
             };
+            if conflict_retries == 0 {
+                on_send(prepared.request.series());
+            }
             let mut outcome = self.execute(&prepared).await;
             let max_retries = match (is_volume_change, prepared.is_pinned) {
                 (true, _) => MAX_VOLUME_CONFLICT_RETRIES,
@@ -221,6 +228,12 @@ impl Session {
             self.record_creation(&prepared.resource, &prepared.namespace, &prepared.name);
         }
         let sent_at = Instant::now();
+        let pending = self.pending.insert(PendingOperation {
+            resource: Arc::clone(&prepared.resource),
+            op_type: prepared.op_type,
+            may_create: prepared.may_create,
+            sent_at,
+        });
         let RetryOutcome {
             result,
             retries,
@@ -231,6 +244,7 @@ impl Session {
             outcome = self.send(prepared, stop) => outcome,
         };
         let completed_at = Instant::now();
+        drop(pending);
         let is_outcome_known = match &result {
             Ok(_) => true,
             Err(failure) => !may_have_executed && !failure.may_have_executed,

@@ -69,7 +69,8 @@ impl ApiCall {
             .fold(0, u64::saturating_add);
         let times = match rejected {
             0 => calls.response_time,
-            _ => without_fastest(&calls.response_time, rejected),
+            // A histogram does not show which samples are rejections. Removing the fastest never understates a percentile.
+            _ => histogram::histogram(&without_fastest(&calls.response_time, rejected)),
         };
         Distribution {
             name: metric::API_CALL_LATENCY.to_string(),
@@ -80,15 +81,36 @@ impl ApiCall {
     }
 }
 
-/// A histogram does not show which samples are rejections. Removing the fastest samples never understates a percentile.
-fn without_fastest(times: &Histogram, mut excess: u64) -> Histogram {
+/// The number of samples of `calls` that are timeouts. A report does not show which series make up a kind of call, so
+/// this counts the samples that equal a timeout of any series. The timeouts of a series are its slowest samples.
+pub(super) fn count_timeouts(calls: &Distribution, report: &Report) -> u64 {
+    let mut timeouts = TimeHistogram::default();
+    for series in report.series.iter().filter(|series| series.failed > 0) {
+        let times = &series.response_time;
+        let responses = series
+            .succeeded
+            .max(times.count.saturating_sub(series.failed));
+        timeouts.add(&without_fastest(times, responses));
+    }
+    let timeouts: BTreeMap<u64, u64> = timeouts
+        .counts()
+        .map(|(bucket, count)| (bucket.highest(), count))
+        .collect();
+    let samples = histogram::decode(&calls.times).unwrap_or_default();
+    samples
+        .counts()
+        .filter_map(|(bucket, count)| Some(count.min(*timeouts.get(&bucket.highest())?)))
+        .sum()
+}
+
+fn without_fastest(times: &Histogram, mut excess: u64) -> TimeHistogram {
     let buckets = histogram::decode(times).unwrap_or_default();
     let remaining = buckets.counts().map(|(bucket, count)| {
         let removed = count.min(excess);
         excess -= removed;
         (bucket, count - removed)
     });
-    histogram::histogram(&TimeHistogram::from_counts(remaining))
+    TimeHistogram::from_counts(remaining)
 }
 
 /// What the requests of a series are.

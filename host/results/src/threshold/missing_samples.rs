@@ -7,7 +7,7 @@ use kperf_formats::report_names::MetricName;
 use kperf_report::{Distribution, Histogram, Phase, Report, Series};
 use run_result::workflow::{self, NAME_LABEL, Workflow};
 
-use super::{Statistic, Subject, ThresholdSpec, workflows};
+use super::{Statistic, Subject, ThresholdSpec, api_slos, workflows};
 use crate::{histogram, names::metric, workflow_results};
 
 /// Up to this ratio of failures does not affect latency thresholds.
@@ -63,6 +63,7 @@ impl<'a> Population<'a> {
 
     fn from_api_calls(calls: &'a Distribution, report: &Report) -> Self {
         Self {
+            timed_out: api_slos::count_timeouts(calls, report),
             failed: calls.missing,
             never_sent_ratio: never_sent_ratio(report, &[&report.overall]),
             ..Self::new("requests", &calls.times)

@@ -10,7 +10,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use kperf_engine::phase_result::{Interval, Series};
+use kperf_engine::phase_result::Interval;
 use kperf_report::{Finding, Report, Threshold};
 
 use self::{
@@ -66,7 +66,6 @@ impl MonitoredThreshold {
             .iter()
             .map(|series| kind_of(&series.name))
             .collect();
-        let requests: Vec<(&Series, &SeriesKind)> = interval.series.iter().zip(&kinds).collect();
         for target in Target::all(&self.spec, interval, &kinds) {
             self.trackers
                 .entry(target)
@@ -74,8 +73,9 @@ impl MonitoredThreshold {
         }
         let mut failure = None;
         for (target, tracker) in &mut self.trackers {
-            let measured = target.measure(&self.spec, interval, &requests);
-            failure = failure.or(tracker.observe(interval, measured, step));
+            let measured = target.measure(interval, &kinds);
+            let waiting = target.waiting(&self.spec, step, kind_of);
+            failure = failure.or(tracker.observe(interval, measured, waiting, step));
         }
         failure
     }

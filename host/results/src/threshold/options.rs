@@ -6,7 +6,7 @@ use kperf_engine::phase_result::counter;
 use kperf_formats::go_duration;
 
 use super::{
-    Operator, Statistic, Subject, ThresholdSpec,
+    Operator, Statistic, Subject, ThresholdSpec, Unit,
     load_metric_names::{is_series_counter, is_workflow_result},
     selector::names_match,
 };
@@ -135,6 +135,31 @@ impl ThresholdSpec {
             "the intervals of stored reports have no latency histograms and no workflows, so a \
              window works only with `errors`, `achieved_rate` and request counters; remove the window",
         )
+    }
+
+    /// Returns a warning if the threshold cannot abort a load that lasts for `length`.
+    pub fn late_abort_warning(&self, length: Duration) -> Option<String> {
+        let delay = self.options.abort_after?;
+        // A count or a maximum can fail in a partial window.
+        let window = self
+            .options
+            .window
+            .filter(|_| !self.is_irreversible(f64::INFINITY));
+        let earliest = delay.max(window.unwrap_or_default());
+        let cause = if earliest == delay { "delay" } else { "window" };
+        (earliest > length).then(|| format!(
+            "the threshold `{}` cannot abort the load, which lasts only {}; shorten the {cause}",
+            kperf_text::line(&self.expression), kperf_text::seconds(length.as_secs_f64())
+        ))
+    }
+
+    /// Returns a warning if the limit of an error ratio seems to lack its percent sign.
+    pub fn ratio_warning(&self) -> Option<String> {
+        let always_holds = self.is_upper_bound() && self.operator.holds(1.0, self.limit);
+        (self.is_error_ratio() && self.unit == Unit::Plain && always_holds).then(|| format!(
+            "the threshold `{}` can never fail, because a ratio is at most 1; did you mean `{}%`?",
+            kperf_text::line(&self.expression), self.limit
+        ))
     }
 
     pub(super) fn is_on(&self, metric: &str) -> bool {

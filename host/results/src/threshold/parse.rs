@@ -52,7 +52,7 @@ pub(super) fn parse_expression(
     let mut spec = if parser.keyword(API_SLOS_PRESET) {
         ThresholdSpec::api_slos(expression)
     } else {
-        parser.comparison(limit)?
+        parser.comparison(limit).map_err(suggest_preset)?
     };
     parser.skip_spaces();
     let options_start = parser.position;
@@ -68,6 +68,22 @@ pub(super) fn parse_expression(
         Ok(spec),
         |problem| Err(parser.error(options_start, problem)),
     )
+}
+
+fn suggest_preset(mut error: ParseError) -> ParseError {
+    let first_word = error
+        .expression
+        .split_whitespace()
+        .next()
+        .unwrap_or_default()
+        .to_lowercase();
+    if first_word.trim_end_matches('s').ends_with("slo") {
+        error.message = format!(
+            "{}; did you mean the preset `{API_SLOS_PRESET}`?",
+            error.message
+        );
+    }
+    error
 }
 
 /// The input, and the current position in bytes.

@@ -55,7 +55,7 @@ impl BulkIntervals {
         let length = std::mem::replace(&mut *self.interval_start.lock(), Instant::now()).elapsed();
         let series = self.requests.take();
         let sent: u64 = series.iter().map(|series| series.sent).sum();
-        // A bulk counts a request when it finishes. A stalled bulk must not look idle, because idle windows are skipped.
+        // An operation can stall before it is sent. The bulk must not look idle, because idle windows are skipped.
         let is_busy = self
             .unfinished
             .upgrade()

@@ -5,7 +5,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use kperf_cluster::{Session, api::Resource, object_tracking::ObjectRecord};
+use kperf_cluster::{
+    OperationType, Session, api::Resource, object_tracking::ObjectRecord,
+    session::pending_operations::PendingOperation,
+};
 use kperf_engine::StopSignal;
 use kperf_results::threshold::ObjectProgress;
 use kperf_runtime::{Failure, failure};
@@ -79,7 +82,27 @@ impl Transition {
         let mut values = Vec::new();
         self.named
             .for_each(|object| values.extend(self.value_ns(object, now_ns)));
+        // An object has no timing until the response to its request arrives.
+        for pending in self.session.pending_operations() {
+            if self.starts_with(&pending) {
+                values.push(now_ns.saturating_sub(self.session.ns_since_start(pending.sent_at)));
+            }
+        }
         values
+    }
+
+    fn starts_with(&self, operation: &PendingOperation) -> bool {
+        operation
+            .resource
+            .is(&self.resource.group, &self.resource.plural)
+            && match self.request {
+                Request::Create => operation.may_create,
+                Request::Update => matches!(
+                    operation.op_type,
+                    OperationType::Apply | OperationType::Update | OperationType::Patch(_)
+                ),
+                Request::Delete => operation.op_type == OperationType::Delete,
+            }
     }
 
     fn value_ns(&self, object: &ObjectRecord, now_ns: u64) -> Option<u64> {

@@ -23,13 +23,25 @@ use crate::{
 const MAX_MESSAGES: usize = 20;
 /// Maximum number of distinct error classes, as in the load engine.
 const MAX_CLASSES: usize = 64;
+const UNSENT_SERIES: &str = "not sent";
 const OTHER_CLASSES: &str = "unknown/other";
 
-/// The requests of a bulk that have finished since they were last taken.
+/// The requests of a bulk that were sent or have finished since they were last taken.
 #[derive(Clone, Debug, Default)]
 pub struct RecentRequests(Arc<Mutex<Recorder>>);
 
 impl RecentRequests {
+    pub(super) fn record_start(&self, series: &str) {
+        self.0.lock().series_mut(series).sent += 1;
+    }
+
+    /// `started` is the series of an earlier attempt, which must not remain in flight.
+    pub(super) fn record_unsent(&self, started: Option<&str>, failure: &ApiFailure) {
+        self.0
+            .lock()
+            .record_failure(started.unwrap_or(UNSENT_SERIES), failure);
+    }
+
     pub fn take(&self) -> Vec<Series> {
         std::mem::take(&mut *self.0.lock())
             .series
@@ -73,17 +85,24 @@ impl Recorder {
         is_late: bool,
     ) {
         if let Some(recent) = &self.recent {
-            recent.0.lock().record_sent(outcome, scheduled, is_late);
+            recent.0.lock().record_response(outcome, scheduled, is_late);
         }
+        self.series_mut(&outcome.series).sent += 1;
+        self.record_response(outcome, scheduled, is_late);
+    }
+
+    fn series_mut(&mut self, name: &str) -> &mut Series {
+        self.series
+            .entry(name.to_owned())
+            .or_insert_with(|| Series::empty(name))
+    }
+
+    fn record_response(&mut self, outcome: &OperationOutcome, scheduled: Instant, is_late: bool) {
         let ns_since = |from: Instant| {
             let time = outcome.completed_at.saturating_duration_since(from);
             u64::try_from(time.as_nanos()).unwrap_or(u64::MAX)
         };
-        let series = self
-            .series
-            .entry(outcome.series.clone())
-            .or_insert_with(|| Series::empty(&outcome.series));
-        series.sent += 1;
+        let series = self.series_mut(&outcome.series);
         for (name, count) in [
             (counter::RETRIES, u64::from(outcome.retries)),
             (counter::LATE, u64::from(is_late)),
@@ -106,10 +125,7 @@ impl Recorder {
 
     /// Records an operation that was not sent. It is counted in a separate series, because its request is unknown.
     pub(super) fn record_unsent(&mut self, failure: &ApiFailure) {
-        if let Some(recent) = &self.recent {
-            recent.0.lock().record_unsent(failure);
-        }
-        self.record_failure("not sent", failure);
+        self.record_failure(UNSENT_SERIES, failure);
     }
 
     fn record_failure(&mut self, name: &str, failure: &ApiFailure) {

@@ -87,10 +87,7 @@ impl ConcurrentLoads {
         {
             return None;
         }
-        let is_alone = self.loads.values().filter(|load| load.has_joined).count() <= 1;
         let (sum, mut step) = self.pop_fragment().or_else(|| self.pop_sum())?;
-        // The requests of the other loads are still in flight.
-        step.starts_phase &= is_alone;
         step.start = self.elapsed;
         self.elapsed = self.elapsed.saturating_add(sum.length);
         step.end = self.elapsed;
@@ -137,7 +134,8 @@ impl ConcurrentLoads {
             step.sending = step.sending.max(other.sending);
             step.pause = step.pause.max(other.pause);
             step.ends_in_pause |= other.ends_in_pause;
-            step.starts_phase &= other.starts_phase;
+            step.waiting_requests.extend(other.waiting_requests);
+            step.waiting_iterations.extend(other.waiting_iterations);
             (sum, step)
         })
     }

@@ -6,7 +6,7 @@ use kperf_engine::phase_result::{Interval, Series, counter};
 use kperf_report::{self as report, Metric, Phase, Report};
 use run_result::rates::Rates;
 
-use super::{in_flight::Flow, window::Slice};
+use super::{in_flight::Waiting, timeline::Step, window::Slice};
 use crate::{
     names::metric,
     report_builder,
@@ -59,47 +59,56 @@ impl Target {
         }
     }
 
-    /// Returns the target's measurements in the interval, and the flow that shows its requests in flight.
-    pub(super) fn measure(
-        &self,
-        spec: &ThresholdSpec,
-        interval: &Interval,
-        requests: &[(&Series, &SeriesKind)],
-    ) -> (Series, Flow) {
+    fn includes(&self, series: &str, kind: &SeriesKind) -> bool {
+        match self {
+            Self::AllRequests => true,
+            Self::Series(name) => name == series,
+            Self::ApiCall(call) => matches!(kind, SeriesKind::ApiCall(other) if other == call),
+            Self::Workflow(_) => false,
+        }
+    }
+
+    fn is_workflow(&self, workflow: &str) -> bool {
+        matches!(self, Self::Workflow(name) if name == workflow)
+    }
+
+    /// Returns the target's measurements in the interval. `kinds` are those of the interval's series.
+    pub(super) fn measure(&self, interval: &Interval, kinds: &[SeriesKind]) -> Series {
         let mut sum = Series::empty(match self {
             Self::Series(name) | Self::Workflow(name) => name,
             Self::AllRequests | Self::ApiCall(_) => "overall",
         });
-        let mut flow = Flow::default();
-        let mut count = |series: &Series| {
-            flow.sent = flow.sent.saturating_add(series.sent);
-            flow.finished = flow.finished.saturating_add(finished(series));
-        };
-        for (series, kind) in requests {
-            let is_selected = match self {
-                Self::AllRequests => true,
-                Self::Series(name) => *name == series.name,
-                Self::ApiCall(call) => matches!(kind, SeriesKind::ApiCall(other) if other == call),
-                Self::Workflow(_) => false,
-            };
-            if is_selected {
+        for (series, kind) in interval.series.iter().zip(kinds) {
+            if self.includes(&series.name, kind) {
                 sum.merge(series);
             }
+        }
+        for workflow in &interval.workflows {
+            if self.is_workflow(&workflow.name) {
+                sum.merge(workflow);
+            }
+        }
+        sum
+    }
+
+    /// Returns the target's requests or iterations in flight, without held watches.
+    pub(super) fn waiting(
+        &self,
+        spec: &ThresholdSpec,
+        step: &Step,
+        kind_of: &dyn Fn(&str) -> SeriesKind,
+    ) -> Vec<Waiting> {
+        let requests = step.waiting_requests.iter().filter(|waiting| {
+            let kind = kind_of(&waiting.name);
             // A workflow may think for longer than a window, so only its requests show whether it is idle.
-            let is_step = matches!(self, Self::Workflow(name) if !spec.is_latency() && is_step_of(series, name));
-            if (is_selected || is_step) && **kind != (SeriesKind::Watch { is_held: true }) {
-                count(series);
-            }
-        }
-        let is_selected =
-            |workflow: &&Series| matches!(self, Self::Workflow(name) if *name == workflow.name);
-        for workflow in interval.workflows.iter().filter(is_selected) {
-            sum.merge(workflow);
-            if spec.is_latency() {
-                count(workflow);
-            }
-        }
-        (sum, flow)
+            let is_step = matches!(self, Self::Workflow(name) if !spec.is_latency() && is_step_of(&waiting.name, name));
+            (is_step || self.includes(&waiting.name, &kind)) && kind != (SeriesKind::Watch { is_held: true })
+        });
+        let iterations = step
+            .waiting_iterations
+            .iter()
+            .filter(|waiting| spec.is_latency() && self.is_workflow(&waiting.name));
+        requests.chain(iterations).cloned().collect()
     }
 
     /// Builds the report of a run that consists of the window alone.
@@ -138,6 +147,7 @@ impl Target {
             Self::ApiCall(call) => {
                 let calls = call.distribution(series(), finished(&window.series));
                 report.distributions.push(calls);
+                report.series.push(series());
             }
         }
         // If every client was busy during the whole window, the dropped arrivals are compared with the finished requests.
@@ -155,7 +165,7 @@ pub(super) fn finished(series: &Series) -> u64 {
 }
 
 /// The series of a step is called `WORKFLOW/STEP`.
-fn is_step_of(series: &Series, workflow: &str) -> bool {
-    let step = series.name.strip_prefix(workflow);
+fn is_step_of(series: &str, workflow: &str) -> bool {
+    let step = series.strip_prefix(workflow);
     step.is_some_and(|step| step.starts_with('/'))
 }

@@ -1,6 +1,6 @@
 use std::{iter, time::UNIX_EPOCH};
 
-use kperf_engine::phase_result::{Counters, counter};
+use kperf_engine::phase_result::{Counters, Series, counter};
 use kperf_report::EndState;
 use run_result::GENERATOR_SATURATED;
 
@@ -646,5 +646,49 @@ fn objects_abort_once_the_failure_is_certain_or_significant() {
             aborts,
             "{expression}: {progress:?}"
         );
+    }
+}
+
+#[test]
+fn responses_of_another_series_or_load_do_not_hide_a_stall() {
+    let mut mixed = stall("create", 20);
+    for interval in &mut mixed {
+        interval.series.push(series("get", 100, 0, 10));
+    }
+    assert_eq!(
+        aborted_after("response max < 1500ms abort", &[mixed]),
+        Some(3)
+    );
+    let loads = [("a", 0, healthy(9)), ("b", 0, stall("get", 9))];
+    let stalled = run_concurrently("response p99 < 1s over 5s", &loads);
+    assert!(
+        stalled.reason.contains("measured at least 8"),
+        "{stalled:?}"
+    );
+}
+
+#[test]
+fn timeouts_fail_the_preset_only_for_their_own_call() {
+    let mut lists = series("list", 42, 0, 10);
+    lists.merge(&Series {
+        succeeded: 0,
+        failed: 8,
+        ..series("list", 8, 0, 3000)
+    });
+    let calls = vec![series("get", 50, 0, 10), lists];
+    let mut report = Report {
+        series: calls.iter().map(report_builder::series).collect(),
+        ..Report::default()
+    };
+    crate::threshold::add_api_calls(&mut report, &kind_of);
+    let specs = ["kubernetes-api-slos", "errors ratio < 50%"]
+        .map(|expression| ThresholdSpec::parse(expression).unwrap());
+    let (windowed, _) = run("kubernetes-api-slos over 1s", &[vec![interval(calls)]]);
+    for results in [
+        crate::threshold::evaluate(&report, &specs),
+        windowed.thresholds,
+    ] {
+        assert!(results[0].passed && !results[1].passed, "{results:?}");
+        assert!(results[1].reason.contains("16 % of the requests timed out"));
     }
 }

@@ -4,11 +4,13 @@ use std::time::Duration;
 
 use kperf_engine::phase_result::{Interval, counter};
 
+use super::in_flight::{InFlight, Waiting};
+
 /// Shorter delays of the load generator excuse nothing. The self-check has the same limit for saturation.
 pub(super) const MIN_PAUSE: Duration = Duration::from_millis(20);
 
 /// The times of one interval. Instants count from the start of the load, without the gaps between phases.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Step {
     pub(super) start: Duration,
     pub(super) end: Duration,
@@ -21,7 +23,8 @@ pub(super) struct Step {
     pub(super) ends_in_pause: bool,
     /// Lengths that differ by less count as equal, because the timers of intervals are not exact.
     pub(super) tolerance: Duration,
-    pub(super) starts_phase: bool,
+    pub(super) waiting_requests: Vec<Waiting>,
+    pub(super) waiting_iterations: Vec<Waiting>,
 }
 
 #[derive(Clone, Debug)]
@@ -41,6 +44,8 @@ struct PhaseState {
     backlog: u64,
     /// A pause also delays the responses of the next interval, and all arrivals in the backlog that it has caused.
     carried_pause: Duration,
+    requests: InFlight,
+    iterations: InFlight,
 }
 
 impl Timeline {
@@ -53,8 +58,7 @@ impl Timeline {
     }
 
     pub(super) fn advance(&mut self, interval: &Interval) -> Step {
-        let starts_phase = self.phase.name.as_ref() != Some(&interval.phase);
-        if starts_phase {
+        if self.phase.name.as_ref() != Some(&interval.phase) {
             self.phase = PhaseState {
                 name: Some(interval.phase.clone()),
                 ..PhaseState::default()
@@ -99,7 +103,8 @@ impl Timeline {
             pause,
             ends_in_pause: overrun >= MIN_PAUSE,
             tolerance: self.interval / 10,
-            starts_phase,
+            waiting_requests: phase.requests.update(&interval.series, self.elapsed),
+            waiting_iterations: phase.iterations.update(&interval.workflows, self.elapsed),
         }
     }
 }

@@ -11,7 +11,7 @@ use kperf_text::Amount;
 use run_result::{GENERATOR_SATURATED, ThresholdStatus};
 
 use super::{
-    in_flight::{Flow, InFlight},
+    in_flight::Waiting,
     target::{Target, finished},
     timeline::Step,
     window::{Rounding, Slice, Window},
@@ -63,11 +63,12 @@ impl Evaluation {
             let is_relevant = self.is_distinct || !threshold.passed;
             return (threshold, is_relevant.then_some(note));
         }
+        let bound = if self.stalled > 0 { "at least " } else { "" };
         let value = threshold.measured.map_or_else(
             || "every request failed".to_owned(),
             |value| {
                 format!(
-                    "measured {}",
+                    "measured {bound}{}",
                     number_format::amount(&Amount::distinct_from(
                         value,
                         threshold.limit,
@@ -94,7 +95,7 @@ pub(super) struct Tracker {
     spec: ThresholdSpec,
     target: Target,
     window: Window,
-    in_flight: InFlight,
+    waiting: Vec<Waiting>,
     tolerance: Duration,
     /// An interval that ended during a pause of the load generator. It is evaluated together with the next one.
     deferred: Option<Slice>,
@@ -116,7 +117,7 @@ impl Tracker {
             },
             target: target.clone(),
             window: Window::new(spec.options.window, rounding),
-            in_flight: InFlight::default(),
+            waiting: Vec::new(),
             tolerance: Duration::ZERO,
             deferred: None,
             worst: None,
@@ -127,14 +128,12 @@ impl Tracker {
     pub(super) fn observe(
         &mut self,
         interval: &Interval,
-        (mut series, flow): (Series, Flow),
+        mut series: Series,
+        waiting: Vec<Waiting>,
         step: &Step,
     ) -> Option<Evaluation> {
         let spec = &self.spec;
-        if step.starts_phase {
-            self.in_flight = InFlight::default();
-        }
-        self.in_flight.update(flow, step.end);
+        self.waiting = waiting;
         self.tolerance = step.tolerance;
         if spec.metric_name().is_some() && !spec.has_statistic() || spec.is_on_errors() {
             series.response_time = TimeHistogram::default();
@@ -278,7 +277,7 @@ impl Tracker {
             .get(counter::SCHEDULED)
             .is_some_and(|count| *count > 0);
         let series = &window.series;
-        let has_requests = series.sent > 0 || finished(series) > 0 || self.in_flight.count() > 0;
+        let has_requests = series.sent > 0 || finished(series) > 0 || !self.waiting.is_empty();
         // A held watch has no traffic other than its events.
         !(has_requests
             || self.spec.is_on(counter::WATCH_EVENTS)
@@ -292,12 +291,13 @@ impl Tracker {
         if !(spec.is_latency() && spec.is_upper_bound()) {
             return 0;
         }
-        let ages = self.in_flight.ages(window.end);
-        let overdue: TimeHistogram = ages
-            .filter(|(age, _)| age.as_secs_f64() > spec.limit)
-            .flat_map(|(age, count)| {
-                let age_ns = u64::try_from(age.as_nanos()).unwrap_or(u64::MAX);
-                iter::repeat_n(age_ns, usize::try_from(count).unwrap_or(0))
+        let overdue: TimeHistogram = self
+            .waiting
+            .iter()
+            .filter(|waiting| waiting.age.as_secs_f64() > spec.limit)
+            .flat_map(|waiting| {
+                let age_ns = u64::try_from(waiting.age.as_nanos()).unwrap_or(u64::MAX);
+                iter::repeat_n(age_ns, usize::try_from(waiting.count).unwrap_or(0))
             })
             .collect();
         window.series.response_time.add(&overdue);

@@ -15,7 +15,7 @@ const MIN_RATE_PERIOD: Duration = Duration::from_secs(10);
 
 impl ThresholdSpec {
     /// True if `value` fails the threshold, and further requests can only raise it.
-    pub(super) fn is_irreversible(&self, value: f64) -> bool {
+    pub(in crate::threshold) fn is_irreversible(&self, value: f64) -> bool {
         (self.is_count() || self.statistic == Statistic::Max)
             && !matches!(self.operator, Operator::AtLeast | Operator::Above)
             && value >= self.limit
