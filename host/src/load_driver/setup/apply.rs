@@ -288,7 +288,7 @@ async fn wait_until_ready(
             };
             if awaits_job && let Some(reason) = readiness::job_failure(&object) {
                 let message = kperf_text::line(&format!("Job {name} failed: {reason}"));
-                return Err(ApiFailure::new(Code::Conflict, message));
+                return Err(ApiFailure::new(Code::Failed, message));
             }
             let status = kperf_text::line(&format!("{kind} {name} is not ready: {reason}"));
             if started.elapsed() >= timeout {
