@@ -241,3 +241,46 @@ fn rejects_a_manifest_file_with_oversized_aliases() {
         .assert_exit_code(2)
         .assert_stderr_contains(&["when its aliases are expanded"]);
 }
+
+#[test]
+fn placeholder_takes_a_count_and_a_title_takes_a_number() {
+    let kperf = kperf!();
+    let file = "
+incident: $n
+variables: {n: ''}
+objects: [{count: $n, manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: map-$index}}}]
+quiet: [{name: reads, rate: 1, requests: [{request: {path: /version}}]}]
+";
+    kperf.write("incident.yaml", file);
+    let _ = kperf
+        .run(&["validate", "incident.yaml", "--set=n=7"])
+        .assert_exit_code(0);
+}
+
+#[test]
+fn configuration_of_the_search_plugin_can_embed_an_operator_file() {
+    let kperf = kperf!();
+    let config = "
+operator:
+  operator: pods
+  variables: {name: settings}
+  setup: [{manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: $name}}}]
+  manifest: {apiVersion: v1, kind: Pod, metadata: {name: pod-$index}, spec: {containers: [{name: a, image: a}]}}
+  ready: {condition: Ready}
+";
+    kperf.write("search.yaml", config);
+    let output = kperf
+        .run(&[
+            "run",
+            "--plugin=search",
+            "--config=search.yaml",
+            "--sim",
+            "--dry-run",
+        ])
+        .assert_exit_code(0);
+    assert!(
+        output.text().contains("ConfigMap settings"),
+        "{}",
+        output.text()
+    );
+}

@@ -41,6 +41,27 @@ pub fn read(
         .map(|file| read_document(plugin, file))
         .transpose()
         .or_exit(Exit::Usage)?;
+    resolve(plugin, document, file, overrides, files)
+}
+
+/// Like [`read`], for the content of a file that is embedded in another configuration. `key` names it in errors.
+pub fn from_value(
+    plugin: &Plugin,
+    value: &Value,
+    key: &str,
+    files: &FileAccess,
+) -> Result<BenchmarkFile, ExitError> {
+    let document = Document::from_json(value, Path::new(key));
+    resolve(plugin, Some(document), None, &Overrides::default(), files)
+}
+
+fn resolve(
+    plugin: &Plugin,
+    document: Option<Document>,
+    file: Option<&Path>,
+    overrides: &Overrides,
+    files: &FileAccess,
+) -> Result<BenchmarkFile, ExitError> {
     let parts = match &plugin.manifest().declarations.common_keys {
         Some(opt_in) => {
             let document = document.unwrap_or_else(|| default_document(plugin, opt_in));
@@ -115,6 +136,12 @@ fn split_all_keys(
         Some(if key == "setup" { setup_key } else { key })
     })?;
     if let Value::Object(config) = &mut file.config {
+        // A title may consist of a numeric variable.
+        for (key, value) in config.iter_mut() {
+            if written[key].is_string() && schema["properties"][key]["type"] == "string" {
+                *value = kperf_variables::to_text(value.take()).into();
+            }
+        }
         complete_templates(config, &file.common, opt_in, files)?;
     }
     Ok(file)

@@ -142,6 +142,12 @@ impl Override {
         let replaces_text =
             types.is_empty() && current.and_then(Value::as_str).is_some_and(is_plain_text);
         match serde_json::from_str(text) {
+            // An empty string is also the placeholder of a required count.
+            Ok(number @ Value::Number(_))
+                if replaces_text && current == Some(&Value::from("")) && number.is_u64() =>
+            {
+                number
+            }
             Ok(Value::Number(_)) if requires_string || replaces_text => text.into(),
             Ok(Value::Bool(_)) if requires_string => text.into(),
             parsed => parsed.unwrap_or_else(|_| text.into()),

@@ -33,7 +33,8 @@ impl Resolver<'_> {
                 plugin.manifest().name
             );
         }
-        let (mut job, file) = self.read_benchmark_file(&plugin, input)?;
+        let (mut job, mut file) = self.read_benchmark_file(&plugin, input)?;
+        self.resolve_embedded_operator(&plugin, &mut file.config, &mut job, input)?;
         job.target = job.target.with_simulator_addons();
         let mut benchmark = self.new_benchmark(plugin, file.config, input);
         benchmark.document = file.common.document;

@@ -7,15 +7,17 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 use kperf_results::threshold::ThresholdSpec;
-use kperf_runtime::World;
+use kperf_runtime::{Plugin, World};
 use kperf_text::file::{self, Kind};
 use serde_json::{Value, json};
 
 use super::{
     Input, LoadOptions, Mode, Resolver, RunPlan, Workload, declared_grants, generator_config,
+    input_file::PluginInput,
 };
 use crate::{
     input::{
+        benchmark_file,
         benchmark_file::BenchmarkFile,
         common_keys::CommonKeys,
         profile::{self, ClientCount, PhaseOrder, Profile},
@@ -120,6 +122,43 @@ impl Resolver<'_> {
             workload: Workload::Benchmark(Box::new(benchmark)),
             plugins: self.plugins,
         })
+    }
+
+    /// With `run --plugin search`, the user's configuration can contain an operator file, whose common keys the host reads.
+    pub(super) fn resolve_embedded_operator(
+        &mut self,
+        plugin: &Plugin,
+        config: &mut Value,
+        job: &mut Job,
+        input: &PluginInput,
+    ) -> Result<(), ExitError> {
+        let is_search =
+            self.plugins.is_builtin(plugin) && plugin.manifest().name == shorthands::SEARCH;
+        let Some(content) = config
+            .get_mut("operator")
+            .filter(|content| is_search && content.is_object())
+        else {
+            return Ok(());
+        };
+        let operator = self
+            .plugins
+            .load(shorthands::SEARCH_OPERATOR)
+            .or_exit(Exit::Plugin)?;
+        let file = benchmark_file::from_value(&operator, content, "operator", &input.files)?;
+        if !file.common.thresholds.is_empty() || !file.common.grants.is_empty() {
+            bail_usage!(
+                "`operator` cannot have `thresholds` or `grants`; set `limits` or `grants` next to it"
+            );
+        }
+        job.setup = Setup::for_benchmark(
+            &operator,
+            &file.common,
+            &input.files,
+            self.request.namespace.clone(),
+        )?;
+        job.setup.set_seed(job.seed)?;
+        *content = file.config;
+        Ok(())
     }
 
     fn step_workload(
