@@ -234,6 +234,7 @@ fn creations_without_a_response_abort_an_operator_benchmark() {
     let command = [
         "run",
         "--sim-faults=latency=3s",
+        "--keep",
         "--interval=100ms",
         "--server-metrics=off",
     ];

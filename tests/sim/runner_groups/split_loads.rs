@@ -180,7 +180,7 @@ fn small_shares_add_up_to_the_planned_load() {
         )
         .assert_exit_code(0);
         assert_eq!(
-            kperf.json("r.json")["phases"][0]["counters"]["scheduled"],
+            kperf.json("r.json")["phases"][0]["counters"]["intended"],
             requests
         );
     }
