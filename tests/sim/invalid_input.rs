@@ -180,11 +180,14 @@ fn rejects_mixing_plugin_and_profile_flags() {
         "p.yaml",
         &profile("  - {shares: 1, staleList: {version: v1, resource: pods}}\n"),
     );
-    for (flag, value) in [("--set", "limit=5"), ("--config", "c.yaml")] {
+    for (flag, value, expected) in [
+        ("--set", "limit=5", "unknown variable `limit`"),
+        ("--config", "c.yaml", "--config"),
+    ] {
         kperf
             .run(&["run", "--profile", "p.yaml", "--sim", flag, value])
             .assert_exit_code(2)
-            .assert_stderr_contains(&[flag]);
+            .assert_stderr_contains(&[expected]);
     }
     kperf
         .run(&["run", "--plugin", "stale_get", "--sim", "--lenient"])

@@ -268,7 +268,7 @@ fn search_needs_a_grant_for_the_impersonation_header_but_not_for_as() {
     };
     let search = |user: &str, headers: &str, flags: &str| {
         let requests = format!("[{{request: {{path: {MAPS}, headers: {{{headers}}}}}}}]");
-        kperf.write("p.yaml", &format!("{{version: 1, specs: [{{as: {user}, requests: {requests}}}], thresholds: [response p50 < 60s]}}"));
+        kperf.write("p.yaml", &format!("{{version: 1, specs: [{{as: {user}, requests: {requests}}}], thresholds: [response p50 < 1s]}}"));
         let output = cli.run(&format!(
             "search p.yaml --from 20 --to 20 --step 1s {flags}"
         ));

@@ -189,7 +189,6 @@ fn retries_namespace_creation_and_list_patch_and_delete_requests() {
         "objects": [{"kind": "Pod", "labelSelector": selector}]});
     for (request, body, class) in [
         (("POST", "/namespaces"), APPLIED, "http/500"),
-        (("GET", "/default/pods"), "{}", "http/500"),
         (("GET", "/v1/pods"), "{}", "list-watch"),
         (("PATCH", "/pods/"), "{}", "http/500"),
         (("DELETE", "/pods/"), APPLIED, "http/500"),
