@@ -7,7 +7,6 @@ mod environment_variables;
 mod file_format_pages;
 mod file_schemas;
 mod incident_schema;
-mod key_schema;
 mod markdown;
 mod metrics_and_findings;
 mod plugins_page;
@@ -16,3 +15,5 @@ mod schema_to_markdown;
 mod schema_validation;
 mod shared_rows;
 mod variable_schema;
+
+use kperf_host::input::keys::schema as key_schema;

@@ -41,12 +41,14 @@ impl Settings {
             .into_iter()
             .flatten()
             .filter(|(_, value)| !value.is_null())
-            .map(|(key, value)| {
-                let alias = key_aliases(schema).find(|(alias, _)| alias == key);
-                (
-                    alias.map_or(key.as_str(), |(_, standard)| standard),
-                    describe(value, run_id),
-                )
+            .filter_map(|(key, value)| {
+                let key = match key_aliases(schema).find(|(alias, _)| alias == key) {
+                    // The alias only has its default.
+                    Some((_, standard)) if !config[standard].is_null() => return None,
+                    Some((_, standard)) => standard,
+                    None => key,
+                };
+                Some((key, describe(value, run_id)))
             })
             .chain([("input_files", files)])
             .map(|(key, value)| (format!("{SETTING_PREFIX}{key}"), value))

@@ -3,16 +3,16 @@
 use std::path::Path;
 
 use anyhow::{Context as _, anyhow, bail, ensure};
-use kperf_runtime::{CommonKeysOptIn, ConfigError, Plugin};
+use kperf_runtime::{CommonKeysOptIn, ConfigError, Plugin, PluginManifest};
 use kperf_text::file::{self, Kind};
 use kperf_variables::{Variables, used_in};
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 
 use super::{
     common_keys::{COMMON_KEYS, CommonKeys},
     document::{Document, FieldReader, ProfileError},
     file_types::file_types,
-    keys::key_names,
+    keys::{key_names, schema},
     overrides::Overrides,
     units,
     variables::{Format, ResolvedVariables, check_growth},
@@ -74,6 +74,47 @@ fn resolve(
         .map_err(|error| add_error_locations(error, file, &common, overrides))
         .or_exit(Exit::Usage)?;
     Ok(BenchmarkFile { config, common })
+}
+
+/// The schema of a plugin's configuration file: the plugin's own keys and, with `x-common-keys`, those of the host.
+pub fn file_schema(manifest: &PluginManifest) -> Value {
+    let mut file = manifest.config_schema.clone();
+    let properties = file.get_mut("properties").and_then(Value::as_object_mut);
+    let Some((properties, opt_in)) = properties.zip(manifest.declarations.common_keys.as_ref())
+    else {
+        return file;
+    };
+    for key in COMMON_KEYS {
+        let mut property = schema::property(key);
+        property["default"] = if property["type"] == "array" {
+            json!([])
+        } else {
+            json!({})
+        };
+        // Null is the same as an omitted key.
+        let entry_keys = property
+            .pointer_mut("/items/properties")
+            .and_then(Value::as_object_mut);
+        for types in entry_keys
+            .into_iter()
+            .flatten()
+            .filter_map(|(_, entry_key)| entry_key.get_mut("type"))
+        {
+            match types {
+                Value::Array(types) => types.push(json!("null")),
+                single => *single = json!([single, "null"]),
+            }
+        }
+        properties.insert(key.name.to_owned(), property);
+    }
+    for (alias, key) in &opt_in.aliases {
+        let description = format!("Deprecated alias of `{key}`.");
+        properties.insert(
+            alias.clone(),
+            json!({"type": "array", "default": [], "deprecated": true, "description": description}),
+        );
+    }
+    file
 }
 
 /// Without `x-common-keys`, all overrides, and all keys except `thresholds` and `grants`, belong to the plugin.

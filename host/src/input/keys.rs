@@ -3,6 +3,8 @@
 //! The parser takes the known keys and their ranges from the table. `tests/sim/reference` generates the JSON Schemas and
 //! the reference from the same table.
 
+pub mod schema;
+
 #[derive(Clone, Copy, Debug)]
 pub struct Key {
     pub name: &'static str,

@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 use self::required_grants::{RequiredGrants, given_config};
 use super::{Format, print_json};
 use crate::{
+    input::benchmark_file::file_schema,
     input::file_types::file_type_names,
     plugins::{
         self, Plugins, ResolvedComponent, interfaces, lockfile, plugin_index::PublishedPlugin,
@@ -133,7 +134,7 @@ fn describe_json(
         "grants_may_be_incomplete": required.caveat.is_some(),
         "malformed_grants": required.malformed,
         "file_types": file_type_names(info).ok(),
-        "config_schema": info.config_schema,
+        "config_schema": file_schema(info),
     })
 }
 
@@ -208,7 +209,7 @@ fn describe_file_types(plugin: &Plugin) -> String {
 
 /// Describes the configuration keys, with their types and defaults.
 fn describe_config(plugin: &Plugin) -> String {
-    let schema = kperf_text::sanitise_json(&plugin.manifest().config_schema);
+    let schema = kperf_text::sanitise_json(&file_schema(plugin.manifest()));
     let empty = serde_json::Map::new();
     let keys = schema["properties"].as_object().unwrap_or(&empty);
     let mut text = if keys.is_empty() {

@@ -55,13 +55,15 @@ pub(crate) struct Config {
     disposable: Value,
     /// Deprecated alias of `periods`.
     #[schemars(extend("deprecated" = true, "x-alias-of" = "periods"))]
+    #[serde(default)]
     times: Option<Value>,
     /// Deprecated alias of `loads`.
     #[schemars(extend("deprecated" = true, "x-alias-of" = "loads"))]
     quiet: Option<Vec<Value>>,
     /// Deprecated alias of `disruptions`.
     #[schemars(extend("deprecated" = true, "x-alias-of" = "disruptions", "items" = disruption_schema()))]
-    happens: Option<Vec<Value>>,
+    #[serde(default)]
+    happens: Vec<Value>,
 }
 
 /// The host converts a rate such as `600/m` where the schema requires a number.
@@ -180,7 +182,10 @@ impl Incident {
         let (disruptions_key, templates) = key_aliases::select(
             "",
             ("disruptions", config.disruptions.as_deref()),
-            ("happens", config.happens.as_deref()),
+            (
+                "happens",
+                Some(&config.happens[..]).filter(|entries| !entries.is_empty()),
+            ),
         )?;
         let templates = templates.unwrap_or_default();
         let periods = match periods {

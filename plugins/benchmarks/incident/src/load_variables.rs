@@ -3,7 +3,7 @@
 use kperf_sdk::benchmark::prelude::*;
 use kperf_variables::Variables;
 
-/// Substitutes variables in an entry of `objects`, `quiet` or `happens`.
+/// Substitutes variables in an entry of `loads` or `disruptions`.
 pub(crate) fn substitute_entry(variables: &Variables, entry: &Value) -> Result<Value, String> {
     let Some(requests) = entry.get("requests").and_then(Value::as_array) else {
         return variables.substitute(entry, None);

@@ -31,7 +31,7 @@ pub(crate) struct ObjectFields {
     #[serde(rename = "manifest")]
     #[schemars(with = "serde_json::Map<String, Value>")]
     _manifest: serde::de::IgnoredAny,
-    /// Number of objects. Defaults to 1 or, in `happens` with a `rate`, to as many as the rate allows during the
+    /// Number of objects. Defaults to 1 or, with a `rate`, to as many as the rate allows during the
     /// incident.
     count: Option<u64>,
     /// Objects created per second, or a rate with a unit (`600/m`). By default, or with 0, there is no rate limit.

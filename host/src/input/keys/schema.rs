@@ -1,18 +1,18 @@
 //! Converts the parser's key definitions to JSON Schema.
 
-use kperf_host::input::keys::{Key, Presence, Type};
 use serde_json::{Value, json};
 
-pub(super) const DURATION: &str = "^([0-9.]+(ns|us|µs|μs|ms|s|m|h)?)+$";
-pub(super) const RATE: &str =
-    "^[0-9.e]+ *(rps|qps|req)?(/([0-9.]*(ns|us|µs|μs|ms|s|m|h)|sec|min)+)?$";
+use super::{Key, Presence, Type};
+
+pub const DURATION: &str = "^([0-9.]+(ns|us|µs|μs|ms|s|m|h)?)+$";
+pub const RATE: &str = "^[0-9.e]+ *(rps|qps|req)?(/([0-9.]*(ns|us|µs|μs|ms|s|m|h)|sec|min)+)?$";
 const STATUS: &str = "^[2-5]([0-9]{2}|[xX]{2})$";
 
-pub(super) fn reference(definition: &str) -> Value {
+pub fn reference(definition: &str) -> Value {
     json!({"$ref": format!("#/definitions/{definition}")})
 }
 
-pub(super) fn mapping(keys: &[Key]) -> Value {
+pub fn mapping(keys: &[Key]) -> Value {
     let names = |presence| {
         keys.iter()
             .filter(move |key| key.presence == presence)
@@ -32,11 +32,11 @@ pub(super) fn mapping(keys: &[Key]) -> Value {
     schema
 }
 
-pub(super) fn property(key: &Key) -> Value {
+pub fn property(key: &Key) -> Value {
     let mut schema = value(&key.value_type);
     schema["description"] = json!(key.description);
     if let Presence::Default(text) = key.presence {
-        schema["default"] = yaml::from_str(text).unwrap();
+        schema["default"] = yaml::from_str(text).unwrap_or_default();
     }
     if key.is_deprecated {
         schema["deprecated"] = json!(true);
