@@ -143,7 +143,7 @@ const ABORTED_RUN: &[Feature] = &[
             let expression = format!("{} p50 < 1ms", test.kind.latency_metric());
             test.add_threshold(json!({"expression": expression, "abortOnFail": true}));
         },
-        has_effect: |run| run.output.code == Some(3) && run.has_failed("p50 < 1ms"),
+        has_effect: |run| run.output.code == Some(3) && run.has_failed("p50 < 1ms abort"),
     },
     Feature {
         name: "--keep",
