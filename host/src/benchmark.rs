@@ -81,8 +81,8 @@ pub struct Benchmark {
     /// Whether the plugin is built in. A built-in plugin creates only the pods that the user's configuration describes,
     /// so the host enforces no Pod Security level of its own.
     pub is_builtin: bool,
-    /// Whether the user wrote the `as` of the loads, which then needs no grant. Generators still need the grant.
-    pub has_trusted_impersonation: bool,
+    /// Whether the user wrote the profile of the loads. As in a load test, its `as` and its built-in generators then need no grants.
+    pub has_user_profile: bool,
     /// Names of local programs that the plugin may run.
     pub allowed_programs: Vec<String>,
     /// URLs that a third-party plugin may get.
@@ -113,7 +113,7 @@ impl Benchmark {
             pools: PoolPlacement::default(),
             runners: None,
             split_between: None,
-            has_trusted_impersonation: false,
+            has_user_profile: false,
             kperf: None,
         }
     }

@@ -275,10 +275,7 @@ fn search_needs_a_grant_for_the_impersonation_header_but_not_for_as() {
         let log = std::fs::read_to_string(kperf.path("audit.log")).unwrap();
         (log.contains(user), output.text())
     };
-    for (user, flags) in [
-        ("tenant-a", ""),
-        ("tenant-b", "--local --runners 1 --grant list:configmaps"),
-    ] {
+    for (user, flags) in [("tenant-a", ""), ("tenant-b", "--local --runners 1")] {
         let (was_sent, text) = search(user, "Impersonate-User: other", flags);
         assert!(!was_sent && text.contains("impersonate:users"), "{text}");
         let (was_sent, text) = search(user, "", flags);

@@ -157,8 +157,7 @@ impl Host {
             ));
         }
         self.session.gate().load_objects().is_deletion_requested |= profile.cleanup;
-        if !self.benchmark.has_trusted_impersonation
-            && profile.specs.iter().any(|spec| spec.user.is_some())
+        if !self.benchmark.has_user_profile && profile.specs.iter().any(|spec| spec.user.is_some())
         {
             let checked = self.session.gate().check_impersonation();
             checked.map_err(|denial| failure("denied", denial.to_string()))?;

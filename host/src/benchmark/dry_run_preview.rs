@@ -268,7 +268,7 @@ fn silent_dry_run(
         allowed_programs: benchmark.allowed_programs.clone(),
         allowed_urls: benchmark.allowed_urls.clone(),
         runners: benchmark.runners.clone(),
-        has_trusted_impersonation: benchmark.has_trusted_impersonation,
+        has_user_profile: benchmark.has_user_profile,
         ..Benchmark::new(
             plugin,
             config,

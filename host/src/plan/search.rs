@@ -112,11 +112,11 @@ impl Resolver<'_> {
             max_step_duration = MAX_GROWTH_STEP_DURATION;
         }
         job.timeout = request.timeout.map(|timeout| timeout + max_step_duration);
-        let has_user = config["profile"]["specs"][0]["as"].is_string();
+        let has_profile = config["profile"].is_object();
         let config = search.resolve_config(Some(config)).or_exit(Exit::Usage)?;
         let mut benchmark = self.new_benchmark(search, config, &input);
         benchmark.document = document;
-        benchmark.has_trusted_impersonation = has_user && benchmark.is_builtin;
+        benchmark.has_user_profile = has_profile && benchmark.is_builtin;
         Ok(RunPlan {
             job,
             workload: Workload::Benchmark(Box::new(benchmark)),

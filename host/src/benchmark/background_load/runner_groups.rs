@@ -87,9 +87,15 @@ impl Host {
         let mut group = self.prepare(placement, request).await?;
         self.configure_streaming(&mut group, request);
         self.check_load_grants(&request.name, &request.profile, group.phases())?;
+        let is_builtin = group
+            .phases()
+            .iter()
+            .flat_map(|phase| &phase.generators)
+            .all(|generator| generator.is_builtin);
         for grant in &group.grants {
             // Only the runners' service account gets this permission; their generators have the grants of the run.
-            if self.benchmark.has_trusted_impersonation && grant.to_string() == "impersonate:users"
+            if self.benchmark.has_user_profile
+                && (is_builtin || grant.to_string() == "impersonate:users")
             {
                 continue;
             }
