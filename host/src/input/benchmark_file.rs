@@ -86,24 +86,14 @@ pub fn file_schema(manifest: &PluginManifest) -> Value {
     };
     for key in COMMON_KEYS {
         let mut property = schema::property(key);
-        property["default"] = if property["type"] == "array" {
-            json!([])
-        } else {
-            json!({})
-        };
-        // Null is the same as an omitted key.
-        let entry_keys = property
-            .pointer_mut("/items/properties")
-            .and_then(Value::as_object_mut);
-        for types in entry_keys
-            .into_iter()
-            .flatten()
-            .filter_map(|(_, entry_key)| entry_key.get_mut("type"))
-        {
-            match types {
-                Value::Array(types) => types.push(json!("null")),
-                single => *single = json!([single, "null"]),
-            }
+        if let Some(default) = properties.get(key.name).and_then(|own| own.get("default")) {
+            property["default"] = default.clone();
+        }
+        if let Some(Value::Object(entry_keys)) = property.pointer_mut("/items/properties") {
+            entry_keys
+                .values_mut()
+                .filter_map(Value::as_object_mut)
+                .for_each(make_nullable);
         }
         properties.insert(key.name.to_owned(), property);
     }
@@ -115,6 +105,16 @@ pub fn file_schema(manifest: &PluginManifest) -> Value {
         );
     }
     file
+}
+
+/// Describes an optional key as the schemas of plugins do: null is allowed, and there is no default to fill in.
+fn make_nullable(keywords: &mut Map<String, Value>) {
+    keywords.remove("default");
+    match keywords.get_mut("type") {
+        Some(Value::Array(types)) => types.push(json!("null")),
+        Some(single) => *single = json!([single, "null"]),
+        None => {}
+    }
 }
 
 /// Without `x-common-keys`, all overrides, and all keys except `thresholds` and `grants`, belong to the plugin.
