@@ -404,12 +404,15 @@ fn start_tracker(options: &GroupOptions<'_>) -> Result<(Tracker, String), Failur
         Ok(tracker) => Ok((tracker, namespace.to_owned())),
         // The host names only the verb of the first request.
         Err(failure) if failure.code == "denied" => {
-            let name = match kind.api_version.split_once('/') {
+            let mut name = match kind.api_version.split_once('/') {
                 Some((group, _)) => format!("{}.{group}", resource.plural),
                 None => resource.plural,
             };
+            if !namespace.is_empty() {
+                name = format!("{name}@{namespace}");
+            }
             let next = format!(
-                "--grant 'list,watch,create,delete,deletecollection:{name}' allows all requests for these objects, in all namespaces"
+                "--grant 'list,watch,create,delete,deletecollection:{name}' allows all requests for these objects"
             );
             Err(failure.hint("next", next))
         }
