@@ -46,7 +46,7 @@ fn aliases_work_in_files_overrides_and_errors() {
             "{stderr}"
         );
     }
-    kperf.write("i.yaml", &format!("{INCIDENT}happens: []"));
+    kperf.write("i.yaml", &format!("{INCIDENT}happens: [{{}}]"));
     let stderr = run(&kperf, "validate i.yaml").assert_exit_code(2).stderr;
     assert!(stderr.contains("alias of `disruptions`"), "{stderr}");
 }
