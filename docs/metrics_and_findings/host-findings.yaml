@@ -114,6 +114,30 @@
       meaning: "The API call latency SLOs do not apply to some request types of the load."
       fix: "Set thresholds on these request types by name."
 
+- title: Observed components
+  by: [host]
+  findings:
+    - code: observe/no-data
+      severity: [warning]
+      meaning: "No instance of the component could be read."
+      fix: "Fix the error in the message."
+    - code: observe/gap
+      severity: [warning]
+      meaning: "A scrape failed or was late, so some values are incomplete."
+      fix: "Check whether the component was overloaded. For a slow endpoint, increase `interval`."
+    - code: observe/missing-metric
+      severity: [warning]
+      meaning: "The endpoint never exposed a metric."
+      fix: "Check its name and labels. For CPU and memory, observe the `pods` instead."
+    - code: observe/too-short
+      severity: [warning]
+      meaning: "The measurement contains no two readings of a kubelet."
+      fix: "Measure for at least a minute, or scrape the metrics endpoint of the component."
+    - code: observe/restart
+      severity: [warning]
+      meaning: "An instance restarted or ran out of memory."
+      fix: "Check its logs and its memory limit."
+
 - title: Server-side metrics
   by: [host]
   findings:

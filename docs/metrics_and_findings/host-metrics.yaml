@@ -185,10 +185,43 @@
     - {name: server_terminated_watchers, unit: watches, labels: [resource], meaning: "Watches that the server closed because the client was too slow."}
     - {name: server_objects, unit: objects, labels: [resource], meaning: "Stored objects, which the server counts once a minute."}
     - {name: server_storage_size, unit: bytes, meaning: "Size of etcd's database files; the largest if there are several etcd clusters."}
+    - {name: server_observed_since, unit: seconds, meaning: "Unix time from which the label `at` of the periodic scrapes counts."}
     - {name: server_interval_cores_used, unit: cores, labels: [instance, at, length], meaning: "Cores used between two periodic scrapes. `at` and `length` are in seconds."}
     - {name: server_interval_memory, unit: bytes, labels: [instance, at, length, bound], meaning: "Resident memory at a periodic scrape."}
     - {name: server_interval_rate, unit: requests-per-second, labels: [instance, at, length], meaning: "Throughput between two periodic scrapes."}
     - {name: server_interval_latency_p99, unit: seconds, labels: [instance, at, length, bound], meaning: "p99 of the request latency between two periodic scrapes."}
+
+- title: Observed components
+  reported_in: runs with [`observe`](../guides/observe.md)
+  example: component_memory{component="manager"} max < 512MiB
+  by: [host]
+  notes: |
+    The statistic of a threshold selects the label `statistic`. The label `bound="at-least"` marks an incomplete value,
+    which cannot pass an upper bound. A peak is incomplete after any gap, restart or OOM kill. A mean or a sum is
+    incomplete if gaps cover the start, the end or 5% of the run, or if a scraped process restarted.
+
+    The readings of a kubelet do not coincide with the start and the end of a run. CPU time in those two intervals is
+    estimated from their own rate and the rate in between. A deleted pod loses the CPU time after its last reading.
+
+    The report's document `timeline` has the series and the first 100 restarts of each component as JSON. A point is
+    `[start, end, mean, max]`, with times in Unix seconds. Beyond 240 points, neighbours are merged, which keeps the peaks.
+  metrics:
+    - {name: component_cpu, unit: cores, labels: [component, statistic, bound], meaning: "`mean` and `max` of the CPU usage of all instances together."}
+    - {name: component_memory, unit: bytes, labels: [component, statistic, bound], meaning: "`mean` and `max` of their memory: the working set of pods, or the resident memory of processes."}
+    - {name: component_instance_cpu, unit: cores, labels: [component, instance, statistic, bound], meaning: "CPU usage of one pod or process. Only the 12 largest instances are reported."}
+    - {name: component_instance_memory, unit: bytes, labels: [component, instance, statistic, bound], meaning: "Memory of one of these instances."}
+    - {name: component_cpu_time, unit: seconds, labels: [component, bound], meaning: "CPU time during the run, including idle work."}
+    - {name: component_cpu_per_request, unit: seconds, labels: [component, bound], meaning: "CPU time per successful request of the run."}
+    - {name: component_cpu_per_object, unit: seconds, labels: [component, bound], meaning: "CPU time per object that the run created, excluding its set-up."}
+    - {name: component_memory_per_object, unit: bytes, labels: [component, bound], meaning: "Growth of the memory from the start to the peak, per object."}
+    - {name: component_cpu_limit, unit: cores, labels: [component], meaning: "Sum of the CPU limits, if every pod has one."}
+    - {name: component_memory_limit, unit: bytes, labels: [component], meaning: "Sum of the memory limits, if every pod has one."}
+    - {name: component_restarts, unit: count, labels: [component, bound], meaning: "Restarts of containers or processes."}
+    - {name: component_oom_kills, unit: count, labels: [component, bound], meaning: "Containers that ran out of memory. Reported only for `pods`."}
+    - {name: component_instances, unit: count, labels: [component], meaning: "Largest number of concurrent instances."}
+    - {name: component_resolution, unit: seconds, labels: [component], meaning: "Longest time between two readings, apart from gaps. A shorter peak can be missed."}
+    - {name: component_leader, unit: count, labels: [component, instance], meaning: "1 if the instance was the elected leader at some time, and 0 for a standby."}
+    - {name: component_metric, unit: varies, labels: [component, metric, statistic, bound], meaning: "An entry of `metrics`, with the labels of its selector, summed over series and instances. A gauge has `mean` and `max`; a counter `count`, `rate` and its peak rate `max`; a histogram `count`, `mean`, `p50`, `p90` and `p99`."}
 
 - title: Merged reports
   reported_in: "`merge --threshold`"

@@ -34,6 +34,7 @@ pub use scraper::{Observations, Observer, Point};
 
 const MIN_INTERVAL: Duration = Duration::from_millis(100);
 const THRESHOLD_INTERVAL: Duration = Duration::from_secs(1);
+const COMPONENT_INTERVAL: Duration = Duration::from_secs(5);
 
 /// When to scrape the metrics of the API servers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -49,6 +50,8 @@ pub enum ServerMetrics {
     Periodic(Duration),
     /// Every second, and more often at first so that a short run has samples too. The scrapes print no progress lines.
     ForThresholds,
+    /// The default of a run that observes components, so that their charts can be compared with those of the server.
+    WithComponents,
 }
 
 impl ServerMetrics {
@@ -57,12 +60,14 @@ impl ServerMetrics {
         let needs_samples = thresholds.iter().any(ThresholdSpec::needs_server_samples);
         match self {
             // Rates over shorter intervals would be noisy.
-            Self::BeforeAndAfter { .. }
+            Self::BeforeAndAfter { .. } | Self::WithComponents
                 if thresholds.iter().any(ThresholdSpec::is_on_server_intervals) =>
             {
                 Self::Periodic(THRESHOLD_INTERVAL)
             }
-            Self::BeforeAndAfter { .. } if needs_samples => Self::ForThresholds,
+            Self::BeforeAndAfter { .. } | Self::WithComponents if needs_samples => {
+                Self::ForThresholds
+            }
             _ => self,
         }
     }
@@ -73,11 +78,15 @@ impl ServerMetrics {
             Self::Off | Self::BeforeAndAfter { .. } => None,
             Self::Periodic(interval) => Some(interval.max(MIN_INTERVAL)),
             Self::ForThresholds => Some(elapsed.clamp(MIN_INTERVAL, THRESHOLD_INTERVAL)),
+            Self::WithComponents => Some(elapsed.clamp(THRESHOLD_INTERVAL, COMPONENT_INTERVAL)),
         }
     }
 
     pub(crate) fn is_explicit(self) -> bool {
-        !matches!(self, Self::Off | Self::BeforeAndAfter { explicit: false })
+        !matches!(
+            self,
+            Self::Off | Self::BeforeAndAfter { explicit: false } | Self::WithComponents
+        )
     }
 }
 

@@ -221,6 +221,7 @@ const LAYERS: [(&str, &[&str]); 2] = [
         &[
             "provisioning",
             "run_preview",
+            "observe",
             "session",
             "object_tracking",
             "pod_admission",

@@ -4,6 +4,7 @@
 //! | --- | --- |
 //! | [`provisioning`] | node pools and data sets; both persist until they are deleted |
 //! | [`run_preview`] | existing objects that a run would modify, and missing RBAC permissions |
+//! | [`observe`] | the CPU, memory and Prometheus metrics of components |
 //! | [`session`] | the writes of one run: single operations, rate-limited bulk operations, cleanup by run label |
 //! | [`object_tracking`] | watches that track objects through milestones |
 //! | [`pod_admission`] | whether a namespace would admit the pods of a workload |
@@ -20,6 +21,7 @@
 pub mod access;
 pub mod api;
 pub mod object_tracking;
+pub mod observe;
 pub mod pod_admission;
 pub mod pod_problems;
 pub mod provisioning;

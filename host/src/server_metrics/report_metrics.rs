@@ -1,9 +1,9 @@
 //! Converts scraped server metrics to report metrics. There are at most a few hundred, regardless of the cluster's
 //! size.
 
-use kperf_cluster::server_metrics::{
-    BoundSide, Buckets, Counters, InstanceDelta, RequestKey, RequestStats,
-};
+use std::time::UNIX_EPOCH;
+
+use kperf_cluster::server_metrics::{Buckets, Counters, InstanceDelta, RequestKey, RequestStats};
 use kperf_formats::report_names::MetricName;
 use kperf_report as report;
 use kperf_results::{
@@ -47,10 +47,9 @@ impl MetricsBuilder {
         let Some(estimate) = times.quantile(q) else {
             return;
         };
-        let bound = estimate.bound_side().map(|side| match side {
-            BoundSide::AtMost => (BOUND_LABEL, "at-most"),
-            BoundSide::Above => (BOUND_LABEL, "above"),
-        });
+        let bound = estimate
+            .bound_side()
+            .map(|side| (BOUND_LABEL, side.label()));
         let pairs: Vec<_> = pairs.iter().copied().chain(bound).collect();
         self.add(name, estimate.value, "seconds", &pairs);
     }
@@ -441,6 +440,11 @@ fn top_rows<K: Ord, V: Clone>(
 }
 
 fn add_intervals(observations: &Observations, metrics: &mut MetricsBuilder) {
+    let since = observations
+        .started
+        .filter(|_| !observations.points.is_empty());
+    let since = since.and_then(|since| Some(since.duration_since(UNIX_EPOCH).ok()?.as_secs_f64()));
+    metrics.add_optional(metric::SERVER_OBSERVED_SINCE, since, "seconds", &[]);
     for point in observations.points.iter().flatten() {
         let at = format!("{:.3}", point.offset.as_secs_f64());
         let length = format!("{:.3}", point.elapsed.as_secs_f64());

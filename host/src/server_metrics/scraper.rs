@@ -3,12 +3,13 @@
 use std::{
     sync::mpsc::{Receiver, Sender, channel},
     thread::JoinHandle,
-    time::{Duration, Instant},
+    time::{Duration, Instant, SystemTime},
 };
 
 use kperf_cluster::server_metrics::{Buckets, InstanceDelta, Scrape, ScrapeDelta, Scraper};
 use kperf_engine::{StopSignal, config::Target};
 use kperf_results::threshold::ThresholdSpec;
+use run_result::time_series;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 use super::ServerMetrics;
@@ -21,8 +22,6 @@ const SETTLE_DELAY: Duration = Duration::from_millis(100);
 const SHUTDOWN_SCRAPE_TIMEOUT: Duration = Duration::from_secs(3);
 /// After a longer pause, the server would no longer be warm.
 const MAX_RESET_WAIT: Duration = Duration::from_secs(3);
-/// Beyond this number, adjacent intervals are merged in pairs.
-const MAX_POINTS: usize = 240;
 /// A sample that is later than this leaves a gap that may hide a peak.
 const MAX_SAMPLE_DELAY: Duration = Duration::from_secs(2);
 
@@ -79,6 +78,8 @@ pub struct Observations {
     pub changes: ScrapeDelta,
     /// One point per instance for each interval. Adjacent intervals are merged if there are too many.
     pub points: Vec<Vec<Point>>,
+    /// The origin of the offsets of the points.
+    pub started: Option<SystemTime>,
     /// Whether the server is an in-process simulator, which shares the memory of this process.
     pub in_process: bool,
     pub mode: ServerMetrics,
@@ -149,6 +150,7 @@ impl Observations {
             self.before = scrape.clone();
             self.changes = ScrapeDelta::default();
             self.points.clear();
+            self.started = Some(SystemTime::now());
         }
         !self.includes_setup
     }
@@ -287,6 +289,7 @@ async fn scrape_loop(
     };
     ready_tx.send(()).ok();
     let mut started = Instant::now();
+    observations.started = Some(SystemTime::now());
     let mut last = observations.before.clone();
     let mut scheduled = tokio::time::Instant::now();
     let timeout = loop {
@@ -324,7 +327,7 @@ async fn scrape_loop(
                 };
                 let changes = ScrapeDelta::advance(&mut last, scrape);
                 let points = observations.add_interval(&changes, started.elapsed());
-                if !points.is_empty() && mode != ServerMetrics::ForThresholds {
+                if !points.is_empty() && matches!(mode, ServerMetrics::Periodic(_)) {
                     points_tx.send(points).ok();
                 }
             }
@@ -353,27 +356,24 @@ async fn scrape_loop(
 /// Appends an interval. If there are too many, adjacent intervals are merged, so that the whole run stays covered.
 fn push_interval(points: &mut Vec<Vec<Point>>, next: Vec<Point>) {
     points.push(next);
-    if points.len() <= MAX_POINTS {
-        return;
-    }
-    let mut merged: Vec<Vec<Point>> = Vec::with_capacity(MAX_POINTS);
-    for (index, interval) in points.drain(..).enumerate() {
-        match merged.last_mut().filter(|_| index % 2 == 1) {
-            None => merged.push(interval),
-            Some(previous) => {
-                for point in interval {
-                    match previous
-                        .iter_mut()
-                        .find(|existing| existing.instance == point.instance)
-                    {
-                        Some(existing) => existing.merge(&point),
-                        None => previous.push(point),
-                    }
-                }
+    let span = |interval: &Vec<Point>| {
+        let point = interval.first();
+        let (end, length) = point.map_or((0.0, 0.0), |point| {
+            (point.offset.as_secs_f64(), point.elapsed.as_secs_f64())
+        });
+        (end - length, end)
+    };
+    time_series::limit_points(points, span, |previous, interval| {
+        for point in interval {
+            match previous
+                .iter_mut()
+                .find(|existing| existing.instance == point.instance)
+            {
+                Some(existing) => existing.merge(&point),
+                None => previous.push(point),
             }
         }
-    }
-    *points = merged;
+    });
 }
 
 #[cfg(test)]

@@ -11,6 +11,7 @@ pub mod network;
 pub mod rates;
 mod statuses;
 mod step;
+pub mod time_series;
 pub mod user;
 pub mod workflow;
 

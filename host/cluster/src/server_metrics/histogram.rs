@@ -29,6 +29,16 @@ pub enum BoundSide {
     Above,
 }
 
+impl BoundSide {
+    /// The value of a report metric's label `bound`.
+    pub fn label(self) -> &'static str {
+        match self {
+            Self::AtMost => "at-most",
+            Self::Above => "above",
+        }
+    }
+}
+
 impl QuantileEstimate {
     /// Returns `Some` if [`QuantileEstimate::value`] is only a bound on the quantile.
     pub fn bound_side(&self) -> Option<BoundSide> {

@@ -3,7 +3,7 @@
 use crate::names::metric;
 
 /// Names of all server-side metrics.
-pub const SERVER_METRICS: [&str; 38] = [
+pub const SERVER_METRICS: [&str; 39] = [
     metric::SERVER_REQUESTS.as_str(),
     metric::SERVER_REQUESTS_FAILED.as_str(),
     metric::SERVER_LATENCY.as_str(),
@@ -38,6 +38,7 @@ pub const SERVER_METRICS: [&str; 38] = [
     metric::SERVER_TERMINATED_WATCHERS.as_str(),
     metric::SERVER_OBJECTS.as_str(),
     metric::SERVER_STORAGE_SIZE.as_str(),
+    metric::SERVER_OBSERVED_SINCE.as_str(),
     metric::SERVER_INTERVAL_CORES_USED.as_str(),
     metric::SERVER_INTERVAL_MEMORY.as_str(),
     metric::SERVER_INTERVAL_RATE.as_str(),

@@ -167,7 +167,7 @@ fn merging_intervals_preserves_totals() {
         };
         push_interval(&mut points, vec![point]);
     }
-    assert!(points.len() <= MAX_POINTS, "{}", points.len());
+    assert!(points.len() <= time_series::MAX_POINTS, "{}", points.len());
     let all: Vec<&Point> = points.iter().flatten().collect();
     let sum = |field: fn(&Point) -> f64| all.iter().map(|point| field(point)).sum::<f64>();
     assert_eq!(sum(|point| point.requests), 3000.0);

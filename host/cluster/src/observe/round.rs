@@ -1,0 +1,73 @@
+//! The result of polling all instances of a component once.
+
+use std::time::Instant;
+
+use crate::server_metrics::Buckets;
+
+/// The instances that exist now, or the reason why they are unknown.
+pub type Round = Result<Vec<Instance>, String>;
+
+/// A pod, or the process behind a URL.
+#[derive(Clone, Debug)]
+pub struct Instance {
+    pub name: String,
+    /// `Ok(None)` if the values have not been refreshed since the previous round.
+    pub reading: Result<Option<Reading>, String>,
+    /// In cores.
+    pub cpu_limit: Option<f64>,
+    /// In bytes.
+    pub memory_limit: Option<f64>,
+    /// `None` without leader election.
+    pub is_leader: Option<bool>,
+    /// The restarts and OOM kills since the previous round.
+    pub events: Vec<(Instant, InstanceEvent)>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum InstanceEvent {
+    Restart,
+    OomKill,
+}
+
+#[derive(Clone, Debug)]
+pub struct Reading {
+    /// The start of the period that the increases cover: the previous reading, or the start of a new process or pod. It
+    /// equals `at` for a baseline, whose increases are 0.
+    pub since: Instant,
+    /// When the source took the values, on the local clock.
+    pub at: Instant,
+    pub values: Vec<(Quantity, Value)>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Quantity {
+    /// An increase, in seconds.
+    Cpu,
+    /// A gauge, in bytes.
+    Memory,
+    /// An index into [`ComponentSpec::metrics`](super::ComponentSpec::metrics).
+    Metric(usize),
+}
+
+/// All numbers are finite.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Value {
+    Gauge(f64),
+    /// The increase of a counter.
+    Increase(f64),
+    /// The new observations of a histogram. A summary has only the bucket `+Inf`.
+    Histogram(Buckets),
+}
+
+impl Instance {
+    pub fn new(name: String, reading: Result<Option<Reading>, String>) -> Self {
+        Self {
+            name,
+            reading,
+            cpu_limit: None,
+            memory_limit: None,
+            is_leader: None,
+            events: Vec::new(),
+        }
+    }
+}

@@ -1,0 +1,94 @@
+//! The resolved settings of an observed component.
+
+use std::time::Duration;
+
+/// One source of a component's values. A component with both `pods` and a port has two specs with the same name.
+#[derive(Clone, Debug)]
+pub struct ComponentSpec {
+    pub name: String,
+    pub source: Source,
+    /// `None` selects the default schedule.
+    pub interval: Option<Duration>,
+}
+
+#[derive(Clone, Debug)]
+pub enum Source {
+    Kubelets(PodSelector),
+    Endpoint(Box<EndpointSpec>),
+}
+
+#[derive(Clone, Debug)]
+pub struct PodSelector {
+    pub namespace: String,
+    /// A label selector. If it is empty, it matches all pods of the namespace.
+    pub selector: String,
+}
+
+#[derive(Clone, Debug)]
+pub struct EndpointSpec {
+    pub address: Address,
+    /// The path of the metrics, with the query.
+    pub path: String,
+    /// `None` for plain HTTP.
+    pub tls: Option<Verification>,
+    /// The service account whose short-lived token is sent.
+    pub service_account: Option<ObjectName>,
+    pub metrics: Vec<MetricSelector>,
+    /// Names of Go profiles, such as `cpu` and `heap`.
+    pub pprof: Vec<String>,
+}
+
+/// A port is a number or a name.
+#[derive(Clone, Debug)]
+pub enum Address {
+    /// The host and port of a URL.
+    Host(http::uri::Authority),
+    Service {
+        name: ObjectName,
+        port: Option<String>,
+    },
+    Pod {
+        name: ObjectName,
+        port: Option<String>,
+    },
+    /// The kubelets report the CPU, memory and restarts of these pods.
+    Pods { pods: PodSelector, port: String },
+}
+
+#[derive(Clone, Debug)]
+pub struct ObjectName {
+    pub namespace: String,
+    pub name: String,
+}
+
+/// How the certificate of an endpoint is verified.
+#[derive(Clone, Debug)]
+pub enum Verification {
+    /// `ca` is PEM. Without it, the system's CAs apply.
+    Verify {
+        ca: Option<Vec<u8>>,
+        server_name: Option<String>,
+    },
+    Skip,
+}
+
+/// Selects the series of a Prometheus metric that have these labels. Their values are summed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MetricSelector {
+    pub name: String,
+    pub labels: Vec<(String, String)>,
+}
+
+impl ComponentSpec {
+    pub fn metrics(&self) -> &[MetricSelector] {
+        match &self.source {
+            Source::Kubelets(_) => &[],
+            Source::Endpoint(endpoint) => &endpoint.metrics,
+        }
+    }
+
+    /// Whether this source provides the component's CPU, memory and restarts.
+    pub fn has_usage(&self) -> bool {
+        !matches!(&self.source, Source::Endpoint(endpoint) if matches!(endpoint.address, Address::Pods { .. }))
+    }
+}
