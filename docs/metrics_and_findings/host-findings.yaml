@@ -181,6 +181,14 @@
       severity: [info]
       meaning: "The API server used at least 90% of its cores, so its CPU was the bottleneck."
       fix: "Add cores to the server, or lower the rate."
+    - code: server/shared-process
+      severity: [info]
+      meaning: "The API server's process also runs a scheduler or a kubelet, as in k3s. Its CPU and memory figures include theirs."
+      fix: "Compare these figures only with those of the same distribution."
+    - code: server/webhook-failed-open
+      severity: [warning]
+      meaning: "Calls of an admission webhook with `failurePolicy: Ignore` failed or timed out, so requests of any client bypassed it."
+      fix: "Check the webhook's capacity and `timeoutSeconds`. To fail the run, add the threshold `server_webhook_failed_open < 1`."
     - code: server/limit-not-judged
       severity: [warning]
       meaning: "A server threshold of a runner group was not evaluated."

@@ -124,6 +124,7 @@
     lowest failing step in a search, and `overall` in a load test.
   metrics:
     - {name: added_latency, unit: seconds, meaning: "Mean time per request in a component, minus the baseline's. Without a baseline, the whole mean time."}
+    - {name: added_latency_detail, unit: seconds, labels: [detail], meaning: "The part of the component `apiserver` in `authentication`, `authorization`, `audit` or `admission_policies`."}
 
 - title: Baseline and cause of added latency
   reported_in: incidents, `search` and `compare`
@@ -172,6 +173,7 @@
     - {name: server_rejected, unit: requests, labels: [priority_level, flow_schema, reason], meaning: "Requests that APF rejected."}
     - {name: server_rejected_sum, unit: requests, meaning: "Total of `server_rejected`. Absent if it is 0."}
     - {name: server_webhook_calls, unit: requests, labels: [webhook, type], meaning: "Calls of admission and conversion webhooks."}
+    - {name: server_webhook_failed_open, unit: requests, meaning: "Failed calls of admission webhooks that the server ignored. Absent if the server has never called a webhook."}
     - {name: server_webhook_time, unit: seconds, labels: [webhook, type], meaning: "Total time of the webhook calls."}
     - {name: server_webhook_latency, unit: seconds, labels: [webhook, type, quantile, bound], meaning: "Latency of the webhook calls."}
     - {name: server_etcd_requests, unit: requests, labels: [operation, type], meaning: "Requests to etcd."}

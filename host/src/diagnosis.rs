@@ -7,7 +7,7 @@
 //! ```
 //!
 //! All times are means or sums, because percentiles do not add up. `events` reports what a breakdown cannot show, and
-//! `impact` decides whether a load was degraded at all.
+//! `impact` decides whether a load was degraded at all. `stage` has the details of the API server's own time.
 
 mod breakdown;
 mod cause;
@@ -18,6 +18,7 @@ mod explanation;
 mod impact;
 mod server_pressure;
 mod server_time;
+mod stage;
 
 #[cfg(test)]
 mod tests;
@@ -26,3 +27,4 @@ pub(crate) use breakdown::{Breakdown, Window};
 pub(crate) use cause::Diagnosis;
 pub(crate) use client_totals::{ClientTotals, Load};
 pub(crate) use impact::{Impact, Period, RequestStats};
+pub(crate) use stage::StageTimes;

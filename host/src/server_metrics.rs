@@ -116,10 +116,10 @@ impl ServerResults {
                 .unwrap_or_default(),
             sent: load.totals_by_type(),
         };
-        let breakdown = Breakdown::new(&load, &window);
+        let breakdown = Breakdown::new(&load, &window, None);
         self.metrics.extend(breakdown.metrics("overall"));
         self.findings
-            .extend(Diagnosis::new(&breakdown, None).instance_findings());
+            .extend(Diagnosis::new(&breakdown).instance_findings());
     }
 }
 

@@ -8,6 +8,7 @@ mod runner_groups;
 mod standby;
 
 use std::{
+    collections::BTreeMap,
     path::{Path, PathBuf},
     sync::{
         Arc,
@@ -48,6 +49,7 @@ use super::{
     result_recorder::{LoadInfo, Recorder},
 };
 use crate::{
+    diagnosis::StageTimes,
     input::profile::{self, PluginRef, Profile, ResolvedProfile},
     load_driver::{
         kind_discovery::{self, UnknownKind},
@@ -73,6 +75,9 @@ pub(super) struct BackgroundLoads {
     pub(super) classes: Arc<SeriesClasses>,
     pub(super) thresholds: LiveThresholds,
     pub(super) request_log: Arc<RequestLog>,
+    /// The details of each diagnosis, by the bits of its `apiserver` time. The record that a plugin passes back to
+    /// `report-diagnosis` has no field for them.
+    pub(super) diagnosed_stages: Mutex<BTreeMap<u64, StageTimes>>,
     /// The number of loads started so far.
     started: AtomicU32,
     threads: Mutex<Vec<(StopSignal, JoinHandle<()>)>>,
@@ -266,6 +271,7 @@ impl BackgroundLoads {
             ),
             classes,
             request_log: Arc::default(),
+            diagnosed_stages: Mutex::default(),
             started: AtomicU32::new(0),
             threads: Mutex::default(),
             groups: Mutex::default(),

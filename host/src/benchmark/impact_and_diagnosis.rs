@@ -3,6 +3,7 @@
 
 use std::time::{Duration, UNIX_EPOCH};
 
+use kperf_formats::latency_component::Component;
 use kperf_report::{Phase, Severity};
 use kperf_results::{names::metric, report_builder::MeasuredPhase};
 use kperf_runtime::{
@@ -60,11 +61,14 @@ impl Host {
             Some(phases) => Some((self.load_of(phases), self.window(phases).await?)),
             None => None,
         };
-        let measured = Breakdown::new(&load, &window);
         let baseline = baseline
             .as_ref()
-            .map(|(load, window)| Breakdown::new(load, window));
-        let diagnosis = Diagnosis::new(&measured, baseline.as_ref());
+            .map(|(load, window)| Breakdown::new(load, window, None));
+        let measured = Breakdown::new(&load, &window, baseline.as_ref());
+        let diagnosis = Diagnosis::new(&measured);
+        let own_seconds = diagnosis.added.get(Component::ApiServer);
+        let mut stages = self.loads.diagnosed_stages.lock();
+        stages.insert(own_seconds.to_bits(), diagnosis.added_stages.clone());
         let components = diagnosis
             .added
             .iter()
@@ -110,6 +114,13 @@ impl Host {
                 "seconds".to_owned(),
                 labels.clone(),
             );
+            if time.component == Component::ApiServer.as_str() {
+                let diagnosed = self.loads.diagnosed_stages.lock();
+                let stages = diagnosed.get(&time.added_seconds.to_bits());
+                for detail in stages.into_iter().flat_map(|stages| stages.metrics(load)) {
+                    recorder.add_metric(detail.name, detail.value, detail.unit, detail.labels);
+                }
+            }
             if let Some(seconds) = time.baseline_seconds {
                 recorder.add_metric(
                     metric::BASELINE_LATENCY.to_string(),

@@ -2,7 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kperf_cluster::server_metrics::{Counters, RequestKey, ScrapeDelta, ScrapeFailure};
+use kperf_cluster::server_metrics::{
+    Counters, InstanceDelta, RequestKey, ScrapeDelta, ScrapeFailure,
+};
+use kperf_engine::histogram::TimeHistogram;
 use kperf_formats::latency_component::Component;
 use kperf_report::{self as report, Metric, Series};
 use kperf_results::{histogram::decode, names::metric};
@@ -12,6 +15,7 @@ use super::{
     component_times::ComponentTimes,
     server_pressure::Pressure,
     server_time::{self, ServerTime},
+    stage::{Stage, StageTimes, max_audit_delay},
 };
 
 /// The client's and the servers' request counts match if they differ by at most this fraction plus a few requests,
@@ -25,9 +29,13 @@ const FLOOR_QUANTILE: f64 = 0.02;
 const MIN_UNIFORM_RATIO: f64 = 1.0 / 3.0;
 /// Responses arrived steadily if the longest gap between them is at most this fraction of the mean delay.
 const MAX_STEADY_GAP_RATIO: f64 = 0.5;
-/// A call to a webhook or to etcd waits for a saturated server's CPU up to this many times as long as a request waits outside
-/// the server's timer, because the call passes through more goroutines.
-const CALL_WAIT_FACTOR: f64 = 2.0;
+/// A delay in part of a period is constant if it affected this fraction of the requests, if their quartiles have at
+/// least this ratio, and if it lasted for this many times its own length.
+const MIN_DELAYED_SHARE: f64 = 0.25;
+const MIN_QUARTILE_RATIO: f64 = 0.75;
+const MIN_ROUND_TRIPS: f64 = 3.0;
+/// A load is higher than its baseline if its rate grew by this factor.
+const MIN_RATE_GROWTH: f64 = 1.02;
 /// A load generator thread is saturated if it uses or waits for this fraction of a core.
 const THREAD_SATURATION_RATIO: f64 = 0.9;
 
@@ -41,11 +49,29 @@ pub(crate) struct Window {
     pub(crate) sent: BTreeMap<RequestKey, ClientTotals>,
 }
 
+impl Window {
+    fn strongest(&self, signal: impl Fn(&InstanceDelta) -> Option<Pressure>) -> Option<Pressure> {
+        let pressures = self.servers.instances.iter().filter_map(signal);
+        pressures.max_by(|a, b| a.max_delay().total_cmp(&b.max_delay()))
+    }
+
+    /// Returns true if the servers neither serve nor store an extension's resource, and so only proxy its requests.
+    fn is_aggregated(&self, key: &RequestKey) -> bool {
+        let resource = server_time::stored_resource(key);
+        let is_local = |instance: &InstanceDelta| {
+            let mut served = instance.counters.requests.keys();
+            served.any(|other| other.group == key.group && server_time::is_timed(other))
+                || instance.gauges.objects.contains_key(&resource)
+        };
+        key.is_extension() && !self.servers.instances.iter().any(is_local)
+    }
+}
+
 /// The reason why time is unattributed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Ambiguity {
     NoMetrics,
-    /// Watches, proxied requests, and series that mix request types.
+    /// Watches, proxied requests, aggregated APIs, and series that mix request types.
     UntimedRequests,
     /// Expected statuses that the server sends before its timer starts.
     RejectedRequests,
@@ -55,35 +81,44 @@ pub(super) enum Ambiguity {
     ForeignRequests,
     /// Requests were held up in bursts outside the server's timer.
     IntermittentDelay,
+    /// The time outside the server's timer grew, but the server was as short of CPU in the baseline.
+    UnchangedPressure,
 }
 
 #[derive(Debug)]
 pub(crate) struct Breakdown<'a> {
     pub(super) load: &'a Load<'a>,
     pub(super) window: &'a Window,
+    pub(super) baseline: Option<&'a Self>,
     /// The sum over all instances.
     pub(super) counters: Counters,
     pub(super) client: ClientTotals,
     /// Mean seconds per request. Empty if no request has a latency.
     pub(crate) times: ComponentTimes,
-    /// The strongest signal of any instance.
+    /// Parts of the `apiserver` time.
+    pub(super) stages: StageTimes,
+    /// The part of the `apiserver` time that requests are estimated to have waited for a CPU outside the server's timer.
+    pub(super) cpu_wait: f64,
+    /// The strongest signal of any instance that can explain a difference from the baseline.
     pub(super) pressure: Option<Pressure>,
     pub(super) ambiguities: BTreeSet<Ambiguity>,
 }
 
 impl<'a> Breakdown<'a> {
-    pub(crate) fn new(load: &'a Load<'a>, window: &'a Window) -> Self {
-        let instances = window.servers.instances.iter();
-        let pressures = instances.filter_map(Pressure::from_instance);
+    pub(crate) fn new(load: &'a Load<'a>, window: &'a Window, baseline: Option<&'a Self>) -> Self {
         let mut breakdown = Self {
             load,
             window,
+            baseline,
             counters: window.servers.counters(),
             client: ClientTotals::default(),
             times: ComponentTimes::default(),
-            pressure: pressures.max_by(|a, b| a.max_delay().total_cmp(&b.max_delay())),
+            stages: StageTimes::default(),
+            cpu_wait: 0.0,
+            pressure: None,
             ambiguities: BTreeSet::new(),
         };
+        breakdown.pressure = window.strongest(|instance| breakdown.added_pressure(instance));
         let by_type = server_time::split(&breakdown.counters);
         let mut sums = ComponentTimes::default();
         for (key, series) in &load.series {
@@ -105,9 +140,14 @@ impl<'a> Breakdown<'a> {
             let mut times = ComponentTimes::default();
             match sent.zip(server) {
                 Some((sent, server)) if sent.service_seconds > 0.0 && server.requests > 0.0 => {
+                    // `sent` assumes evenly spread responses, so it misses part of a burst just before a scrape.
+                    let has_burst = (sent.requests..=server.requests).contains(&client.requests);
+                    let sent = if has_burst { &client } else { sent };
                     times = breakdown.split_service_time(sent, server);
                     times.fit(service);
-                    breakdown.split_outside_time(&mut times, series);
+                    breakdown.add_stages(&mut times, server, client.requests);
+                    let cpu_wait = breakdown.split_outside_time(&mut times, series);
+                    breakdown.cpu_wait += cpu_wait * client.requests;
                 }
                 _ => {
                     let ambiguity = match key {
@@ -115,7 +155,9 @@ impl<'a> Breakdown<'a> {
                         _ if client.unhandled(0.0) > client.requests / 2.0 && key.is_some() => {
                             Ambiguity::RejectedRequests
                         }
-                        Some(key) if server_time::is_timed(key) => Ambiguity::UncountedRequests,
+                        Some(key) if server_time::is_timed(key) && !window.is_aggregated(key) => {
+                            Ambiguity::UncountedRequests
+                        }
                         _ => Ambiguity::UntimedRequests,
                     };
                     breakdown.leave_unattributed(&mut times, service, ambiguity);
@@ -126,7 +168,26 @@ impl<'a> Breakdown<'a> {
             breakdown.client.add_scaled(&client, 1.0);
         }
         breakdown.times = sums.scaled(1.0 / breakdown.client.requests);
+        breakdown.stages = breakdown.stages.scaled(1.0 / breakdown.client.requests);
+        breakdown.cpu_wait /= breakdown.client.requests.max(1.0);
         breakdown
+    }
+
+    pub(super) fn baseline_of(&self, instance: &InstanceDelta) -> Option<&InstanceDelta> {
+        let mut instances = self.baseline?.window.servers.instances.iter();
+        instances.find(|before| before.instance == instance.instance)
+    }
+
+    /// Returns the signal of an instance, unless the baseline has it too. Unchanged saturation does explain why a higher
+    /// load is slower.
+    pub(super) fn added_pressure(&self, instance: &InstanceDelta) -> Option<Pressure> {
+        let pressure = Pressure::from_instance(instance)?;
+        let Some((baseline, before)) = self.baseline.zip(self.baseline_of(instance)) else {
+            return Some(pressure);
+        };
+        let is_higher = self.load.offered_rate() > baseline.load.offered_rate() * MIN_RATE_GROWTH;
+        (pressure.has_grown(instance, before) || is_higher && pressure.is_saturation())
+            .then_some(pressure)
     }
 
     /// Returns the whole latency of a load that has no baseline, as report metrics.
@@ -135,7 +196,7 @@ impl<'a> Breakdown<'a> {
             labels: report::labels([("load", load), ("component", component.as_str())]),
             ..Metric::new(metric::ADDED_LATENCY, seconds, "seconds")
         });
-        metrics.collect()
+        metrics.chain(self.stages.metrics(load)).collect()
     }
 
     pub(super) fn mean_service_time(&self) -> f64 {
@@ -196,33 +257,66 @@ impl<'a> Breakdown<'a> {
         times
     }
 
+    /// Adds the stages of a series, and moves the audit time after the server's timer from `network` to `apiserver`.
+    fn add_stages(&mut self, times: &mut ComponentTimes, server: &ServerTime, requests: f64) {
+        let share = times.get(Component::ApiServer) / server.times.get(Component::ApiServer);
+        if share.is_finite() {
+            self.stages.add_scaled(&server.stages, share * requests);
+        }
+        let max_delay = max_audit_delay(&self.counters, requests);
+        if max_delay > 0.0 {
+            let audit = times.take(Component::Network, max_delay);
+            times.add(Component::ApiServer, audit);
+            self.stages.add(Stage::Audit, audit * requests);
+        }
+    }
+
+    /// Returns the mean time per request of a constant delay that began late or ended early, or else 0. In contrast, a
+    /// pause delays each request by the rest of the pause, or delays only one request of each client.
+    fn partial_delay(&self, service_times: &TimeHistogram) -> f64 {
+        let quantile = |q| service_times.quantile(q).unwrap_or(0) as f64 / 1e9;
+        let fastest = quantile(FLOOR_QUANTILE);
+        let boundary = fastest.midpoint(service_times.mean() / 1e9);
+        let percentiles = (0..100).map(|percent| quantile((f64::from(percent) + 0.5) / 100.0));
+        let share = percentiles.filter(|time| *time > boundary).count() as f64 / 100.0;
+        let [low, high] = [0.75, 0.25].map(|above| quantile(1.0 - share * above) - fastest);
+        let is_constant = share >= MIN_DELAYED_SHARE
+            && low >= high * MIN_QUARTILE_RATIO
+            && high * MIN_ROUND_TRIPS <= share * self.load.seconds();
+        if is_constant { low * share } else { 0.0 }
+    }
+
     /// Decides how much of the time outside the server's timer is really `network`. The timer starts only once the server
-    /// has a CPU to read the request, so the wait of a starved or paused server is outside it too.
-    fn split_outside_time(&mut self, times: &mut ComponentTimes, series: &Series) {
+    /// has a CPU to read the request, so the wait of a starved or paused server is outside it too. Returns the wait
+    /// for a CPU.
+    fn split_outside_time(&mut self, times: &mut ComponentTimes, series: &Series) -> f64 {
         let service_times = decode(&series.service_time).unwrap_or_default();
         let quantile = |q| service_times.quantile(q).unwrap_or(0) as f64 / 1e9;
         let outside = times.get(Component::Network);
-        let is_saturated = self.pressure.is_some_and(Pressure::is_saturation);
-        let mut floor = quantile(FLOOR_QUANTILE);
-        if is_saturated {
-            floor -= times.get(Component::Webhook) + times.get(Component::Etcd);
-        }
-        let variable = (outside - floor.max(0.0)).max(0.0);
         // Nothing lies between the client and a server on the same machine.
         let kernel = self.counters.cpu_times.as_ref();
         let is_direct = kernel.is_some_and(|kernel| kernel.is_direct);
-        let max_cpu_wait = match self.pressure {
-            Some(_) if is_direct => f64::INFINITY,
-            pressure => pressure.map_or(0.0, Pressure::max_delay),
-        };
-        let cpu_wait = times.take(Component::Network, variable.min(max_cpu_wait));
-        times.add(Component::ApiServer, cpu_wait);
-        if is_saturated {
-            for component in [Component::Webhook, Component::Etcd] {
-                let inflation = times.take(component, cpu_wait * CALL_WAIT_FACTOR);
-                times.add(Component::ApiServer, inflation);
-            }
+        let pressure = self.window.strongest(Pressure::from_instance);
+        let mut floor = quantile(FLOOR_QUANTILE);
+        if !is_direct {
+            floor += self.partial_delay(&service_times);
         }
+        if pressure.is_some_and(Pressure::is_saturation) {
+            floor -= times.get(Component::Webhook) + times.get(Component::Etcd);
+        }
+        let variable = (outside - floor.max(0.0)).max(0.0);
+        let max_wait = |pressure: Option<Pressure>| match pressure {
+            Some(_) if is_direct => f64::INFINITY,
+            _ => pressure.map_or(0.0, Pressure::max_delay),
+        };
+        let possible = times.take(Component::Network, variable.min(max_wait(pressure)));
+        // An unchanged signal explains only as much as it did in the baseline.
+        let cpu_wait = match self.baseline.filter(|_| !is_direct) {
+            Some(baseline) => possible.min(baseline.cpu_wait.max(max_wait(self.pressure))),
+            None => possible,
+        };
+        times.add(Component::ApiServer, cpu_wait);
+        self.leave_unattributed(times, possible - cpu_wait, Ambiguity::UnchangedPressure);
         let gap = self
             .load
             .max_metric(metric::LONGEST_GAP)
@@ -230,13 +324,14 @@ impl<'a> Breakdown<'a> {
         let is_persistent =
             quantile(0.1) >= outside * MIN_UNIFORM_RATIO || gap <= outside * MAX_STEADY_GAP_RATIO;
         if is_persistent && !self.is_generator_busy() {
-            return;
+            return cpu_wait;
         }
-        let intermittent = times.take(Component::Network, variable - cpu_wait);
+        let intermittent = times.take(Component::Network, variable - possible);
         if is_direct && !self.is_generator_busy() {
             times.add(Component::ApiServer, intermittent);
         } else {
             self.leave_unattributed(times, intermittent, Ambiguity::IntermittentDelay);
         }
+        cpu_wait
     }
 }

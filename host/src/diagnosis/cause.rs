@@ -4,10 +4,13 @@ use kperf_engine::phase_result::counter;
 use kperf_formats::latency_component::Component;
 use kperf_results::names::metric;
 
-use super::{breakdown::Breakdown, component_times::ComponentTimes};
+use super::{
+    breakdown::Breakdown, component_times::ComponentTimes, server_pressure::Pressure,
+    stage::StageTimes,
+};
 
 /// The share of the added latency that a cause must explain.
-const MIN_CAUSE_SHARE: f64 = 2.0 / 3.0;
+pub(super) const MIN_CAUSE_SHARE: f64 = 2.0 / 3.0;
 /// Without a single cause, the components with at least this share are the contributors.
 pub(super) const MIN_CONTRIBUTOR_SHARE: f64 = 0.15;
 /// The load generator is the bottleneck if its own delays are at least this share of the added latency.
@@ -21,6 +24,9 @@ const MIN_ADDED_SECONDS_WITH_ERRORS: f64 = 0.05;
 const MIN_NETWORK_SECONDS: f64 = 0.005;
 /// The growth of the service time, beyond the shortfall in throughput, from which it explains why all clients were busy.
 const MIN_SERVICE_GROWTH: f64 = 1.25;
+/// A call to a webhook or to etcd waits for a saturated server's CPU up to this many times as long as a request waits outside
+/// the server's timer, because the call passes through more goroutines.
+const CALL_WAIT_FACTOR: f64 = 2.0;
 
 /// The main reason for the `client` component.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,19 +47,26 @@ pub(crate) struct Diagnosis<'a> {
     pub(super) baseline: Option<&'a Breakdown<'a>>,
     /// Mean seconds per request, minus the baseline's.
     pub(crate) added: ComponentTimes,
+    pub(crate) added_stages: StageTimes,
     pub(super) client_wait: ClientWait,
 }
 
 impl<'a> Diagnosis<'a> {
-    pub(crate) fn new(measured: &'a Breakdown<'a>, baseline: Option<&'a Breakdown<'a>>) -> Self {
+    pub(crate) fn new(measured: &'a Breakdown<'a>) -> Self {
+        let baseline = measured.baseline;
+        let mut added_stages = measured.stages.clone();
         let mut added = measured.times.clone();
         if let Some(baseline) = baseline.filter(|_| measured.client.requests > 0.0) {
             added.add_scaled(&baseline.times, -1.0);
+            if added_stages != StageTimes::default() {
+                added_stages.add_scaled(&baseline.stages, -1.0);
+            }
         }
         let mut diagnosis = Self {
             measured,
             baseline,
             added,
+            added_stages,
             client_wait: ClientWait::Clients,
         };
         diagnosis.client_wait = diagnosis.classify_client_wait();
@@ -64,15 +77,16 @@ impl<'a> Diagnosis<'a> {
     pub(crate) fn cause(&self) -> Option<(Component, f64)> {
         let candidates = self.candidates();
         let (component, seconds) = candidates.ranked().first().copied()?;
-        let share = seconds / candidates.positive_total();
+        let share = (seconds - self.max_call_wait(component)) / candidates.positive_total();
         let is_nameable = match component {
             Component::Unattributed => false,
             Component::Client => self.client_wait != ClientWait::Failures,
             _ => true,
         };
+        let share_of_all = self.added.get(component) / self.added.positive_total();
         // A restart resets the server's metrics, and is an explanation of its own.
         (self.has_grown() && is_nameable && share >= MIN_CAUSE_SHARE && !self.has_restarted())
-            .then_some((component, seconds / self.added.positive_total()))
+            .then_some((component, share_of_all))
     }
 
     pub(crate) fn is_generator_limited(&self) -> bool {
@@ -105,7 +119,7 @@ impl<'a> Diagnosis<'a> {
         instances.any(|instance| instance.restarted)
     }
 
-    /// Returns the added latency that may be named, without the wait that is only a consequence of slow responses.
+    /// Returns the added latency that may be named, without the waits that are only a consequence of another component.
     pub(super) fn candidates(&self) -> ComponentTimes {
         let mut candidates = self.added.clone();
         if candidates.get(Component::Network) < MIN_NETWORK_SECONDS {
@@ -117,7 +131,26 @@ impl<'a> Diagnosis<'a> {
                 self.added.get(Component::Client) - self.added_mean(metric::SEND_LAG_MEAN);
             candidates.take(Component::Client, consequence);
         }
+        let own = candidates.get(Component::ApiServer);
+        if candidates.iter().all(|(_, seconds)| seconds <= own) {
+            for component in [Component::Webhook, Component::Etcd] {
+                candidates.take(component, self.max_call_wait(component));
+            }
+        }
         candidates
+    }
+
+    /// Returns how much of a component's added time may be the wait of a saturated server for its own CPU. This estimate
+    /// changes no figure, and cannot make a component the cause if another component was measured to be larger.
+    fn max_call_wait(&self, component: Component) -> f64 {
+        let is_saturated = self.measured.pressure.is_some_and(Pressure::is_saturation);
+        let before = self.baseline.map_or(0.0, |baseline| baseline.cpu_wait);
+        match component {
+            Component::Webhook | Component::Etcd if is_saturated => {
+                (self.measured.cpu_wait - before).max(0.0) * CALL_WAIT_FACTOR
+            }
+            _ => 0.0,
+        }
     }
 
     /// Returns the growth of a phase metric that is a mean per request.

@@ -116,6 +116,15 @@ impl<'a> Load<'a> {
         requests.sum()
     }
 
+    pub(super) fn seconds(&self) -> f64 {
+        let lengths = self.phases.iter().map(|phase| phase.length_ns as f64 / 1e9);
+        lengths.sum()
+    }
+
+    pub(super) fn offered_rate(&self) -> f64 {
+        (self.counter(counter::SENT) + self.never_sent()) / self.seconds()
+    }
+
     pub(super) fn unsuccessful_iterations(&self) -> u64 {
         let metrics = self.phases.iter().flat_map(|phase| &phase.metrics);
         Workflow::from_metrics(metrics)

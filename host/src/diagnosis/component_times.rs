@@ -1,4 +1,4 @@
-//! Seconds by latency component.
+//! Seconds by latency component, or by stage.
 
 use std::collections::BTreeMap;
 
@@ -8,15 +8,23 @@ use kperf_formats::latency_component::Component;
 const MATCH_TOLERANCE: f64 = 0.25;
 
 /// A component without an entry was not measured.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct ComponentTimes(BTreeMap<Component, f64>);
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Times<K>(BTreeMap<K, f64>);
 
-impl ComponentTimes {
-    pub(crate) fn get(&self, component: Component) -> f64 {
+pub(crate) type ComponentTimes = Times<Component>;
+
+impl<K> Default for Times<K> {
+    fn default() -> Self {
+        Self(BTreeMap::new())
+    }
+}
+
+impl<K: Copy + Ord> Times<K> {
+    pub(crate) fn get(&self, component: K) -> f64 {
         self.0.get(&component).copied().unwrap_or(0.0)
     }
 
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (Component, f64)> + '_ {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (K, f64)> + '_ {
         self.0.iter().map(|(component, time)| (*component, *time))
     }
 
@@ -30,13 +38,13 @@ impl ComponentTimes {
     }
 
     /// Returns the components in descending order of time.
-    pub(super) fn ranked(&self) -> Vec<(Component, f64)> {
+    pub(super) fn ranked(&self) -> Vec<(K, f64)> {
         let mut ranked: Vec<_> = self.iter().collect();
         ranked.sort_by(|(_, a), (_, b)| b.total_cmp(a));
         ranked
     }
 
-    pub(super) fn add(&mut self, component: Component, seconds: f64) {
+    pub(super) fn add(&mut self, component: K, seconds: f64) {
         *self.0.entry(component).or_default() += seconds;
     }
 
@@ -53,7 +61,7 @@ impl ComponentTimes {
     }
 
     /// Removes up to `seconds` from a component, and returns the time removed.
-    pub(super) fn take(&mut self, component: Component, seconds: f64) -> f64 {
+    pub(super) fn take(&mut self, component: K, seconds: f64) -> f64 {
         self.0.get_mut(&component).map_or(0.0, |time| {
             let taken = time.min(seconds).max(0.0);
             *time -= taken;

@@ -11,7 +11,6 @@ use kperf_text::{count, line, seconds};
 use super::{
     breakdown::Ambiguity,
     cause::{Diagnosis, MIN_CONTRIBUTOR_SHARE},
-    server_pressure::Pressure,
 };
 
 /// An instance is affected if its mean request duration is this multiple of the fastest instance's, and the difference
@@ -111,8 +110,15 @@ impl Diagnosis<'_> {
             .fold(f64::INFINITY, f64::min);
         let min_slow =
             (fastest * MIN_INSTANCE_RATIO).max(fastest + self.added.total() * MIN_INSTANCE_SHARE);
+        let is_slow = |instance, mean: f64| {
+            let before = self.measured.baseline_of(instance).and_then(mean_duration);
+            let growth = mean - before.unwrap_or(0.0);
+            mean >= min_slow && growth >= self.added.total() * MIN_INSTANCE_SHARE
+        };
         let is_saturated = |instance| {
-            Pressure::from_instance(instance).filter(|pressure| pressure.is_saturation())
+            self.measured
+                .added_pressure(instance)
+                .filter(|pressure| pressure.is_saturation())
         };
         let is_saturation_shared = serving
             .iter()
@@ -125,10 +131,10 @@ impl Diagnosis<'_> {
                 seconds(fastest)
             );
             let symptom = match is_saturated(instance) {
-                Some(pressure) if *mean >= min_slow || !is_saturation_shared => {
+                Some(pressure) if is_slow(instance, *mean) || !is_saturation_shared => {
                     format!("{}, and {duration}", pressure.describe())
                 }
-                None if *mean >= min_slow => duration,
+                None if is_slow(instance, *mean) => duration,
                 _ => continue,
             };
             affected.push((&*instance.instance, symptom));
@@ -143,7 +149,9 @@ impl Diagnosis<'_> {
             .map(|component| self.added.get(component))
             .iter()
             .sum();
-        let is_any_slow = serving.iter().any(|(_, mean)| *mean >= min_slow);
+        let is_any_slow = serving
+            .iter()
+            .any(|(instance, mean)| is_slow(instance, *mean));
         let is_relevant =
             is_any_slow || own_seconds >= self.added.positive_total() * MIN_CONTRIBUTOR_SHARE;
         if affected.len() == serving.len() || !self.has_grown() || !is_relevant {

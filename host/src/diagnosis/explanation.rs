@@ -8,23 +8,33 @@ use kperf_text::{line, seconds};
 
 use super::{
     breakdown::{Ambiguity, Breakdown},
-    cause::{ClientWait, Diagnosis, MIN_CONTRIBUTOR_SHARE},
+    cause::{ClientWait, Diagnosis, MIN_CAUSE_SHARE, MIN_CONTRIBUTOR_SHARE},
+    component_times::ComponentTimes,
     server_time::{is_timed, stored_resource},
+    stage::Stage,
 };
 
 /// Components with a smaller share of the added latency are not mentioned.
 const MIN_LISTED_SHARE: f64 = 0.05;
+/// The net growth stands for the sum of all increases if it is at least this fraction of the sum.
+const MIN_NET_RATIO: f64 = 0.98;
 
 impl Diagnosis<'_> {
     /// Returns, for example, "+3.1s per request: APF queue 2.9s (94%), API server 200ms (6%)".
     pub(crate) fn describe_breakdown(&self) -> String {
         let total = self.added.total();
+        let growth = self.added.positive_total();
         let headline = match self.baseline {
             _ if self.measured.client.requests == 0.0 => {
                 return "no request has a latency".to_owned();
             }
             None => format!("{} per request", seconds(total)),
             Some(_) if total < 0.0 => return "no added latency".to_owned(),
+            // The shares refer to the components that grew, so their sum is stated if it is not the total.
+            Some(_) if total < growth * MIN_NET_RATIO => {
+                let [total, added, saved] = [total, growth, growth - total].map(seconds);
+                format!("+{total} per request ({added} added, {saved} saved)")
+            }
             Some(_) => format!("+{} per request", seconds(total)),
         };
         let parts = self
@@ -32,7 +42,7 @@ impl Diagnosis<'_> {
             .ranked()
             .into_iter()
             .filter_map(|(component, time)| {
-                let share = time / self.added.positive_total();
+                let share = time / growth;
                 let (title, time) = (component.title(), seconds(time.abs()));
                 (share.abs() >= MIN_LISTED_SHARE).then(|| match share > 0.0 {
                     true => format!("{title} {time} ({:.0}%)", share * 100.0),
@@ -67,6 +77,12 @@ impl Diagnosis<'_> {
             text.push_str(
                 ". The client time is a consequence: all clients were waiting for these responses",
             );
+        }
+        let calls =
+            |times: &ComponentTimes| times.get(Component::Etcd) + times.get(Component::Webhook);
+        let call_wait = calls(&self.added) - calls(&self.candidates());
+        if call_wait >= self.added.positive_total() * MIN_CONTRIBUTOR_SHARE {
+            text.push_str(". The time in etcd or webhooks includes the server's wait for a CPU");
         }
         text
     }
@@ -116,19 +132,35 @@ impl Diagnosis<'_> {
                     _ => load.keys().any(|key| !matches!(&*key.verb, "GET" | "LIST")),
                 })
             }
-            Component::Etcd => match &self.measured.counters.etcd_cpu_times {
-                Some(etcd) if etcd.waiting > etcd.running && self.measured.pressure.is_some() => {
-                    "etcd, which spent more time waiting for a CPU than running".to_owned()
-                }
-                _ => "etcd".to_owned(),
-            },
-            Component::ApiServer => match self.measured.pressure {
-                Some(pressure) => format!("the API server, which {}", pressure.describe()),
-                None => "the API server".to_owned(),
-            },
+            Component::Etcd
+                if is_etcd_starved(self.measured)
+                    && !self.baseline.is_some_and(is_etcd_starved) =>
+            {
+                "etcd, which spent more time waiting for a CPU than running".to_owned()
+            }
+            Component::Etcd => "etcd".to_owned(),
+            Component::ApiServer => self.describe_server(),
             Component::Unattributed => {
                 format!("unattributed time, because {}", self.describe_ambiguity())
             }
+        }
+    }
+
+    /// Names the stages that grew. A signal of pressure is mentioned only if the stages leave time to explain.
+    fn describe_server(&self) -> String {
+        let own = self.added.get(Component::ApiServer);
+        let more = self.baseline.map_or("", |_| " more");
+        let stages = self.added_stages.ranked().into_iter();
+        let mut reasons: Vec<_> = stages
+            .filter(|(_, time)| *time >= own * MIN_CONTRIBUTOR_SHARE)
+            .map(|(stage, time)| format!("spent {}{more} in {}", seconds(time), stage.title()))
+            .collect();
+        if self.added_stages.total() < own * MIN_CAUSE_SHARE {
+            reasons.extend(self.measured.pressure.map(|pressure| pressure.describe()));
+        }
+        match reasons.is_empty() {
+            true => "the API server".to_owned(),
+            false => format!("the API server, which {}", reasons.join(", and ")),
         }
     }
 
@@ -194,6 +226,11 @@ impl Diagnosis<'_> {
                 self.describe_webhooks(None, |_| true)
             ));
         }
+        // The other stages precede the queue.
+        let mut stages = [Stage::Authorization, Stage::AdmissionPolicies].into_iter();
+        if let Some(stage) = stages.find(|stage| dominates(stage.seconds(counters))) {
+            return Some(format!("requests in {}", stage.title()));
+        }
         if let Some(pressure) = self
             .measured
             .pressure
@@ -234,6 +271,12 @@ impl Diagnosis<'_> {
             .filter(|(_, growth)| *growth >= largest.min(largest / 2.0));
         let names = slowest.take(3).map(|(key, _)| match &*key.kind {
             "conversion" => format!("the conversion webhook of `{}`", line(&key.webhook)),
+            _ if self.measured.counters.failed_open.get(key) > Some(&0.0) => {
+                format!(
+                    "the admission webhook `{}` (failed open)",
+                    line(&key.webhook)
+                )
+            }
             _ => format!("the admission webhook `{}`", line(&key.webhook)),
         });
         let names = names.reduce(|names, name| format!("{names} and {name}"));
@@ -249,7 +292,7 @@ impl Diagnosis<'_> {
             (None, _) => "a few milliseconds outside the server's own timer may be scheduling noise".to_owned(),
             (Some(Ambiguity::NoMetrics), None) => "no API server was scraped at both the start and the end of the period".to_owned(),
             (Some(Ambiguity::UntimedRequests), _) => {
-                "the server has no latency metric for watches, proxied requests, or series that mix request types".to_owned()
+                "the server has no latency metric for watches, proxied requests, aggregated APIs, or series that mix request types".to_owned()
             }
             (Some(Ambiguity::RejectedRequests), _) => {
                 "the server does not time requests that authentication, authorisation or API Priority and Fairness rejects".to_owned()
@@ -261,9 +304,17 @@ impl Diagnosis<'_> {
             (Some(Ambiguity::ForeignRequests), _) => {
                 "other clients sent many requests of the same type, which the server's metrics do not separate".to_owned()
             }
+            (Some(Ambiguity::UnchangedPressure), _) => {
+                "the server was short of CPU in the baseline too, so the time outside its own timer may be the network or the wait for a CPU".to_owned()
+            }
             (Some(Ambiguity::IntermittentDelay), _) => {
                 "requests were held up intermittently outside the server's own timer, by a paused server or by interrupted connections".to_owned()
             }
         }
     }
+}
+
+fn is_etcd_starved(breakdown: &Breakdown<'_>) -> bool {
+    let etcd = breakdown.counters.etcd_cpu_times.as_ref();
+    breakdown.pressure.is_some() && etcd.is_some_and(|etcd| etcd.waiting > etcd.running)
 }

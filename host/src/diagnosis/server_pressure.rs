@@ -1,6 +1,6 @@
 //! Signals that an API server is short of CPU or memory. They explain a component, but never name a cause.
 
-use kperf_cluster::server_metrics::InstanceDelta;
+use kperf_cluster::server_metrics::{CpuTimes, InstanceDelta};
 use kperf_text::seconds;
 
 /// A CPU limit matters if the server is throttled in this fraction of the CFS periods.
@@ -17,6 +17,9 @@ const MIN_SCHEDULING_LATENCY: f64 = 0.01;
 const SATURATED_SCHEDULING_LATENCY: f64 = 0.03;
 /// Outside the server's timer, a request waits for a CPU once on its way in and once on its way out.
 const WAITS_PER_REQUEST: f64 = 2.0;
+/// A signal is stronger than in the baseline if the scheduling latency, or the demand for cores, grew by these factors.
+const MIN_LATENCY_GROWTH: f64 = 2.0;
+const MIN_DEMAND_GROWTH: f64 = 1.5;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Pressure {
@@ -40,20 +43,16 @@ pub(super) enum Pressure {
 
 impl Pressure {
     pub(super) fn from_instance(instance: &InstanceDelta) -> Option<Self> {
-        let counters = &instance.counters;
-        let kernel = counters.cpu_times.as_ref();
-        if counters.limited_gc_cycle > 0.0 && !instance.restarted {
+        if instance.counters.limited_gc_cycle > 0.0 && !instance.restarted {
             return Some(Self::MemoryLimit);
         }
-        let throttled = kernel.and_then(|times| times.throttled_ratio());
-        if let Some(ratio) = throttled.filter(|ratio| *ratio >= MIN_THROTTLED_RATIO) {
-            return Some(Self::Throttled(ratio.min(1.0)));
+        let throttled = throttled_ratio(instance);
+        if throttled >= MIN_THROTTLED_RATIO {
+            return Some(Self::Throttled(throttled.min(1.0)));
         }
-        let scheduling_latency = counters.scheduler_latency.quantile(0.99);
-        let scheduling_latency = scheduling_latency.map_or(0.0, |estimate| estimate.value);
+        let scheduling_latency = scheduling_latency(instance);
         if let Some((used, cores)) = instance.cores_used().zip(instance.cores.map(f64::from)) {
-            let waiting = kernel.map_or(0.0, |times| times.waiting);
-            let waiting = waiting / instance.elapsed.as_secs_f64();
+            let waiting = waiting_cores(instance);
             if used >= cores * SATURATION_RATIO {
                 return Some(Self::CoresUsed { used, cores });
             }
@@ -68,6 +67,21 @@ impl Pressure {
         }
         (scheduling_latency >= MIN_SCHEDULING_LATENCY)
             .then_some(Self::SchedulingLatency(scheduling_latency))
+    }
+
+    /// Returns true if this signal of `instance` was absent from `baseline`, or clearly weaker there.
+    pub(super) fn has_grown(self, instance: &InstanceDelta, baseline: &InstanceDelta) -> bool {
+        let demand =
+            |delta: &InstanceDelta| delta.cores_used().unwrap_or(0.0) + waiting_cores(delta);
+        let is_stronger = match self {
+            Self::MemoryLimit => baseline.counters.limited_gc_cycle == 0.0,
+            Self::Throttled(ratio) => ratio >= throttled_ratio(baseline) + MIN_THROTTLED_RATIO,
+            Self::CoresUsed { cores, .. } => baseline.cores_used() < Some(cores * SATURATION_RATIO),
+            Self::CoresShared { .. } => demand(instance) >= demand(baseline) * MIN_DEMAND_GROWTH,
+            Self::SchedulingLatency(_) => false,
+        };
+        let min_latency = scheduling_latency(baseline) * MIN_LATENCY_GROWTH;
+        is_stronger || scheduling_latency(instance) >= min_latency.max(MIN_SCHEDULING_LATENCY)
     }
 
     /// Returns the highest mean time per request that the server may have waited for a CPU outside its own timer. The
@@ -110,4 +124,19 @@ impl Pressure {
             ),
         }
     }
+}
+
+fn throttled_ratio(instance: &InstanceDelta) -> f64 {
+    let kernel = instance.counters.cpu_times.as_ref();
+    kernel.and_then(CpuTimes::throttled_ratio).unwrap_or(0.0)
+}
+
+fn scheduling_latency(instance: &InstanceDelta) -> f64 {
+    let p99 = instance.counters.scheduler_latency.quantile(0.99);
+    p99.map_or(0.0, |estimate| estimate.value)
+}
+
+fn waiting_cores(instance: &InstanceDelta) -> f64 {
+    let kernel = instance.counters.cpu_times.as_ref();
+    kernel.map_or(0.0, |times| times.waiting) / instance.elapsed.as_secs_f64()
 }

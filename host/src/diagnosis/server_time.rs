@@ -9,21 +9,28 @@ use std::collections::BTreeMap;
 use kperf_cluster::server_metrics::{Buckets, Counters, RequestKey, RequestStats};
 use kperf_formats::latency_component::Component;
 
-use super::component_times::ComponentTimes;
+use super::{
+    component_times::ComponentTimes,
+    stage::{Stage, StageTimes},
+};
 
 /// The etcd operations, each with the verbs that use it, starting with the verb that most certainly does. A consistent
-/// LIST gets the current revision, a write gets the object after a conflict, and an eviction deletes a pod.
-const STORAGE_OPERATIONS: [(&str, &[&str]); 6] = [
+/// read gets the current revision, a write gets the object after a conflict, and an eviction deletes a pod.
+const STORAGE_OPERATIONS: [(&str, &[&str]); 11] = [
     ("create", &["POST", "APPLY", "PUT"]),
     ("update", &["PUT", "PATCH", "APPLY", "POST", "DELETE"]),
     ("delete", &["DELETE", "POST"]),
     ("list", &["LIST", "DELETE"]),
-    ("getCurrentResourceVersion", &["LIST"]),
-    (
-        "get",
-        &["GET", "DELETE", "LIST", "PUT", "PATCH", "APPLY", "POST"],
-    ),
+    ("updateGet", &["PUT", "PATCH", "APPLY", "POST", "DELETE"]),
+    ("deleteGet", &["DELETE", "POST"]),
+    ("listStream", &["LIST", "DELETE"]),
+    ("getCurrentResourceVersion", &["LIST", "GET", "DELETE"]),
+    ("get", ALL_VERBS),
+    // The server counts its objects in the background.
+    ("listWithCount", &[]),
+    ("listOnlyKeys", &[]),
 ];
+const ALL_VERBS: &[&str] = &["GET", "DELETE", "LIST", "PUT", "PATCH", "APPLY", "POST"];
 /// The admission operations, each with the verbs that cause it.
 const ADMISSION_OPERATIONS: [(&str, &[&str]); 3] = [
     ("CREATE", &["POST", "APPLY"]),
@@ -34,11 +41,13 @@ const ADMISSION_OPERATIONS: [(&str, &[&str]); 3] = [
 const MIN_SLI_COVERAGE: f64 = 0.8;
 
 /// The requests of one type that the servers completed, for all clients.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct ServerTime {
     pub(super) requests: f64,
     /// Sums over the requests.
     pub(super) times: ComponentTimes,
+    /// Parts of the `apiserver` time.
+    pub(super) stages: StageTimes,
 }
 
 pub(super) type ServerTimes = BTreeMap<RequestKey, ServerTime>;
@@ -63,8 +72,8 @@ pub(super) fn split(counters: &Counters) -> ServerTimes {
                 times.add(component, 0.0);
             }
         }
-        let requests = duration.count();
-        by_type.insert(key.clone(), ServerTime { requests, times });
+        let time = by_type.entry(key.clone()).or_default();
+        (time.requests, time.times) = (duration.count(), times);
         delays.insert(key, delay_seconds(stats, &duration));
     }
     let all_seconds: f64 = by_type.values().map(|time| time.times.total()).sum();
@@ -120,7 +129,36 @@ pub(super) fn split(counters: &Counters) -> ServerTimes {
     for (resource, waits) in &counters.cache_waits {
         share_calls(&mut by_type, resource, &["LIST", "GET"], waits);
     }
+    for (stage, calls) in Stage::timers(counters) {
+        share_stage(&mut by_type, stage, calls);
+    }
     by_type
+}
+
+/// Divides the time of a stage equally among the requests that pass it. The share of a request type that is too fast for
+/// it goes to the slower types.
+fn share_stage(by_type: &mut ServerTimes, stage: Stage, calls: &Buckets) {
+    let is_admission = stage == Stage::AdmissionPolicies;
+    let users = by_type.iter_mut();
+    let users = users.filter(|(key, _)| !is_admission || !matches!(&*key.verb, "GET" | "LIST"));
+    let users = users.map(|(_, time)| time);
+    let mut users: Vec<_> = users.filter(|time| time.requests > 0.0).collect();
+    let mut requests: f64 = users.iter().map(|time| time.requests).sum();
+    // Watches and rejected requests pass the filters too, whereas one write may pass admission several times.
+    let mut remaining = match is_admission {
+        true => calls.sum(),
+        false => calls.sum() * (requests / calls.count()).min(1.0),
+    };
+    let unexplained = |time: &ServerTime| {
+        (time.times.get(Component::ApiServer) - time.stages.total()).max(0.0) / time.requests
+    };
+    users.sort_by(|a, b| unexplained(a).total_cmp(&unexplained(b)));
+    for time in users {
+        let seconds = unexplained(time).min(remaining / requests) * time.requests;
+        time.stages.add(stage, seconds);
+        remaining -= seconds;
+        requests -= time.requests;
+    }
 }
 
 /// Returns the total time of a request type in APF queues and admission webhooks.
@@ -160,6 +198,12 @@ fn attribute_storage(by_type: &mut ServerTimes, counters: &Counters) {
         for (key, calls) in rows.filter(|(key, _)| key.operation == operation) {
             share_calls(by_type, &key.kind, verbs, calls);
         }
+    }
+    // Kubernetes releases add operations.
+    let known = STORAGE_OPERATIONS.map(|(operation, _)| operation);
+    let rows = counters.etcd.iter();
+    for (key, calls) in rows.filter(|(key, _)| !known.contains(&&*key.operation)) {
+        share_calls(by_type, &key.kind, ALL_VERBS, calls);
     }
 }
 

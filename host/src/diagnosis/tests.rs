@@ -50,6 +50,7 @@ fn phase(verb: &str, service_ms: impl Fn(u32) -> f64, wait_ms: f64) -> Phase {
     };
     Phase {
         series: vec![series],
+        length_ns: 10_000_000_000,
         counters: [("sent".to_owned(), REQUESTS.into())].into(),
         ..Phase::default()
     }
@@ -130,6 +131,20 @@ impl Server {
         self
     }
 
+    fn stage(mut self, name: &str, count: u32, mean_ms: f64) -> Self {
+        self.0.stages.insert(name.into(), times(count, mean_ms));
+        self
+    }
+
+    /// Adds audit events, and POST requests of 500 ms to one host.
+    fn audits(mut self, events: u32, posts: u32) -> Self {
+        self.0.audit_events = events.into();
+        self.0
+            .outgoing_posts
+            .insert("sink".into(), times(posts, 500.0));
+        self
+    }
+
     fn cpu_saturated(mut self) -> Self {
         self.0.cpu_seconds = Some(19.0);
         self
@@ -155,6 +170,7 @@ fn window(servers: &[Server], phases: &[&Phase]) -> Window {
                 gomaxprocs: Some(2.0),
                 resident_bytes: None,
                 inflight: [].into(),
+                is_shared_process: false,
                 gauges: Gauges::default(),
                 counters: if seconds == 0 {
                     Counters::default()
@@ -177,6 +193,7 @@ fn window(servers: &[Server], phases: &[&Phase]) -> Window {
 struct Outcome {
     added_ms: Vec<(Component, f64)>,
     cause: Option<Component>,
+    breakdown: String,
     explanation: String,
     codes: Vec<String>,
     is_generator_limited: bool,
@@ -206,18 +223,24 @@ impl Outcome {
 /// Diagnoses the first phase against a healthy baseline with a service time of 5 ms.
 fn diagnose(servers: &[Server], phases: &[&Phase]) -> Outcome {
     let verb = &phases[0].series[0].name;
-    let before = phase(verb, |_| 5.0, 0.0);
-    let healthy = [Server::default().serves(verb, REQUESTS, HEALTHY)];
+    diagnose_against(
+        Server::default().serves(verb, REQUESTS, HEALTHY),
+        servers,
+        phases,
+    )
+}
+
+fn diagnose_against(baseline: Server, servers: &[Server], phases: &[&Phase]) -> Outcome {
+    let before = phase(&phases[0].series[0].name, |_| 5.0, 0.0);
+    let healthy = [baseline];
     let (before_load, before_window) = (
         load(&before),
         window(&healthy[..servers.len().min(1)], &[&before]),
     );
     let (load, window) = (load(phases[0]), window(servers, phases));
-    let (baseline, measured) = (
-        Breakdown::new(&before_load, &before_window),
-        Breakdown::new(&load, &window),
-    );
-    let diagnosis = Diagnosis::new(&measured, Some(&baseline));
+    let baseline = Breakdown::new(&before_load, &before_window, None);
+    let measured = Breakdown::new(&load, &window, Some(&baseline));
+    let diagnosis = Diagnosis::new(&measured);
     Outcome {
         added_ms: diagnosis
             .added
@@ -225,6 +248,7 @@ fn diagnose(servers: &[Server], phases: &[&Phase]) -> Outcome {
             .map(|(component, seconds)| (component, seconds * 1e3))
             .collect(),
         cause: diagnosis.cause().map(|(component, _)| component),
+        breakdown: diagnosis.describe_breakdown(),
         explanation: diagnosis.explain(),
         codes: diagnosis
             .findings()
@@ -508,6 +532,178 @@ fn rejections_are_an_event_and_not_a_latency() {
     assert_eq!(outcome.codes, ["diagnosis/rejections"]);
 }
 
+const SLOW_SERVER: Planted = Planted {
+    own: 502.0,
+    ..HEALTHY
+};
+
+#[test]
+fn names_a_slow_stage_instead_of_cpu_pressure() {
+    for (timer, calls, title) in [
+        ("authentication", 4 * REQUESTS, "authentication"),
+        ("authorization", 4 * REQUESTS, "authorization"),
+        ("impersonation", 4 * REQUESTS, "authorization"),
+        ("ValidatingAdmissionPolicy", REQUESTS, "admission policies"),
+    ] {
+        // The requests of other clients pass the filters without a delay.
+        let server = Server::default()
+            .serves("PUT", REQUESTS, SLOW_SERVER)
+            .serves("GET", 3 * REQUESTS, Planted::default())
+            .stage(timer, calls, 500.0 * f64::from(REQUESTS) / f64::from(calls));
+        let outcome = diagnose(&[server.cpu_saturated()], &[&phase("PUT", |_| 505.0, 0.0)]);
+        outcome.assert(Some(ApiServer), &[(ApiServer, 500.0)]);
+        assert_eq!(
+            outcome.explanation,
+            format!("the API server, which spent 500ms more in {title}")
+        );
+    }
+}
+
+#[test]
+fn blocking_audit_is_not_network() {
+    let both_events = gets(SLOW_SERVER).stage("audit", REQUESTS, 500.0);
+    for (server, added_ms) in [
+        (gets(HEALTHY).audits(REQUESTS, REQUESTS), 500.0),
+        (
+            both_events.clone().audits(2 * REQUESTS, 2 * REQUESTS),
+            1000.0,
+        ),
+        // A log file on a slow disk.
+        (both_events.audits(2 * REQUESTS, 0), 1000.0),
+    ] {
+        let outcome = diagnose(&[server], &[&phase("GET", |_| 5.0 + added_ms, 0.0)]);
+        outcome.assert(Some(ApiServer), &[(ApiServer, added_ms)]);
+        assert!(outcome.explanation.ends_with("in audit"), "{outcome:?}");
+    }
+}
+
+#[test]
+fn batched_audit_and_other_webhooks_do_not_hide_the_network() {
+    diagnose(
+        &[gets(HEALTHY).audits(REQUESTS, 20)],
+        &[&phase("GET", |_| 505.0, 0.0)],
+    )
+    .assert(Some(Network), &[(Network, 500.0)]);
+    let server = Server::default().serves(
+        "PUT",
+        REQUESTS,
+        Planted {
+            webhook: 500.0,
+            ..HEALTHY
+        },
+    );
+    diagnose(
+        &[server.audits(REQUESTS, REQUESTS)],
+        &[&phase("PUT", |_| 1005.0, 0.0)],
+    )
+    .assert(None, &[(Network, 500.0), (Webhook, 500.0)]);
+}
+
+#[test]
+fn signal_of_the_baseline_explains_nothing() {
+    let baseline = || gets(HEALTHY).cpu_saturated();
+    let server = [gets(SLOW_SERVER).cpu_saturated()];
+    let mut slow = phase("GET", |_| 505.0, 0.0);
+    assert_eq!(
+        diagnose_against(baseline(), &server, &[&slow]).explanation,
+        "the API server"
+    );
+    let bursts = phase("GET", |index| 5.0 + f64::from(index % 20) * 50.0, 0.0);
+    diagnose_against(baseline(), &[baseline()], &[&bursts]).assert(None, &[(Unattributed, 475.0)]);
+    // A saturated server does explain why a higher rate is slower.
+    slow.length_ns /= 2;
+    assert!(
+        diagnose_against(baseline(), &server, &[&slow])
+            .explanation
+            .ends_with("CPU cores")
+    );
+}
+
+#[test]
+fn starvation_does_not_change_the_measured_etcd_time() {
+    let paused = phase("GET", |index| 5.0 + f64::from(index % 20) * 100.0, 0.0);
+    for (etcd, cause) in [(900.0, Some(Etcd)), (600.0, None), (400.0, Some(ApiServer))] {
+        let server = gets(Planted {
+            etcd: etcd + 2.0,
+            ..HEALTHY
+        });
+        diagnose(&[server.cpu_saturated()], &[&paused])
+            .assert(cause, &[(Etcd, etcd), (ApiServer, 950.0 - etcd)]);
+    }
+}
+
+#[test]
+fn new_etcd_operations_count_as_etcd() {
+    for (verb, operation, cause) in [
+        ("GET", "getCurrentResourceVersion", Etcd),
+        ("PATCH", "updateGet", Etcd),
+        ("DELETE", "deleteGet", Etcd),
+        ("LIST", "listStream", Etcd),
+        ("POST", "notYetInvented", Etcd),
+        ("LIST", "listOnlyKeys", ApiServer),
+    ] {
+        let mut server = Server::default().serves(verb, REQUESTS, SLOW_SERVER);
+        let row = EtcdKey {
+            operation: operation.into(),
+            kind: "configmaps".into(),
+        };
+        server.0.etcd.insert(row, times(REQUESTS, 500.0));
+        diagnose(&[server], &[&phase(verb, |_| 505.0, 0.0)]).assert(Some(cause), &[(cause, 500.0)]);
+    }
+}
+
+#[test]
+fn constant_delay_in_part_of_the_period_is_network() {
+    for (delayed, delay_ms, cause) in [
+        (160, 500.0, Some(Network)),
+        (60, 500.0, Some(Network)),
+        // Each client had one request in a paused server.
+        (10, 500.0, None),
+        (60, 5000.0, None),
+    ] {
+        let late = phase(
+            "GET",
+            |index| if index < delayed { 5.0 + delay_ms } else { 5.0 },
+            0.0,
+        );
+        let added_ms = delay_ms * f64::from(delayed) / f64::from(REQUESTS);
+        diagnose(&[gets(HEALTHY)], &[&late])
+            .assert(cause, &[(cause.unwrap_or(Unattributed), added_ms)]);
+    }
+}
+
+#[test]
+fn breakdown_states_the_base_of_its_shares() {
+    let server = gets(Planted {
+        own: 6.0,
+        ..Planted::default()
+    });
+    let text = diagnose(&[server], &[&phase("GET", |_| 7.0, 0.0)]).breakdown;
+    assert!(
+        text.contains("(4.00ms added, 2.00ms saved): API server 4.00ms (100%)"),
+        "{text}"
+    );
+}
+
+#[test]
+fn aggregated_api_does_not_suggest_an_unscraped_server() {
+    let requests = phase("GET", |_| 50.0, 0.0);
+    let window = window(&[gets(HEALTHY)], &[]);
+    for (group, findings) in [("metrics.k8s.io", 0), ("coordination.k8s.io", 1)] {
+        let load = Load::new([&requests], |verb| {
+            Some(RequestKey {
+                group: group.into(),
+                ..key(verb)
+            })
+        });
+        let breakdown = Breakdown::new(&load, &window, None);
+        assert_eq!(
+            Diagnosis::new(&breakdown).instance_findings().count(),
+            findings
+        );
+    }
+}
+
 /// Compares a phase with a baseline of 5 ms. Of its ten seconds, `slow_seconds` contain its slowest requests.
 fn impact(
     during: &Phase,
@@ -591,7 +787,7 @@ fn expected_403_has_server_time_only_if_admission_denied_it() {
     let ambiguities = |served| {
         let server = Server::default().serves("GET", served, HEALTHY);
         let (load, window) = (load(&denied), window(&[server], &[&denied]));
-        Vec::from_iter(Breakdown::new(&load, &window).ambiguities)
+        Vec::from_iter(Breakdown::new(&load, &window, None).ambiguities)
     };
     let rejected = super::breakdown::Ambiguity::RejectedRequests;
     assert!(!ambiguities(REQUESTS).contains(&rejected));

@@ -328,6 +328,10 @@ fn add_webhooks(counters: &Counters, metrics: &mut MetricsBuilder) {
         .into_iter()
         .max_by(|a, b| a.value.total_cmp(&b.value));
     metrics.0.extend(slower);
+    if !counters.webhooks.is_empty() {
+        let calls = counters.failed_open.values().fold(0.0, |a, b| a + b);
+        metrics.add(metric::SERVER_WEBHOOK_FAILED_OPEN, calls, "requests", &[]);
+    }
     let rows = top_rows(
         counters
             .webhooks

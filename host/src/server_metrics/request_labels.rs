@@ -90,9 +90,13 @@ impl SeriesClasses {
         }
         let inspected = self.scopes.lock().get(series).copied();
         let scope = inspected.or_else(|| Some(scope(series.split_once(' ')?.1)));
-        let (Some(key), Some(scope)) = (self.key(series), scope) else {
+        let (Some(mut key), Some(scope)) = (self.key(series), scope) else {
             return SeriesKind::Other;
         };
+        // For thresholds, a list remains a list even if the server counts it as a GET.
+        if key.verb == "GET" && scope != Scope::Resource {
+            key.verb = "LIST".to_owned();
+        }
         let scope = match key.verb.as_str() {
             "WATCH" => return SeriesKind::Watch { is_held: false },
             "LIST" => scope,
@@ -305,12 +309,24 @@ fn request_key(method: &Method, is_apply: bool, path: &str) -> Option<RequestKey
         Method::DELETE => "DELETE",
         _ => return None,
     };
-    Some(RequestKey {
+    let mut key = RequestKey {
         verb: verb.to_owned(),
         group: group.to_owned(),
         resource: resource.to_owned(),
         subresource: subresource.to_owned(),
-    })
+    };
+    // The handler of custom resources derives the verb from the scope, which a selected name narrows to one object.
+    if verb == "LIST" && key.is_extension() && selects_name(query) {
+        key.verb = "GET".to_owned();
+    }
+    Some(key)
+}
+
+fn selects_name(query: &str) -> bool {
+    let selector = query_parameter(query, "fieldSelector").unwrap_or_default();
+    let selector = selector.to_ascii_lowercase().replace("%3d", "=");
+    let mut terms = selector.split(',').flat_map(|part| part.split("%2c"));
+    terms.any(|term| term.starts_with("metadata.name="))
 }
 
 /// Returns the objects that the path of a resource request addresses.

@@ -23,7 +23,7 @@ use super::{
     client_request_stats::{ClientRequests, ClientStats},
 };
 use kperf_results::names::code;
-use kperf_text::seconds;
+use kperf_text::{count, line, seconds};
 
 /// Quantiles of fewer requests are unreliable.
 const MIN_REQUESTS: u64 = 100;
@@ -33,6 +33,7 @@ const MIN_OWN_RATIO: f64 = 0.995;
 const MIN_DIFFERENCE_SECONDS: f64 = 0.010;
 /// The CPU utilisation at which the server counts as the bottleneck.
 const CPU_SATURATION: f64 = 0.9;
+const MAX_WEBHOOK_FINDINGS: usize = 10;
 
 /// Returns findings about the scrapes and about the server's own metrics.
 pub(super) fn scrape_findings(observations: &Observations) -> Vec<Finding> {
@@ -55,6 +56,20 @@ pub(super) fn scrape_findings(observations: &Observations) -> Vec<Finding> {
             code::SERVER_WINDOW_BEGINS_EARLY,
             message.to_owned(),
         ));
+    }
+    let mut samples = observations.after.samples.iter();
+    if samples.any(|sample| sample.is_shared_process) {
+        let message = "the API server shares its process with other components, as in k3s, so its CPU and memory figures include theirs";
+        findings.push(Finding::info(code::SERVER_SHARED_PROCESS, message));
+    }
+    let failed_open = observations.changes.counters().failed_open.into_iter();
+    let failed_open = failed_open.filter(|(_, calls)| *calls > 0.0);
+    for (key, calls) in failed_open.take(MAX_WEBHOOK_FINDINGS) {
+        let (name, calls) = (line(&key.webhook), count(calls as u64, "call"));
+        let message = format!(
+            "the admission webhook `{name}` failed open in {calls}: the API server skipped it (`failurePolicy: Ignore`), so the requests show no error"
+        );
+        findings.push(Finding::warning(code::SERVER_WEBHOOK_FAILED_OPEN, message));
     }
     findings.extend(instance_findings(observations));
     findings

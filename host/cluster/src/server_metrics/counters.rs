@@ -26,7 +26,20 @@ pub struct RequestKey {
     pub subresource: String,
 }
 
+/// The API groups under `k8s.io` that kube-apiserver serves itself. Others, such as `gateway.networking`, are extensions.
+const BUILT_IN_GROUPS: &str = "admissionregistration apiextensions apiregistration authentication authorization \
+    certificates coordination discovery events flowcontrol.apiserver internal.apiserver networking node \
+    rbac.authorization resource scheduling storage storagemigration";
+
 impl RequestKey {
+    /// Returns true for a custom resource, and for a resource of an aggregated API.
+    pub fn is_extension(&self) -> bool {
+        match self.group.strip_suffix(".k8s.io") {
+            Some(prefix) => BUILT_IN_GROUPS.split(' ').all(|group| group != prefix),
+            None => self.group.contains('.'),
+        }
+    }
+
     /// Returns the resource for display, such as `deployments.apps` or `pods/log`.
     pub fn qualified_resource(&self) -> String {
         let mut name = self.resource.clone();
@@ -181,6 +194,13 @@ pub struct Counters {
     pub cache_waits: BTreeMap<String, Buckets>,
     /// Webhook latency in seconds.
     pub webhooks: BTreeMap<WebhookKey, Buckets>,
+    /// Failed calls that the server ignored because of `failurePolicy: Ignore`.
+    pub failed_open: BTreeMap<WebhookKey, f64>,
+    /// Seconds in each request filter, such as `authorization`, and in the admission controllers for CEL policies.
+    pub stages: BTreeMap<String, Buckets>,
+    /// Latency of the server's own POST requests in seconds, by host. They include the calls of all kinds of webhooks.
+    pub outgoing_posts: BTreeMap<String, Buckets>,
+    pub audit_events: f64,
     /// etcd request latency in seconds.
     pub etcd: BTreeMap<EtcdKey, Buckets>,
     /// Number of times that the watch cache was initialised from etcd, by resource.
@@ -198,7 +218,7 @@ impl Counters {
     }
 
     /// Returns `None` if a counter decreased.
-    fn checked_since(&self, earlier: &Self) -> Option<Self> {
+    pub(super) fn checked_since(&self, earlier: &Self) -> Option<Self> {
         // A counter that has disappeared also indicates a restart.
         let all_present = earlier
             .requests
@@ -225,6 +245,14 @@ impl Counters {
             admission: series_since(&self.admission, &earlier.admission, Buckets::since)?,
             cache_waits: series_since(&self.cache_waits, &earlier.cache_waits, Buckets::since)?,
             webhooks: series_since(&self.webhooks, &earlier.webhooks, Buckets::since)?,
+            failed_open: series_since(&self.failed_open, &earlier.failed_open, counter_increase)?,
+            stages: series_since(&self.stages, &earlier.stages, Buckets::since)?,
+            outgoing_posts: series_since(
+                &self.outgoing_posts,
+                &earlier.outgoing_posts,
+                Buckets::since,
+            )?,
+            audit_events: counter_increase(&self.audit_events, &earlier.audit_events)?,
             etcd: series_since(&self.etcd, &earlier.etcd, Buckets::since)?,
             cache_initializations: series_since(
                 &self.cache_initializations,
@@ -262,6 +290,14 @@ impl Counters {
         add_series(&mut self.admission, &other.admission, Buckets::add);
         add_series(&mut self.cache_waits, &other.cache_waits, Buckets::add);
         add_series(&mut self.webhooks, &other.webhooks, Buckets::add);
+        add_series(&mut self.failed_open, &other.failed_open, add_count);
+        add_series(&mut self.stages, &other.stages, Buckets::add);
+        add_series(
+            &mut self.outgoing_posts,
+            &other.outgoing_posts,
+            Buckets::add,
+        );
+        self.audit_events += other.audit_events;
         add_series(&mut self.etcd, &other.etcd, Buckets::add);
         let (totals, addend) = (
             &mut self.cache_initializations,

@@ -10,13 +10,17 @@ use super::{
     prometheus_parser,
 };
 
-/// The metric names that are collected, sorted. Servers since 1.29 expose all of them, except
-/// `apiserver_resource_objects`, which replaces `apiserver_storage_objects` in 1.34.
-const COLLECTED_METRICS: [&str; 36] = [
+/// The metric names that are collected, sorted. `apiserver_watch_cache_read_wait_seconds` exists since 1.30.
+/// `apiserver_resource_objects` replaces `apiserver_storage_objects` in 1.34, and `…_fail_open_total` replaces
+/// `…_fail_open_count` in 1.38.
+const COLLECTED_METRICS: [&str; 45] = [
     "apiserver_admission_controller_admission_duration_seconds_count",
     "apiserver_admission_controller_admission_duration_seconds_sum",
     "apiserver_admission_webhook_admission_duration_seconds_bucket",
     "apiserver_admission_webhook_admission_duration_seconds_sum",
+    "apiserver_admission_webhook_fail_open_count",
+    "apiserver_admission_webhook_fail_open_total",
+    "apiserver_audit_event_total",
     "apiserver_crd_conversion_webhook_duration_seconds_bucket",
     "apiserver_crd_conversion_webhook_duration_seconds_sum",
     "apiserver_current_inflight_requests",
@@ -30,6 +34,8 @@ const COLLECTED_METRICS: [&str; 36] = [
     "apiserver_flowcontrol_request_wait_duration_seconds_sum",
     "apiserver_request_duration_seconds_bucket",
     "apiserver_request_duration_seconds_sum",
+    "apiserver_request_filter_duration_seconds_count",
+    "apiserver_request_filter_duration_seconds_sum",
     "apiserver_request_sli_duration_seconds_count",
     "apiserver_request_sli_duration_seconds_sum",
     "apiserver_request_total",
@@ -46,9 +52,13 @@ const COLLECTED_METRICS: [&str; 36] = [
     "go_sched_gomaxprocs_threads",
     "go_sched_latencies_seconds_bucket",
     "go_sched_latencies_seconds_sum",
+    "kubelet_running_pods",
     "process_cpu_seconds_total",
     "process_resident_memory_bytes",
     "process_start_time_seconds",
+    "rest_client_request_duration_seconds_count",
+    "rest_client_request_duration_seconds_sum",
+    "scheduler_pending_pods",
 ];
 
 /// The admission controllers that call webhooks.
@@ -89,6 +99,8 @@ pub struct InstanceSample {
     pub resident_bytes: Option<f64>,
     /// Requests in flight, by kind: `readOnly`, `mutating`.
     pub inflight: BTreeMap<String, f64>,
+    /// Whether the process also runs other components, as in k3s. Its CPU time and memory then include theirs.
+    pub is_shared_process: bool,
     pub gauges: Gauges,
     pub counters: Counters,
     /// Whether series were dropped because there were too many.
@@ -106,6 +118,7 @@ impl InstanceSample {
             gomaxprocs: None,
             resident_bytes: None,
             inflight: BTreeMap::new(),
+            is_shared_process: false,
             gauges: Gauges::default(),
             counters: Counters::default(),
             truncated: false,
@@ -144,6 +157,16 @@ impl InstanceSample {
             "process_cpu_seconds_total" => counters.cpu_seconds = Some(value),
             "process_resident_memory_bytes" => self.resident_bytes = Some(value),
             "process_start_time_seconds" => self.start_time = Some(value),
+            "kubelet_running_pods" | "scheduler_pending_pods" => self.is_shared_process = true,
+            "apiserver_audit_event_total" => counters.audit_events = value,
+            // A server may expose both names.
+            "apiserver_admission_webhook_fail_open_count"
+            | "apiserver_admission_webhook_fail_open_total" => {
+                let key = webhook_key(sample);
+                if let Some(calls) = series_entry(&mut counters.failed_open, key, truncated) {
+                    *calls = value;
+                }
+            }
             "apiserver_current_inflight_requests" => {
                 *self.inflight.entry(label("request_kind")).or_default() += value;
             }
@@ -219,6 +242,17 @@ impl InstanceSample {
             {
                 series_entry(&mut counters.admission, label("operation"), truncated)
             }
+            "apiserver_admission_controller_admission_duration_seconds"
+                if sample.label("name").ends_with("AdmissionPolicy") =>
+            {
+                series_entry(&mut counters.stages, label("name"), truncated)
+            }
+            "apiserver_request_filter_duration_seconds" => {
+                series_entry(&mut counters.stages, label("filter"), truncated)
+            }
+            "rest_client_request_duration_seconds" if sample.label("verb") == "POST" => {
+                series_entry(&mut counters.outgoing_posts, label("host"), truncated)
+            }
             "apiserver_flowcontrol_request_execution_seconds" => {
                 series_entry(&mut counters.executions, label("priority_level"), truncated)
             }
@@ -236,11 +270,7 @@ impl InstanceSample {
                 series_entry(&mut counters.seats_used, label("priority_level"), truncated)
             }
             "apiserver_admission_webhook_admission_duration_seconds" => {
-                let key = WebhookKey {
-                    webhook: label("name"),
-                    kind: label("type"),
-                };
-                series_entry(&mut counters.webhooks, key, truncated)
+                series_entry(&mut counters.webhooks, webhook_key(sample), truncated)
             }
             "apiserver_crd_conversion_webhook_duration_seconds" => {
                 let key = WebhookKey {
@@ -283,6 +313,13 @@ fn series_entry<'a, K: Ord, V: Default>(
 fn add_to_series<K: Ord>(series: &mut BTreeMap<K, f64>, key: K, value: f64, truncated: &mut bool) {
     if let Some(sum) = series_entry(series, key, truncated) {
         *sum += value;
+    }
+}
+
+fn webhook_key(sample: &prometheus_parser::Sample<'_>) -> WebhookKey {
+    WebhookKey {
+        webhook: sample.label("name").to_owned(),
+        kind: sample.label("type").to_owned(),
     }
 }
 

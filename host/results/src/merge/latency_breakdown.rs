@@ -15,7 +15,7 @@ use crate::{names::metric, response_counts::ResponseCounts};
 pub(super) struct MeanBreakdown {
     /// The value of each metric is the total time of all responses. A component that a run did not measure counts as 0,
     /// because that run has the time under `unattributed`.
-    totals: BTreeMap<Component, Metric>,
+    totals: BTreeMap<(Component, Option<String>), Metric>,
     responses: f64,
     /// True if a run with responses has no breakdown. The components would not add up to the merged mean.
     is_incomplete: bool,
@@ -34,14 +34,16 @@ impl MeanBreakdown {
         };
         self.responses += responses;
         let is_part = |metric: &mut Metric| {
-            metric.name == metric::ADDED_LATENCY && metric.label("load") == Some(load.as_str())
+            (metric.name == metric::ADDED_LATENCY || metric.name == metric::ADDED_LATENCY_DETAIL)
+                && metric.label("load") == Some(load.as_str())
         };
         for metric in report.metrics.extract_if(.., is_part) {
             if let Some(component) = metric.label("component").and_then(Component::parse)
                 && metric.value.is_finite()
             {
                 let time = metric.value * responses;
-                let total = self.totals.entry(component).or_insert(Metric {
+                let key = (component, metric.label("detail").map(str::to_owned));
+                let total = self.totals.entry(key).or_insert(Metric {
                     value: 0.0,
                     ..metric
                 });

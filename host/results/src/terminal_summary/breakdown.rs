@@ -8,21 +8,22 @@ use super::{
     layout::{Field, Layout, Row, Table, Tone},
     number_format::{self, NO_VALUE},
 };
+use crate::names::metric;
 
 const MAX_LOADS: usize = 3;
 /// The breakdown of a plain load omits components with a smaller share.
 const MIN_SHARE: f64 = 0.02;
+const MIN_DETAIL_SHARE: f64 = 0.15;
 
 /// Writes the latency breakdown of each load, if the report has any.
 pub fn write_breakdown(report: &Report, out: &mut Layout) {
     let (plain, diagnosed): (Vec<_>, Vec<_>) = Breakdown::from_report(report)
         .into_iter()
         .partition(Breakdown::is_plain);
-    let includes_failures = report.overall.counter(counter::FAILED_SERVICE_US) > 0;
     let fields: Vec<Field> = plain
         .iter()
         .filter(|_| report.overall.succeeded > 0)
-        .map(|breakdown| plain_field(breakdown, includes_failures, out.is_verbose()))
+        .map(|breakdown| plain_field(breakdown, report, out.is_verbose()))
         .collect();
     out.fields(&fields);
 
@@ -43,7 +44,7 @@ pub fn write_breakdown(report: &Report, out: &mut Layout) {
 }
 
 /// Lists the components, the largest first: `12.0 ms: etcd 9.00 ms, client 3.00 ms`.
-fn plain_field(breakdown: &Breakdown<'_>, includes_failures: bool, verbose: bool) -> Field {
+fn plain_field(breakdown: &Breakdown<'_>, report: &Report, verbose: bool) -> Field {
     let mut parts: Vec<&Part> = breakdown
         .parts
         .iter()
@@ -54,11 +55,24 @@ fn plain_field(breakdown: &Breakdown<'_>, includes_failures: bool, verbose: bool
         .iter()
         .map(|part| {
             let time = number_format::seconds(part.added);
-            format!("{} {time}", part.component.title())
+            let details = report.metrics.iter().filter(|detail| {
+                detail.name == metric::ADDED_LATENCY_DETAIL
+                    && detail.label("component") == Some(part.component.as_str())
+                    && detail.value >= breakdown.added() * MIN_DETAIL_SHARE
+            });
+            let details = details.filter_map(|detail| {
+                let name = detail.label("detail")?.replace('_', " ");
+                Some(format!(
+                    " ({name} {})",
+                    number_format::seconds(detail.value)
+                ))
+            });
+            let details: String = details.collect();
+            format!("{} {time}{details}", part.component.title())
         })
         .collect();
     let mut total = number_format::seconds(breakdown.added());
-    if includes_failures {
+    if report.overall.counter(counter::FAILED_SERVICE_US) > 0 {
         total.push_str(" including failed requests");
     }
     let text = if parts.is_empty() {

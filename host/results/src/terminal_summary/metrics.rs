@@ -68,6 +68,7 @@ pub(super) fn write_metrics(report: &Report, out: &mut Layout) {
         DETAIL_METRICS.contains(&metric.name.as_str())
             // The metrics of single steps would displace the result of a search.
             || is_search && metric.label("part").is_some()
+            || metric.name == metric::ADDED_LATENCY_DETAIL
             || is_subset(&metric.labels)
             || network::is_network_metric(report, metric)
     };

@@ -52,8 +52,10 @@ impl ThresholdSpec {
     /// Returns the reason why the threshold cannot be restricted to its load.
     pub(super) fn load_problem(&self) -> Option<&'static str> {
         let name = self.load().and(self.metric_name())?.replace('-', "_");
+        let is_breakdown =
+            self.is_on(metric::ADDED_LATENCY) || self.is_on(metric::ADDED_LATENCY_DETAIL);
         let is_user_count = is_user_result(&name) && !self.has_statistic();
-        (self.is_server_threshold() || self.is_on(metric::ADDED_LATENCY) || is_user_count).then_some(
+        (self.is_server_threshold() || is_breakdown || is_user_count).then_some(
             "this metric describes the whole run, not one load; move the threshold to the top-level `thresholds`",
         )
     }

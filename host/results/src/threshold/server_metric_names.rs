@@ -3,7 +3,7 @@
 use crate::names::metric;
 
 /// Names of all server-side metrics.
-pub const SERVER_METRICS: [&str; 39] = [
+pub const SERVER_METRICS: [&str; 40] = [
     metric::SERVER_REQUESTS.as_str(),
     metric::SERVER_REQUESTS_FAILED.as_str(),
     metric::SERVER_LATENCY.as_str(),
@@ -25,6 +25,7 @@ pub const SERVER_METRICS: [&str; 39] = [
     metric::SERVER_REJECTED.as_str(),
     metric::SERVER_REJECTED_SUM.as_str(),
     metric::SERVER_WEBHOOK_CALLS.as_str(),
+    metric::SERVER_WEBHOOK_FAILED_OPEN.as_str(),
     metric::SERVER_WEBHOOK_TIME.as_str(),
     metric::SERVER_WEBHOOK_LATENCY.as_str(),
     metric::SERVER_ETCD_REQUESTS.as_str(),

@@ -46,6 +46,26 @@ fn classifies_requests_like_apiserver_metrics() {
             "PUT namespaces/finalize",
         ),
         (Method::GET, "/api/v1/pods?watch=true&x=1", "WATCH pods"),
+        (
+            Method::GET,
+            "/apis/example.com/v1/a?fieldSelector=b%3Dc%2Cmetadata.name%3Dx",
+            "GET a.example.com",
+        ),
+        (
+            Method::GET,
+            "/apis/gateway.networking.k8s.io/v1/a?fieldSelector=metadata.name=x",
+            "GET a.gateway.networking.k8s.io",
+        ),
+        (
+            Method::GET,
+            "/apis/example.com/v1/a?fieldSelector=metadata.name!=x",
+            "LIST a.example.com",
+        ),
+        (
+            Method::GET,
+            "/apis/networking.k8s.io/v1/a?fieldSelector=metadata.name=x",
+            "LIST a.networking.k8s.io",
+        ),
         (Method::GET, "/api/v1/pods?watch=0", "LIST pods"),
         (
             Method::PATCH,
