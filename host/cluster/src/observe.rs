@@ -2,6 +2,8 @@
 //!
 //! A poller returns the increases of counters, so its caller needs no knowledge of resets, restarts or clock offsets.
 
+mod pod;
+mod pod_cache;
 mod round;
 mod spec;
 

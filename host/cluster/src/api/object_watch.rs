@@ -1,4 +1,4 @@
-//! Watches a single small object.
+//! Watches without reconnects or timestamps.
 
 use http_body_util::BodyExt as _;
 use kube::client::Body;
@@ -18,6 +18,14 @@ impl Cluster {
         let uri = format!(
             "{collection}?watch=true&resourceVersion=0&fieldSelector=metadata.name%3D{name}"
         );
+        self.watch(&uri, &|event| on_change(&event["object"])).await
+    }
+
+    pub(crate) async fn watch(
+        &self,
+        uri: &str,
+        on_event: &(dyn Fn(&Value) + Sync),
+    ) -> Result<(), kube::Error> {
         let request = http::Request::get(uri)
             .body(Body::empty())
             .map_err(kube::Error::HttpError)?;
@@ -31,7 +39,7 @@ impl Cluster {
             while let Some(end) = buffer.iter().position(|byte| *byte == b'\n') {
                 let event: Value = serde_json::from_slice(buffer.drain(..=end).as_slice())
                     .map_err(kube::Error::SerdeError)?;
-                on_change(&event["object"]);
+                on_event(&event);
             }
         }
         Ok(())
