@@ -10,6 +10,7 @@
 //! | [`workflow_results`] | reports the results of workflows and the counters of generators |
 //! | [`response_counts`] | counts the responses whose duration the client and the server measure |
 //! | [`traffic_summary`] | ranks the users, user agents and request types of recorded traffic |
+//! | [`component_metrics`] | identifies the metrics of observed components |
 //! | [`lower_bound`] | identifies peaks with too few samples |
 //! | [`merge`] | merges the reports of many runners |
 //! | [`threshold`] | parses thresholds and evaluates them on a report |
@@ -21,6 +22,7 @@
 //! The report types are defined in `sdk/report`, which exporters use too.
 
 pub mod compare;
+pub mod component_metrics;
 pub mod histogram;
 pub mod interval_buffer;
 pub mod lower_bound;

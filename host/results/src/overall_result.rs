@@ -114,6 +114,10 @@ fn depends_on_generator(threshold: &Threshold, report: &Report) -> bool {
     let Ok(spec) = ThresholdSpec::parse(&threshold.expression) else {
         return false;
     };
+    // The components have not received the planned load.
+    if spec.applies_to_components(report) {
+        return threshold.passed;
+    }
     let report = &*spec.scope(report);
     let options = spec.options();
     // A threshold that failed during the load always has a reason, which says when.

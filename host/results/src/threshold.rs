@@ -15,15 +15,16 @@
 //!                                                                  the label `name` (or `series`) is a series' name
 //! STATISTIC = p50 … p99.99 | min | max | mean | count | missing    of latencies
 //!           | ratio | count                                        of errors
+//!           | mean | max | count | rate | p50 | p90 | p99          of observed components
 //! OPERATOR  = <= | < | >= | > | ==
-//! UNIT      = ns | us | ms | s | m | h | %
+//! UNIT      = ns | us | ms | s | m | h | % | Ki[B] | Mi[B] | Gi[B]   for cores, `m` is millicores
 //! OPTIONS   = [over DURATION] [abort [after DURATION]]             evaluated during the run, by a `Monitor`
 //!             [in "NAME"]                                          only for the load (phase) of this name
 //! ```
 //!
 //! If several distributions, series or metrics match, the worst value is used.
 
-use kperf_report::{Histogram, Report, Series, Threshold};
+use kperf_report::{Histogram, Metric, Report, Series, Threshold};
 
 use self::{
     load_metric_names::status_of,
@@ -36,6 +37,7 @@ use crate::{histogram, names::metric};
 
 pub(crate) mod advice;
 mod api_slos;
+mod components;
 mod errors_under_saturation;
 mod load_metric_names;
 mod load_scope;
@@ -104,6 +106,7 @@ enum Statistic {
     Count,
     Missing,
     Ratio,
+    Rate,
     /// The value of a metric or counter, which have no other statistics.
     Value,
 }
@@ -120,6 +123,15 @@ enum Operator {
 struct Measurement {
     value: f64,
     unit: String,
+}
+
+impl From<&Metric> for Measurement {
+    fn from(metric: &Metric) -> Self {
+        Self {
+            value: metric.value,
+            unit: metric.unit.clone(),
+        }
+    }
 }
 
 impl Measurement {
@@ -227,9 +239,17 @@ impl ThresholdSpec {
     }
 
     fn evaluate_with(&self, report: &Report, failures: Failures) -> Threshold {
+        self.evaluate_values(self.measurements(report), report, failures)
+    }
+
+    fn evaluate_values(
+        &self,
+        values: Vec<Measurement>,
+        report: &Report,
+        failures: Failures,
+    ) -> Threshold {
         let mut other_unit = None;
-        let measured = self
-            .measurements(report)
+        let measured = values
             .into_iter()
             .filter(|measurement| !measurement.value.is_nan())
             .filter_map(|measurement| {
@@ -337,9 +357,7 @@ impl ThresholdSpec {
             Statistic::Max => times.max_ns as f64,
             Statistic::Mean => times.mean_ns,
             // The parser rejects these statistics for latencies.
-            Statistic::Count | Statistic::Missing | Statistic::Ratio | Statistic::Value => {
-                return None;
-            }
+            _ => return None,
         };
         Some(Measurement::seconds(ns))
     }
@@ -372,6 +390,9 @@ pub fn evaluate(report: &Report, specs: &[ThresholdSpec]) -> Vec<Threshold> {
         .iter()
         .flat_map(|spec| spec.expand(report))
         .map(|spec| {
+            if spec.applies_to_components(report) {
+                return spec.evaluate_components(&report.metrics);
+            }
             let scope = &*spec.scope(report);
             let mut threshold = spec.evaluate_with(scope, spec.failures_among(&all, scope));
             if let Some(reason) = spec.missing_load_reason(report) {

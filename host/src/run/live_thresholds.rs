@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use kperf_engine::{StopSignal, phase_result::Interval};
-use kperf_report::{EndState, Report};
+use kperf_report::{EndState, Metric, Report};
 use kperf_results::{
     report_builder::MeasuredPhase,
     threshold::{self, LoadId, Monitor, ObjectProgress, ThresholdSpec},
@@ -151,6 +151,26 @@ impl LiveThresholds {
             .is_some_and(|part| {
                 part.monitor.observe_objects(progress, elapsed) || part.monitor.has_aborted()
             })
+    }
+
+    /// Evaluates the metrics that the components have so far in a part or, with `None`, in the whole run. Returns true if
+    /// a threshold has just aborted that part or the run.
+    pub fn observe_components(
+        &self,
+        metrics: &[Metric],
+        part: Option<&str>,
+        elapsed: Duration,
+    ) -> bool {
+        let mut state = self.state.lock();
+        if let Some(part) = part {
+            let part = state.parts.get_mut(part);
+            return part.is_some_and(|part| part.monitor.observe_components(metrics, elapsed));
+        }
+        let aborts = !self.stop.is_stopped() && state.monitor.observe_components(metrics, elapsed);
+        if aborts {
+            self.stop.stop();
+        }
+        aborts
     }
 
     /// True if a threshold has aborted the run.

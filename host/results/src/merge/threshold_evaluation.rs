@@ -37,6 +37,8 @@ impl Merged {
         let mut stored = Vec::new();
         for threshold in std::mem::take(&mut report.thresholds) {
             match ThresholdSpec::parse(&threshold.expression) {
+                // The merged metrics do not show that one of the runs lacks a value.
+                Ok(spec) if spec.applies_to_components(&report) => stored.push(threshold),
                 Ok(spec) if spec.options().is_empty() => specs.push(spec),
                 Ok(_) if count == 1 => stored.push(threshold),
                 _ => {

@@ -11,7 +11,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use kperf_engine::phase_result::Interval;
-use kperf_report::{Finding, Report, Threshold};
+use kperf_report::{Finding, Metric, Report, Threshold};
 
 use self::{
     concurrent_loads::ConcurrentLoads,
@@ -182,17 +182,28 @@ impl Monitor {
     /// Evaluates a distribution that a benchmark has measured for `elapsed`. Returns the same as [`Monitor::observe`].
     pub fn observe_objects(&mut self, progress: &ObjectProgress<'_>, elapsed: Duration) -> bool {
         let failure = self
-            .thresholds
-            .iter()
-            .map(|threshold| &threshold.spec)
+            .aborting_specs(elapsed)
             .filter(|spec| spec.is_on_objects() && spec.is_on(progress.name))
-            .filter(|spec| {
-                spec.options
-                    .abort_after
-                    .is_some_and(|delay| elapsed >= delay)
-            })
             .find_map(|spec| spec.early_failure(progress));
         self.abort_on(failure.map(|failure| (failure, elapsed)))
+    }
+
+    /// Evaluates the metrics of components that have been observed for `elapsed`. Returns the same as [`Monitor::observe`].
+    pub fn observe_components(&mut self, metrics: &[Metric], elapsed: Duration) -> bool {
+        let failure = self
+            .aborting_specs(elapsed)
+            .filter(|spec| spec.is_on_components())
+            .map(|spec| spec.evaluate_components(metrics))
+            .find(|result| result.measured.is_some() && !result.passed);
+        self.abort_on(failure.map(|failure| (failure, elapsed)))
+    }
+
+    fn aborting_specs(&self, elapsed: Duration) -> impl Iterator<Item = &ThresholdSpec> {
+        let is_due = move |delay| elapsed >= delay;
+        self.thresholds
+            .iter()
+            .map(|threshold| &threshold.spec)
+            .filter(move |spec| spec.options.abort_after.is_some_and(is_due))
     }
 
     fn abort_on(&mut self, failure: Option<(Threshold, Duration)>) -> bool {

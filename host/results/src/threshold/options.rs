@@ -88,6 +88,9 @@ impl ThresholdSpec {
         if self.options.is_empty() {
             return None;
         }
+        if self.is_on_components() && self.component_problem().is_none() {
+            return self.component_options_problem();
+        }
         if self.is_on_objects() {
             let can_abort =
                 self.is_latency() && self.is_upper_bound() && self.statistic != Statistic::Min;
@@ -112,7 +115,8 @@ impl ThresholdSpec {
         if !is_in_intervals {
             return Some(
                 "this metric is not available during a run, so it supports neither a window nor an abort; both work \
-                 with `response`, `service`, `errors`, `achieved_rate`, request counters and workflows",
+                 with `response`, `service`, `errors`, `achieved_rate`, request counters and workflows, and an abort \
+                 also works with the `max` of a component",
             );
         }
         let is_lower_bound = matches!(self.operator, Operator::AtLeast | Operator::Above);

@@ -165,7 +165,7 @@ impl<'a> Parser<'a> {
         let (operator, (limit, unit)) = if has_no_limit {
             (Operator::AtMost, (f64::INFINITY, Unit::Plain))
         } else {
-            (self.operator()?, self.limit(statistic)?)
+            (self.operator()?, self.limit(&subject, statistic)?)
         };
         Ok(ThresholdSpec {
             expression: self.text.to_owned(),
@@ -324,6 +324,7 @@ impl<'a> Parser<'a> {
         self.skip_spaces();
         let start = self.position;
         let word = self.word();
+        let component_metric = subject.component_metric(self.text);
         let statistic = match word {
             "" => Some(Statistic::Value),
             "min" => Some(Statistic::Min),
@@ -332,11 +333,13 @@ impl<'a> Parser<'a> {
             "count" => Some(Statistic::Count),
             "missing" => Some(Statistic::Missing),
             "ratio" => Some(Statistic::Ratio),
+            "rate" if component_metric.is_some() => Some(Statistic::Rate),
             _ => quantile(word),
         };
         let allowed = match subject {
             Subject::Latency(..) => "p50 (or any other percentile), min, max, mean or count",
             Subject::Errors(_) => "ratio or count",
+            Subject::Named(_) if component_metric.is_some() => "a statistic such as max or mean",
             Subject::Named(_) => STATISTICS,
         };
         let valid = statistic.filter(|statistic| match (subject, statistic) {
@@ -364,7 +367,11 @@ impl<'a> Parser<'a> {
         }
     }
 
-    fn limit(&mut self, statistic: Statistic) -> Result<(f64, Unit), ParseError> {
+    fn limit(
+        &mut self,
+        subject: &Subject,
+        statistic: Statistic,
+    ) -> Result<(f64, Unit), ParseError> {
         self.skip_spaces();
         let start = self.position;
         let digits = self.take_while(|c| c.is_ascii_digit() || c == '.');
@@ -382,15 +389,19 @@ impl<'a> Parser<'a> {
         if [OVER, ABORT, IN].contains(&unit) {
             (unit, self.position) = ("", unit_start);
         }
+        let component_metric = subject.component_metric(self.text);
+        let is_cores = matches!(component_metric, Some((_, Some("cores"), _)))
+            && statistic != Statistic::Value;
         // Divide by a power of ten, so that `100ms` is exactly equal to a measured 100 000 000 ns.
         let (limit, unit) = match (unit, go_duration::unit_ns(unit)) {
+            ("m", _) if is_cores => (number / 1e3, Unit::Plain),
             (_, Some(ns @ ..1_000_000_000)) => (number / (1e9 / ns as f64), Unit::Seconds),
             (_, Some(ns)) => (number * (ns as f64 / 1e9), Unit::Seconds),
             ("", _) => (number, Unit::Plain),
             ("%", _) => (number / 100.0, Unit::Ratio),
-            ("KiB", _) => (number * 1024.0, Unit::Bytes),
-            ("MiB", _) => (number * 1_048_576.0, Unit::Bytes),
-            ("GiB", _) => (number * 1_073_741_824.0, Unit::Bytes),
+            ("KiB" | "Ki", _) => (number * 1024.0, Unit::Bytes),
+            ("MiB" | "Mi", _) => (number * 1_048_576.0, Unit::Bytes),
+            ("GiB" | "Gi", _) => (number * 1_073_741_824.0, Unit::Bytes),
             _ => {
                 let message = format!(
                     "unknown unit `{unit}`; expected ns, us, ms, s, m, h, %, KiB, MiB, GiB or no unit"
@@ -398,7 +409,9 @@ impl<'a> Parser<'a> {
                 return Err(self.error(unit_start, message));
             }
         };
-        self.check_unit(statistic, unit, unit_start)?;
+        if component_metric.is_none() {
+            self.check_unit(statistic, unit, unit_start)?;
+        }
         Ok((limit, unit))
     }
 

@@ -3,7 +3,10 @@
 use kperf_report::{Report, Threshold};
 
 use super::{Statistic, ThresholdSpec};
-use crate::{lower_bound::is_lower_bound, names::metric, terminal_summary::format_value};
+use crate::{
+    component_metrics::component_of, lower_bound::is_lower_bound, names::metric,
+    terminal_summary::format_value,
+};
 
 impl ThresholdSpec {
     /// True if the threshold needs scrapes of the API servers during the run.
@@ -26,8 +29,9 @@ impl ThresholdSpec {
         let Some(value) = result.measured.filter(|_| may_change) else {
             return result;
         };
-        let mut metrics = report.metrics.iter();
+        let metrics = report.metrics.iter();
         if !metrics
+            .filter(|metric| component_of(metric, &report.metrics).is_none())
             .any(|metric| self.selector().matches_metric(metric) && is_lower_bound(metric, report))
         {
             return result;

@@ -8,7 +8,7 @@ use super::{
     Measurement,
     load_metric_names::{is_series_counter, status_of},
 };
-use crate::names::metric;
+use crate::{component_metrics::component_of, names::metric};
 
 /// The labels that select a series by its name. The Prometheus metrics of a run have the label `series`.
 pub(super) const SERIES_LABELS: [&str; 2] = [NAME_LABEL, "series"];
@@ -57,16 +57,14 @@ impl Selector {
         })
     }
 
-    /// The matching metrics of the run or, if there are none, those of its phases.
+    /// The matching metrics of the run or, if there are none, those of its phases. Excludes observed components.
     pub(super) fn metrics(&self, report: &Report) -> Vec<Measurement> {
         let matching = |metrics: &[Metric]| -> Vec<Measurement> {
             metrics
                 .iter()
                 .filter(|metric| self.matches_metric(metric))
-                .map(|metric| Measurement {
-                    value: metric.value,
-                    unit: metric.unit.clone(),
-                })
+                .filter(|metric| component_of(metric, metrics).is_none())
+                .map(Measurement::from)
                 .collect()
         };
         let run_metrics = matching(&report.metrics);

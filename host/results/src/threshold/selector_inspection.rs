@@ -40,6 +40,12 @@ impl ThresholdSpec {
         self.statistic != Statistic::Value
     }
 
+    /// The value that the threshold requires for this label.
+    pub fn label(&self, name: &str) -> Option<&str> {
+        let (_, value) = self.selector().labels.iter().find(|(key, _)| key == name)?;
+        Some(value)
+    }
+
     /// The labels that a result must have to match. An empty value also matches a missing label.
     pub fn required_labels(&self) -> impl Iterator<Item = &str> {
         let labels = self.selector().labels.iter();

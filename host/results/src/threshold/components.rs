@@ -1,0 +1,150 @@
+//! Thresholds on observed components. Their statistic selects the label `statistic`.
+
+use kperf_report::{Metric, Report, Threshold};
+use run_result::names::metric;
+
+use super::{Failures, Measurement, Statistic, Subject, ThresholdSpec, selector::names_match};
+use crate::{
+    component_metrics::{DEFINITIONS, Definition, component_of, components},
+    lower_bound::{AT_LEAST, BOUND_LABEL},
+    terminal_summary::format_value,
+};
+
+impl Subject {
+    /// A quoted name, as in the thresholds of a queries file, never refers to a component.
+    pub(super) fn component_metric(&self, expression: &str) -> Option<Definition> {
+        let name = match self {
+            Self::Named(selector) if !expression.trim_start().starts_with('"') => {
+                selector.name.as_ref()?
+            }
+            _ => return None,
+        };
+        DEFINITIONS
+            .into_iter()
+            .find(|(known, ..)| names_match(known, name))
+    }
+}
+
+impl ThresholdSpec {
+    /// True if the threshold's metric is one that observed components have.
+    pub fn is_on_components(&self) -> bool {
+        self.subject.component_metric(&self.expression).is_some()
+    }
+
+    /// Returns the reason why the threshold can apply to no component.
+    pub fn component_problem(&self) -> Option<String> {
+        let (name, unit, statistics) = self.subject.component_metric(&self.expression)?;
+        let statistic = self.statistic_label();
+        let is_on_instances = name.starts_with("component_instance_");
+        let unknown_label = self.required_labels().find(|label| match *label {
+            "component" | "statistic" | "part" | "runner" => false,
+            "instance" if is_on_instances || name == metric::COMPONENT_LEADER => false,
+            _ => name != metric::COMPONENT_METRIC,
+        });
+        let problem = if statistics.is_empty() && !statistic.is_empty() {
+            "is a single value; remove the statistic".to_owned()
+        } else if !statistics.is_empty() && !statistics.contains(&&*statistic) {
+            format!("needs one of these statistics: {}", statistics.join(", "))
+        } else if let Some(unit) = unit.filter(|unit| self.unit_mismatch(unit).is_some()) {
+            format!("has the unit {unit}, not {}", self.unit.as_str())
+        } else if let Some(label) = unknown_label {
+            format!("has no label `{label}`")
+        } else if name == metric::COMPONENT_METRIC && self.label("metric").is_none() {
+            "needs the label `metric`".to_owned()
+        } else if is_on_instances && !self.is_upper_bound() && self.label("instance").is_none() {
+            "has only the largest instances, so a lower limit needs the label `instance`".to_owned()
+        } else if self.load.is_some() {
+            "describes the whole run; move the threshold to the top-level `thresholds`".to_owned()
+        } else {
+            return None;
+        };
+        Some(format!("`{name}` {problem}"))
+    }
+
+    /// Only a value that cannot fall again shows a failure before the end of the run.
+    pub(super) fn component_options_problem(&self) -> Option<&'static str> {
+        let only_grows = matches!(&*self.statistic_label(), "max" | "count")
+            || self.is_on(metric::COMPONENT_RESTARTS)
+            || self.is_on(metric::COMPONENT_OOM_KILLS);
+        (self.options.window.is_some() || !only_grows || !self.is_upper_bound()).then_some(
+            "the metrics of a component support no window, and an abort only for a value that cannot fall again: an \
+             upper limit on `max`, `count`, `component_restarts` or `component_oom_kills`",
+        )
+    }
+
+    fn statistic_label(&self) -> String {
+        let word = match self.statistic {
+            Statistic::Quantile(q) => return format!("p{}", q * 100.0),
+            Statistic::Max => "max",
+            Statistic::Mean => "mean",
+            Statistic::Count => "count",
+            Statistic::Rate => "rate",
+            Statistic::Min | Statistic::Missing | Statistic::Ratio => "unsupported",
+            Statistic::Value => self.label("statistic").unwrap_or_default(),
+        };
+        word.to_owned()
+    }
+
+    /// A result of the same name from a plugin or a query takes precedence over the observed components.
+    pub(crate) fn applies_to_components(&self, report: &Report) -> bool {
+        self.is_on_components()
+            && components(&report.metrics).next().is_some()
+            && self.measurements(report).is_empty()
+    }
+
+    /// Fails if any value is certain to fail, and passes if every selected component is certain to pass.
+    pub(super) fn evaluate_components(&self, metrics: &[Metric]) -> Threshold {
+        let statistic = self.statistic_label();
+        let (certain, uncertain): (Vec<&Metric>, Vec<&Metric>) = metrics
+            .iter()
+            .filter(|metric| self.selector().matches_metric(metric))
+            .filter(|metric| metric.label("statistic").unwrap_or_default() == statistic)
+            .filter(|metric| component_of(metric, metrics).is_some())
+            .partition(|metric| self.is_decided_by(metric));
+        let values = certain.iter().copied().map(Measurement::from).collect();
+        let result = self.evaluate_values(values, &Report::default(), Failures::EvaluatedElsewhere);
+        let unmeasured = components(metrics)
+            .filter(|name| self.label("component").is_none_or(|wanted| wanted == *name))
+            .find(|name| {
+                certain
+                    .iter()
+                    .all(|metric| metric.label("component") != Some(name))
+            });
+        let reason = match (self.component_problem(), uncertain.first(), unmeasured) {
+            (Some(problem), ..) => problem,
+            _ if result.measured.is_some() && !result.passed => return result,
+            (_, Some(metric), _) => describe_bound(metric),
+            (.., Some(name)) => format!("the value was not measured for component {name}"),
+            _ => return result,
+        };
+        Threshold {
+            measured: None,
+            passed: false,
+            reason,
+            ..result
+        }
+    }
+
+    /// False if the metric is only a bound, and its true value could change the result.
+    fn is_decided_by(&self, metric: &Metric) -> bool {
+        let extreme = match metric.label(BOUND_LABEL) {
+            None => return true,
+            Some("at-most") => 0.0,
+            Some(_) => f64::MAX,
+        };
+        self.operator.holds(extreme, self.limit) == self.operator.holds(metric.value, self.limit)
+    }
+}
+
+fn describe_bound(metric: &Metric) -> String {
+    let value = format_value(metric.value, &metric.unit);
+    let component = metric.label("component").unwrap_or_default();
+    let cause = match metric.label(BOUND_LABEL) {
+        Some(AT_LEAST) => "a lower bound: the component was not sampled throughout the run",
+        _ => "the bound of a histogram bucket",
+    };
+    format!("{value} for {component} is only {cause}")
+}
+
+#[cfg(test)]
+mod tests;
