@@ -22,6 +22,7 @@ mod common_features;
 mod compare_command;
 mod compare_stored_runs;
 mod completions_and_man;
+mod component_outputs;
 mod compressed_watches;
 mod concurrent_loads;
 mod conformance;

@@ -4,6 +4,7 @@
 //! when the exit code is known. The report has the complete data.
 
 mod breakdown;
+mod components;
 mod findings;
 mod layout;
 mod loads;
@@ -62,6 +63,7 @@ pub fn render_report(report: &Report, style: Style) -> String {
     network::write(report, &mut out);
     metrics::write_distributions(report, &mut out);
     metrics::write_metrics(report, &mut out);
+    components::write(report, &mut out);
     runners::write(report, &mut out);
     server_metrics::write_tables(report, &mut out);
     let mut health = server_metrics::fields(report, &out);

@@ -2,6 +2,7 @@
 
 mod breakdown;
 mod comparison;
+pub mod component;
 mod generator_state;
 mod impact;
 mod invalid_measurement;
@@ -35,6 +36,33 @@ pub const GENERATOR_SATURATED: &str = "the load generator was saturated";
 pub fn named<'a>(report: &'a Report, name: &'a str) -> impl Iterator<Item = &'a Metric> {
     let metrics = report.metrics.iter();
     metrics.filter(move |metric| metric.name == name)
+}
+
+/// Formats the value of a metric with `format`, after a sign if the value is only a bound.
+pub fn format_with_bound(metric: &Metric, format: fn(f64, &str) -> String) -> String {
+    let sign = match metric.label("bound") {
+        Some("at-least") => "≥ ",
+        Some("at-most") => "≤ ",
+        Some("above") => "> ",
+        _ => "",
+    };
+    format!("{sign}{}", format(metric.value, &metric.unit))
+}
+
+/// Groups the items that have a key. The groups are in the order of their first items.
+pub fn group_by<T, K: PartialEq>(
+    items: impl IntoIterator<Item = T>,
+    key: impl Fn(&T) -> Option<K>,
+) -> Vec<(K, Vec<T>)> {
+    let mut groups: Vec<(K, Vec<T>)> = Vec::new();
+    for item in items {
+        let Some(key) = key(&item) else { continue };
+        match groups.iter_mut().rfind(|(other, _)| *other == key) {
+            Some((_, group)) => group.push(item),
+            None => groups.push((key, vec![item])),
+        }
+    }
+    groups
 }
 
 /// Returns the messages of the findings that quote the server.

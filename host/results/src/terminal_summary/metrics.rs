@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use kperf_report::{Distribution, Labels, Metric, Report};
-use run_result::{Breakdown, Impact, Step, workflow};
+use run_result::{Breakdown, Impact, Step, component, workflow};
 
 use super::{
     layout::{Layout, Row, Table},
@@ -82,6 +82,7 @@ pub(super) fn write_metrics(report: &Report, out: &mut Layout) {
                 && !workflow::covers(&metric.name)
                 && metric.name != metric::GENERATOR_COUNTER
                 && !Step::covers(metric)
+                && !component::covers(metric)
                 && !Breakdown::covers(metric)
                 && !Impact::covers(metric)
                 && (out.is_verbose() || !is_detail(metric))

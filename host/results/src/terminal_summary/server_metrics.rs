@@ -103,12 +103,7 @@ impl<'a> Metrics<'a> {
 
 /// Formats a quantile, or its bound if the server's histogram is too coarse for a value.
 fn format_quantile(metric: &report::Metric) -> String {
-    let sign = match label(metric, BOUND_LABEL) {
-        "at-most" => "≤ ",
-        "above" => "> ",
-        _ => "",
-    };
-    format!("{sign}{}", number_format::seconds(metric.value))
+    run_result::format_with_bound(metric, |seconds, _| number_format::seconds(seconds))
 }
 
 fn format_number(value: f64) -> String {

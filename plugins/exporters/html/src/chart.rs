@@ -82,6 +82,8 @@ pub(crate) enum BandKind {
     Phase(Status),
     /// An incident or a stall, labelled inside the plot.
     Event,
+    /// A restart or an OOM kill: a vertical line, labelled in the legend.
+    Instant(Status),
 }
 
 impl Chart {

@@ -3,9 +3,11 @@
 //! ```text
 //! report → conclusion, tiles, warnings ─────────────────────────────┐
 //!        → intervals_by_load → time_charts ─┬→ chart (SVG) ─────────┤
+//!        → timeline_charts → time_charts ───┤                       │
 //!        → rate_plan → ramp_charts ─────────┤                       │
 //!        → percentile_charts, breakdown ────┘                       │
 //!        → search, incident, comparison, history, network ──────────┼→ page (HTML, inline CSS and script)
+//!        → component_tables ────────────────────────────────────────┤
 //!        → report_tables, user_table, workflow_tables ──────────────┘
 //! ```
 //!
@@ -16,6 +18,7 @@
 mod breakdown;
 mod chart;
 mod comparison;
+mod component_tables;
 mod conclusion;
 mod history;
 mod incident;
@@ -34,6 +37,7 @@ mod table;
 mod threshold_lines;
 mod tiles;
 mod time_charts;
+mod timeline_charts;
 mod units;
 mod user_table;
 mod warnings;

@@ -9,7 +9,7 @@ use crate::{
     breakdown,
     chart::Chart,
     comparison::{self, Comparison},
-    conclusion, history, incident,
+    component_tables, conclusion, history, incident,
     network::NetworkResults,
     operator, percentile_charts, ramp_charts, report_tables,
     search::Search,
@@ -89,6 +89,7 @@ fn run_content(report: &Report) -> Markup {
         (tile_row(&tiles.unwrap_or_else(|| tiles::of_run(report))))
         div.row { (conclusion::thresholds(report)) (conclusion::warnings(report)) }
         (breakdown::chart(&diagnosed))
+        (component_tables::render(report))
         (chart_grid(&charts))
         (breakdown::chart(&plain))
         (incident::impact_table(report))

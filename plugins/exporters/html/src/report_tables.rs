@@ -149,6 +149,7 @@ pub(crate) fn metric_table(report: &Report) -> Markup {
         .filter(|metric| !SHOWN_ELSEWHERE.contains(&&*metric.name) && !is_subset(&metric.labels))
         .filter(|metric| !Breakdown::covers(metric) && !Impact::covers(metric))
         .filter(|metric| !user::covers(&metric.name) && !workflow::covers(&metric.name))
+        .filter(|metric| !run_result::component::covers(metric))
         .take(MAX_METRICS)
         .map(|metric| {
             let cell = Cell::value(Some(metric.value), &metric.unit);

@@ -59,12 +59,16 @@ const addTooltip = (parent, x, fill) => {
 };
 
 /** @type {(chart: Chart, x: number) => string} */
-const describeTime = ({ figure, plot }, x) => {
+const describeTime = ({ figure, plot, lines }, x) => {
   const seconds = x * Number(figure.dataset.seconds);
   const start = figure.dataset.start;
   const clock = start && `${new Date(Number(start) + seconds * 1000).toISOString().slice(11, 19)} UTC`;
   const position = x * plot.clientWidth;
-  const bands = all(plot, ".band").filter((band) => band.offsetLeft <= position && position <= band.offsetLeft + band.offsetWidth);
+  const bands = all(plot, ".band").filter((band) => {
+    // The cursor snaps to points, so an instant is shown with the points next to it.
+    const margin = band.matches(".instant") ? 2 * lines[0].reach * plot.clientWidth : 0;
+    return band.offsetLeft - margin <= position && position <= band.offsetLeft + band.offsetWidth + margin;
+  });
   return [clock, `${seconds.toFixed(1)} s`, ...bands.map((band) => band.dataset.name)].filter(Boolean).join(" · ");
 };
 

@@ -1,4 +1,4 @@
-//! Builds the charts over time: latency, throughput, error rate and API server CPU usage. All have the same time axis.
+//! Builds the charts over time: latency, throughput, error rate and the time series. All have the same time axis.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,19 +13,16 @@ use crate::{
     search::Search,
     stalls::{self, Span},
     status::Status,
-    threshold_lines,
+    threshold_lines, timeline_charts,
 };
 
 /// With more phases, the charts do not mark them.
 const MAX_PHASE_BANDS: usize = 60;
 /// With more concurrent loads, the latency chart omits their p50.
 const MAX_LOADS_WITH_MEDIAN: usize = 3;
-/// Two scrapes in quicker succession do not give a meaningful rate.
-const MIN_SCRAPE_SECONDS: f64 = 0.5;
 const LATENCY: &str = "Response time";
 const THROUGHPUT: &str = "Throughput (successful req/s)";
 const ERROR_RATE: &str = "Error rate";
-const SERVER_CPU: &str = "API server CPU usage (cores)";
 const SLOWEST_TYPE_NOTE: &str =
     "For a load with several request types, each point shows the slowest request type.";
 
@@ -72,12 +69,10 @@ pub(crate) fn of_run(report: &Report) -> Vec<Chart> {
             threshold_lines::matching(report, "errors", |statistic| statistic == "ratio");
         charts.push(errors);
     }
-    let instances = server_cpu(report).into_iter().enumerate();
-    let cpu = instances.map(|(colour, (name, points))| Line::new(name, colour, points));
-    charts.push(Chart::new(SERVER_CPU, axis, "", cpu.collect()));
-    let bands = bands(report, load_count == 1);
+    charts.extend(timeline_charts::of_run(report, &axis));
+    let bands = bands(report, load_count <= 1);
     for chart in &mut charts {
-        chart.bands.clone_from(&bands);
+        chart.bands.splice(..0, bands.clone());
     }
     charts
 }
@@ -115,11 +110,7 @@ pub(crate) fn of_comparison(runs: &[Report]) -> Vec<Chart> {
         }
         charts.extend([latency, chart(THROUGHPUT, "", |load| load.throughput())]);
     }
-    let cpu = runs.iter().flat_map(|run| {
-        let instances = server_cpu(run).into_values();
-        instances.map(|points| comparison::run_line(run, points))
-    });
-    charts.push(Chart::new(SERVER_CPU, axis, "", cpu.collect()));
+    charts.extend(timeline_charts::of_comparison(runs, &axis));
     charts
 }
 
@@ -223,21 +214,6 @@ fn request_types<'a>(load: &Load<'a>) -> Vec<&'a str> {
     by_count.into_iter().map(|(_, name)| name).collect()
 }
 
-/// Returns the CPU cores used by each API server, if its metrics were scraped during the run.
-fn server_cpu(report: &Report) -> BTreeMap<&str, Vec<Point>> {
-    let mut instances: BTreeMap<&str, Vec<Point>> = BTreeMap::new();
-    let metrics = report.metrics.iter();
-    for metric in metrics.filter(|metric| metric.name == metric::SERVER_INTERVAL_CORES_USED) {
-        let seconds = |label| metric.label(label).and_then(|text| text.parse().ok());
-        let (end, length): (f64, f64) = seconds("at").zip(seconds("length")).unwrap_or_default();
-        if length >= MIN_SCRAPE_SECONDS {
-            let points = instances.entry(metric.label("instance").unwrap_or_default());
-            points.or_default().push((end - length / 2.0, metric.value));
-        }
-    }
-    instances
-}
-
 /// Returns the incident, or else the phases and the stalls of a run without concurrent loads.
 fn bands(report: &Report, is_sequential: bool) -> Vec<Band> {
     let event = |span, label: &str| Band {
@@ -251,7 +227,10 @@ fn bands(report: &Report, is_sequential: bool) -> Vec<Band> {
     }
     let search = Search::from_report(report);
     let mut bands = Vec::new();
-    if (2..=MAX_PHASE_BANDS).contains(&report.phases.len()) {
+    // Unlike a single load, a single bulk operation covers only a part of the run.
+    let has_only_bulks = report.intervals.is_empty();
+    let min_phases = if has_only_bulks { 1 } else { 2 };
+    if (min_phases..=MAX_PHASE_BANDS).contains(&report.phases.len()) {
         bands.extend(report.phases.iter().filter_map(|phase| {
             let span = Span::of(report, phase.start_unix_us, phase.length_ns);
             match &search {
@@ -263,6 +242,8 @@ fn bands(report: &Report, is_sequential: bool) -> Vec<Band> {
             }
         }));
     }
+    // The labels of concurrent bulk operations would overlap.
+    bands.dedup_by(|next, band| has_only_bulks && next.span.start < band.span.midpoint());
     let stalls = stalls::detect(report).into_iter();
     bands.extend(stalls.map(|span| event(span, "stall")));
     bands

@@ -129,6 +129,7 @@ pub(crate) fn write_other_metrics(report: &Report, document: &mut Document) {
             || Breakdown::covers(metric)
             || Impact::covers(metric)
             || Step::covers(metric)
+            || run_result::component::covers(metric)
             || workflow::covers(&metric.name)
             || user::covers(&metric.name)
     };

@@ -4,6 +4,7 @@
 //! directory. The result comes first, followed by the thresholds, the warnings and the measurements.
 
 mod benchmark_tables;
+mod component_tables;
 mod conclusion;
 mod diagnosis_tables;
 mod document;
@@ -88,6 +89,7 @@ fn render(report: &Report, title: &str, is_simulated: bool) -> String {
     benchmark_tables::write_comparison(report, &mut document);
     network_table::write(report, &mut document);
     latency_tables::write(report, &mut document);
+    component_tables::write(report, &mut document);
     workflow_tables::write(report, &mut document);
     user_table::write(report, &mut document);
     diagnosis_tables::write_breakdowns(&plain, &mut document);

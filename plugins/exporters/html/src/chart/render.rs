@@ -4,6 +4,7 @@
 //! percent, so text keeps its size at every width. `script.js` reads the points for its tooltips from the SVG paths.
 
 use maud::{Markup, Render, html};
+use run_result::group_by;
 
 use super::{
     Band, BandKind, Chart, Line, MAX_LINES, Point, SECONDS, XAxis, is_finite,
@@ -40,8 +41,8 @@ impl Render for Chart {
             }
             _ => (None, None),
         };
-        let has_top_labels =
-            !self.markers.is_empty() || self.bands.iter().any(|band| band.kind != BandKind::Event);
+        let is_phase = |band: &Band| matches!(band.kind, BandKind::Phase(_));
+        let has_top_labels = !self.markers.is_empty() || self.bands.iter().any(is_phase);
         html! {
             figure.chart.time[seconds.is_some()] data-start=[start_ms] data-seconds=[seconds] {
                 figcaption {
@@ -104,23 +105,23 @@ impl Chart {
         let values: Vec<f64> = self.points().map(|(_, y)| y).chain(limits).collect();
         if self.unit == SECONDS {
             Scale::latency(&values, STEPS)
+        } else if self.unit.starts_with("bytes") {
+            Scale::binary(values, STEPS)
         } else {
             Scale::linear(values, STEPS)
         }
     }
 
     fn legend(&self) -> Markup {
-        let mut entries: Vec<&Line> = Vec::new();
-        for line in &self.lines {
-            let entry = line.legend_entry();
-            if entries.iter().all(|other| other.legend_entry() != entry) {
-                entries.push(line);
-            }
-        }
+        let instants = group_by(&self.bands, |band| match band.kind {
+            BandKind::Instant(status) => Some((status, &band.label)),
+            _ => None,
+        });
         html! {
-            @for line in entries {
-                span.key { i.swatch.(colour_class(line)).dashed[line.is_dashed] {} (line.legend_entry()) }
+            @for (entry, lines) in group_by(&self.lines, |line| Some(line.legend_entry())) {
+                span.key { i.swatch.(colour_class(lines[0])).dashed[lines[0].is_dashed] {} (entry) }
             }
+            @for ((status, label), _) in instants { span.key { i.instant.(status.css_class()) {} (label) } }
             @if !self.results.is_empty() {
                 @for (status, name) in [(Status::Pass, "passed"), (Status::Fail, "failed")] {
                     span.key { i.point.(status.css_class()) {} (name) }
@@ -173,6 +174,7 @@ impl Plot {
         let width = self.x.percent(band.span.end) - self.x.percent(band.span.start);
         let (kind, status) = match band.kind {
             BandKind::Phase(status) => ("phase", status),
+            BandKind::Instant(status) => ("instant", status),
             BandKind::Event => ("event", Status::Neutral),
         };
         let style = format!("{};width:{width:.1}%", self.left(band.span.start));

@@ -26,9 +26,18 @@ pub(super) struct Scale {
 impl Scale {
     /// Returns a linear scale that includes 0 and all values, with at most about `steps` steps between round ticks.
     pub(super) fn linear(values: impl IntoIterator<Item = f64>, steps: f64) -> Self {
+        Self::stepped(values, steps, round_up)
+    }
+
+    /// Like [`Self::linear`], but the step is a power of two, so that the ticks are round in KiB, MiB and GiB.
+    pub(super) fn binary(values: Vec<f64>, steps: f64) -> Self {
+        Self::stepped(values, steps, |step| step.log2().ceil().exp2().max(1.0))
+    }
+
+    fn stepped(values: impl IntoIterator<Item = f64>, steps: f64, round: fn(f64) -> f64) -> Self {
         let (min, max) = bounds(values.into_iter().chain([0.0])).unwrap_or_default();
         let max = if max - min > 1e-12 { max } else { min + 1.0 };
-        let step = round_up(max / steps - min / steps);
+        let step = round(max / steps - min / steps);
         let first = (min / step + EPSILON).floor() as i32;
         let last = (max / step - EPSILON).ceil() as i32;
         Self {

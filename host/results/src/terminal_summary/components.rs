@@ -1,0 +1,62 @@
+//! Renders one line for each observed component, and the metrics that the user named.
+
+use kperf_report::Report;
+use run_result::{
+    component::{Column, Component, STATISTICS},
+    format_with_bound,
+    names::metric,
+};
+
+use super::{
+    layout::{Layout, Row, Table, Tone},
+    number_format::{self, NO_VALUE},
+};
+
+const MAX_ROWS: usize = 20;
+const PER_OBJECT: Column = ("CPU/object", metric::COMPONENT_CPU_PER_OBJECT, None);
+const PER_REQUEST: Column = ("CPU/request", metric::COMPONENT_CPU_PER_REQUEST, None);
+
+pub(super) fn write(report: &Report, out: &mut Layout) {
+    let mut components = Component::from_report(report);
+    components.retain(|component| component.part.is_none() || out.is_verbose());
+    let has_objects = run_result::named(report, PER_OBJECT.1).next().is_some();
+    let columns = [
+        ("CPU cores", metric::COMPONENT_CPU, Some("mean")),
+        ("peak", metric::COMPONENT_CPU, Some("max")),
+        ("memory", metric::COMPONENT_MEMORY, Some("mean")),
+        ("peak", metric::COMPONENT_MEMORY, Some("max")),
+        if has_objects { PER_OBJECT } else { PER_REQUEST },
+    ];
+    let rows = components.iter().map(|component| {
+        let cell = |(_, name, statistic): Column| match component.metric(name, statistic) {
+            Some(metric) => format_with_bound(metric, format_value),
+            None => NO_VALUE.to_owned(),
+        };
+        Row::new(component.title(), columns.map(cell))
+    });
+    let headers = columns.map(|(header, ..)| header);
+    out.limited_table(Table::new("Components", &headers, rows), MAX_ROWS);
+    let rows = components.iter().flat_map(metric_rows);
+    out.limited_table(Table::new("Component metrics", &[], rows), MAX_ROWS);
+}
+
+fn metric_rows(component: &Component<'_>) -> impl Iterator<Item = Row> {
+    component.named_metrics().map(|(selector, metrics)| {
+        let values = STATISTICS.iter().zip(metrics).filter_map(|(name, metric)| {
+            let value = format_with_bound(metric?, format_value);
+            Some(format!("{name} {value}"))
+        });
+        Row {
+            group: Some((component.title(), Tone::Plain)),
+            remark: Vec::from_iter(values).join(", "),
+            ..Row::new(selector, [])
+        }
+    })
+}
+
+fn format_value(value: f64, unit: &str) -> String {
+    match unit {
+        "cores" => format!("{value:.3}"),
+        _ => number_format::value(value, unit),
+    }
+}

@@ -1,0 +1,218 @@
+//! Plots the time series of a report: those of the API servers, observed components, benchmarks and Prometheus queries.
+
+use std::iter::repeat;
+
+use kperf_sdk::report::Report;
+use run_result::{
+    component::{self, Component},
+    group_by,
+    names::metric,
+    time_series::{Event, EventKind, Point, TimeSeries, Timeline},
+};
+
+use crate::{
+    chart::{Band, BandKind, Chart, Line, MAX_LINES, SECONDS, XAxis},
+    comparison,
+    stalls::Span,
+    status::Status,
+    units::{format_duration, format_value},
+};
+
+/// A comparison shows only the first [`COMPARED_SERIES`] of these, because its colours cannot also identify instances.
+const TITLES: [(&str, &str); 6] = [
+    (metric::SERVER_INTERVAL_CORES_USED.0, "API server CPU usage"),
+    (metric::SERVER_INTERVAL_MEMORY.0, "API server memory"),
+    (metric::COMPONENT_CPU.0, "CPU usage"),
+    (metric::COMPONENT_MEMORY.0, "memory"),
+    (metric::COMPONENT_INSTANCE_CPU.0, "CPU usage by instance"),
+    (metric::COMPONENT_INSTANCE_MEMORY.0, "memory by instance"),
+];
+const COMPARED_SERIES: usize = 4;
+/// The units that fit next to an axis. Other units are part of the title.
+const AXIS_UNITS: [&str; 7] = [
+    "",
+    "count",
+    SECONDS,
+    "ratio",
+    "bytes",
+    "per-second",
+    "bytes-per-second",
+];
+/// A limit that exceeds the peak by more than this factor is not drawn, because it would flatten the lines.
+const MAX_LIMIT_DISTANCE: f64 = 5.0;
+/// Shorter gaps are rounding errors.
+const MIN_GAP_SECONDS: f64 = 0.01;
+
+pub(crate) fn of_run(report: &Report, axis: &XAxis) -> Vec<Chart> {
+    let timeline = Timeline::from_report(report);
+    let all_components = Component::from_report(report);
+    let groups = group_by(&timeline.series, |series| Some(title(series)));
+    let charts = groups.iter().map(|(title, group)| {
+        let name = component::name_of(&group[0].name, &group[0].labels);
+        let mut components = Vec::from_iter(&all_components);
+        components.retain(|component| Some(component.name) == name);
+        let mut chart = chart(report, title, axis, group, &components);
+        let events = timeline.events.iter();
+        let events = events.filter(|event| Some(&*event.component) == name);
+        chart.bands.extend(events.map(|event| band(report, event)));
+        chart
+    });
+    charts.collect()
+}
+
+/// Overlays compared runs, coloured by their side.
+pub(crate) fn of_comparison(runs: &[Report], axis: &XAxis) -> impl Iterator<Item = Chart> {
+    let series = runs
+        .iter()
+        .flat_map(|run| repeat(run).zip(Timeline::from_report(run).series));
+    let groups = group_by(series, |(_, series)| {
+        let mut names = TITLES.iter().take(COMPARED_SERIES).map(|(name, _)| *name);
+        names.any(|name| name == series.name).then(|| title(series))
+    });
+    groups.into_iter().map(|(title, group)| {
+        let unit = axis_unit(&group[0].1);
+        let lines = group
+            .iter()
+            .map(|(run, series)| comparison::run_line(run, line_points(run, axis, &[series])));
+        Chart::new(&title, axis.clone(), unit, lines.collect())
+    })
+}
+
+fn axis_unit(series: &TimeSeries) -> &'static str {
+    let unit = AXIS_UNITS.into_iter().find(|unit| *unit == series.unit);
+    unit.unwrap_or_default()
+}
+
+/// Series with the same title share a chart.
+fn title(series: &TimeSeries) -> String {
+    let known = TITLES.iter().find(|(name, _)| *name == series.name);
+    let mut title = known.map_or(&*series.name, |(_, title)| title).to_owned();
+    if let Some(component) = component::name_of(&series.name, &series.labels) {
+        let quantity = component::selector(&series.labels).unwrap_or(title);
+        title = format!("{component}: {quantity}");
+    }
+    match AXIS_UNITS.contains(&&*series.unit) {
+        true => title,
+        false => format!("{title} ({})", series.unit),
+    }
+}
+
+/// `components` has the results of the group's component, for the whole run and for each step.
+fn chart(
+    report: &Report,
+    title: &str,
+    axis: &XAxis,
+    group: &[&TimeSeries],
+    components: &[&Component<'_>],
+) -> Chart {
+    let leaders = Vec::from_iter(components.iter().flat_map(|component| component.leaders()));
+    let mut named = group_by(group.to_vec(), |series| Some(line_name(series, &leaders)));
+    let is_truncated = named.len() > MAX_LINES;
+    if is_truncated {
+        named.sort_by(|(_, a), (_, b)| peak(b).total_cmp(&peak(a)));
+        named.truncate(MAX_LINES);
+    }
+    let lines = named
+        .iter()
+        .enumerate()
+        .map(|(colour, (name, series))| Line::new(name, colour, line_points(report, axis, series)));
+    let mut chart = Chart::new(title, axis.clone(), axis_unit(group[0]), lines.collect());
+
+    let mut notes = vec![resolution_note(group, components)];
+    let query_series =
+        run_result::named(report, &group[0].name).filter(|metric| metric.label("at").is_none());
+    if is_truncated || components.is_empty() && query_series.count() > named.len() {
+        notes.push(format!("Only the top {} series are shown.", named.len()));
+    }
+    for (leader, _) in group_by(leaders, |leader| Some(*leader)) {
+        notes.push(format!("Leader: {leader}."));
+    }
+    for (limit, _) in group_by(group, |series| series.limit) {
+        let text = format_value(limit, chart.unit);
+        if limit <= peak(group) * MAX_LIMIT_DISTANCE {
+            chart.thresholds.push((limit, format!("limit {text}")));
+        } else {
+            notes.push(format!("Limit: {text}, above the chart."));
+        }
+    }
+    chart.notes.push(notes.join(" "));
+    chart
+}
+
+/// Series with the same name, such as those of consecutive search steps, form one line.
+fn line_name(series: &TimeSeries, leaders: &[&str]) -> String {
+    if component::name_of(&series.name, &series.labels).is_none() {
+        let values = Vec::from_iter(series.labels.values().map(String::as_str));
+        return if values.is_empty() {
+            series.name.clone()
+        } else {
+            values.join(", ")
+        };
+    }
+    match series.labels.get("instance") {
+        Some(name) if leaders.contains(&name.as_str()) => format!("{name} (leader)"),
+        Some(name) => name.clone(),
+        None => "all instances".to_owned(),
+    }
+}
+
+fn line_points(report: &Report, axis: &XAxis, series: &[&TimeSeries]) -> Vec<(f64, f64)> {
+    let is_rate = series[0].unit == "cores" || series[0].unit.ends_with("per-second");
+    let (mut line, mut previous_end) = (Vec::new(), f64::INFINITY);
+    for point in points(series) {
+        let (start, end) = (elapsed(report, point.start), elapsed(report, point.end));
+        let is_after_run = matches!(axis, XAxis::Time { seconds, .. } if start > *seconds);
+        if end < -MIN_GAP_SECONDS || is_after_run {
+            continue;
+        }
+        if start > previous_end + MIN_GAP_SECONDS {
+            line.push((previous_end, f64::NAN));
+        }
+        line.push((if is_rate { start.midpoint(end) } else { end }, point.max));
+        previous_end = end;
+    }
+    line
+}
+
+fn resolution_note(group: &[&TimeSeries], components: &[&Component<'_>]) -> String {
+    let mut lengths = Vec::from_iter(points(group).map(|point| point.end - point.start));
+    lengths.sort_by(f64::total_cmp);
+    let median = lengths.get(lengths.len() / 2).copied().unwrap_or(0.0);
+    // A total has a point whenever one of its instances has a new value, so its points may overstate the resolution.
+    let seconds = components
+        .iter()
+        .filter(|_| group[0].name != metric::COMPONENT_METRIC)
+        .filter_map(|component| component.metric(metric::COMPONENT_RESOLUTION, None))
+        .fold(median, |seconds, metric| seconds.max(metric.value));
+    let resolution = format_duration(seconds);
+    match points(group).any(|point| point.max > point.mean) {
+        true => format!("Resolution: {resolution}. Each point is the peak of its period."),
+        false => format!("Resolution: {resolution}."),
+    }
+}
+
+fn band(report: &Report, event: &Event) -> Band {
+    let (label, status) = match event.kind {
+        EventKind::Restart => ("restart", Status::Warning),
+        EventKind::OomKill => ("OOM kill", Status::Fail),
+    };
+    let start = elapsed(report, event.at);
+    Band {
+        span: Span { start, end: start },
+        label: label.to_owned(),
+        name: format!("{label} of {}", event.instance),
+        kind: BandKind::Instant(status),
+    }
+}
+
+fn points<'a>(series: &[&'a TimeSeries]) -> impl Iterator<Item = &'a Point> {
+    series.iter().flat_map(|series| &series.points)
+}
+
+fn peak(series: &[&TimeSeries]) -> f64 {
+    points(series).fold(f64::MIN, |peak, point| peak.max(point.max))
+}
+
+fn elapsed(report: &Report, unix_seconds: f64) -> f64 {
+    unix_seconds - report.start_unix_us as f64 / 1e6
+}
