@@ -1,7 +1,7 @@
 //! An admission webhook that allows every request, optionally after a delay.
 
 use std::{
-    io::{self, BufRead, BufReader, Write as _},
+    io::{self, BufRead, BufReader, Read, Write},
     net::TcpStream,
     sync::Arc,
     time::Duration,
@@ -18,6 +18,8 @@ use super::{Delay, Slowdown, created_object::CreatedObject, tcp_server::TcpServe
 pub enum WebhookKind {
     Mutating,
     Validating,
+    /// A validating webhook that the server skips after one second.
+    FailOpen,
 }
 
 /// A registered webhook named `mutating.example.com` or `validating.example.com`.
@@ -46,16 +48,21 @@ impl<'a> AdmissionWebhook<'a> {
 
         let prefix = match kind {
             WebhookKind::Mutating => "mutating",
-            WebhookKind::Validating => "validating",
+            WebhookKind::Validating | WebhookKind::FailOpen => "validating",
         };
         let name = format!("{prefix}.example.com");
+        let (timeout, policy) = match kind {
+            WebhookKind::FailOpen => (1, "Ignore"),
+            _ => (30, "Fail"),
+        };
         let manifest = json!({
             "metadata": {"name": name},
             "webhooks": [{
                 "name": name,
                 "admissionReviewVersions": ["v1"],
                 "sideEffects": "None",
-                "timeoutSeconds": 30,
+                "timeoutSeconds": timeout,
+                "failurePolicy": policy,
                 "clientConfig": {
                     "url": format!("https://127.0.0.1:{}/", server.port()),
                     "caBundle": STANDARD.encode(identity.cert.pem()),
@@ -98,18 +105,28 @@ impl<'a> AdmissionWebhook<'a> {
 /// Serves the admission reviews of one HTTP/1.1 connection.
 fn serve(stream: TcpStream, tls: Arc<ServerConfig>, slowdown: &Slowdown) -> io::Result<()> {
     let connection = ServerConnection::new(tls).map_err(io::Error::other)?;
-    let mut stream = BufReader::new(StreamOwned::new(connection, stream));
+    serve_reviews(StreamOwned::new(connection, stream), slowdown, |review| {
+        json!({
+            "apiVersion": "admission.k8s.io/v1",
+            "kind": "AdmissionReview",
+            "response": {"uid": review["request"]["uid"], "allowed": true},
+        })
+    })
+}
+
+/// Responds to each JSON request of a connection after the delay.
+pub(super) fn serve_reviews(
+    stream: impl Read + Write,
+    slowdown: &Slowdown,
+    respond: impl Fn(Value) -> Value,
+) -> io::Result<()> {
+    let mut stream = BufReader::new(stream);
     loop {
         let review: Value = serde_json::from_slice(&read_request_body(&mut stream)?)?;
         if let Some(hold) = slowdown.schedule(1) {
             slowdown.wait(hold);
         }
-        let body = json!({
-            "apiVersion": "admission.k8s.io/v1",
-            "kind": "AdmissionReview",
-            "response": {"uid": review["request"]["uid"], "allowed": true},
-        })
-        .to_string();
+        let body = respond(review).to_string();
         let response = format!(
             "HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
             body.len()

@@ -92,9 +92,13 @@ pub(crate) fn diagnosis(kperf: &Path, arguments: &Arguments) -> anyhow::Result<(
         fs::create_dir_all(directory).with_context(|| directory.display().to_string())?;
     }
     let mut score = Score::default();
-    // Consecutive cases share a control plane if they need the same number of seats.
-    for group in cases.chunk_by(|a, b| a.scenario.server_seats() == b.scenario.server_seats()) {
-        let testbed = Testbed::start(group.first().and_then(|case| case.scenario.server_seats()))?;
+    // Consecutive cases share a control plane if they need the same flags.
+    for group in cases.chunk_by(|a, b| a.server_flags() == b.server_flags()) {
+        let (seats, filter) = group
+            .first()
+            .map(|case| case.server_flags())
+            .unwrap_or_default();
+        let testbed = Testbed::start(seats, filter)?;
         for &machine in &machines {
             for case in group {
                 for round in 1..=arguments.rounds {
@@ -138,7 +142,7 @@ fn run(
 ) -> anyhow::Result<Evaluation> {
     let mut faults = PlantedFaults::install(testbed, case.faults)?;
     let busy_loops = (machine == Machine::Busy).then(BackgroundLoops::occupy_all_cores);
-    let output = case_run::run(kperf, testbed, case.scenario, &mut faults)?;
+    let output = case_run::run(kperf, testbed, case, &mut faults)?;
     drop(busy_loops);
     let json = fs::read_to_string(kperf.path(case_run::REPORT_FILE));
     if let Some(path) = keep {

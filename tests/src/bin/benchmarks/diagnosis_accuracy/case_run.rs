@@ -2,11 +2,11 @@
 
 use std::{fs, thread, time::Duration};
 
-use kperf_tests::{ChildProcess, Kperf, ProcessOutput, repo_root};
+use kperf_tests::{ChildProcess, Kperf, ProcessOutput, fault_injection::Filter, repo_root};
 use serde_json::{Value, json};
 
 use super::{
-    cases::{Load, Scenario},
+    cases::{Case, Load, Scenario},
     planted_faults::PlantedFaults,
     testbed::{READ_NAMESPACE, TENANT, Testbed, WRITE_NAMESPACE, WRITE_OBJECTS},
 };
@@ -35,14 +35,23 @@ const SEARCH_FLAGS: [&str; 4] = [
 pub(super) fn run(
     kperf: &Kperf,
     testbed: &Testbed,
-    scenario: Scenario,
+    case: &Case,
     faults: &mut PlantedFaults<'_>,
 ) -> anyhow::Result<ProcessOutput> {
+    let (scenario, (_, filter)) = (case.scenario, case.server_flags());
     let kubeconfig = match scenario {
+        _ if filter == Some(Filter::Authentication) => testbed.plane.kubeconfig_with_token()?,
+        // RBAC allows only the scrapes of this user, so the server calls the webhook for the load.
+        _ if filter == Some(Filter::Authorization) => testbed
+            .plane
+            .kubeconfig_for_user("guest", &["system:monitoring"])?,
         Scenario::Search(load, _) if load.is_tenant() => testbed.kubeconfig_for(TENANT)?,
         _ => testbed.plane.kubeconfig(),
     };
     let mut kubeconfig = fs::read_to_string(kubeconfig)?;
+    if let (Some(Filter::Authentication), Some(token)) = (filter, testbed.plane.token()) {
+        kubeconfig = kubeconfig.replace(token, "token-of-the-webhook");
+    }
     if let Some(port) = faults.proxy_port() {
         kubeconfig = kubeconfig.replace(testbed.plane.url(), &format!("https://127.0.0.1:{port}"));
     }

@@ -8,13 +8,15 @@ use kperf_formats::latency_component::Component::{
 };
 use kperf_tests::fault_injection::{
     Delay::{self, Throughput},
-    WebhookKind::{self, Mutating, Validating},
+    Filter::{self, Audit, Authentication, Authorization},
+    WebhookKind::{self, FailOpen, Mutating, Validating},
 };
 
 use self::{
-    Expected::{AllOf, AnyOf, Cause, NoImpact, OneInstance, SeatsHeldByWebhook},
+    Expected::{AllOf, AnyOf, Cause, Detail, NoImpact, OneInstance, SeatsHeldByWebhook},
     Fault::{
-        CpuQuota, FewSeats, NoisyNeighbour, SlowEtcd, SlowNetwork, SlowWebhook, StarvedReplica,
+        CpuQuota, FewSeats, NoisyNeighbour, PausedEtcd, SlowEtcd, SlowFilter, SlowNetwork,
+        SlowPolicy, SlowWebhook, StartsAfter, StarvedReplica,
     },
     Load::{Gets, Lists, Puts, TenantGets, TenantPuts},
     Scenario::{Example, Incident, Search},
@@ -44,6 +46,15 @@ pub(super) const CASES: &[Case] = &[
     case("two-causes",          Search(Gets, 20),         &[SlowEtcd(ms(150)), SlowNetwork(ms(200))],                AllOf(&[Network, Etcd])),
     case("nothing",             Incident(Puts, 20),       &[],                                                       NoImpact),
     case("nothing",             Search(Lists, 100),       &[],                                                       AnyOf(&[Client, Etcd, ApiServer])),
+    case("late-network",        Incident(Gets, 20),       &[StartsAfter(2), SlowNetwork(ms(300))],                       Cause(Network)),
+    case("paused-etcd",         Incident(Gets, 20),       &[StartsAfter(5), PausedEtcd],                                 Cause(Etcd)),
+    case("fail-open",           Incident(Puts, 10),       &[SlowWebhook(FailOpen, ms(2000))],                            Detail(Webhook, "failed open")),
+    case("admission-policy",    Incident(Puts, 8),        &[SlowPolicy],                                                 Detail(ApiServer, "in admission policies")),
+    case("authentication",      Incident(Gets, 20),       &[SlowFilter(Authentication, ms(4000))],                       Detail(ApiServer, "in authentication")),
+    case("authorization",       Incident(Gets, 20),       &[SlowFilter(Authorization, ms(300))],                         Detail(ApiServer, "in authorization")),
+    case("authorization",       Search(Gets, 20),         &[SlowFilter(Authorization, ms(400))],                         Detail(ApiServer, "in authorization")),
+    case("audit",               Incident(Gets, 20),       &[SlowFilter(Audit(&["RequestReceived"]), ms(300))],           Detail(ApiServer, "in audit")),
+    case("audit",               Search(Gets, 40),         &[SlowFilter(Audit(&[]), Throughput(140.0))],                  Detail(ApiServer, "in audit")),
     case("noisy-neighbour-20",  Example { file: "noisy-neighbour.yaml", seats: 20 },  &[], NOISY_NEIGHBOUR),
     case("own-level-20",        Example { file: "own-level.yaml", seats: 20 },        &[], OWN_LEVEL),
     case("noisy-neighbour-100", Example { file: "noisy-neighbour.yaml", seats: 100 }, &[], NOISY_NEIGHBOUR),
@@ -64,6 +75,17 @@ pub(super) struct Case {
     pub(super) scenario: Scenario,
     pub(super) faults: &'static [Fault],
     pub(super) expected: Expected,
+}
+
+impl Case {
+    /// The seats and the webhook that the API server must be started with.
+    pub(super) fn server_flags(&self) -> (Option<u32>, Option<Filter>) {
+        let filter = self.faults.iter().find_map(|fault| match fault {
+            SlowFilter(filter, _) => Some(*filter),
+            _ => None,
+        });
+        (self.scenario.server_seats(), filter)
+    }
 }
 
 const fn case(
@@ -110,7 +132,7 @@ impl Scenario {
     }
 
     /// The total number of seats that the API server must have, unless it is the default.
-    pub(super) fn server_seats(self) -> Option<u32> {
+    fn server_seats(self) -> Option<u32> {
         match self {
             Example { seats, .. } => Some(seats),
             Incident(..) | Search(..) => None,
@@ -153,6 +175,14 @@ impl Load {
 pub(super) enum Fault {
     /// A webhook for all writes that kperf-host does not serve.
     SlowWebhook(WebhookKind, Delay),
+    /// A webhook for authentication, authorization or audit.
+    SlowFilter(Filter, Delay),
+    /// An expensive CEL expression for all updates.
+    SlowPolicy,
+    /// etcd's process is stopped.
+    PausedEtcd,
+    /// The other faults begin this many seconds after the incident.
+    StartsAfter(u64),
     /// A proxy between the API server and etcd.
     SlowEtcd(Delay),
     /// A proxy in front of the API server.
@@ -171,6 +201,8 @@ pub(super) enum Fault {
 pub(super) enum Expected {
     /// This component is named as the cause.
     Cause(Component),
+    /// This component is named as the cause, and the conclusion has this text and does not blame the CPU instead.
+    Detail(Component, &'static str),
     /// One of these components is named as the cause.
     AnyOf(&'static [Component]),
     /// Exactly these components are the contributors.
@@ -191,7 +223,7 @@ impl Expected {
     /// The components that may be named as the cause.
     pub(super) fn components(&self) -> &[Component] {
         match self {
-            Cause(component) => std::slice::from_ref(component),
+            Cause(component) | Detail(component, _) => std::slice::from_ref(component),
             AnyOf(components) | AllOf(components) => components,
             OneInstance => &[ApiServer],
             NoImpact => &[],

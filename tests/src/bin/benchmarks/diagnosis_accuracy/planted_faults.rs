@@ -9,11 +9,11 @@ use std::{
     time::Duration,
 };
 
-use kperf_control_plane::{ApiServerReplica, Client, Component as Process};
+use kperf_control_plane::{ApiServerReplica, Client, Component as Process, ControlPlane};
 use kperf_formats::latency_component::Component;
 use kperf_tests::fault_injection::{
-    AdmissionWebhook, BackgroundLoops, CpuQuota, Delay, DelayTotals, Slowdown, SmallPriorityLevel,
-    TcpProxy,
+    AdmissionWebhook, BackgroundLoops, CpuQuota, Delay, DelayTotals, ExpensivePolicy, Slowdown,
+    SmallPriorityLevel, TcpProxy,
 };
 use serde_json::json;
 
@@ -28,6 +28,10 @@ const NEIGHBOUR_CLIENTS: usize = 9;
 /// The installed faults of a case. They are initially inactive, and are removed on drop in the order of the fields.
 #[derive(Default)]
 pub(super) struct PlantedFaults<'a> {
+    start_delay: Duration,
+    etcd_to_pause: Option<&'a ControlPlane>,
+    policy_client: Option<&'a Client>,
+    policy: Option<ExpensivePolicy<'a>>,
     neighbour_writes: Option<BackgroundLoops>,
     neighbour: Option<Arc<Client>>,
     delays: Vec<(Component, Slowdown, Delay)>,
@@ -56,6 +60,15 @@ impl<'a> PlantedFaults<'a> {
                     .push((Component::Webhook, webhook.slowdown().clone(), delay));
                 self.webhooks.push(webhook);
             }
+            Fault::SlowFilter(_, delay) => {
+                if let Some(webhook) = &testbed.filter_webhook {
+                    self.delays
+                        .push((Component::ApiServer, webhook.slowdown().clone(), delay));
+                }
+            }
+            Fault::SlowPolicy => self.policy_client = Some(plane.client()?),
+            Fault::PausedEtcd => self.etcd_to_pause = Some(plane),
+            Fault::StartsAfter(seconds) => self.start_delay = Duration::from_secs(seconds),
             Fault::SlowEtcd(delay) => {
                 self.delays.push((
                     Component::Etcd,
@@ -98,6 +111,16 @@ impl<'a> PlantedFaults<'a> {
     }
 
     pub(super) fn set_active(&mut self, active: bool) -> anyhow::Result<()> {
+        if active {
+            thread::sleep(self.start_delay);
+        }
+        match self.etcd_to_pause {
+            Some(plane) if active => plane.pause_etcd()?,
+            Some(plane) => plane.resume_etcd()?,
+            None => {}
+        }
+        let policy_client = self.policy_client.filter(|_| active);
+        self.policy = policy_client.map(ExpensivePolicy::install).transpose()?;
         for (_, slowdown, delay) in &self.delays {
             slowdown.set(active.then_some(*delay));
         }

@@ -4,11 +4,14 @@ use std::fmt;
 
 use kperf_formats::latency_component::Component;
 use kperf_report::{Metric, Report};
-use kperf_tests::{ProcessOutput, fault_injection::DelayTotals};
+use kperf_tests::{
+    ProcessOutput,
+    fault_injection::{DelayTotals, Filter, WebhookKind},
+};
 
 use super::{
     case_run::QUIET_LOAD,
-    cases::{Case, Expected, Load, Scenario},
+    cases::{Case, Expected, Fault, Load, Scenario},
 };
 
 /// The share of the added latency from which a component is a contributor.
@@ -201,6 +204,18 @@ pub(super) fn evaluate(
                 &format!("no finding {INSTANCE_FINDING}"),
             );
         }
+        Expected::Detail(_, text) => {
+            let message = &report.answer.message;
+            let grade = match diagnosis.cause.is_some() && message.contains("CPU") {
+                true => Grade::Wrong,
+                false => Grade::Inconclusive,
+            };
+            evaluation.require(
+                message.contains(text),
+                grade,
+                &format!("the conclusion lacks `{text}`"),
+            );
+        }
         Expected::NoImpact => require_no_impact(&mut evaluation, report, QUIET_LOAD),
         Expected::SeatsHeldByWebhook { protected_load, .. } => {
             let is_named = report.answer.message.contains(EXAMPLE_WEBHOOK);
@@ -261,6 +276,16 @@ fn planted_delay(
         return None;
     };
     if !case.expected.components().contains(&component) {
+        return None;
+    }
+    // These faults delay only some requests, or for only part of the call.
+    if let [
+        Fault::StartsAfter(_)
+        | Fault::SlowFilter(Filter::Authentication, _)
+        | Fault::SlowWebhook(WebhookKind::FailOpen, _),
+        ..,
+    ] = case.faults
+    {
         return None;
     }
     let count = match (component, load) {

@@ -3,7 +3,10 @@
 use std::path::PathBuf;
 
 use kperf_control_plane::{Client, Component, ControlPlane, Options, Seed};
-use kperf_tests::{Port, fault_injection::TcpProxy};
+use kperf_tests::{
+    Port,
+    fault_injection::{Filter, FilterWebhook, TcpProxy},
+};
 use serde_json::{Value, json};
 
 /// Users that may edit ConfigMaps and scrape `/metrics`, but are not administrators.
@@ -21,11 +24,12 @@ pub(super) const WRITE_OBJECTS: u32 = 500;
 pub(super) struct Testbed {
     pub(super) plane: ControlPlane,
     pub(super) etcd_proxy: TcpProxy,
+    pub(super) filter_webhook: Option<FilterWebhook>,
 }
 
 impl Testbed {
     /// Starts a control plane whose API server has `seats` seats in total, or else the default number.
-    pub(super) fn start(seats: Option<u32>) -> anyhow::Result<Self> {
+    pub(super) fn start(seats: Option<u32>, filter: Option<Filter>) -> anyhow::Result<Self> {
         let etcd_port = Port::reserve()?;
         let etcd_proxy = TcpProxy::start(vec![etcd_port.number()])?;
         // The controller manager aggregates the `edit` role and deletes the namespaces of incidents.
@@ -43,9 +47,17 @@ impl Testbed {
                 .api_server_flag(format!("--max-requests-inflight={}", seats - mutating))
                 .api_server_flag(format!("--max-mutating-requests-inflight={mutating}"));
         }
+        let filter_webhook = filter.map(FilterWebhook::start).transpose()?;
+        if let Some(webhook) = &filter_webhook {
+            options = webhook.configure(options);
+        }
         let plane = ControlPlane::start(options)?;
         create_objects(plane.client()?)?;
-        Ok(Self { plane, etcd_proxy })
+        Ok(Self {
+            plane,
+            etcd_proxy,
+            filter_webhook,
+        })
     }
 
     pub(super) fn kubeconfig_for(&self, user: &str) -> anyhow::Result<PathBuf> {
