@@ -40,6 +40,7 @@ wasmtime::component::bindgen!({
         "kperf:benchmark/tracking.tracker": crate::benchmark::OpenTracker,
         "kperf:benchmark/load.phase": crate::benchmark::OpenLoad,
         "kperf:benchmark/servers.reading": crate::benchmark::OpenReading,
+        "kperf:benchmark/servers.observer": crate::benchmark::OpenObserver,
         "kperf:benchmark/servers.probe": crate::benchmark::OpenProbe,
         "kperf:benchmark/run.program": crate::benchmark::OpenProgram,
     },

@@ -190,7 +190,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]bulk"]
             fn drop(_: i32, );
@@ -238,7 +238,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]webhook"]
             fn drop(_: i32, );
@@ -315,7 +315,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]call"]
             fn drop(_: i32, );
@@ -356,7 +356,7 @@ pub mod kperf {
           let len2 = vec2.len();
           let ptr3 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
           unsafe extern "C" {
             #[link_name = "discover"]
             fn wit_import4(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -475,7 +475,7 @@ pub mod kperf {
           }
           let ptr5 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
           unsafe extern "C" {
             #[link_name = "create-namespace"]
             fn wit_import6(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -562,7 +562,7 @@ pub mod kperf {
           let len0 = vec0.len();
           let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
           unsafe extern "C" {
             #[link_name = "delete-namespace"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -661,7 +661,7 @@ pub mod kperf {
           }
           let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
           unsafe extern "C" {
             #[link_name = "wait-namespaces-gone"]
             fn wit_import3(_: *mut u8, _: usize, _: i64, _: *mut u8, );
@@ -752,7 +752,7 @@ pub mod kperf {
           let len0 = vec0.len();
           let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
           unsafe extern "C" {
             #[link_name = "create"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -850,7 +850,7 @@ pub mod kperf {
           let len0 = vec0.len();
           let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
           unsafe extern "C" {
             #[link_name = "apply"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -957,7 +957,7 @@ pub mod kperf {
           let len4 = vec4.len();
           let ptr5 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
           unsafe extern "C" {
             #[link_name = "get"]
             fn wit_import6(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -1067,7 +1067,7 @@ pub mod kperf {
           let len6 = vec6.len();
           let ptr7 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
           unsafe extern "C" {
             #[link_name = "list"]
             fn wit_import8(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -1195,7 +1195,7 @@ pub mod kperf {
           let len7 = vec7.len();
           let ptr8 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
           unsafe extern "C" {
             #[link_name = "patch"]
             fn wit_import9(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -1298,7 +1298,7 @@ pub mod kperf {
           let len4 = vec4.len();
           let ptr5 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
           unsafe extern "C" {
             #[link_name = "delete"]
             fn wit_import6(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -1398,7 +1398,7 @@ pub mod kperf {
           let len6 = vec6.len();
           let ptr7 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
           unsafe extern "C" {
             #[link_name = "delete-all"]
             fn wit_import8(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -1481,7 +1481,7 @@ pub mod kperf {
             let len1 = vec1.len();
 
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
             unsafe extern "C" {
               #[link_name = "[constructor]bulk"]
               fn wit_import2(_: *mut u8, _: usize, _: f64, _: i32, _: i32, _: i32, _: i32, ) -> i32;
@@ -1586,7 +1586,7 @@ pub mod kperf {
             }
             let ptr13 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
             unsafe extern "C" {
               #[link_name = "[method]bulk.push"]
               fn wit_import14(_: i32, _: *mut u8, _: usize, _: *mut u8, );
@@ -1674,7 +1674,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 56+4*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
             unsafe extern "C" {
               #[link_name = "[method]bulk.finish"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -1826,7 +1826,7 @@ pub mod kperf {
             let len0 = vec0.len();
             let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
             unsafe extern "C" {
               #[link_name = "[static]webhook.start"]
               fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -1931,7 +1931,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 2*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
             unsafe extern "C" {
               #[link_name = "[method]webhook.client-config"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -1967,7 +1967,7 @@ pub mod kperf {
           unsafe {
 
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
             unsafe extern "C" {
               #[link_name = "[method]webhook.delay"]
               fn wit_import0(_: i32, _: i64, );
@@ -1996,7 +1996,7 @@ pub mod kperf {
           unsafe {
 
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
             unsafe extern "C" {
               #[link_name = "[method]webhook.calls"]
               fn wit_import0(_: i32, ) -> i64;
@@ -2035,7 +2035,7 @@ pub mod kperf {
             let CallTimes{ after_ms:after_ms1, every_ms:every_ms1, } = times;
             let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
             unsafe extern "C" {
               #[link_name = "[static]call.fetch"]
               fn wit_import3(_: *mut u8, _: usize, _: i64, _: i64, _: *mut u8, );
@@ -2131,7 +2131,7 @@ pub mod kperf {
             let CallTimes{ after_ms:after_ms1, every_ms:every_ms1, } = times;
             let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
             unsafe extern "C" {
               #[link_name = "[static]call.fetch-url"]
               fn wit_import3(_: *mut u8, _: usize, _: i64, _: i64, _: *mut u8, );
@@ -2245,7 +2245,7 @@ pub mod kperf {
             let CallTimes{ after_ms:after_ms5, every_ms:every_ms5, } = times;
             let ptr6 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
             unsafe extern "C" {
               #[link_name = "[static]call.exec"]
               fn wit_import7(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: i64, _: i64, _: *mut u8, );
@@ -2335,7 +2335,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 24+4*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.6")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.7")]
             unsafe extern "C" {
               #[link_name = "[method]call.next"]
               fn wit_import1(_: i32, _: i64, _: *mut u8, );
@@ -2631,7 +2631,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.6")]
+          #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.7")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]tracker"]
             fn drop(_: i32, );
@@ -2779,7 +2779,7 @@ pub mod kperf {
             }
             let ptr20 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.6")]
+            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.7")]
             unsafe extern "C" {
               #[link_name = "[static]tracker.start"]
               fn wit_import21(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -2870,7 +2870,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 40+2*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.6")]
+            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.7")]
             unsafe extern "C" {
               #[link_name = "[method]tracker.counts"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -2943,7 +2943,7 @@ pub mod kperf {
             let len0 = vec0.len();
             let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.6")]
+            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.7")]
             unsafe extern "C" {
               #[link_name = "[method]tracker.wait"]
               fn wit_import2(_: i32, _: *mut u8, _: usize, _: i64, _: i64, _: *mut u8, );
@@ -3038,7 +3038,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 2*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.6")]
+            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.7")]
             unsafe extern "C" {
               #[link_name = "[method]tracker.objects"]
               fn wit_import1(_: i32, _: i64, _: *mut u8, );
@@ -3152,7 +3152,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 2*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.6")]
+            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.7")]
             unsafe extern "C" {
               #[link_name = "[method]tracker.writes"]
               fn wit_import1(_: i32, _: i64, _: *mut u8, );
@@ -3261,7 +3261,7 @@ pub mod kperf {
             let len4 = vec4.len();
             let ptr5 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.6")]
+            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.7")]
             unsafe extern "C" {
               #[link_name = "[method]tracker.monitor-latency"]
               fn wit_import6(_: i32, _: *mut u8, _: usize, _: i32, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: i64, _: *mut u8, );
@@ -3380,7 +3380,7 @@ pub mod kperf {
             let len7 = vec7.len();
             let ptr8 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.6")]
+            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.7")]
             unsafe extern "C" {
               #[link_name = "[method]tracker.report-latency"]
               fn wit_import9(_: i32, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -3483,7 +3483,7 @@ pub mod kperf {
           unsafe {
 
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.6")]
+            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.7")]
             unsafe extern "C" {
               #[link_name = "[method]tracker.report-objects"]
               fn wit_import0(_: i32, );
@@ -3511,7 +3511,7 @@ pub mod kperf {
           unsafe {
 
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.6")]
+            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.7")]
             unsafe extern "C" {
               #[link_name = "[method]tracker.stop"]
               fn wit_import0(_: i32, );
@@ -3598,7 +3598,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/load@0.1.6")]
+          #[link(wasm_import_module = "kperf:benchmark/load@0.1.7")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]phase"]
             fn drop(_: i32, );
@@ -3642,7 +3642,7 @@ pub mod kperf {
           let len1 = vec1.len();
           let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/load@0.1.6")]
+          #[link(wasm_import_module = "kperf:benchmark/load@0.1.7")]
           unsafe extern "C" {
             #[link_name = "validate"]
             fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: i32, _: *mut u8, );
@@ -3743,7 +3743,7 @@ pub mod kperf {
             let len1 = vec1.len();
             let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/load@0.1.6")]
+            #[link(wasm_import_module = "kperf:benchmark/load@0.1.7")]
             unsafe extern "C" {
               #[link_name = "[static]phase.start"]
               fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: i32, _: *mut u8, );
@@ -3835,7 +3835,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/load@0.1.6")]
+            #[link(wasm_import_module = "kperf:benchmark/load@0.1.7")]
             unsafe extern "C" {
               #[link_name = "[method]phase.ended-within"]
               fn wit_import1(_: i32, _: i64, _: *mut u8, );
@@ -3926,7 +3926,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 64+4*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/load@0.1.6")]
+            #[link(wasm_import_module = "kperf:benchmark/load@0.1.7")]
             unsafe extern "C" {
               #[link_name = "[method]phase.wait"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -4040,7 +4040,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 64+4*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/load@0.1.6")]
+            #[link(wasm_import_module = "kperf:benchmark/load@0.1.7")]
             unsafe extern "C" {
               #[link_name = "[method]phase.stop"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -4221,7 +4221,7 @@ pub mod kperf {
           }
           let ptr6 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/nodes@0.1.6")]
+          #[link(wasm_import_module = "kperf:benchmark/nodes@0.1.7")]
           unsafe extern "C" {
             #[link_name = "add-pool"]
             fn wit_import7(_: *mut u8, _: usize, _: i32, _: i32, _: i32, _: i32, _: *mut u8, _: usize, _: *mut u8, );
@@ -4307,7 +4307,7 @@ pub mod kperf {
           let len0 = vec0.len();
           let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/nodes@0.1.6")]
+          #[link(wasm_import_module = "kperf:benchmark/nodes@0.1.7")]
           unsafe extern "C" {
             #[link_name = "delete-pool"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -4422,7 +4422,7 @@ pub mod kperf {
           f.debug_struct("Answered").field("verb", &self.verb).field("group", &self.group).field("resource", &self.resource).field("subresource", &self.subresource).field("scope", &self.scope).field("times", &self.times).finish()
         }
       }
-      /// An API server metric, as it appears in the report. Later versions may add metrics.
+      /// A metric of the API servers or of a component, as it appears in the report. Later versions may add metrics.
       #[derive(Clone, PartialEq)]
       pub struct Measure {
         /// For example `server_queue_wait`.
@@ -4472,9 +4472,69 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/servers@0.1.6")]
+          #[link(wasm_import_module = "kperf:benchmark/servers@0.1.7")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]reading"]
+            fn drop(_: i32, );
+          }
+
+          #[cfg(not(target_arch = "wasm32"))]
+          unsafe extern "C" fn drop(_: i32, ) { unreachable!() }
+          
+          unsafe { drop(_handle as i32); }
+        }
+      }
+      
+      /// The results of an observer for one period. Since 0.1.7.
+      #[derive(Clone, PartialEq)]
+      pub struct Observation {
+        /// The `component_*` metrics. To evaluate thresholds on them, pass them to `run.report-metric` with the label `part`.
+        pub measures: _rt::Vec::<Measure>,
+        /// One sentence for each gap, restart or missing metric.
+        pub warnings: _rt::Vec::<_rt::String>,
+      }
+      impl ::core::fmt::Debug for Observation {
+        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+          f.debug_struct("Observation").field("measures", &self.measures).field("warnings", &self.warnings).finish()
+        }
+      }
+      /// Measures the CPU, memory and metrics of components, such as a controller, over periods that the benchmark chooses. The host
+      /// polls the components in the background, and adds their time series to the report. Since 0.1.7.
+
+      #[derive(Debug)]
+      #[repr(transparent)]
+      pub struct Observer{
+        handle: _rt::Resource<Observer>,
+      }
+
+      impl Observer{
+        #[doc(hidden)]
+        pub unsafe fn from_handle(handle: u32) -> Self {
+          Self {
+            handle: unsafe { _rt::Resource::from_handle(handle) },
+          }
+        }
+
+        #[doc(hidden)]
+        pub fn take_handle(&self) -> u32 {
+          _rt::Resource::take_handle(&self.handle)
+        }
+
+        #[doc(hidden)]
+        pub fn handle(&self) -> u32 {
+          _rt::Resource::handle(&self.handle)
+        }
+      }
+      
+
+      unsafe impl _rt::WasmResource for Observer{
+        #[inline]
+        unsafe fn drop(_handle: u32) {
+          
+          #[cfg(target_arch = "wasm32")]
+          #[link(wasm_import_module = "kperf:benchmark/servers@0.1.7")]
+          unsafe extern "C" {
+            #[link_name = "[resource-drop]observer"]
             fn drop(_: i32, );
           }
 
@@ -4534,7 +4594,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/servers@0.1.6")]
+          #[link(wasm_import_module = "kperf:benchmark/servers@0.1.7")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]probe"]
             fn drop(_: i32, );
@@ -4567,7 +4627,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.6")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.7")]
             unsafe extern "C" {
               #[link_name = "[static]reading.start"]
               fn wit_import1(_: *mut u8, );
@@ -4659,7 +4719,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.6")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.7")]
             unsafe extern "C" {
               #[link_name = "[method]reading.answered"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -4793,7 +4853,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.6")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.7")]
             unsafe extern "C" {
               #[link_name = "[method]reading.measures"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -4936,7 +4996,7 @@ pub mod kperf {
           let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
           let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/servers@0.1.6")]
+          #[link(wasm_import_module = "kperf:benchmark/servers@0.1.7")]
           unsafe extern "C" {
             #[link_name = "checkpoint"]
             fn wit_import1(_: i64, _: *mut u8, );
@@ -5000,6 +5060,331 @@ pub mod kperf {
           result18
         }
       }
+      impl Observer {
+        #[allow(unused_unsafe, clippy::all)]
+        /// Selects the components, without sending a request. `component` is an entry of the key `observe`, as JSON and without
+        /// `pprof`; none = the components that the user observes.
+        ///
+        /// A third-party benchmark needs `--allow-url` for a `url`, and the grants of `call.fetch`
+        /// for a `service` or `pod`; it cannot use `pods`, `serviceAccount`, `caFile` or `serverName`. Failure codes: `invalid-config`
+        /// (with the hint `key`), `denied`, `too-many` (at most 16 may be open).
+        ///
+        /// ```no_run
+        /// # use kperf_sdk::benchmark::prelude::*;
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// let etcd = json!({"name": "etcd", "url": "http://127.0.0.1:2381/metrics"});
+        /// let observer = servers::Observer::create(Some(&etcd.to_string()))?;
+        /// # Ok(()) }
+        /// ```
+        #[allow(async_fn_in_trait)]
+        pub fn create(component: ::core::option::Option<&str>,) -> ::core::result::Result<Observer,Failure>{
+          unsafe {
+
+            #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+            #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+            struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
+            let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
+            let (result1_0,result1_1,result1_2,) = match component {
+              Some(e) => {
+                let vec0 = e;
+                let ptr0 = vec0.as_ptr().cast::<u8>();
+                let len0 = vec0.len();
+
+                (1i32, ptr0.cast_mut(), len0)
+              },
+              None => {
+                (0i32, ::core::ptr::null_mut(), 0usize)
+              },
+            };let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
+            #[cfg(target_arch = "wasm32")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.7")]
+            unsafe extern "C" {
+              #[link_name = "[static]observer.create"]
+              fn wit_import3(_: i32, _: *mut u8, _: usize, _: *mut u8, );
+            }
+
+            #[cfg(not(target_arch = "wasm32"))]
+            unsafe extern "C" fn wit_import3(_: i32, _: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
+            wit_import3(result1_0, result1_1, result1_2, ptr2);
+            let l4 = i32::from(*ptr2.add(0).cast::<u8>());
+            let result21 = match l4 {
+              0 => {
+                let e = {
+                  let l5 = *ptr2.add(::core::mem::size_of::<*const u8>()).cast::<i32>();
+
+                  Observer::from_handle(l5 as u32)
+                };
+                Ok(e)
+              }
+              1 => {
+                let e = {
+                  let l6 = *ptr2.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                  let l7 = *ptr2.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                  let len8 = l7;
+                  let bytes8 = _rt::Vec::from_raw_parts(l6.cast(), len8, len8);
+                  let l9 = *ptr2.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                  let l10 = *ptr2.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                  let len11 = l10;
+                  let bytes11 = _rt::Vec::from_raw_parts(l9.cast(), len11, len11);
+                  let l12 = *ptr2.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                  let l13 = *ptr2.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                  let base20 = l12;
+                  let len20 = l13;
+                  let mut result20 = _rt::Vec::with_capacity(len20);
+                  for i in 0..len20 {
+                    let base = base20.add(i * (4*::core::mem::size_of::<*const u8>()));
+                    let e20 = {
+                      let l14 = *base.add(0).cast::<*mut u8>();
+                      let l15 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len16 = l15;
+                      let bytes16 = _rt::Vec::from_raw_parts(l14.cast(), len16, len16);
+                      let l17 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l18 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len19 = l18;
+                      let bytes19 = _rt::Vec::from_raw_parts(l17.cast(), len19, len19);
+
+                      super::super::super::kperf::core::vocabulary::Label{
+                        key: _rt::string_lift(bytes16),
+                        value: _rt::string_lift(bytes19),
+                      }
+                    };
+                    result20.push(e20);
+                  }
+                  _rt::cabi_dealloc(base20, len20 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                  super::super::super::kperf::core::vocabulary::Failure{
+                    code: _rt::string_lift(bytes8),
+                    message: _rt::string_lift(bytes11),
+                    hints: result20,
+                  }
+                };
+                Err(e)
+              }
+              _ => _rt::invalid_enum_discriminant(),
+            };
+            result21
+          }
+        }
+      }
+      impl Observer {
+        #[allow(unused_unsafe, clippy::all)]
+        /// Polls the baseline of a new period. The thresholds of `run.monitor` for `part` are evaluated during the period. Fails with
+        /// `unreachable` if no instance of the benchmark's own component responds. Does nothing in a dry run.
+        ///
+        /// ```no_run
+        /// # use kperf_sdk::benchmark::prelude::*;
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// let observer = servers::Observer::create(None)?;
+        /// observer.start(Some("churn"))?;
+        /// # Ok(()) }
+        /// ```
+        #[allow(async_fn_in_trait)]
+        pub fn start(&self,part: ::core::option::Option<&str>,) -> ::core::result::Result<(),Failure>{
+          unsafe {
+
+            #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+            #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+            struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
+            let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
+            let (result1_0,result1_1,result1_2,) = match part {
+              Some(e) => {
+                let vec0 = e;
+                let ptr0 = vec0.as_ptr().cast::<u8>();
+                let len0 = vec0.len();
+
+                (1i32, ptr0.cast_mut(), len0)
+              },
+              None => {
+                (0i32, ::core::ptr::null_mut(), 0usize)
+              },
+            };let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
+            #[cfg(target_arch = "wasm32")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.7")]
+            unsafe extern "C" {
+              #[link_name = "[method]observer.start"]
+              fn wit_import3(_: i32, _: i32, _: *mut u8, _: usize, _: *mut u8, );
+            }
+
+            #[cfg(not(target_arch = "wasm32"))]
+            unsafe extern "C" fn wit_import3(_: i32, _: i32, _: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
+            wit_import3((self).handle() as i32, result1_0, result1_1, result1_2, ptr2);
+            let l4 = i32::from(*ptr2.add(0).cast::<u8>());
+            let result20 = match l4 {
+              0 => {
+                let e = ();
+                Ok(e)
+              }
+              1 => {
+                let e = {
+                  let l5 = *ptr2.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                  let l6 = *ptr2.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                  let len7 = l6;
+                  let bytes7 = _rt::Vec::from_raw_parts(l5.cast(), len7, len7);
+                  let l8 = *ptr2.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                  let l9 = *ptr2.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                  let len10 = l9;
+                  let bytes10 = _rt::Vec::from_raw_parts(l8.cast(), len10, len10);
+                  let l11 = *ptr2.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                  let l12 = *ptr2.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                  let base19 = l11;
+                  let len19 = l12;
+                  let mut result19 = _rt::Vec::with_capacity(len19);
+                  for i in 0..len19 {
+                    let base = base19.add(i * (4*::core::mem::size_of::<*const u8>()));
+                    let e19 = {
+                      let l13 = *base.add(0).cast::<*mut u8>();
+                      let l14 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len15 = l14;
+                      let bytes15 = _rt::Vec::from_raw_parts(l13.cast(), len15, len15);
+                      let l16 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l17 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len18 = l17;
+                      let bytes18 = _rt::Vec::from_raw_parts(l16.cast(), len18, len18);
+
+                      super::super::super::kperf::core::vocabulary::Label{
+                        key: _rt::string_lift(bytes15),
+                        value: _rt::string_lift(bytes18),
+                      }
+                    };
+                    result19.push(e19);
+                  }
+                  _rt::cabi_dealloc(base19, len19 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                  super::super::super::kperf::core::vocabulary::Failure{
+                    code: _rt::string_lift(bytes7),
+                    message: _rt::string_lift(bytes10),
+                    hints: result19,
+                  }
+                };
+                Err(e)
+              }
+              _ => _rt::invalid_enum_discriminant(),
+            };
+            result20
+          }
+        }
+      }
+      impl Observer {
+        #[allow(unused_unsafe, clippy::all)]
+        /// Polls once more, unless the run is stopping, and ends the period. Costs are divided by the requests of the loads and bulks
+        /// that ended during the period, and by `objects`; none = the successful creates among those requests. For the user's components
+        /// and no part, `objects` also applies to the results of the whole run. Returns no results if no period has started.
+        ///
+        /// ```no_run
+        /// # use kperf_sdk::benchmark::prelude::*;
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// let observer = servers::Observer::create(None)?;
+        /// observer.start(Some("churn"))?;
+        /// let outcome = bulk.finish()?;
+        /// for mut measure in observer.finish(Some(outcome.actions)).measures {
+        ///     measure.labels.push(Label::from(("part", "churn")));
+        ///     run::report_metric(&measure.name, measure.value, &measure.unit, &measure.labels);
+        /// }
+        /// # Ok(()) }
+        /// ```
+        #[allow(async_fn_in_trait)]
+        pub fn finish(&self,objects: ::core::option::Option<u64>,) -> Observation{
+          unsafe {
+
+            #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+            #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+            struct RetArea([::core::mem::MaybeUninit::<u8>; 4*::core::mem::size_of::<*const u8>()]);
+            let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 4*::core::mem::size_of::<*const u8>()]);
+            let (result0_0,result0_1,) = match objects {
+              Some(e) => (1i32, _rt::as_i64(e)),
+              None => {
+                (0i32, 0i64)
+              },
+            };let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
+            #[cfg(target_arch = "wasm32")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.7")]
+            unsafe extern "C" {
+              #[link_name = "[method]observer.finish"]
+              fn wit_import2(_: i32, _: i32, _: i64, _: *mut u8, );
+            }
+
+            #[cfg(not(target_arch = "wasm32"))]
+            unsafe extern "C" fn wit_import2(_: i32, _: i32, _: i64, _: *mut u8, ) { unreachable!() }
+            wit_import2((self).handle() as i32, result0_0, result0_1, ptr1);
+            let l3 = *ptr1.add(0).cast::<*mut u8>();
+            let l4 = *ptr1.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+            let base21 = l3;
+            let len21 = l4;
+            let mut result21 = _rt::Vec::with_capacity(len21);
+            for i in 0..len21 {
+              let base = base21.add(i * (8+6*::core::mem::size_of::<*const u8>()));
+              let e21 = {
+                let l5 = *base.add(0).cast::<*mut u8>();
+                let l6 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let len7 = l6;
+                let bytes7 = _rt::Vec::from_raw_parts(l5.cast(), len7, len7);
+                let l8 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l9 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let base16 = l8;
+                let len16 = l9;
+                let mut result16 = _rt::Vec::with_capacity(len16);
+                for i in 0..len16 {
+                  let base = base16.add(i * (4*::core::mem::size_of::<*const u8>()));
+                  let e16 = {
+                    let l10 = *base.add(0).cast::<*mut u8>();
+                    let l11 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len12 = l11;
+                    let bytes12 = _rt::Vec::from_raw_parts(l10.cast(), len12, len12);
+                    let l13 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l14 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len15 = l14;
+                    let bytes15 = _rt::Vec::from_raw_parts(l13.cast(), len15, len15);
+
+                    super::super::super::kperf::core::vocabulary::Label{
+                      key: _rt::string_lift(bytes12),
+                      value: _rt::string_lift(bytes15),
+                    }
+                  };
+                  result16.push(e16);
+                }
+                _rt::cabi_dealloc(base16, len16 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+                let l17 = *base.add(4*::core::mem::size_of::<*const u8>()).cast::<f64>();
+                let l18 = *base.add(8+4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l19 = *base.add(8+5*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let len20 = l19;
+                let bytes20 = _rt::Vec::from_raw_parts(l18.cast(), len20, len20);
+
+                Measure{
+                  name: _rt::string_lift(bytes7),
+                  labels: result16,
+                  value: l17,
+                  unit: _rt::string_lift(bytes20),
+                }
+              };
+              result21.push(e21);
+            }
+            _rt::cabi_dealloc(base21, len21 * (8+6*::core::mem::size_of::<*const u8>()), 8);
+            let l22 = *ptr1.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+            let l23 = *ptr1.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+            let base27 = l22;
+            let len27 = l23;
+            let mut result27 = _rt::Vec::with_capacity(len27);
+            for i in 0..len27 {
+              let base = base27.add(i * (2*::core::mem::size_of::<*const u8>()));
+              let e27 = {
+                let l24 = *base.add(0).cast::<*mut u8>();
+                let l25 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let len26 = l25;
+                let bytes26 = _rt::Vec::from_raw_parts(l24.cast(), len26, len26);
+
+                _rt::string_lift(bytes26)
+              };
+              result27.push(e27);
+            }
+            _rt::cabi_dealloc(base27, len27 * (2*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+            let result28 = Observation{
+              measures: result21,
+              warnings: result27,
+            };
+            result28
+          }
+        }
+      }
       impl Probe {
         #[allow(unused_unsafe, clippy::all)]
         /// Starts polling at the given interval, at least 10 ms. Failure codes: `invalid`, `too-many` (at most 16 may be open).
@@ -5020,7 +5405,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.6")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.7")]
             unsafe extern "C" {
               #[link_name = "[static]probe.start"]
               fn wit_import1(_: i64, _: *mut u8, );
@@ -5107,7 +5492,7 @@ pub mod kperf {
           unsafe {
 
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.6")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.7")]
             unsafe extern "C" {
               #[link_name = "[method]probe.pause"]
               fn wit_import0(_: i32, _: i32, );
@@ -5139,7 +5524,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 24]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.6")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.7")]
             unsafe extern "C" {
               #[link_name = "[method]probe.found"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -5212,7 +5597,7 @@ pub mod kperf {
           let len0 = vec0.len();
           let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/prometheus@0.1.6")]
+          #[link(wasm_import_module = "kperf:benchmark/prometheus@0.1.7")]
           unsafe extern "C" {
             #[link_name = "query"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -5396,7 +5781,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.6")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.7")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]program"]
             fn drop(_: i32, );
@@ -5565,7 +5950,7 @@ pub mod kperf {
           let len0 = vec0.len();
           let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.6")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.7")]
           unsafe extern "C" {
             #[link_name = "read-file"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -5656,7 +6041,7 @@ pub mod kperf {
           let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 8+2*::core::mem::size_of::<*const u8>()]);
           let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.6")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.7")]
           unsafe extern "C" {
             #[link_name = "describe-setup"]
             fn wit_import1(_: *mut u8, );
@@ -5712,7 +6097,7 @@ pub mod kperf {
           let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
           let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.6")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.7")]
           unsafe extern "C" {
             #[link_name = "apply-setup"]
             fn wit_import1(_: *mut u8, );
@@ -5809,7 +6194,7 @@ pub mod kperf {
           }
           let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.6")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.7")]
           unsafe extern "C" {
             #[link_name = "validate-command"]
             fn wit_import3(_: *mut u8, _: usize, _: i32, _: *mut u8, );
@@ -5909,7 +6294,7 @@ pub mod kperf {
             }
             let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/run@0.1.6")]
+            #[link(wasm_import_module = "kperf:benchmark/run@0.1.7")]
             unsafe extern "C" {
               #[link_name = "[static]program.start"]
               fn wit_import3(_: *mut u8, _: usize, _: i32, _: *mut u8, );
@@ -6001,7 +6386,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/run@0.1.6")]
+            #[link(wasm_import_module = "kperf:benchmark/run@0.1.7")]
             unsafe extern "C" {
               #[link_name = "[method]program.wait"]
               fn wit_import1(_: i32, _: i64, _: *mut u8, );
@@ -6093,7 +6478,7 @@ pub mod kperf {
         unsafe {
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.6")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.7")]
           unsafe extern "C" {
             #[link_name = "now-ns"]
             fn wit_import0() -> i64;
@@ -6125,7 +6510,7 @@ pub mod kperf {
           let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
           let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.6")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.7")]
           unsafe extern "C" {
             #[link_name = "sleep"]
             fn wit_import1(_: i64, _: *mut u8, );
@@ -6210,7 +6595,7 @@ pub mod kperf {
           let len0 = vec0.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.6")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.7")]
           unsafe extern "C" {
             #[link_name = "progress"]
             fn wit_import1(_: *mut u8, _: usize, _: i64, _: i64, );
@@ -6238,7 +6623,7 @@ pub mod kperf {
           let len0 = vec0.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.6")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.7")]
           unsafe extern "C" {
             #[link_name = "describe"]
             fn wit_import1(_: *mut u8, _: usize, );
@@ -6269,7 +6654,7 @@ pub mod kperf {
           let len1 = vec1.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.6")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.7")]
           unsafe extern "C" {
             #[link_name = "report-fact"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, _: usize, );
@@ -6320,7 +6705,7 @@ pub mod kperf {
           }
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.6")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.7")]
           unsafe extern "C" {
             #[link_name = "report-metric"]
             fn wit_import6(_: *mut u8, _: usize, _: f64, _: *mut u8, _: usize, _: *mut u8, _: usize, );
@@ -6371,7 +6756,7 @@ pub mod kperf {
           let len5 = vec5.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.6")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.7")]
           unsafe extern "C" {
             #[link_name = "report-distribution"]
             fn wit_import6(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, );
@@ -6427,7 +6812,7 @@ pub mod kperf {
             },
           };let ptr4 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.6")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.7")]
           unsafe extern "C" {
             #[link_name = "judge"]
             fn wit_import5(_: *mut u8, _: usize, _: *mut u8, _: usize, _: i32, _: i32, _: *mut u8, );
@@ -6566,7 +6951,7 @@ pub mod kperf {
           }
           let ptr3 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.6")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.7")]
           unsafe extern "C" {
             #[link_name = "monitor"]
             fn wit_import4(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -6654,7 +7039,7 @@ pub mod kperf {
           let len0 = vec0.len();
           let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.6")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.7")]
           unsafe extern "C" {
             #[link_name = "seconds"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -6699,7 +7084,7 @@ pub mod kperf {
           let len1 = vec1.len();
           let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.6")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.7")]
           unsafe extern "C" {
             #[link_name = "impact"]
             fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -6923,7 +7308,7 @@ pub mod kperf {
             },
           };let ptr3 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.6")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.7")]
           unsafe extern "C" {
             #[link_name = "diagnose"]
             fn wit_import4(_: *mut u8, _: usize, _: i32, _: *mut u8, _: usize, _: *mut u8, );
@@ -7222,7 +7607,7 @@ pub mod kperf {
           *ptr0.add(16+14*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result14;
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.6")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.7")]
           unsafe extern "C" {
             #[link_name = "report-diagnosis"]
             fn wit_import15(_: *mut u8, );
@@ -7251,7 +7636,7 @@ pub mod kperf {
           let len0 = vec0.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.6")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.7")]
           unsafe extern "C" {
             #[link_name = "conclude-from"]
             fn wit_import1(_: *mut u8, _: usize, );
@@ -7303,7 +7688,7 @@ pub mod kperf {
           let len5 = vec5.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.6")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.7")]
           unsafe extern "C" {
             #[link_name = "report-document"]
             fn wit_import6(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, );
@@ -7337,7 +7722,7 @@ pub mod kperf {
           let len2 = vec2.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.6")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.7")]
           unsafe extern "C" {
             #[link_name = "report-finding"]
             fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, );
@@ -8834,29 +9219,29 @@ pub mod exports {
     }
     #[doc(hidden)]
     #[macro_export]
-    macro_rules! __export_kperf_benchmark_benchmark_0_1_6_cabi{
+    macro_rules! __export_kperf_benchmark_benchmark_0_1_7_cabi{
       ($ty:ident with_types_in $($path_to_types:tt)*) => (const _: () = {
 
-        #[unsafe(export_name = "kperf:benchmark/benchmark@0.1.6#wanted-grants")]
+        #[unsafe(export_name = "kperf:benchmark/benchmark@0.1.7#wanted-grants")]
         unsafe extern "C" fn export_wanted_grants() -> *mut u8 {
           unsafe { $($path_to_types)*::_export_wanted_grants_cabi::<$ty>() }
         }
-        #[unsafe(export_name = "cabi_post_kperf:benchmark/benchmark@0.1.6#wanted-grants")]
+        #[unsafe(export_name = "cabi_post_kperf:benchmark/benchmark@0.1.7#wanted-grants")]
         unsafe extern "C" fn _post_return_wanted_grants(arg0: *mut u8,) {
           unsafe { $($path_to_types)*::__post_return_wanted_grants::<$ty>(arg0) }
         }
-        #[unsafe(export_name = "kperf:benchmark/benchmark@0.1.6#run")]
+        #[unsafe(export_name = "kperf:benchmark/benchmark@0.1.7#run")]
         unsafe extern "C" fn export_run(arg0: *mut u8,arg1: usize,arg2: i64,arg3: i64,arg4: i32,arg5: *mut u8,arg6: usize,arg7: *mut u8,arg8: usize,) -> *mut u8 {
           unsafe { $($path_to_types)*::_export_run_cabi::<$ty>(arg0, arg1, arg2, arg3, arg4, arg5, arg6, arg7, arg8) }
         }
-        #[unsafe(export_name = "cabi_post_kperf:benchmark/benchmark@0.1.6#run")]
+        #[unsafe(export_name = "cabi_post_kperf:benchmark/benchmark@0.1.7#run")]
         unsafe extern "C" fn _post_return_run(arg0: *mut u8,) {
           unsafe { $($path_to_types)*::__post_return_run::<$ty>(arg0) }
         }
       };);
     }
     #[doc(hidden)]
-    pub use __export_kperf_benchmark_benchmark_0_1_6_cabi;
+    pub use __export_kperf_benchmark_benchmark_0_1_7_cabi;
 
     #[cfg_attr(target_pointer_width="64", repr(align(8)))]
     #[cfg_attr(target_pointer_width="32", repr(align(4)))]
@@ -11915,7 +12300,7 @@ macro_rules! __export_everything_impl {
   $($path_to_types_root)*::exports::kperf::workload::arrivals::__export_kperf_workload_arrivals_0_1_1_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::workload::arrivals);
   $($path_to_types_root)*::exports::kperf::workload::workflows::__export_kperf_workload_workflows_0_1_1_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::workload::workflows);
   $($path_to_types_root)*::exports::kperf::report::exporter::__export_kperf_report_exporter_0_1_0_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::report::exporter);
-  $($path_to_types_root)*::exports::kperf::benchmark::benchmark::__export_kperf_benchmark_benchmark_0_1_6_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::benchmark::benchmark);
+  $($path_to_types_root)*::exports::kperf::benchmark::benchmark::__export_kperf_benchmark_benchmark_0_1_7_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::benchmark::benchmark);
   $($path_to_types_root)*::exports::kperf::tool::tool::__export_kperf_tool_tool_0_1_0_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::tool::tool);
   const _: () = {
 
@@ -11923,8 +12308,8 @@ macro_rules! __export_everything_impl {
     #[unsafe(link_section = "component-type:wit-bindgen:0.61.1:kperf:sdk:everything:imports and exports")]
     #[doc(hidden)]
     #[allow(clippy::octal_escapes)]
-    pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 9417] = *b"\
-\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xc8H\x01A\x02\x01A9\x01\
+    pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 9627] = *b"\
+\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\x9aJ\x01A\x02\x01A9\x01\
 B\x07\x01r\x02\x03keys\x05values\x04\0\x05label\x03\0\0\x01p\x01\x01r\x03\x04cod\
 es\x07messages\x05hints\x02\x04\0\x07failure\x03\0\x03\x01r\x04\x04names\x07vers\
 ions\x07summarys\x0dconfig-schemas\x04\0\x0bplugin-info\x03\0\x05\x03\0\x1bkperf\
@@ -11986,7 +12371,7 @@ j\x01\x12\x01\x01\x01@\x02\x02of\x05\x06within\x07\0=\x04\0\x04list\x01>\x01@\x0
 \x02of\x05\x09namespaces\x04names\x0apatch-types\x0bsubresources\x04bodys\0:\x04\
 \0\x05patch\x01?\x01@\x03\x02of\x05\x09namespaces\x04names\0!\x04\0\x06delete\x01\
 @\x01@\x02\x02of\x05\x06within\x07\0!\x04\0\x0adelete-all\x01A\x03\0\x1dkperf:be\
-nchmark/cluster@0.1.6\x05\x09\x02\x03\0\x07\x04kind\x02\x03\0\x07\x05scope\x01B=\
+nchmark/cluster@0.1.7\x05\x09\x02\x03\0\x07\x04kind\x02\x03\0\x07\x05scope\x01B=\
 \x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\
 \x03\0\x02\x02\x03\x02\x01\x0a\x04\0\x04kind\x03\0\x04\x02\x03\x02\x01\x0b\x04\0\
 \x05scope\x03\0\x06\x01r\x03\x04paths\x02ops\x05values\x04\0\x05check\x03\0\x08\x01\
@@ -12012,7 +12397,7 @@ plannedw\0(\x04\0\x1f[method]tracker.monitor-latency\x01/\x01p\x03\x01j\x01\"\x0
 \x01\x01@\x06\x04self&\x04names\x06labels0\x04froms\x02tos\x05clocks\01\x04\0\x1e\
 [method]tracker.report-latency\x012\x01@\x01\x04self&\x01\0\x04\0\x1e[method]tra\
 cker.report-objects\x013\x04\0\x14[method]tracker.stop\x013\x03\0\x1ekperf:bench\
-mark/tracking@0.1.6\x05\x0c\x01B\x14\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\
+mark/tracking@0.1.7\x05\x0c\x01B\x14\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\
 \x01r\x09\x04sentw\x09succeededw\x06failedw\x09length-nsw\x0dachieved-rateu\x0fr\
 esponse-p50-nsw\x0fresponse-p99-nsw\x05endeds\x06reasons\x04\0\x07outcome\x03\0\x02\
 \x04\0\x05phase\x03\x01\x01i\x04\x01j\x01\x05\x01\x01\x01@\x03\x04names\x07profi\
@@ -12021,122 +12406,126 @@ les\x07runnersy\0\x06\x04\0\x13[static]phase.start\x01\x07\x01h\x04\x01j\x01\x7f
 within\x01\x0a\x01j\x01\x03\x01\x01\x01@\x01\x04self\x08\0\x0b\x04\0\x12[method]\
 phase.wait\x01\x0c\x04\0\x12[method]phase.stop\x01\x0c\x01j\0\x01\x01\x01@\x03\x04\
 names\x07profiles\x07runnersy\0\x0d\x04\0\x08validate\x01\x0e\x03\0\x1akperf:ben\
-chmark/load@0.1.6\x05\x0d\x01B\x0c\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\
+chmark/load@0.1.7\x05\x0d\x01B\x0c\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\
 \x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01p\x03\x01r\x06\x04names\x05nodesy\x03\
 cpuy\x0amemory-giby\x08max-podsy\x06labels\x04\x04\0\x04pool\x03\0\x05\x01j\0\x01\
 \x01\x01@\x01\x04pool\x06\0\x07\x04\0\x08add-pool\x01\x08\x01@\x01\x04names\0\x07\
-\x04\0\x0bdelete-pool\x01\x09\x03\0\x1bkperf:benchmark/nodes@0.1.6\x05\x0e\x01B)\
+\x04\0\x0bdelete-pool\x01\x09\x03\0\x1bkperf:benchmark/nodes@0.1.7\x05\x0e\x01B8\
 \x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\
 \x03\0\x02\x01r\x02\x0fat-most-secondsu\x05countw\x04\0\x06bucket\x03\0\x04\x01p\
 \x05\x01r\x06\x04verbs\x05groups\x08resources\x0bsubresources\x05scopes\x05times\
 \x06\x04\0\x08answered\x03\0\x07\x01p\x03\x01r\x04\x04names\x06labels\x09\x05val\
-ueu\x04units\x04\0\x07measure\x03\0\x0a\x04\0\x07reading\x03\x01\x01r\x03\x05rea\
-dyw\x09not-readyw\x14longest-not-ready-nsw\x04\0\x09readiness\x03\0\x0d\x04\0\x05\
-probe\x03\x01\x01i\x0c\x01j\x01\x10\x01\x01\x01@\0\0\x11\x04\0\x15[static]readin\
-g.start\x01\x12\x01h\x0c\x01p\x08\x01j\x01\x14\x01\x01\x01@\x01\x04self\x13\0\x15\
-\x04\0\x18[method]reading.answered\x01\x16\x01p\x0b\x01j\x01\x17\x01\x01\x01@\x01\
-\x04self\x13\0\x18\x04\0\x18[method]reading.measures\x01\x19\x01i\x0f\x01j\x01\x1a\
-\x01\x01\x01@\x01\x08every-msw\0\x1b\x04\0\x13[static]probe.start\x01\x1c\x01h\x0f\
-\x01@\x02\x04self\x1d\x06paused\x7f\x01\0\x04\0\x13[method]probe.pause\x01\x1e\x01\
-@\x01\x04self\x1d\0\x0e\x04\0\x13[method]probe.found\x01\x1f\x01j\0\x01\x01\x01@\
-\x01\x0atimeout-msw\0\x20\x04\0\x0acheckpoint\x01!\x03\0\x1dkperf:benchmark/serv\
-ers@0.1.6\x05\x0f\x01B\x0b\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\
-\x01\x01\x04\0\x05label\x03\0\x02\x01p\x03\x01r\x02\x06labels\x04\x05valueu\x04\0\
-\x06sample\x03\0\x05\x01p\x06\x01j\x01\x07\x01\x01\x01@\x01\x0aexpressions\0\x08\
-\x04\0\x05query\x01\x09\x03\0\x20kperf:benchmark/prometheus@0.1.6\x05\x10\x02\x03\
-\0\x0b\x07reading\x01BY\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\
-\x01\x01\x04\0\x05label\x03\0\x02\x02\x03\x02\x01\x11\x04\0\x07reading\x03\0\x04\
-\x01ps\x01r\x02\x0btotal-bytesw\x04crds\x06\x04\0\x0dsetup-summary\x03\0\x07\x01\
-r\x02\x09exit-codez\x06outputs\x04\0\x0bprogram-end\x03\0\x09\x04\0\x07program\x03\
-\x01\x01ku\x01r\x03\x08measured\x0c\x04units\x06passed\x7f\x04\0\x06judged\x03\0\
-\x0d\x01r\x06\x08begin-nsw\x04sentw\x09succeededw\x06failedw\x0fresponse-p50-nsw\
-\x0fresponse-p99-nsw\x04\0\x06second\x03\0\x0f\x01r\x06\x09scheduledw\x06failedw\
-\x0anever-sentw\x0bp50-seconds\x0c\x0bp99-seconds\x0c\x13longest-gap-seconds\x0c\
-\x04\0\x0drequest-stats\x03\0\x11\x01r\x04\x08baseline\x12\x08measured\x12\x08wo\
-rsened\x06\x08is-valid\x7f\x04\0\x0bload-impact\x03\0\x13\x01r\x03\x09components\
-\x10baseline-seconds\x0c\x0dadded-secondsu\x04\0\x0ecomponent-time\x03\0\x15\x01\
-r\x03\x08severitys\x04codes\x07messages\x04\0\x11diagnosis-finding\x03\0\x17\x01\
-p\x16\x01ks\x01p\x18\x01r\x08\x0acomponents\x19\x05cause\x1a\x0bcause-shareu\x14\
-is-generator-limited\x7f\x09breakdowns\x0bexplanations\x0fserver-pressure\x1a\x08\
-findings\x1b\x04\0\x09diagnosis\x03\0\x1c\x01i\x0b\x01j\x01\x1e\x01\x01\x01@\x02\
-\x07command\x06\x06expand\x7f\0\x1f\x04\0\x15[static]program.start\x01\x20\x01h\x0b\
-\x01j\x01\x0a\x01\x01\x01@\x02\x04self!\x0atimeout-msw\0\"\x04\0\x14[method]prog\
-ram.wait\x01#\x01j\x01s\x01\x01\x01@\x01\x04paths\0$\x04\0\x09read-file\x01%\x01\
-@\0\0\x08\x04\0\x0edescribe-setup\x01&\x01j\0\x01\x01\x01@\0\0'\x04\0\x0bapply-s\
-etup\x01(\x01@\x02\x07command\x06\x06expand\x7f\0'\x04\0\x10validate-command\x01\
-)\x01@\0\0w\x04\0\x06now-ns\x01*\x01@\x01\x02msw\0'\x04\0\x05sleep\x01+\x01@\x03\
-\x04whats\x04donew\x05totalw\x01\0\x04\0\x08progress\x01,\x01@\x01\x04texts\x01\0\
-\x04\0\x08describe\x01-\x01@\x02\x04names\x05values\x01\0\x04\0\x0breport-fact\x01\
-.\x01p\x03\x01@\x04\x04names\x05valueu\x04units\x06labels/\x01\0\x04\0\x0dreport\
--metric\x010\x01pw\x01@\x03\x04names\x06labels/\x09values-ns1\x01\0\x04\0\x13rep\
-ort-distribution\x012\x01h\x05\x01k3\x01p\x0e\x01j\x015\x01\x01\x01@\x03\x04part\
-s\x06limits\x06\x05since4\06\x04\0\x05judge\x017\x01@\x02\x04parts\x0athresholds\
-\x06\0'\x04\0\x07monitor\x018\x01p\x10\x01@\x01\x04parts\09\x04\0\x07seconds\x01\
-:\x01j\x01\x14\x01\x01\x01@\x02\x04parts\x08baselines\0;\x04\0\x06impact\x01<\x01\
-j\x01\x1d\x01\x01\x01@\x02\x04parts\x08baseline\x1a\0=\x04\0\x08diagnose\x01>\x01\
-@\x02\x04loads\x09diagnosis\x1d\x01\0\x04\0\x10report-diagnosis\x01?\x01@\x01\x04\
-parts\x01\0\x04\0\x0dconclude-from\x01@\x01@\x03\x04names\x06labels/\x04texts\x01\
-\0\x04\0\x0freport-document\x01A\x01@\x03\x08severitys\x04codes\x07messages\x01\0\
-\x04\0\x0ereport-finding\x01B\x03\0\x19kperf:benchmark/run@0.1.6\x05\x12\x01B\x12\
-\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\0\x01p\x01\x01p}\x01ps\x01r\x08\x06ser\
-iess\x06methods\x04paths\x07headers\x02\x04body\x03\x04kinds\x07capture\x04\x05h\
-ints\x02\x04\0\x08template\x03\0\x05\x01pw\x01r\x03\x04names\x07numbers\x07\x04t\
-ext\x03\x04\0\x06column\x03\0\x08\x01py\x01p\x09\x01r\x08\x05county\x08template\x0a\
-\x08path-len\x0a\x08body-len\x0a\x03tag\x07\x05arena\x03\x05extra\x0b\x04done\x7f\
-\x04\0\x05batch\x03\0\x0c\x01r\x05\x04seedw\x05shardy\x06shardsy\x0bdeadline-msw\
-\x06labels\x02\x04\0\x0copen-context\x03\0\x0e\x01r\x09\x05county\x03tag\x07\x08\
-template\x0a\x06status\x0a\x0aservice-ns\x07\x04size\x07\x0bcapture-len\x0a\x05a\
-rena\x03\x05extra\x0b\x04\0\x08outcomes\x03\0\x10\x03\0\x1dkperf:workload/reques\
-ts@0.1.1\x05\x13\x02\x03\0\0\x0bplugin-info\x01B\x04\x02\x03\x02\x01\x14\x04\0\x0b\
-plugin-info\x03\0\0\x01@\0\0\x01\x04\0\x08describe\x01\x02\x04\0\x19kperf:core/i\
-dentity@0.1.0\x05\x15\x02\x03\0\x0e\x08template\x02\x03\0\x0e\x05batch\x02\x03\0\
-\x0e\x0copen-context\x01B\x14\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\
-\x02\x01\x16\x04\0\x08template\x03\0\x02\x02\x03\x02\x01\x17\x04\0\x05batch\x03\0\
-\x04\x02\x03\x02\x01\x18\x04\0\x0copen-context\x03\0\x06\x04\0\x06source\x03\x01\
-\x01p\x03\x01i\x08\x01r\x02\x09templates\x09\x08requests\x0a\x04\0\x06opened\x03\
-\0\x0b\x01h\x08\x01j\x01\x05\x01\x01\x01@\x02\x04self\x0d\x05limity\0\x0e\x04\0\x13\
-[method]source.next\x01\x0f\x01j\x01\x0c\x01\x01\x01@\x02\x07context\x07\x06conf\
-igs\0\x10\x04\0\x04open\x01\x11\x04\0\x1ekperf:workload/generator@0.1.1\x05\x19\x02\
-\x03\0\x0e\x08outcomes\x02\x03\0\x10\x06source\x01B\x0a\x02\x03\x02\x01\x03\x04\0\
-\x07failure\x03\0\0\x02\x03\x02\x01\x1a\x04\0\x08outcomes\x03\0\x02\x02\x03\x02\x01\
-\x1b\x04\0\x06source\x03\0\x04\x01h\x05\x01j\0\x01\x01\x01@\x02\x08requests\x06\x07\
-results\x03\0\x07\x04\0\x07observe\x01\x08\x04\0\x1dkperf:workload/feedback@0.1.\
-1\x05\x1c\x01B\x09\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x1b\
-\x04\0\x06source\x03\0\x02\x01h\x03\x01pw\x01j\x01\x05\x01\x01\x01@\x02\x08reque\
-sts\x04\x05limity\0\x06\x04\0\x08schedule\x01\x07\x04\0\x1dkperf:workload/arriva\
-ls@0.1.1\x05\x1d\x01B\x11\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\
-\x01\x17\x04\0\x05batch\x03\0\x02\x02\x03\x02\x01\x1b\x04\0\x06source\x03\0\x04\x01\
-p}\x01r\x07\x03tagw\x08templatey\x06statusy\x0berror-classs\x0aservice-nsw\x04si\
-zew\x08captured\x06\x04\0\x0cstep-outcome\x03\0\x07\x01r\x02\x07request\x03\x08d\
-elay-usw\x04\0\x04step\x03\0\x09\x01q\x03\x04send\x01\x0a\0\x07succeed\0\0\x04fa\
-il\x01s\0\x04\0\x06action\x03\0\x0b\x01h\x05\x01j\x01\x0c\x01\x01\x01@\x02\x08re\
-quests\x0d\x07outcome\x08\0\x0e\x04\0\x07advance\x01\x0f\x04\0\x1ekperf:workload\
-/workflows@0.1.1\x05\x1e\x01B\x0f\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\
-\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01p\x03\x01r\x04\x06run-ids\x04sinks\x09\
-sink-kinds\x06labels\x04\x04\0\x0dbegin-context\x03\0\x05\x01j\0\x01\x01\x01@\x02\
-\x07context\x06\x06configs\0\x07\x04\0\x05begin\x01\x08\x01@\x01\x05batchs\0\x07\
-\x04\0\x09intervals\x01\x09\x01ps\x01@\x01\x07reports\x0a\0\x07\x04\0\x06finish\x01\
-\x0b\x04\0\x1bkperf:report/exporter@0.1.0\x05\x1f\x01B\x0f\x02\x03\x02\x01\x03\x04\
-\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01p\x03\x01r\
-\x05\x06run-ids\x04seedw\x0dstart-unix-usw\x07dry-run\x7f\x06labels\x04\x04\0\x0b\
-run-context\x03\0\x05\x01r\x02\x06passed\x7f\x07messages\x04\0\x07verdict\x03\0\x07\
-\x01ps\x01@\0\0\x09\x04\0\x0dwanted-grants\x01\x0a\x01j\x01\x08\x01\x01\x01@\x02\
-\x07context\x06\x06configs\0\x0b\x04\0\x03run\x01\x0c\x04\0\x1fkperf:benchmark/b\
-enchmark@0.1.6\x05\x20\x01B\x1b\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\
-\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01ps\x01p\x03\x01r\x03\x07programs\x09\
-arguments\x04\x0benvironment\x05\x04\0\x07command\x03\0\x06\x01r\x03\x06number{\x08\
-protocols\x07purposes\x04\0\x04port\x03\0\x08\x01r\x02\x0bserver-hosts\x06labels\
-\x05\x04\0\x0cplan-context\x03\0\x0a\x01p\x09\x01r\x09\x06server\x07\x06client\x07\
-\x05ports\x0c\x05readys\x11min-time-limit-msw\x14one-client-at-a-time\x7f\x0cmes\
-h-refuseds\x0bmain-metrics\x05hints\x05\x04\0\x08run-plan\x03\0\x0d\x01kz\x01r\x08\
-\x09arguments\x04\x06stdouts\x06stderrs\x09exit-code\x0f\x06signals\x09timed-out\
-\x7f\x07clipped\x7f\x06labels\x05\x04\0\x06output\x03\0\x10\x01r\x04\x04names\x05\
-valueu\x04units\x06labels\x05\x04\0\x07reading\x03\0\x12\x01j\x01\x0e\x01\x01\x01\
-@\x02\x07context\x0b\x06configs\0\x14\x04\0\x04plan\x01\x15\x01p\x13\x01j\x01\x16\
-\x01\x01\x01@\x01\x08finished\x11\0\x17\x04\0\x05parse\x01\x18\x04\0\x15kperf:to\
-ol/tool@0.1.0\x05!\x04\0\x14kperf:sdk/everything\x04\0\x0b\x10\x01\0\x0aeverythi\
-ng\x03\0\0\0G\x09producers\x01\x0cprocessed-by\x02\x0dwit-component\x070.258.3\x10\
-wit-bindgen-rust\x060.61.1";
+ueu\x04units\x04\0\x07measure\x03\0\x0a\x04\0\x07reading\x03\x01\x01p\x0b\x01ps\x01\
+r\x02\x08measures\x0d\x08warnings\x0e\x04\0\x0bobservation\x03\0\x0f\x04\0\x08ob\
+server\x03\x01\x01r\x03\x05readyw\x09not-readyw\x14longest-not-ready-nsw\x04\0\x09\
+readiness\x03\0\x12\x04\0\x05probe\x03\x01\x01i\x0c\x01j\x01\x15\x01\x01\x01@\0\0\
+\x16\x04\0\x15[static]reading.start\x01\x17\x01h\x0c\x01p\x08\x01j\x01\x19\x01\x01\
+\x01@\x01\x04self\x18\0\x1a\x04\0\x18[method]reading.answered\x01\x1b\x01j\x01\x0d\
+\x01\x01\x01@\x01\x04self\x18\0\x1c\x04\0\x18[method]reading.measures\x01\x1d\x01\
+ks\x01i\x11\x01j\x01\x1f\x01\x01\x01@\x01\x09component\x1e\0\x20\x04\0\x17[stati\
+c]observer.create\x01!\x01h\x11\x01j\0\x01\x01\x01@\x02\x04self\"\x04part\x1e\0#\
+\x04\0\x16[method]observer.start\x01$\x01kw\x01@\x02\x04self\"\x07objects%\0\x10\
+\x04\0\x17[method]observer.finish\x01&\x01i\x14\x01j\x01'\x01\x01\x01@\x01\x08ev\
+ery-msw\0(\x04\0\x13[static]probe.start\x01)\x01h\x14\x01@\x02\x04self*\x06pause\
+d\x7f\x01\0\x04\0\x13[method]probe.pause\x01+\x01@\x01\x04self*\0\x13\x04\0\x13[\
+method]probe.found\x01,\x01@\x01\x0atimeout-msw\0#\x04\0\x0acheckpoint\x01-\x03\0\
+\x1dkperf:benchmark/servers@0.1.7\x05\x0f\x01B\x0b\x02\x03\x02\x01\x03\x04\0\x07\
+failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01p\x03\x01r\x02\x06\
+labels\x04\x05valueu\x04\0\x06sample\x03\0\x05\x01p\x06\x01j\x01\x07\x01\x01\x01\
+@\x01\x0aexpressions\0\x08\x04\0\x05query\x01\x09\x03\0\x20kperf:benchmark/prome\
+theus@0.1.7\x05\x10\x02\x03\0\x0b\x07reading\x01BY\x02\x03\x02\x01\x03\x04\0\x07\
+failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x02\x03\x02\x01\x11\
+\x04\0\x07reading\x03\0\x04\x01ps\x01r\x02\x0btotal-bytesw\x04crds\x06\x04\0\x0d\
+setup-summary\x03\0\x07\x01r\x02\x09exit-codez\x06outputs\x04\0\x0bprogram-end\x03\
+\0\x09\x04\0\x07program\x03\x01\x01ku\x01r\x03\x08measured\x0c\x04units\x06passe\
+d\x7f\x04\0\x06judged\x03\0\x0d\x01r\x06\x08begin-nsw\x04sentw\x09succeededw\x06\
+failedw\x0fresponse-p50-nsw\x0fresponse-p99-nsw\x04\0\x06second\x03\0\x0f\x01r\x06\
+\x09scheduledw\x06failedw\x0anever-sentw\x0bp50-seconds\x0c\x0bp99-seconds\x0c\x13\
+longest-gap-seconds\x0c\x04\0\x0drequest-stats\x03\0\x11\x01r\x04\x08baseline\x12\
+\x08measured\x12\x08worsened\x06\x08is-valid\x7f\x04\0\x0bload-impact\x03\0\x13\x01\
+r\x03\x09components\x10baseline-seconds\x0c\x0dadded-secondsu\x04\0\x0ecomponent\
+-time\x03\0\x15\x01r\x03\x08severitys\x04codes\x07messages\x04\0\x11diagnosis-fi\
+nding\x03\0\x17\x01p\x16\x01ks\x01p\x18\x01r\x08\x0acomponents\x19\x05cause\x1a\x0b\
+cause-shareu\x14is-generator-limited\x7f\x09breakdowns\x0bexplanations\x0fserver\
+-pressure\x1a\x08findings\x1b\x04\0\x09diagnosis\x03\0\x1c\x01i\x0b\x01j\x01\x1e\
+\x01\x01\x01@\x02\x07command\x06\x06expand\x7f\0\x1f\x04\0\x15[static]program.st\
+art\x01\x20\x01h\x0b\x01j\x01\x0a\x01\x01\x01@\x02\x04self!\x0atimeout-msw\0\"\x04\
+\0\x14[method]program.wait\x01#\x01j\x01s\x01\x01\x01@\x01\x04paths\0$\x04\0\x09\
+read-file\x01%\x01@\0\0\x08\x04\0\x0edescribe-setup\x01&\x01j\0\x01\x01\x01@\0\0\
+'\x04\0\x0bapply-setup\x01(\x01@\x02\x07command\x06\x06expand\x7f\0'\x04\0\x10va\
+lidate-command\x01)\x01@\0\0w\x04\0\x06now-ns\x01*\x01@\x01\x02msw\0'\x04\0\x05s\
+leep\x01+\x01@\x03\x04whats\x04donew\x05totalw\x01\0\x04\0\x08progress\x01,\x01@\
+\x01\x04texts\x01\0\x04\0\x08describe\x01-\x01@\x02\x04names\x05values\x01\0\x04\
+\0\x0breport-fact\x01.\x01p\x03\x01@\x04\x04names\x05valueu\x04units\x06labels/\x01\
+\0\x04\0\x0dreport-metric\x010\x01pw\x01@\x03\x04names\x06labels/\x09values-ns1\x01\
+\0\x04\0\x13report-distribution\x012\x01h\x05\x01k3\x01p\x0e\x01j\x015\x01\x01\x01\
+@\x03\x04parts\x06limits\x06\x05since4\06\x04\0\x05judge\x017\x01@\x02\x04parts\x0a\
+thresholds\x06\0'\x04\0\x07monitor\x018\x01p\x10\x01@\x01\x04parts\09\x04\0\x07s\
+econds\x01:\x01j\x01\x14\x01\x01\x01@\x02\x04parts\x08baselines\0;\x04\0\x06impa\
+ct\x01<\x01j\x01\x1d\x01\x01\x01@\x02\x04parts\x08baseline\x1a\0=\x04\0\x08diagn\
+ose\x01>\x01@\x02\x04loads\x09diagnosis\x1d\x01\0\x04\0\x10report-diagnosis\x01?\
+\x01@\x01\x04parts\x01\0\x04\0\x0dconclude-from\x01@\x01@\x03\x04names\x06labels\
+/\x04texts\x01\0\x04\0\x0freport-document\x01A\x01@\x03\x08severitys\x04codes\x07\
+messages\x01\0\x04\0\x0ereport-finding\x01B\x03\0\x19kperf:benchmark/run@0.1.7\x05\
+\x12\x01B\x12\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\0\x01p\x01\x01p}\x01ps\x01\
+r\x08\x06seriess\x06methods\x04paths\x07headers\x02\x04body\x03\x04kinds\x07capt\
+ure\x04\x05hints\x02\x04\0\x08template\x03\0\x05\x01pw\x01r\x03\x04names\x07numb\
+ers\x07\x04text\x03\x04\0\x06column\x03\0\x08\x01py\x01p\x09\x01r\x08\x05county\x08\
+template\x0a\x08path-len\x0a\x08body-len\x0a\x03tag\x07\x05arena\x03\x05extra\x0b\
+\x04done\x7f\x04\0\x05batch\x03\0\x0c\x01r\x05\x04seedw\x05shardy\x06shardsy\x0b\
+deadline-msw\x06labels\x02\x04\0\x0copen-context\x03\0\x0e\x01r\x09\x05county\x03\
+tag\x07\x08template\x0a\x06status\x0a\x0aservice-ns\x07\x04size\x07\x0bcapture-l\
+en\x0a\x05arena\x03\x05extra\x0b\x04\0\x08outcomes\x03\0\x10\x03\0\x1dkperf:work\
+load/requests@0.1.1\x05\x13\x02\x03\0\0\x0bplugin-info\x01B\x04\x02\x03\x02\x01\x14\
+\x04\0\x0bplugin-info\x03\0\0\x01@\0\0\x01\x04\0\x08describe\x01\x02\x04\0\x19kp\
+erf:core/identity@0.1.0\x05\x15\x02\x03\0\x0e\x08template\x02\x03\0\x0e\x05batch\
+\x02\x03\0\x0e\x0copen-context\x01B\x14\x02\x03\x02\x01\x03\x04\0\x07failure\x03\
+\0\0\x02\x03\x02\x01\x16\x04\0\x08template\x03\0\x02\x02\x03\x02\x01\x17\x04\0\x05\
+batch\x03\0\x04\x02\x03\x02\x01\x18\x04\0\x0copen-context\x03\0\x06\x04\0\x06sou\
+rce\x03\x01\x01p\x03\x01i\x08\x01r\x02\x09templates\x09\x08requests\x0a\x04\0\x06\
+opened\x03\0\x0b\x01h\x08\x01j\x01\x05\x01\x01\x01@\x02\x04self\x0d\x05limity\0\x0e\
+\x04\0\x13[method]source.next\x01\x0f\x01j\x01\x0c\x01\x01\x01@\x02\x07context\x07\
+\x06configs\0\x10\x04\0\x04open\x01\x11\x04\0\x1ekperf:workload/generator@0.1.1\x05\
+\x19\x02\x03\0\x0e\x08outcomes\x02\x03\0\x10\x06source\x01B\x0a\x02\x03\x02\x01\x03\
+\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x1a\x04\0\x08outcomes\x03\0\x02\x02\x03\
+\x02\x01\x1b\x04\0\x06source\x03\0\x04\x01h\x05\x01j\0\x01\x01\x01@\x02\x08reque\
+sts\x06\x07results\x03\0\x07\x04\0\x07observe\x01\x08\x04\0\x1dkperf:workload/fe\
+edback@0.1.1\x05\x1c\x01B\x09\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\
+\x02\x01\x1b\x04\0\x06source\x03\0\x02\x01h\x03\x01pw\x01j\x01\x05\x01\x01\x01@\x02\
+\x08requests\x04\x05limity\0\x06\x04\0\x08schedule\x01\x07\x04\0\x1dkperf:worklo\
+ad/arrivals@0.1.1\x05\x1d\x01B\x11\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\
+\x03\x02\x01\x17\x04\0\x05batch\x03\0\x02\x02\x03\x02\x01\x1b\x04\0\x06source\x03\
+\0\x04\x01p}\x01r\x07\x03tagw\x08templatey\x06statusy\x0berror-classs\x0aservice\
+-nsw\x04sizew\x08captured\x06\x04\0\x0cstep-outcome\x03\0\x07\x01r\x02\x07reques\
+t\x03\x08delay-usw\x04\0\x04step\x03\0\x09\x01q\x03\x04send\x01\x0a\0\x07succeed\
+\0\0\x04fail\x01s\0\x04\0\x06action\x03\0\x0b\x01h\x05\x01j\x01\x0c\x01\x01\x01@\
+\x02\x08requests\x0d\x07outcome\x08\0\x0e\x04\0\x07advance\x01\x0f\x04\0\x1ekper\
+f:workload/workflows@0.1.1\x05\x1e\x01B\x0f\x02\x03\x02\x01\x03\x04\0\x07failure\
+\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01p\x03\x01r\x04\x06run-i\
+ds\x04sinks\x09sink-kinds\x06labels\x04\x04\0\x0dbegin-context\x03\0\x05\x01j\0\x01\
+\x01\x01@\x02\x07context\x06\x06configs\0\x07\x04\0\x05begin\x01\x08\x01@\x01\x05\
+batchs\0\x07\x04\0\x09intervals\x01\x09\x01ps\x01@\x01\x07reports\x0a\0\x07\x04\0\
+\x06finish\x01\x0b\x04\0\x1bkperf:report/exporter@0.1.0\x05\x1f\x01B\x0f\x02\x03\
+\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\
+\x01p\x03\x01r\x05\x06run-ids\x04seedw\x0dstart-unix-usw\x07dry-run\x7f\x06label\
+s\x04\x04\0\x0brun-context\x03\0\x05\x01r\x02\x06passed\x7f\x07messages\x04\0\x07\
+verdict\x03\0\x07\x01ps\x01@\0\0\x09\x04\0\x0dwanted-grants\x01\x0a\x01j\x01\x08\
+\x01\x01\x01@\x02\x07context\x06\x06configs\0\x0b\x04\0\x03run\x01\x0c\x04\0\x1f\
+kperf:benchmark/benchmark@0.1.7\x05\x20\x01B\x1b\x02\x03\x02\x01\x03\x04\0\x07fa\
+ilure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01ps\x01p\x03\x01r\x03\
+\x07programs\x09arguments\x04\x0benvironment\x05\x04\0\x07command\x03\0\x06\x01r\
+\x03\x06number{\x08protocols\x07purposes\x04\0\x04port\x03\0\x08\x01r\x02\x0bser\
+ver-hosts\x06labels\x05\x04\0\x0cplan-context\x03\0\x0a\x01p\x09\x01r\x09\x06ser\
+ver\x07\x06client\x07\x05ports\x0c\x05readys\x11min-time-limit-msw\x14one-client\
+-at-a-time\x7f\x0cmesh-refuseds\x0bmain-metrics\x05hints\x05\x04\0\x08run-plan\x03\
+\0\x0d\x01kz\x01r\x08\x09arguments\x04\x06stdouts\x06stderrs\x09exit-code\x0f\x06\
+signals\x09timed-out\x7f\x07clipped\x7f\x06labels\x05\x04\0\x06output\x03\0\x10\x01\
+r\x04\x04names\x05valueu\x04units\x06labels\x05\x04\0\x07reading\x03\0\x12\x01j\x01\
+\x0e\x01\x01\x01@\x02\x07context\x0b\x06configs\0\x14\x04\0\x04plan\x01\x15\x01p\
+\x13\x01j\x01\x16\x01\x01\x01@\x01\x08finished\x11\0\x17\x04\0\x05parse\x01\x18\x04\
+\0\x15kperf:tool/tool@0.1.0\x05!\x04\0\x14kperf:sdk/everything\x04\0\x0b\x10\x01\
+\0\x0aeverything\x03\0\0\0G\x09producers\x01\x0cprocessed-by\x02\x0dwit-componen\
+t\x070.258.3\x10wit-bindgen-rust\x060.61.1";
   };
   )
 }
@@ -12147,8 +12536,8 @@ pub use __export_everything_impl as export;
 #[unsafe(link_section = "component-type:wit-bindgen:0.61.1:kperf:sdk:everything-with-all-of-its-exports-removed:encoded world")]
 #[doc(hidden)]
 #[allow(clippy::octal_escapes)]
-pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 7538] = *b"\
-\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xd19\x01A\x02\x01A#\x01\
+pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 7748] = *b"\
+\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xa3;\x01A\x02\x01A#\x01\
 B\x07\x01r\x02\x03keys\x05values\x04\0\x05label\x03\0\0\x01p\x01\x01r\x03\x04cod\
 es\x07messages\x05hints\x02\x04\0\x07failure\x03\0\x03\x01r\x04\x04names\x07vers\
 ions\x07summarys\x0dconfig-schemas\x04\0\x0bplugin-info\x03\0\x05\x03\0\x1bkperf\
@@ -12210,7 +12599,7 @@ j\x01\x12\x01\x01\x01@\x02\x02of\x05\x06within\x07\0=\x04\0\x04list\x01>\x01@\x0
 \x02of\x05\x09namespaces\x04names\x0apatch-types\x0bsubresources\x04bodys\0:\x04\
 \0\x05patch\x01?\x01@\x03\x02of\x05\x09namespaces\x04names\0!\x04\0\x06delete\x01\
 @\x01@\x02\x02of\x05\x06within\x07\0!\x04\0\x0adelete-all\x01A\x03\0\x1dkperf:be\
-nchmark/cluster@0.1.6\x05\x09\x02\x03\0\x07\x04kind\x02\x03\0\x07\x05scope\x01B=\
+nchmark/cluster@0.1.7\x05\x09\x02\x03\0\x07\x04kind\x02\x03\0\x07\x05scope\x01B=\
 \x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\
 \x03\0\x02\x02\x03\x02\x01\x0a\x04\0\x04kind\x03\0\x04\x02\x03\x02\x01\x0b\x04\0\
 \x05scope\x03\0\x06\x01r\x03\x04paths\x02ops\x05values\x04\0\x05check\x03\0\x08\x01\
@@ -12236,7 +12625,7 @@ plannedw\0(\x04\0\x1f[method]tracker.monitor-latency\x01/\x01p\x03\x01j\x01\"\x0
 \x01\x01@\x06\x04self&\x04names\x06labels0\x04froms\x02tos\x05clocks\01\x04\0\x1e\
 [method]tracker.report-latency\x012\x01@\x01\x04self&\x01\0\x04\0\x1e[method]tra\
 cker.report-objects\x013\x04\0\x14[method]tracker.stop\x013\x03\0\x1ekperf:bench\
-mark/tracking@0.1.6\x05\x0c\x01B\x14\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\
+mark/tracking@0.1.7\x05\x0c\x01B\x14\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\
 \x01r\x09\x04sentw\x09succeededw\x06failedw\x09length-nsw\x0dachieved-rateu\x0fr\
 esponse-p50-nsw\x0fresponse-p99-nsw\x05endeds\x06reasons\x04\0\x07outcome\x03\0\x02\
 \x04\0\x05phase\x03\x01\x01i\x04\x01j\x01\x05\x01\x01\x01@\x03\x04names\x07profi\
@@ -12245,75 +12634,80 @@ les\x07runnersy\0\x06\x04\0\x13[static]phase.start\x01\x07\x01h\x04\x01j\x01\x7f
 within\x01\x0a\x01j\x01\x03\x01\x01\x01@\x01\x04self\x08\0\x0b\x04\0\x12[method]\
 phase.wait\x01\x0c\x04\0\x12[method]phase.stop\x01\x0c\x01j\0\x01\x01\x01@\x03\x04\
 names\x07profiles\x07runnersy\0\x0d\x04\0\x08validate\x01\x0e\x03\0\x1akperf:ben\
-chmark/load@0.1.6\x05\x0d\x01B\x0c\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\
+chmark/load@0.1.7\x05\x0d\x01B\x0c\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\
 \x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01p\x03\x01r\x06\x04names\x05nodesy\x03\
 cpuy\x0amemory-giby\x08max-podsy\x06labels\x04\x04\0\x04pool\x03\0\x05\x01j\0\x01\
 \x01\x01@\x01\x04pool\x06\0\x07\x04\0\x08add-pool\x01\x08\x01@\x01\x04names\0\x07\
-\x04\0\x0bdelete-pool\x01\x09\x03\0\x1bkperf:benchmark/nodes@0.1.6\x05\x0e\x01B)\
+\x04\0\x0bdelete-pool\x01\x09\x03\0\x1bkperf:benchmark/nodes@0.1.7\x05\x0e\x01B8\
 \x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\
 \x03\0\x02\x01r\x02\x0fat-most-secondsu\x05countw\x04\0\x06bucket\x03\0\x04\x01p\
 \x05\x01r\x06\x04verbs\x05groups\x08resources\x0bsubresources\x05scopes\x05times\
 \x06\x04\0\x08answered\x03\0\x07\x01p\x03\x01r\x04\x04names\x06labels\x09\x05val\
-ueu\x04units\x04\0\x07measure\x03\0\x0a\x04\0\x07reading\x03\x01\x01r\x03\x05rea\
-dyw\x09not-readyw\x14longest-not-ready-nsw\x04\0\x09readiness\x03\0\x0d\x04\0\x05\
-probe\x03\x01\x01i\x0c\x01j\x01\x10\x01\x01\x01@\0\0\x11\x04\0\x15[static]readin\
-g.start\x01\x12\x01h\x0c\x01p\x08\x01j\x01\x14\x01\x01\x01@\x01\x04self\x13\0\x15\
-\x04\0\x18[method]reading.answered\x01\x16\x01p\x0b\x01j\x01\x17\x01\x01\x01@\x01\
-\x04self\x13\0\x18\x04\0\x18[method]reading.measures\x01\x19\x01i\x0f\x01j\x01\x1a\
-\x01\x01\x01@\x01\x08every-msw\0\x1b\x04\0\x13[static]probe.start\x01\x1c\x01h\x0f\
-\x01@\x02\x04self\x1d\x06paused\x7f\x01\0\x04\0\x13[method]probe.pause\x01\x1e\x01\
-@\x01\x04self\x1d\0\x0e\x04\0\x13[method]probe.found\x01\x1f\x01j\0\x01\x01\x01@\
-\x01\x0atimeout-msw\0\x20\x04\0\x0acheckpoint\x01!\x03\0\x1dkperf:benchmark/serv\
-ers@0.1.6\x05\x0f\x01B\x0b\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\
-\x01\x01\x04\0\x05label\x03\0\x02\x01p\x03\x01r\x02\x06labels\x04\x05valueu\x04\0\
-\x06sample\x03\0\x05\x01p\x06\x01j\x01\x07\x01\x01\x01@\x01\x0aexpressions\0\x08\
-\x04\0\x05query\x01\x09\x03\0\x20kperf:benchmark/prometheus@0.1.6\x05\x10\x02\x03\
-\0\x0b\x07reading\x01BY\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\
-\x01\x01\x04\0\x05label\x03\0\x02\x02\x03\x02\x01\x11\x04\0\x07reading\x03\0\x04\
-\x01ps\x01r\x02\x0btotal-bytesw\x04crds\x06\x04\0\x0dsetup-summary\x03\0\x07\x01\
-r\x02\x09exit-codez\x06outputs\x04\0\x0bprogram-end\x03\0\x09\x04\0\x07program\x03\
-\x01\x01ku\x01r\x03\x08measured\x0c\x04units\x06passed\x7f\x04\0\x06judged\x03\0\
-\x0d\x01r\x06\x08begin-nsw\x04sentw\x09succeededw\x06failedw\x0fresponse-p50-nsw\
-\x0fresponse-p99-nsw\x04\0\x06second\x03\0\x0f\x01r\x06\x09scheduledw\x06failedw\
-\x0anever-sentw\x0bp50-seconds\x0c\x0bp99-seconds\x0c\x13longest-gap-seconds\x0c\
-\x04\0\x0drequest-stats\x03\0\x11\x01r\x04\x08baseline\x12\x08measured\x12\x08wo\
-rsened\x06\x08is-valid\x7f\x04\0\x0bload-impact\x03\0\x13\x01r\x03\x09components\
-\x10baseline-seconds\x0c\x0dadded-secondsu\x04\0\x0ecomponent-time\x03\0\x15\x01\
-r\x03\x08severitys\x04codes\x07messages\x04\0\x11diagnosis-finding\x03\0\x17\x01\
-p\x16\x01ks\x01p\x18\x01r\x08\x0acomponents\x19\x05cause\x1a\x0bcause-shareu\x14\
-is-generator-limited\x7f\x09breakdowns\x0bexplanations\x0fserver-pressure\x1a\x08\
-findings\x1b\x04\0\x09diagnosis\x03\0\x1c\x01i\x0b\x01j\x01\x1e\x01\x01\x01@\x02\
-\x07command\x06\x06expand\x7f\0\x1f\x04\0\x15[static]program.start\x01\x20\x01h\x0b\
-\x01j\x01\x0a\x01\x01\x01@\x02\x04self!\x0atimeout-msw\0\"\x04\0\x14[method]prog\
-ram.wait\x01#\x01j\x01s\x01\x01\x01@\x01\x04paths\0$\x04\0\x09read-file\x01%\x01\
-@\0\0\x08\x04\0\x0edescribe-setup\x01&\x01j\0\x01\x01\x01@\0\0'\x04\0\x0bapply-s\
-etup\x01(\x01@\x02\x07command\x06\x06expand\x7f\0'\x04\0\x10validate-command\x01\
-)\x01@\0\0w\x04\0\x06now-ns\x01*\x01@\x01\x02msw\0'\x04\0\x05sleep\x01+\x01@\x03\
-\x04whats\x04donew\x05totalw\x01\0\x04\0\x08progress\x01,\x01@\x01\x04texts\x01\0\
-\x04\0\x08describe\x01-\x01@\x02\x04names\x05values\x01\0\x04\0\x0breport-fact\x01\
-.\x01p\x03\x01@\x04\x04names\x05valueu\x04units\x06labels/\x01\0\x04\0\x0dreport\
--metric\x010\x01pw\x01@\x03\x04names\x06labels/\x09values-ns1\x01\0\x04\0\x13rep\
-ort-distribution\x012\x01h\x05\x01k3\x01p\x0e\x01j\x015\x01\x01\x01@\x03\x04part\
-s\x06limits\x06\x05since4\06\x04\0\x05judge\x017\x01@\x02\x04parts\x0athresholds\
-\x06\0'\x04\0\x07monitor\x018\x01p\x10\x01@\x01\x04parts\09\x04\0\x07seconds\x01\
-:\x01j\x01\x14\x01\x01\x01@\x02\x04parts\x08baselines\0;\x04\0\x06impact\x01<\x01\
-j\x01\x1d\x01\x01\x01@\x02\x04parts\x08baseline\x1a\0=\x04\0\x08diagnose\x01>\x01\
-@\x02\x04loads\x09diagnosis\x1d\x01\0\x04\0\x10report-diagnosis\x01?\x01@\x01\x04\
-parts\x01\0\x04\0\x0dconclude-from\x01@\x01@\x03\x04names\x06labels/\x04texts\x01\
-\0\x04\0\x0freport-document\x01A\x01@\x03\x08severitys\x04codes\x07messages\x01\0\
-\x04\0\x0ereport-finding\x01B\x03\0\x19kperf:benchmark/run@0.1.6\x05\x12\x01B\x12\
-\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\0\x01p\x01\x01p}\x01ps\x01r\x08\x06ser\
-iess\x06methods\x04paths\x07headers\x02\x04body\x03\x04kinds\x07capture\x04\x05h\
-ints\x02\x04\0\x08template\x03\0\x05\x01pw\x01r\x03\x04names\x07numbers\x07\x04t\
-ext\x03\x04\0\x06column\x03\0\x08\x01py\x01p\x09\x01r\x08\x05county\x08template\x0a\
-\x08path-len\x0a\x08body-len\x0a\x03tag\x07\x05arena\x03\x05extra\x0b\x04done\x7f\
-\x04\0\x05batch\x03\0\x0c\x01r\x05\x04seedw\x05shardy\x06shardsy\x0bdeadline-msw\
-\x06labels\x02\x04\0\x0copen-context\x03\0\x0e\x01r\x09\x05county\x03tag\x07\x08\
-template\x0a\x06status\x0a\x0aservice-ns\x07\x04size\x07\x0bcapture-len\x0a\x05a\
-rena\x03\x05extra\x0b\x04\0\x08outcomes\x03\0\x10\x03\0\x1dkperf:workload/reques\
-ts@0.1.1\x05\x13\x04\04kperf:sdk/everything-with-all-of-its-exports-removed\x04\0\
-\x0b0\x01\0*everything-with-all-of-its-exports-removed\x03\0\0\0G\x09producers\x01\
-\x0cprocessed-by\x02\x0dwit-component\x070.258.3\x10wit-bindgen-rust\x060.61.1";
+ueu\x04units\x04\0\x07measure\x03\0\x0a\x04\0\x07reading\x03\x01\x01p\x0b\x01ps\x01\
+r\x02\x08measures\x0d\x08warnings\x0e\x04\0\x0bobservation\x03\0\x0f\x04\0\x08ob\
+server\x03\x01\x01r\x03\x05readyw\x09not-readyw\x14longest-not-ready-nsw\x04\0\x09\
+readiness\x03\0\x12\x04\0\x05probe\x03\x01\x01i\x0c\x01j\x01\x15\x01\x01\x01@\0\0\
+\x16\x04\0\x15[static]reading.start\x01\x17\x01h\x0c\x01p\x08\x01j\x01\x19\x01\x01\
+\x01@\x01\x04self\x18\0\x1a\x04\0\x18[method]reading.answered\x01\x1b\x01j\x01\x0d\
+\x01\x01\x01@\x01\x04self\x18\0\x1c\x04\0\x18[method]reading.measures\x01\x1d\x01\
+ks\x01i\x11\x01j\x01\x1f\x01\x01\x01@\x01\x09component\x1e\0\x20\x04\0\x17[stati\
+c]observer.create\x01!\x01h\x11\x01j\0\x01\x01\x01@\x02\x04self\"\x04part\x1e\0#\
+\x04\0\x16[method]observer.start\x01$\x01kw\x01@\x02\x04self\"\x07objects%\0\x10\
+\x04\0\x17[method]observer.finish\x01&\x01i\x14\x01j\x01'\x01\x01\x01@\x01\x08ev\
+ery-msw\0(\x04\0\x13[static]probe.start\x01)\x01h\x14\x01@\x02\x04self*\x06pause\
+d\x7f\x01\0\x04\0\x13[method]probe.pause\x01+\x01@\x01\x04self*\0\x13\x04\0\x13[\
+method]probe.found\x01,\x01@\x01\x0atimeout-msw\0#\x04\0\x0acheckpoint\x01-\x03\0\
+\x1dkperf:benchmark/servers@0.1.7\x05\x0f\x01B\x0b\x02\x03\x02\x01\x03\x04\0\x07\
+failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01p\x03\x01r\x02\x06\
+labels\x04\x05valueu\x04\0\x06sample\x03\0\x05\x01p\x06\x01j\x01\x07\x01\x01\x01\
+@\x01\x0aexpressions\0\x08\x04\0\x05query\x01\x09\x03\0\x20kperf:benchmark/prome\
+theus@0.1.7\x05\x10\x02\x03\0\x0b\x07reading\x01BY\x02\x03\x02\x01\x03\x04\0\x07\
+failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x02\x03\x02\x01\x11\
+\x04\0\x07reading\x03\0\x04\x01ps\x01r\x02\x0btotal-bytesw\x04crds\x06\x04\0\x0d\
+setup-summary\x03\0\x07\x01r\x02\x09exit-codez\x06outputs\x04\0\x0bprogram-end\x03\
+\0\x09\x04\0\x07program\x03\x01\x01ku\x01r\x03\x08measured\x0c\x04units\x06passe\
+d\x7f\x04\0\x06judged\x03\0\x0d\x01r\x06\x08begin-nsw\x04sentw\x09succeededw\x06\
+failedw\x0fresponse-p50-nsw\x0fresponse-p99-nsw\x04\0\x06second\x03\0\x0f\x01r\x06\
+\x09scheduledw\x06failedw\x0anever-sentw\x0bp50-seconds\x0c\x0bp99-seconds\x0c\x13\
+longest-gap-seconds\x0c\x04\0\x0drequest-stats\x03\0\x11\x01r\x04\x08baseline\x12\
+\x08measured\x12\x08worsened\x06\x08is-valid\x7f\x04\0\x0bload-impact\x03\0\x13\x01\
+r\x03\x09components\x10baseline-seconds\x0c\x0dadded-secondsu\x04\0\x0ecomponent\
+-time\x03\0\x15\x01r\x03\x08severitys\x04codes\x07messages\x04\0\x11diagnosis-fi\
+nding\x03\0\x17\x01p\x16\x01ks\x01p\x18\x01r\x08\x0acomponents\x19\x05cause\x1a\x0b\
+cause-shareu\x14is-generator-limited\x7f\x09breakdowns\x0bexplanations\x0fserver\
+-pressure\x1a\x08findings\x1b\x04\0\x09diagnosis\x03\0\x1c\x01i\x0b\x01j\x01\x1e\
+\x01\x01\x01@\x02\x07command\x06\x06expand\x7f\0\x1f\x04\0\x15[static]program.st\
+art\x01\x20\x01h\x0b\x01j\x01\x0a\x01\x01\x01@\x02\x04self!\x0atimeout-msw\0\"\x04\
+\0\x14[method]program.wait\x01#\x01j\x01s\x01\x01\x01@\x01\x04paths\0$\x04\0\x09\
+read-file\x01%\x01@\0\0\x08\x04\0\x0edescribe-setup\x01&\x01j\0\x01\x01\x01@\0\0\
+'\x04\0\x0bapply-setup\x01(\x01@\x02\x07command\x06\x06expand\x7f\0'\x04\0\x10va\
+lidate-command\x01)\x01@\0\0w\x04\0\x06now-ns\x01*\x01@\x01\x02msw\0'\x04\0\x05s\
+leep\x01+\x01@\x03\x04whats\x04donew\x05totalw\x01\0\x04\0\x08progress\x01,\x01@\
+\x01\x04texts\x01\0\x04\0\x08describe\x01-\x01@\x02\x04names\x05values\x01\0\x04\
+\0\x0breport-fact\x01.\x01p\x03\x01@\x04\x04names\x05valueu\x04units\x06labels/\x01\
+\0\x04\0\x0dreport-metric\x010\x01pw\x01@\x03\x04names\x06labels/\x09values-ns1\x01\
+\0\x04\0\x13report-distribution\x012\x01h\x05\x01k3\x01p\x0e\x01j\x015\x01\x01\x01\
+@\x03\x04parts\x06limits\x06\x05since4\06\x04\0\x05judge\x017\x01@\x02\x04parts\x0a\
+thresholds\x06\0'\x04\0\x07monitor\x018\x01p\x10\x01@\x01\x04parts\09\x04\0\x07s\
+econds\x01:\x01j\x01\x14\x01\x01\x01@\x02\x04parts\x08baselines\0;\x04\0\x06impa\
+ct\x01<\x01j\x01\x1d\x01\x01\x01@\x02\x04parts\x08baseline\x1a\0=\x04\0\x08diagn\
+ose\x01>\x01@\x02\x04loads\x09diagnosis\x1d\x01\0\x04\0\x10report-diagnosis\x01?\
+\x01@\x01\x04parts\x01\0\x04\0\x0dconclude-from\x01@\x01@\x03\x04names\x06labels\
+/\x04texts\x01\0\x04\0\x0freport-document\x01A\x01@\x03\x08severitys\x04codes\x07\
+messages\x01\0\x04\0\x0ereport-finding\x01B\x03\0\x19kperf:benchmark/run@0.1.7\x05\
+\x12\x01B\x12\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\0\x01p\x01\x01p}\x01ps\x01\
+r\x08\x06seriess\x06methods\x04paths\x07headers\x02\x04body\x03\x04kinds\x07capt\
+ure\x04\x05hints\x02\x04\0\x08template\x03\0\x05\x01pw\x01r\x03\x04names\x07numb\
+ers\x07\x04text\x03\x04\0\x06column\x03\0\x08\x01py\x01p\x09\x01r\x08\x05county\x08\
+template\x0a\x08path-len\x0a\x08body-len\x0a\x03tag\x07\x05arena\x03\x05extra\x0b\
+\x04done\x7f\x04\0\x05batch\x03\0\x0c\x01r\x05\x04seedw\x05shardy\x06shardsy\x0b\
+deadline-msw\x06labels\x02\x04\0\x0copen-context\x03\0\x0e\x01r\x09\x05county\x03\
+tag\x07\x08template\x0a\x06status\x0a\x0aservice-ns\x07\x04size\x07\x0bcapture-l\
+en\x0a\x05arena\x03\x05extra\x0b\x04\0\x08outcomes\x03\0\x10\x03\0\x1dkperf:work\
+load/requests@0.1.1\x05\x13\x04\04kperf:sdk/everything-with-all-of-its-exports-r\
+emoved\x04\0\x0b0\x01\0*everything-with-all-of-its-exports-removed\x03\0\0\0G\x09\
+producers\x01\x0cprocessed-by\x02\x0dwit-component\x070.258.3\x10wit-bindgen-rus\
+t\x060.61.1";
 
 #[inline(never)]
 #[doc(hidden)]

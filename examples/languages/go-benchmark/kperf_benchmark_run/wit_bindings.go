@@ -2,7 +2,7 @@
 //
 // This code was generated from the following packages:
 //     kperf:core@0.1.0
-//     kperf:benchmark@0.1.6
+//     kperf:benchmark@0.1.7
 //     kperf:workload@0.1.1
 //     kperf:report@0.1.0
 //     kperf:tool@0.1.0
@@ -39,7 +39,7 @@ type ProgramEnd struct {
 	Output string
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.6 [resource-drop]program
+//go:wasmimport kperf:benchmark/run@0.1.7 [resource-drop]program
 func resourceDropProgram(handle int32)
 
 // A local program, for commands specified in the user's files. Each program must be allowed by name with `--allow`.
@@ -178,7 +178,7 @@ type Diagnosis struct {
 	Findings []DiagnosisFinding
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.6 read-file
+//go:wasmimport kperf:benchmark/run@0.1.7 read-file
 func wasm_import_read_file(arg0 uintptr, arg1 uint32, arg2 uintptr)
 
 func ReadFile(path string) witTypes.Result[string, kperf_core_vocabulary.Failure] {
@@ -216,7 +216,7 @@ func ReadFile(path string) witTypes.Result[string, kperf_core_vocabulary.Failure
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.6 describe-setup
+//go:wasmimport kperf:benchmark/run@0.1.7 describe-setup
 func wasm_import_describe_setup(arg0 uintptr)
 
 func DescribeSetup() SetupSummary {
@@ -238,7 +238,7 @@ func DescribeSetup() SetupSummary {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.6 apply-setup
+//go:wasmimport kperf:benchmark/run@0.1.7 apply-setup
 func wasm_import_apply_setup(arg0 uintptr)
 
 func ApplySetup() witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -273,7 +273,7 @@ func ApplySetup() witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] 
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.6 validate-command
+//go:wasmimport kperf:benchmark/run@0.1.7 validate-command
 func wasm_import_validate_command(arg0 uintptr, arg1 uint32, arg2 int32, arg3 uintptr)
 
 func ValidateCommand(command []string, expand bool) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -326,7 +326,7 @@ func ValidateCommand(command []string, expand bool) witTypes.Result[witTypes.Uni
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.6 [static]program.start
+//go:wasmimport kperf:benchmark/run@0.1.7 [static]program.start
 func wasm_import_static_program_start(arg0 uintptr, arg1 uint32, arg2 int32, arg3 uintptr)
 
 func ProgramStart(command []string, expand bool) witTypes.Result[*Program, kperf_core_vocabulary.Failure] {
@@ -379,7 +379,7 @@ func ProgramStart(command []string, expand bool) witTypes.Result[*Program, kperf
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.6 [method]program.wait
+//go:wasmimport kperf:benchmark/run@0.1.7 [method]program.wait
 func wasm_import_method_program_wait(arg0 int32, arg1 int64, arg2 uintptr)
 
 func (self *Program) Wait(timeoutMs uint64) witTypes.Result[ProgramEnd, kperf_core_vocabulary.Failure] {
@@ -415,7 +415,7 @@ func (self *Program) Wait(timeoutMs uint64) witTypes.Result[ProgramEnd, kperf_co
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.6 now-ns
+//go:wasmimport kperf:benchmark/run@0.1.7 now-ns
 func wasm_import_now_ns() int64
 
 func NowNs() uint64 {
@@ -425,7 +425,7 @@ func NowNs() uint64 {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.6 sleep
+//go:wasmimport kperf:benchmark/run@0.1.7 sleep
 func wasm_import_sleep(arg0 int64, arg1 uintptr)
 
 func Sleep(ms uint64) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -460,7 +460,7 @@ func Sleep(ms uint64) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failu
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.6 progress
+//go:wasmimport kperf:benchmark/run@0.1.7 progress
 func wasm_import_progress(arg0 uintptr, arg1 uint32, arg2 int64, arg3 int64)
 
 func Progress(what string, done uint64, total uint64) {
@@ -473,7 +473,7 @@ func Progress(what string, done uint64, total uint64) {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.6 describe
+//go:wasmimport kperf:benchmark/run@0.1.7 describe
 func wasm_import_describe(arg0 uintptr, arg1 uint32)
 
 func Describe(text string) {
@@ -486,7 +486,7 @@ func Describe(text string) {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.6 report-fact
+//go:wasmimport kperf:benchmark/run@0.1.7 report-fact
 func wasm_import_report_fact(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32)
 
 func ReportFact(name string, value string) {
@@ -501,7 +501,7 @@ func ReportFact(name string, value string) {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.6 report-metric
+//go:wasmimport kperf:benchmark/run@0.1.7 report-metric
 func wasm_import_report_metric(arg0 uintptr, arg1 uint32, arg2 float64, arg3 uintptr, arg4 uint32, arg5 uintptr, arg6 uint32)
 
 func ReportMetric(name string, value float64, unit string, labels []kperf_core_vocabulary.Label) {
@@ -532,7 +532,7 @@ func ReportMetric(name string, value float64, unit string, labels []kperf_core_v
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.6 report-distribution
+//go:wasmimport kperf:benchmark/run@0.1.7 report-distribution
 func wasm_import_report_distribution(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32)
 
 func ReportDistribution(name string, labels []kperf_core_vocabulary.Label, valuesNs []uint64) {
@@ -563,7 +563,7 @@ func ReportDistribution(name string, labels []kperf_core_vocabulary.Label, value
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.6 judge
+//go:wasmimport kperf:benchmark/run@0.1.7 judge
 func wasm_import_judge(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 int32, arg5 int32, arg6 uintptr)
 
 func Judge(part string, limits []string, since witTypes.Option[*kperf_benchmark_servers.Reading]) witTypes.Result[[]Judged, kperf_core_vocabulary.Failure] {
@@ -645,7 +645,7 @@ func Judge(part string, limits []string, since witTypes.Option[*kperf_benchmark_
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.6 monitor
+//go:wasmimport kperf:benchmark/run@0.1.7 monitor
 func wasm_import_monitor(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr)
 
 func Monitor(part string, thresholds []string) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -694,7 +694,7 @@ func Monitor(part string, thresholds []string) witTypes.Result[witTypes.Unit, kp
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.6 seconds
+//go:wasmimport kperf:benchmark/run@0.1.7 seconds
 func wasm_import_seconds(arg0 uintptr, arg1 uint32, arg2 uintptr)
 
 func Seconds(part string) []Second {
@@ -717,7 +717,7 @@ func Seconds(part string) []Second {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.6 impact
+//go:wasmimport kperf:benchmark/run@0.1.7 impact
 func wasm_import_impact(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr)
 
 func Impact(part string, baseline string) witTypes.Result[LoadImpact, kperf_core_vocabulary.Failure] {
@@ -829,7 +829,7 @@ func Impact(part string, baseline string) witTypes.Result[LoadImpact, kperf_core
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.6 diagnose
+//go:wasmimport kperf:benchmark/run@0.1.7 diagnose
 func wasm_import_diagnose(arg0 uintptr, arg1 uint32, arg2 int32, arg3 uintptr, arg4 uint32, arg5 uintptr)
 
 func Diagnose(part string, baseline witTypes.Option[string]) witTypes.Result[Diagnosis, kperf_core_vocabulary.Failure] {
@@ -940,7 +940,7 @@ func Diagnose(part string, baseline witTypes.Option[string]) witTypes.Result[Dia
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.6 report-diagnosis
+//go:wasmimport kperf:benchmark/run@0.1.7 report-diagnosis
 func wasm_import_report_diagnosis(arg0 uintptr)
 
 func ReportDiagnosis(load string, diagnosis Diagnosis) {
@@ -1054,7 +1054,7 @@ func ReportDiagnosis(load string, diagnosis Diagnosis) {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.6 conclude-from
+//go:wasmimport kperf:benchmark/run@0.1.7 conclude-from
 func wasm_import_conclude_from(arg0 uintptr, arg1 uint32)
 
 func ConcludeFrom(part string) {
@@ -1067,7 +1067,7 @@ func ConcludeFrom(part string) {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.6 report-document
+//go:wasmimport kperf:benchmark/run@0.1.7 report-document
 func wasm_import_report_document(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32)
 
 func ReportDocument(name string, labels []kperf_core_vocabulary.Label, text string) {
@@ -1098,7 +1098,7 @@ func ReportDocument(name string, labels []kperf_core_vocabulary.Label, text stri
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.6 report-finding
+//go:wasmimport kperf:benchmark/run@0.1.7 report-finding
 func wasm_import_report_finding(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32)
 
 func ReportFinding(severity string, code string, message string) {

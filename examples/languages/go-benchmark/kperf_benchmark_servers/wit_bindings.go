@@ -2,7 +2,7 @@
 //
 // This code was generated from the following packages:
 //     kperf:core@0.1.0
-//     kperf:benchmark@0.1.6
+//     kperf:benchmark@0.1.7
 //     kperf:workload@0.1.1
 //     kperf:report@0.1.0
 //     kperf:tool@0.1.0
@@ -45,7 +45,7 @@ type Answered struct {
 	Times []Bucket
 }
 
-// An API server metric, as it appears in the report. Later versions may add metrics.
+// A metric of the API servers or of a component, as it appears in the report. Later versions may add metrics.
 type Measure struct {
 	// For example `server_queue_wait`.
 	Name string
@@ -57,7 +57,7 @@ type Measure struct {
 	Unit string
 }
 
-//go:wasmimport kperf:benchmark/servers@0.1.6 [resource-drop]reading
+//go:wasmimport kperf:benchmark/servers@0.1.7 [resource-drop]reading
 func resourceDropReading(handle int32)
 
 // A baseline snapshot of the servers' counters.
@@ -101,6 +101,59 @@ func ReadingFromBorrowHandle(handleValue int32) *Reading {
 	return &Reading{handle}
 }
 
+// The results of an observer for one period. Since 0.1.7.
+type Observation struct {
+	// The `component_*` metrics. To evaluate thresholds on them, pass them to `run.report-metric` with the label `part`.
+	Measures []Measure
+	// One sentence for each gap, restart or missing metric.
+	Warnings []string
+}
+
+//go:wasmimport kperf:benchmark/servers@0.1.7 [resource-drop]observer
+func resourceDropObserver(handle int32)
+
+// Measures the CPU, memory and metrics of components, such as a controller, over periods that the benchmark chooses. The host
+// polls the components in the background, and adds their time series to the report. Since 0.1.7.
+type Observer struct {
+	handle *witRuntime.Handle
+}
+
+func (self *Observer) TakeHandle() int32 {
+	return self.handle.Take()
+}
+
+func (self *Observer) SetHandle(handle int32) {
+	self.handle.Set(handle)
+}
+
+func (self *Observer) Handle() int32 {
+	return self.handle.Use()
+}
+
+func (self *Observer) Drop() {
+	handle := self.handle.TakeOrNil()
+	if handle != 0 {
+		resourceDropObserver(handle)
+	}
+}
+
+func ObserverFromOwnHandle(handleValue int32) *Observer {
+	handle := witRuntime.MakeHandle(handleValue)
+	value := &Observer{handle}
+	runtime.AddCleanup(value, func(_ int) {
+		handleValue := handle.TakeOrNil()
+		if handleValue != 0 {
+			resourceDropObserver(handleValue)
+		}
+	}, 0)
+	return value
+}
+
+func ObserverFromBorrowHandle(handleValue int32) *Observer {
+	handle := witRuntime.MakeHandle(handleValue)
+	return &Observer{handle}
+}
+
 // The results of a readiness probe.
 type Readiness struct {
 	// Checks that found the server ready.
@@ -111,7 +164,7 @@ type Readiness struct {
 	LongestNotReadyNs uint64
 }
 
-//go:wasmimport kperf:benchmark/servers@0.1.6 [resource-drop]probe
+//go:wasmimport kperf:benchmark/servers@0.1.7 [resource-drop]probe
 func resourceDropProbe(handle int32)
 
 // Polls an API server's readiness endpoint (`/readyz`).
@@ -155,7 +208,7 @@ func ProbeFromBorrowHandle(handleValue int32) *Probe {
 	return &Probe{handle}
 }
 
-//go:wasmimport kperf:benchmark/servers@0.1.6 [static]reading.start
+//go:wasmimport kperf:benchmark/servers@0.1.7 [static]reading.start
 func wasm_import_static_reading_start(arg0 uintptr)
 
 func ReadingStart() witTypes.Result[*Reading, kperf_core_vocabulary.Failure] {
@@ -190,7 +243,7 @@ func ReadingStart() witTypes.Result[*Reading, kperf_core_vocabulary.Failure] {
 
 }
 
-//go:wasmimport kperf:benchmark/servers@0.1.6 [method]reading.answered
+//go:wasmimport kperf:benchmark/servers@0.1.7 [method]reading.answered
 func wasm_import_method_reading_answered(arg0 int32, arg1 uintptr)
 
 func (self *Reading) Answered() witTypes.Result[[]Answered, kperf_core_vocabulary.Failure] {
@@ -242,7 +295,7 @@ func (self *Reading) Answered() witTypes.Result[[]Answered, kperf_core_vocabular
 
 }
 
-//go:wasmimport kperf:benchmark/servers@0.1.6 [method]reading.measures
+//go:wasmimport kperf:benchmark/servers@0.1.7 [method]reading.measures
 func wasm_import_method_reading_measures(arg0 int32, arg1 uintptr)
 
 func (self *Reading) Measures() witTypes.Result[[]Measure, kperf_core_vocabulary.Failure] {
@@ -294,7 +347,7 @@ func (self *Reading) Measures() witTypes.Result[[]Measure, kperf_core_vocabulary
 
 }
 
-//go:wasmimport kperf:benchmark/servers@0.1.6 checkpoint
+//go:wasmimport kperf:benchmark/servers@0.1.7 checkpoint
 func wasm_import_checkpoint(arg0 int64, arg1 uintptr)
 
 func Checkpoint(timeoutMs uint64) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -329,7 +382,172 @@ func Checkpoint(timeoutMs uint64) witTypes.Result[witTypes.Unit, kperf_core_voca
 
 }
 
-//go:wasmimport kperf:benchmark/servers@0.1.6 [static]probe.start
+//go:wasmimport kperf:benchmark/servers@0.1.7 [static]observer.create
+func wasm_import_static_observer_create(arg0 int32, arg1 uintptr, arg2 uint32, arg3 uintptr)
+
+func ObserverCreate(component witTypes.Option[string]) witTypes.Result[*Observer, kperf_core_vocabulary.Failure] {
+	pinner := &runtime.Pinner{}
+	defer pinner.Unpin()
+
+	returnArea := uintptr(witRuntime.Allocate(pinner, (7 * 4), 4))
+	var option int32
+	var option0 uintptr
+	var option1 uint32
+	switch component.Tag() {
+	case witTypes.OptionNone:
+
+		option = int32(0)
+		option0 = 0
+		option1 = 0
+	case witTypes.OptionSome:
+		payload := component.Some()
+		utf8 := unsafe.Pointer(unsafe.StringData(payload))
+		pinner.Pin(utf8)
+
+		option = int32(1)
+		option0 = uintptr(utf8)
+		option1 = uint32(len(payload))
+	default:
+		panic("unreachable")
+	}
+	wasm_import_static_observer_create(option, option0, option1, returnArea)
+	var result5 witTypes.Result[*Observer, kperf_core_vocabulary.Failure]
+	switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 0))) {
+	case 0:
+
+		result5 = witTypes.Ok[*Observer, kperf_core_vocabulary.Failure](ObserverFromOwnHandle(int32(uintptr(*(*int32)(unsafe.Add(unsafe.Pointer(returnArea), 4))))))
+	case 1:
+		value := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 4))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (2 * 4))))
+		value2 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (3 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (4 * 4))))
+		result := make([]kperf_core_vocabulary.Label, 0, *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (6 * 4))))
+		for index := 0; index < int(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (6 * 4)))); index++ {
+			base := unsafe.Add(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (5 * 4))))), index*(4*4))
+			value3 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)))
+			value4 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (2 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), (3 * 4))))
+
+			result = append(result, kperf_core_vocabulary.Label{Key: value3, Value: value4})
+		}
+
+		result5 = witTypes.Err[*Observer, kperf_core_vocabulary.Failure](kperf_core_vocabulary.Failure{Code: value, Message: value2, Hints: result})
+	default:
+		panic("unreachable")
+	}
+	result6 := result5
+	return result6
+
+}
+
+//go:wasmimport kperf:benchmark/servers@0.1.7 [method]observer.start
+func wasm_import_method_observer_start(arg0 int32, arg1 int32, arg2 uintptr, arg3 uint32, arg4 uintptr)
+
+func (self *Observer) Start(part witTypes.Option[string]) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
+	pinner := &runtime.Pinner{}
+	defer pinner.Unpin()
+
+	returnArea := uintptr(witRuntime.Allocate(pinner, (7 * 4), 4))
+	var option int32
+	var option0 uintptr
+	var option1 uint32
+	switch part.Tag() {
+	case witTypes.OptionNone:
+
+		option = int32(0)
+		option0 = 0
+		option1 = 0
+	case witTypes.OptionSome:
+		payload := part.Some()
+		utf8 := unsafe.Pointer(unsafe.StringData(payload))
+		pinner.Pin(utf8)
+
+		option = int32(1)
+		option0 = uintptr(utf8)
+		option1 = uint32(len(payload))
+	default:
+		panic("unreachable")
+	}
+	wasm_import_method_observer_start((self).Handle(), option, option0, option1, returnArea)
+	var result5 witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure]
+	switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 0))) {
+	case 0:
+
+		result5 = witTypes.Ok[witTypes.Unit, kperf_core_vocabulary.Failure](witTypes.Unit{})
+	case 1:
+		value := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 4))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (2 * 4))))
+		value2 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (3 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (4 * 4))))
+		result := make([]kperf_core_vocabulary.Label, 0, *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (6 * 4))))
+		for index := 0; index < int(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (6 * 4)))); index++ {
+			base := unsafe.Add(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (5 * 4))))), index*(4*4))
+			value3 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)))
+			value4 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (2 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), (3 * 4))))
+
+			result = append(result, kperf_core_vocabulary.Label{Key: value3, Value: value4})
+		}
+
+		result5 = witTypes.Err[witTypes.Unit, kperf_core_vocabulary.Failure](kperf_core_vocabulary.Failure{Code: value, Message: value2, Hints: result})
+	default:
+		panic("unreachable")
+	}
+	result6 := result5
+	return result6
+
+}
+
+//go:wasmimport kperf:benchmark/servers@0.1.7 [method]observer.finish
+func wasm_import_method_observer_finish(arg0 int32, arg1 int32, arg2 int64, arg3 uintptr)
+
+func (self *Observer) Finish(objects witTypes.Option[uint64]) Observation {
+	pinner := &runtime.Pinner{}
+	defer pinner.Unpin()
+
+	returnArea := uintptr(witRuntime.Allocate(pinner, (4 * 4), 4))
+	var option int32
+	var option0 int64
+	switch objects.Tag() {
+	case witTypes.OptionNone:
+
+		option = int32(0)
+		option0 = 0
+	case witTypes.OptionSome:
+		payload := objects.Some()
+
+		option = int32(1)
+		option0 = int64(payload)
+	default:
+		panic("unreachable")
+	}
+	wasm_import_method_observer_finish((self).Handle(), option, option0, returnArea)
+	result4 := make([]Measure, 0, *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 4)))
+	for index := 0; index < int(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 4))); index++ {
+		base := unsafe.Add(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 0)))), index*(8+6*4))
+		value := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)))
+		result := make([]kperf_core_vocabulary.Label, 0, *(*uint32)(unsafe.Add(unsafe.Pointer(base), (3 * 4))))
+		for index := 0; index < int(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (3 * 4)))); index++ {
+			base := unsafe.Add(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (2 * 4))))), index*(4*4))
+			value1 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)))
+			value2 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (2 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), (3 * 4))))
+
+			result = append(result, kperf_core_vocabulary.Label{Key: value1, Value: value2})
+		}
+
+		value3 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (8 + 4*4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), (8 + 5*4))))
+
+		result4 = append(result4, Measure{Name: value, Labels: result, Value: *(*float64)(unsafe.Add(unsafe.Pointer(base), (4 * 4))), Unit: value3})
+	}
+
+	result6 := make([]string, 0, *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (3 * 4))))
+	for index := 0; index < int(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (3 * 4)))); index++ {
+		base := unsafe.Add(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (2 * 4))))), index*(2*4))
+		value5 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)))
+
+		result6 = append(result6, value5)
+	}
+
+	result7 := Observation{Measures: result4, Warnings: result6}
+	return result7
+
+}
+
+//go:wasmimport kperf:benchmark/servers@0.1.7 [static]probe.start
 func wasm_import_static_probe_start(arg0 int64, arg1 uintptr)
 
 func ProbeStart(everyMs uint64) witTypes.Result[*Probe, kperf_core_vocabulary.Failure] {
@@ -364,7 +582,7 @@ func ProbeStart(everyMs uint64) witTypes.Result[*Probe, kperf_core_vocabulary.Fa
 
 }
 
-//go:wasmimport kperf:benchmark/servers@0.1.6 [method]probe.pause
+//go:wasmimport kperf:benchmark/servers@0.1.7 [method]probe.pause
 func wasm_import_method_probe_pause(arg0 int32, arg1 int32)
 
 func (self *Probe) Pause(paused bool) {
@@ -379,7 +597,7 @@ func (self *Probe) Pause(paused bool) {
 
 }
 
-//go:wasmimport kperf:benchmark/servers@0.1.6 [method]probe.found
+//go:wasmimport kperf:benchmark/servers@0.1.7 [method]probe.found
 func wasm_import_method_probe_found(arg0 int32, arg1 uintptr)
 
 func (self *Probe) Found() Readiness {

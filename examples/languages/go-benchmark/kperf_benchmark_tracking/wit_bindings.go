@@ -2,7 +2,7 @@
 //
 // This code was generated from the following packages:
 //     kperf:core@0.1.0
-//     kperf:benchmark@0.1.6
+//     kperf:benchmark@0.1.7
 //     kperf:workload@0.1.1
 //     kperf:report@0.1.0
 //     kperf:tool@0.1.0
@@ -135,7 +135,7 @@ type ObjectWrites struct {
 	Deleted witTypes.Option[WriteTiming]
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.6 [resource-drop]tracker
+//go:wasmimport kperf:benchmark/tracking@0.1.7 [resource-drop]tracker
 func resourceDropTracker(handle int32)
 
 // A watch that recovers from expiry, broken connections and server restarts.
@@ -201,7 +201,7 @@ type Latency struct {
 	MeanNs float64
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.6 [static]tracker.start
+//go:wasmimport kperf:benchmark/tracking@0.1.7 [static]tracker.start
 func wasm_import_static_tracker_start(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32, arg6 uintptr, arg7 uint32, arg8 uintptr, arg9 uint32, arg10 uintptr, arg11 uint32, arg12 uintptr, arg13 uint32, arg14 uintptr, arg15 uint32, arg16 uintptr)
 
 func TrackerStart(options TrackerOptions) witTypes.Result[*Tracker, kperf_core_vocabulary.Failure] {
@@ -305,7 +305,7 @@ func TrackerStart(options TrackerOptions) witTypes.Result[*Tracker, kperf_core_v
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.6 [method]tracker.counts
+//go:wasmimport kperf:benchmark/tracking@0.1.7 [method]tracker.counts
 func wasm_import_method_tracker_counts(arg0 int32, arg1 uintptr)
 
 func (self *Tracker) Counts() TrackerCounts {
@@ -327,7 +327,7 @@ func (self *Tracker) Counts() TrackerCounts {
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.6 [method]tracker.wait
+//go:wasmimport kperf:benchmark/tracking@0.1.7 [method]tracker.wait
 func wasm_import_method_tracker_wait(arg0 int32, arg1 uintptr, arg2 uint32, arg3 int64, arg4 int64, arg5 uintptr)
 
 func (self *Tracker) Wait(milestone string, count uint64, timeoutMs uint64) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -364,7 +364,7 @@ func (self *Tracker) Wait(milestone string, count uint64, timeoutMs uint64) witT
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.6 [method]tracker.objects
+//go:wasmimport kperf:benchmark/tracking@0.1.7 [method]tracker.objects
 func wasm_import_method_tracker_objects(arg0 int32, arg1 int64, arg2 uintptr)
 
 func (self *Tracker) Objects(offset uint64) []Tracked {
@@ -402,7 +402,7 @@ func (self *Tracker) Objects(offset uint64) []Tracked {
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.6 [method]tracker.writes
+//go:wasmimport kperf:benchmark/tracking@0.1.7 [method]tracker.writes
 func wasm_import_method_tracker_writes(arg0 int32, arg1 int64, arg2 uintptr)
 
 func (self *Tracker) Writes(offset uint64) []ObjectWrites {
@@ -445,7 +445,7 @@ func (self *Tracker) Writes(offset uint64) []ObjectWrites {
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.6 [method]tracker.monitor-latency
+//go:wasmimport kperf:benchmark/tracking@0.1.7 [method]tracker.monitor-latency
 func wasm_import_method_tracker_monitor_latency(arg0 int32, arg1 uintptr, arg2 uint32, arg3 int32, arg4 uintptr, arg5 uint32, arg6 uintptr, arg7 uint32, arg8 uintptr, arg9 uint32, arg10 int64, arg11 uintptr)
 
 func (self *Tracker) MonitorLatency(name string, part witTypes.Option[string], request string, milestone string, planned uint64) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -506,7 +506,7 @@ func (self *Tracker) MonitorLatency(name string, part witTypes.Option[string], r
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.6 [method]tracker.report-latency
+//go:wasmimport kperf:benchmark/tracking@0.1.7 [method]tracker.report-latency
 func wasm_import_method_tracker_report_latency(arg0 int32, arg1 uintptr, arg2 uint32, arg3 uintptr, arg4 uint32, arg5 uintptr, arg6 uint32, arg7 uintptr, arg8 uint32, arg9 uintptr, arg10 uint32, arg11 uintptr)
 
 func (self *Tracker) ReportLatency(name string, labels []kperf_core_vocabulary.Label, from string, to string, clock string) witTypes.Result[Latency, kperf_core_vocabulary.Failure] {
@@ -565,7 +565,7 @@ func (self *Tracker) ReportLatency(name string, labels []kperf_core_vocabulary.L
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.6 [method]tracker.report-objects
+//go:wasmimport kperf:benchmark/tracking@0.1.7 [method]tracker.report-objects
 func wasm_import_method_tracker_report_objects(arg0 int32)
 
 func (self *Tracker) ReportObjects() {
@@ -574,7 +574,7 @@ func (self *Tracker) ReportObjects() {
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.6 [method]tracker.stop
+//go:wasmimport kperf:benchmark/tracking@0.1.7 [method]tracker.stop
 func wasm_import_method_tracker_stop(arg0 int32)
 
 func (self *Tracker) Stop() {

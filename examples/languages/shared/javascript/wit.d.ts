@@ -55,7 +55,7 @@ declare namespace kperf.cluster {
     deleteAll(of: Kind, within: Scope): void;
   }
 }
-declare module 'kperf:benchmark/cluster@0.1.6' { const api: kperf.cluster.Api; export default api }
+declare module 'kperf:benchmark/cluster@0.1.7' { const api: kperf.cluster.Api; export default api }
 
 declare namespace kperf.tracking {
   type Check = { path: string; op: string; value: string };
@@ -73,7 +73,7 @@ declare namespace kperf.tracking {
     Tracker: { start(options: TrackerOptions): Tracker };
   }
 }
-declare module 'kperf:benchmark/tracking@0.1.6' { const api: kperf.tracking.Api; export default api }
+declare module 'kperf:benchmark/tracking@0.1.7' { const api: kperf.tracking.Api; export default api }
 
 declare namespace kperf.load {
   type Outcome = { sent: bigint; succeeded: bigint; failed: bigint; lengthNs: bigint; achievedRate: number; responseP50Ns: bigint; responseP99Ns: bigint; ended: string; reason: string };
@@ -83,7 +83,7 @@ declare namespace kperf.load {
     validate(name: string, profile: string, runners: number): void;
   }
 }
-declare module 'kperf:benchmark/load@0.1.6' { const api: kperf.load.Api; export default api }
+declare module 'kperf:benchmark/load@0.1.7' { const api: kperf.load.Api; export default api }
 
 declare namespace kperf.nodes {
   type Pool = { name: string; nodes: number; cpu: number; memoryGib: number; maxPods: number; labels: Array<vocabulary.Label> };
@@ -92,22 +92,25 @@ declare namespace kperf.nodes {
     deletePool(name: string): void;
   }
 }
-declare module 'kperf:benchmark/nodes@0.1.6' { const api: kperf.nodes.Api; export default api }
+declare module 'kperf:benchmark/nodes@0.1.7' { const api: kperf.nodes.Api; export default api }
 
 declare namespace kperf.servers {
   type Bucket = { atMostSeconds: number; count: bigint };
   type Answered = { verb: string; group: string; resource: string; subresource: string; scope: string; times: Array<Bucket> };
   type Measure = { name: string; labels: Array<vocabulary.Label>; value: number; unit: string };
   type Reading = { answered(): Array<Answered>; measures(): Array<Measure> };
+  type Observation = { measures: Array<Measure>; warnings: Array<string> };
+  type Observer = { start(part: string | null): void; finish(objects: bigint | null): Observation };
   type Readiness = { ready: bigint; notReady: bigint; longestNotReadyNs: bigint };
   type Probe = { pause(paused: boolean): void; found(): Readiness };
   interface Api {
     Reading: { start(): Reading };
+    Observer: { create(component: string | null): Observer };
     Probe: { start(everyMs: bigint): Probe };
     checkpoint(timeoutMs: bigint): void;
   }
 }
-declare module 'kperf:benchmark/servers@0.1.6' { const api: kperf.servers.Api; export default api }
+declare module 'kperf:benchmark/servers@0.1.7' { const api: kperf.servers.Api; export default api }
 
 declare namespace kperf.prometheus {
   type Sample = { labels: Array<vocabulary.Label>; value: number };
@@ -115,7 +118,7 @@ declare namespace kperf.prometheus {
     query(expression: string): Array<Sample>;
   }
 }
-declare module 'kperf:benchmark/prometheus@0.1.6' { const api: kperf.prometheus.Api; export default api }
+declare module 'kperf:benchmark/prometheus@0.1.7' { const api: kperf.prometheus.Api; export default api }
 
 declare namespace kperf.run {
   type SetupSummary = { totalBytes: bigint; crds: Array<string> };
@@ -152,7 +155,7 @@ declare namespace kperf.run {
     reportFinding(severity: string, code: string, message: string): void;
   }
 }
-declare module 'kperf:benchmark/run@0.1.6' { const api: kperf.run.Api; export default api }
+declare module 'kperf:benchmark/run@0.1.7' { const api: kperf.run.Api; export default api }
 
 declare namespace kperf.benchmark {
   type RunContext = { runId: string; seed: bigint; startUnixUs: bigint; dryRun: boolean; labels: Array<vocabulary.Label> };
@@ -162,7 +165,7 @@ declare namespace kperf.benchmark {
     run(context: RunContext, config: string): Verdict;
   }
 }
-declare module 'kperf:benchmark/benchmark@0.1.6' { const api: kperf.benchmark.Api; export default api }
+declare module 'kperf:benchmark/benchmark@0.1.7' { const api: kperf.benchmark.Api; export default api }
 
 declare namespace kperf.requests {
   type Template = { series: string; method: string; path: string; headers: Array<vocabulary.Label>; body: Uint8Array; kind: string; capture: Array<string>; hints: Array<vocabulary.Label> };

@@ -1,10 +1,12 @@
-//! `kperf:benchmark/servers`: metrics and readiness of API servers.
+//! `kperf:benchmark/servers`: metrics and readiness of API servers, and observed components.
 
 use wasmtime::component::Resource;
 use wasmtime_wasi::async_trait;
 
 use super::Judged;
-pub use crate::bindings_v0_1::kperf::benchmark::servers::{Answered, Bucket, Measure, Readiness};
+pub use crate::bindings_v0_1::kperf::benchmark::servers::{
+    Answered, Bucket, Measure, Observation, Readiness,
+};
 use crate::{
     bindings_v0_1::kperf::benchmark::servers, host_call_failure::Failure, instance_state::Guest,
 };
@@ -15,6 +17,7 @@ host_functions! {
     }
     also {
         read_servers() -> Result<Box<dyn ReadingHandle>, Failure>;
+        create_observer(component: Option<String>) -> Result<OpenObserver, Failure>;
         probe(every_ms: u64) -> Result<Box<dyn ProbeHandle>, Failure>;
     }
 }
@@ -51,6 +54,45 @@ impl servers::HostReading for Guest {
 
     async fn drop(&mut self, reading: Resource<OpenReading>) -> wasmtime::Result<()> {
         self.table.delete(reading)?;
+        Ok(())
+    }
+}
+
+#[async_trait]
+pub trait ObserverHandle: Send {
+    async fn start(&mut self, part: Option<String>) -> Result<(), Failure>;
+    async fn finish(&mut self, objects: Option<u64>) -> Observation;
+}
+
+pub type OpenObserver = Box<dyn ObserverHandle>;
+
+impl servers::HostObserver for Guest {
+    async fn create(
+        &mut self,
+        component: Option<String>,
+    ) -> wasmtime::Result<Result<Resource<OpenObserver>, Failure>> {
+        let observer = self.host()?.create_observer(component).await;
+        self.register_resource(observer)
+    }
+
+    async fn start(
+        &mut self,
+        observer: Resource<OpenObserver>,
+        part: Option<String>,
+    ) -> wasmtime::Result<Result<(), Failure>> {
+        Ok(self.resource_mut(&observer)?.start(part).await)
+    }
+
+    async fn finish(
+        &mut self,
+        observer: Resource<OpenObserver>,
+        objects: Option<u64>,
+    ) -> wasmtime::Result<Observation> {
+        Ok(self.resource_mut(&observer)?.finish(objects).await)
+    }
+
+    async fn drop(&mut self, observer: Resource<OpenObserver>) -> wasmtime::Result<()> {
+        self.table.delete(observer)?;
         Ok(())
     }
 }
