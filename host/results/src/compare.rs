@@ -12,6 +12,7 @@
 mod breakdown;
 mod change_points;
 mod comparability;
+mod component_rows;
 mod formatting;
 mod history;
 mod inconclusive;
@@ -23,7 +24,7 @@ mod significance;
 use kperf_report::{Finding, Metric, Outcome, Report};
 
 pub use self::{
-    comparability::{SETTING_PREFIX, VARIABLE_PREFIX},
+    comparability::{FEATURE_GATES_KEY, SETTING_PREFIX, VARIABLE_PREFIX, VERSION_KEY},
     formatting::percent,
     history::{Change, History, Run, Trend, history},
     metric_extraction::Measure,
@@ -58,6 +59,8 @@ pub enum Verdict {
     Missing,
     /// Significantly worse, by more than the tolerance.
     Regression,
+    /// Like a regression, but in an informational row.
+    Increase,
     /// Inconclusive: the send lag is large enough to hide a regression.
     MaskedBySendLag,
     /// The variance between runs is too high. Contains an estimate of the additional runs needed on each side; `None`
@@ -97,6 +100,8 @@ pub struct Row {
     pub may_hide_regression: bool,
     /// True for a peak that some runs did not sample throughout.
     pub is_lower_bound: bool,
+    /// True if the row does not affect the result of the comparison.
+    pub is_informational: bool,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -174,21 +179,15 @@ fn compare_runs(before: &[&Report], after: &[&Report], tolerances: &[Tolerance])
     findings.extend(new_metrics_finding(new));
 
     let overall = overall_latency(&existing, runs);
-    let alpha = ALPHA - overall.as_ref().map_or(0.0, |_| OVERALL_LATENCY_ALPHA);
-    let alpha = alpha / existing.len().max(1) as f64;
+    let measures = existing.iter().map(|metric| metric.measure);
+    let alpha = alpha_per_row(measures, overall.is_some(), tolerances);
     let overall = overall
         .iter()
         .map(|overall| (overall, OVERALL_LATENCY_ALPHA));
     let individual = existing.iter().map(|metric| (metric, alpha));
     let mut rows: Vec<Row> = overall
         .chain(individual)
-        .map(|(metric, alpha)| {
-            metric.row(
-                Sampling::Independent,
-                alpha,
-                tolerance(tolerances, metric.measure),
-            )
-        })
+        .map(|(metric, alpha)| metric.row(Sampling::Independent, alpha, tolerances))
         .collect();
     rows.sort_by_key(|row| match row.verdict {
         Verdict::Inconclusive(_) => Verdict::Inconclusive(None),
@@ -201,6 +200,16 @@ fn compare_runs(before: &[&Report], after: &[&Report], tolerances: &[Tolerance])
         breakdown: Vec::new(),
         findings,
     }
+}
+
+fn alpha_per_row(
+    rows: impl Iterator<Item = Measure>,
+    has_overall: bool,
+    tolerances: &[Tolerance],
+) -> f64 {
+    let alpha = ALPHA - f64::from(has_overall) * OVERALL_LATENCY_ALPHA;
+    let deciding = rows.filter(|measure| !measure.is_informational(tolerances));
+    alpha / deciding.count().max(1) as f64
 }
 
 fn new_metrics_finding(mut names: Vec<String>) -> Option<Finding> {
@@ -296,8 +305,9 @@ impl MetricSamples {
         samples.add(value, observation.min_std_dev, observation.lag_bias);
     }
 
-    fn row(&self, sampling: Sampling, alpha: f64, tolerance: Option<f64>) -> Row {
+    fn row(&self, sampling: Sampling, alpha: f64, tolerances: &[Tolerance]) -> Row {
         let measure = self.measure;
+        let is_informational = measure.is_informational(tolerances);
         let before = self.before.mean();
         let result = significance::t_test(
             &self.before,
@@ -305,7 +315,7 @@ impl MetricSamples {
             sampling,
             measure,
             alpha,
-            tolerance,
+            tolerance(tolerances, measure),
         );
         Row {
             name: self.name.clone(),
@@ -315,11 +325,12 @@ impl MetricSamples {
             change: measure.relative_change(self.after.mean() - before),
             interval: result.interval,
             critical_value: measure.unscaled(result.critical_value),
-            verdict: if self.is_mixed {
-                Verdict::MixedSampling
-            } else {
-                result.verdict
+            verdict: match result.verdict {
+                _ if self.is_mixed => Verdict::MixedSampling,
+                Verdict::Regression if is_informational => Verdict::Increase,
+                verdict => verdict,
             },
+            is_informational,
             may_hide_regression: self.is_primary && result.may_hide_regression,
             is_lower_bound: self.has_lower_bound,
         }

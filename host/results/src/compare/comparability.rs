@@ -4,13 +4,20 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kperf_report::{Finding, Phase, Report, Severity};
 
-use super::metric_extraction::{Measure, loads, observations};
+use super::{
+    component_rows,
+    metric_extraction::{Measure, loads, observations},
+};
 use crate::names::code;
 
 /// The prefix of the entries in a report's `environment` that describe the configuration of a benchmark.
 pub const SETTING_PREFIX: &str = "setting/";
 /// The prefix of the entries that hold the values of a file's variables.
 pub const VARIABLE_PREFIX: &str = "variable/";
+/// The entry with the API server's version.
+pub const VERSION_KEY: &str = "k8sVersion";
+/// The entry with the API server's feature gates, in the syntax of `--feature-gates`.
+pub const FEATURE_GATES_KEY: &str = "k8sFeatureGates";
 
 /// Settings of a phase that the user chooses. All other settings are derived from these.
 const SETTINGS: [&str; 14] = [
@@ -79,6 +86,16 @@ pub(super) fn differences(before: &[&Report], after: &[&Report]) -> Vec<Finding>
                 };
                 record(&mut settings, format!("{} memory", peak.name), side, value);
             }
+            let components = measured_components(report);
+            record(
+                &mut settings,
+                "the set of measured components".to_owned(),
+                side,
+                &components,
+            );
+            for (name, value) in server_configuration(report) {
+                record(&mut environment, name, side, value);
+            }
             for name in ENVIRONMENT_KEYS {
                 let value = report.environment.get(name);
                 let value = value.map_or("unknown", String::as_str);
@@ -119,6 +136,24 @@ pub(super) fn differences(before: &[&Report], after: &[&Report]) -> Vec<Finding>
         }
     }
     findings
+}
+
+fn measured_components(report: &Report) -> String {
+    let names: BTreeSet<&str> = component_rows::from_report(report)
+        .filter_map(|(.., metric)| metric.label("component"))
+        .collect();
+    format!("[{}]", Vec::from_iter(names).join(", "))
+}
+
+/// The version and the feature gates, as far as the run could read them.
+fn server_configuration(report: &Report) -> impl Iterator<Item = (String, &str)> {
+    let items = |key: &str| {
+        let entry = report.environment.get(key).into_iter();
+        entry.flat_map(|list| list.split(',')).map(str::trim)
+    };
+    let versions = items(VERSION_KEY).map(|version| ("Kubernetes".to_owned(), version));
+    let gates = items(FEATURE_GATES_KEY).filter_map(|gate| gate.split_once('='));
+    versions.chain(gates.map(|(name, value)| (format!("feature gate {name}"), value)))
 }
 
 fn benchmark_settings(report: &Report) -> BTreeMap<&str, &str> {

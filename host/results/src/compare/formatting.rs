@@ -124,15 +124,17 @@ pub(super) fn result_message(summary: &str, findings: &[Finding]) -> String {
 }
 
 /// Builds a report without a result. Each row becomes metrics and a threshold, or metrics and a finding if it is
-/// inconclusive.
+/// inconclusive. An informational row becomes only metrics.
 pub(super) fn report_from_rows(
     rows: &[&Row],
     findings: Vec<Finding>,
     run_id: String,
     start: SystemTime,
 ) -> Report {
-    let (inconclusive, conclusive): (Vec<&Row>, Vec<&Row>) =
-        rows.iter().partition(|row| row.is_inconclusive());
+    let (inconclusive, conclusive): (Vec<&Row>, Vec<&Row>) = rows
+        .iter()
+        .filter(|row| !row.is_informational)
+        .partition(|row| row.is_inconclusive());
     let thresholds = conclusive.iter().map(|row| Threshold {
         expression: format!("{} {}", row.name, row.measure),
         measured: Some(row.after).filter(|after| after.is_finite()),
@@ -282,6 +284,7 @@ impl Verdict {
         match self {
             Self::Missing => "gone",
             Self::Regression => "worse",
+            Self::Increase => "higher",
             Self::MaskedBySendLag
             | Self::Inconclusive(_)
             | Self::TooFewRuns
@@ -297,6 +300,7 @@ impl fmt::Display for Verdict {
         match self {
             Self::Missing => f.write_str("missing"),
             Self::Regression => f.write_str("regression"),
+            Self::Increase => f.write_str("increase (informational)"),
             Self::MaskedBySendLag => f.write_str("inconclusive: send lag too high"),
             Self::TooFewRuns => f.write_str("inconclusive: too few valid runs"),
             Self::MixedSampling => f.write_str("inconclusive: only some runs sampled the peak"),

@@ -11,8 +11,8 @@ use std::cmp::Reverse;
 use kperf_report::{Finding, Report};
 
 use super::{
-    ALPHA, Measure, MetricSamples, OVERALL_LATENCY_ALPHA, OVERALL_LATENCY_NAME, Row, Tolerance,
-    Verdict, abbreviate_list,
+    Measure, MetricSamples, OVERALL_LATENCY_ALPHA, OVERALL_LATENCY_NAME, Row, Tolerance, Verdict,
+    abbreviate_list, alpha_per_row,
     change_points::{MIN_SEGMENT_LEN, find_candidates},
     comparability, inconclusive,
     metric_extraction::observations,
@@ -209,8 +209,8 @@ fn trends(series: &[MetricSeries], runs: usize, tolerances: &[Tolerance]) -> (Ve
         .filter(|metric| metric.is_evaluated(runs))
         .collect();
     let overall = overall_latency(&series);
-    let alpha = ALPHA - overall.as_ref().map_or(0.0, |_| OVERALL_LATENCY_ALPHA);
-    let alpha = alpha / series.len().max(1) as f64;
+    let measures = series.iter().map(|metric| metric.measure);
+    let alpha = alpha_per_row(measures, overall.is_some(), tolerances);
     let overall = overall
         .iter()
         .map(|overall| (overall, OVERALL_LATENCY_ALPHA));
@@ -218,8 +218,7 @@ fn trends(series: &[MetricSeries], runs: usize, tolerances: &[Tolerance]) -> (Ve
     let trends = overall
         .chain(series.into_iter().map(|metric| (metric, alpha)))
         .filter_map(|(metric, alpha)| {
-            let (trend, is_masked) =
-                metric.trend(runs, alpha, tolerance(tolerances, metric.measure))?;
+            let (trend, is_masked) = metric.trend(runs, alpha, tolerances)?;
             is_any_masked |= is_masked;
             Some(trend)
         })
@@ -305,7 +304,8 @@ impl MetricSeries {
     }
 
     /// Returns the trend, and whether send lag may have masked a change.
-    fn trend(&self, runs: usize, alpha: f64, tolerance: Option<f64>) -> Option<(Trend, bool)> {
+    fn trend(&self, runs: usize, alpha: f64, tolerances: &[Tolerance]) -> Option<(Trend, bool)> {
+        let tolerance = tolerance(tolerances, self.measure);
         let count = self.values.len();
         // Every position is a possible change point, so correct for multiple comparisons.
         let alpha = alpha / count as f64;
@@ -321,7 +321,7 @@ impl MetricSeries {
                 before,
                 after,
             };
-            samples.row(Sampling::AdjacentSegments, alpha, tolerance)
+            samples.row(Sampling::AdjacentSegments, alpha, tolerances)
         };
         let recent_start = count - RECENT_RUNS.min(count / 2);
         let recent_row = || {
@@ -331,8 +331,12 @@ impl MetricSeries {
             )
         };
         let recent_row = splits.is_empty().then(recent_row);
-        let is_change =
-            |row: &Row| matches!(row.verdict, Verdict::Regression | Verdict::Improvement);
+        let is_change = |row: &Row| {
+            matches!(
+                row.verdict,
+                Verdict::Regression | Verdict::Increase | Verdict::Improvement
+            )
+        };
         if recent_row.as_ref().is_some_and(is_change) {
             splits.push(recent_start);
         }

@@ -10,7 +10,7 @@ use run_result::{
     workflow::{self, Workflow},
 };
 
-use super::own_traffic::OwnTraffic;
+use super::{Tolerance, component_rows, own_traffic::OwnTraffic};
 use crate::{
     lower_bound::is_lower_bound,
     names::{code, metric},
@@ -54,6 +54,14 @@ pub enum Measure {
     Throughput,
     /// API requests of a controller per object.
     Requests,
+    /// CPU usage of a component. It rises with the throughput, so an increase need not be a regression.
+    Cores,
+    /// CPU time of etcd per request, in seconds.
+    EtcdCpu,
+    /// Bytes per response, or memory growth per object.
+    Size,
+    /// A metric that the user selected from a component's endpoint.
+    Value,
 }
 
 /// Converts a relative change in latency to an equally important change in the error ratio: 0.1 percentage points more
@@ -69,7 +77,7 @@ const MIN_LAG_SAMPLES: u64 = 100;
 const NEGLIGIBLE_LAG_FRACTION: f64 = 0.05;
 
 impl Measure {
-    const ALL: [Self; 10] = [
+    const ALL: [Self; 14] = [
         Self::OverallLatency,
         Self::P50,
         Self::P99,
@@ -80,6 +88,10 @@ impl Measure {
         Self::Memory,
         Self::Throughput,
         Self::Requests,
+        Self::Cores,
+        Self::EtcdCpu,
+        Self::Size,
+        Self::Value,
     ];
 
     fn name(self) -> &'static str {
@@ -94,6 +106,10 @@ impl Measure {
             Self::Memory => "memory",
             Self::Throughput => "throughput",
             Self::Requests => "requests",
+            Self::Cores => "cores",
+            Self::EtcdCpu => "etcd-cpu",
+            Self::Size => "size",
+            Self::Value => "value",
         }
     }
 
@@ -102,7 +118,9 @@ impl Measure {
         match self {
             Self::ErrorRatio => "ratio",
             Self::Rate => "requests-per-second",
-            Self::Memory => "bytes",
+            Self::Memory | Self::Size => "bytes",
+            Self::Cores => "cores",
+            Self::Value => "",
             Self::Throughput => "objects-per-second",
             Self::Requests => "requests",
             _ => "seconds",
@@ -114,6 +132,13 @@ impl Measure {
             self,
             Self::OverallLatency | Self::P50 | Self::P99 | Self::Mean
         )
+    }
+
+    /// True if the measure neither affects the result nor widens other intervals. A tolerance that names it opts in.
+    pub(super) fn is_informational(self, tolerances: &[Tolerance]) -> bool {
+        let is_named = |tolerance: &Tolerance| tolerance.measure == Some(self);
+        matches!(self, Self::Cores | Self::EtcdCpu | Self::Size | Self::Value)
+            && !tolerances.iter().any(is_named)
     }
 
     fn is_higher_better(self) -> bool {
@@ -240,6 +265,11 @@ pub(super) fn observations(report: &Report) -> Vec<Observation> {
     }
     collector.add_server_metrics(report);
     collector.add_controller_metrics(report);
+    for (name, measure, metric) in component_rows::from_report(report) {
+        if let Some(observation) = collector.add(&name, measure, metric.value, false) {
+            observation.is_lower_bound = is_lower_bound(metric, report);
+        }
+    }
     collector.0
 }
 
@@ -363,13 +393,20 @@ impl Collector {
                 observation.lag_bias = max_lag_bias(service + lag, service, lag);
             }
         }
+        self.add_response_size(name, &phase.overall);
         if phase.series.len() > 1 {
             for series in &phase.series {
                 let labels = format_labels(&series.labels);
                 let name = format!("{name}: {}{labels}", series.name);
                 self.add_response_times(&name, series, lags, false);
+                self.add_response_size(&name, series);
             }
         }
+    }
+
+    fn add_response_size(&mut self, name: &str, series: &Series) {
+        let bytes = series.received_bytes as f64 / series.succeeded as f64;
+        self.add(&format!("{name} response"), Measure::Size, bytes, false);
     }
 
     /// Adds the metrics with which a benchmark describes a controller. The peak queue depth is left out: it is often 0,
@@ -414,6 +451,9 @@ impl Collector {
         let named = |name: &'static str| metrics.iter().filter(move |metric| metric.name == name);
         if let Some(cpu) = own_traffic.server_cpu_per_request() {
             self.add("server: a request", Measure::Cpu, cpu, false);
+        }
+        if let Some(cpu) = own_traffic.etcd_cpu_per_request() {
+            self.add("server: per-request", Measure::EtcdCpu, cpu, false);
         }
         let mut peaks =
             named(metric::SERVER_MEMORY).filter(|metric| metric.label("when") == Some("max"));

@@ -59,6 +59,16 @@ impl<'a> OwnTraffic<'a> {
     /// Divides the server's CPU time by the run's requests. The server's own count is unsuitable: it includes cheap
     /// background requests, and cannot tell streaming lists from watches.
     pub(super) fn server_cpu_per_request(&self) -> Option<f64> {
+        self.per_request(self.metrics(metric::SERVER_CPU).map(|cpu| cpu.value).sum())
+    }
+
+    /// Several API servers may report the same etcd, so their values are not summed.
+    pub(super) fn etcd_cpu_per_request(&self) -> Option<f64> {
+        let cores = self.max(metric::SERVER_ETCD_CORES_USED)?;
+        self.per_request(cores * self.max(metric::SERVER_OBSERVED_TIME)?)
+    }
+
+    fn per_request(&self, seconds: f64) -> Option<f64> {
         let mut findings = self.report.findings.iter();
         let covers_other_requests =
             findings.any(|finding| OTHER_REQUESTS.contains(&finding.code.as_str()));
@@ -66,7 +76,6 @@ impl<'a> OwnTraffic<'a> {
         let may_overlap = self
             .metrics(metric::SERVER_CPU)
             .any(|cpu| cpu.label("runner").is_some());
-        let seconds: f64 = self.metrics(metric::SERVER_CPU).map(|cpu| cpu.value).sum();
         let sent = self.by_type.values().sum::<f64>() + self.unclassified;
         (sent > 0.0 && !covers_other_requests && !may_overlap).then(|| seconds / sent)
     }
@@ -127,10 +136,13 @@ impl<'a> OwnTraffic<'a> {
             .filter(|wait| wait.label("quantile") == Some("mean"))
             .filter(|wait| wait.label("executed") == Some("true"))
             .find(is_level)?;
-        let seconds = self
-            .metrics(metric::SERVER_OBSERVED_TIME)
-            .map(|time| time.value);
-        Some(length.value * seconds.reduce(f64::max)? / mean_wait.value)
+        Some(length.value * self.max(metric::SERVER_OBSERVED_TIME)? / mean_wait.value)
+    }
+
+    fn max(&self, name: &str) -> Option<f64> {
+        self.metrics(name)
+            .map(|metric| metric.value)
+            .reduce(f64::max)
     }
 
     fn metrics(&self, name: &str) -> impl Iterator<Item = &'a Metric> {

@@ -551,3 +551,52 @@ fn two_consecutive_runs_without_successful_requests_are_a_regression() {
         assert_eq!(result.outcome(), outcome, "{}", result.summary());
     }
 }
+
+#[test]
+fn informational_rows_decide_only_with_their_own_tolerance() {
+    let mut rng = NormalRng(3);
+    let plain = runs(10, 1, 0.02, 0.01, &mut rng);
+    let mut reports = plain.clone();
+    for (index, report) in (0..).zip(&mut reports) {
+        let factor = 1 + index / 5;
+        let load = &mut report.phases[0];
+        (load.overall.succeeded, load.overall.received_bytes) = (1000, factor * 100_000 + index);
+        load.series = vec![load.overall.clone()];
+        report.metrics = vec![
+            Metric::new("server_etcd_cores_used", factor as f64, "cores"),
+            Metric::new("server_observed_time", 10.0, "seconds"),
+        ];
+    }
+    let (before, after) = reports.split_at(5);
+    let general = [Tolerance {
+        measure: None,
+        fraction: 0.1,
+    }];
+    let comparison = compare(before, after, &general);
+    assert_eq!(
+        verdict(&comparison, "a response", Measure::Size),
+        Verdict::Increase
+    );
+    assert_eq!(
+        verdict(&comparison, "server: per-request", Measure::EtcdCpu),
+        Verdict::Increase
+    );
+    assert_eq!(comparison.outcome(), Outcome::Passed);
+    assert_eq!(history(&reports, &general).outcome(), Outcome::Passed);
+    let thresholds = |comparison: Comparison| {
+        comparison
+            .report(String::new(), std::time::UNIX_EPOCH)
+            .thresholds
+    };
+    assert_eq!(
+        thresholds(comparison),
+        thresholds(compare(&plain[..5], &plain[5..], &general))
+    );
+
+    let named = [Tolerance {
+        measure: Some(Measure::Size),
+        fraction: 0.1,
+    }];
+    assert_eq!(compare(before, after, &named).outcome(), Outcome::Failed);
+    assert_eq!(history(&reports, &named).outcome(), Outcome::Failed);
+}

@@ -54,7 +54,8 @@ pub(super) fn write(comparison: &Comparison, out: &mut Layout) {
 pub(super) fn summary_row(row: &Row) -> terminal_summary::Row {
     let tone = match row.verdict {
         Verdict::Missing | Verdict::Regression => Tone::Bad,
-        Verdict::MaskedBySendLag
+        Verdict::Increase
+        | Verdict::MaskedBySendLag
         | Verdict::Inconclusive(_)
         | Verdict::TooFewRuns
         | Verdict::MixedSampling => Tone::Caution,

@@ -13,6 +13,7 @@ fn infinite_confidence_bound_is_clamped_for_json() {
         critical_value: 1.0,
         verdict: Verdict::MaskedBySendLag,
         may_hide_regression: true,
+        is_informational: false,
         is_lower_bound: false,
     };
     let high = |row: &Row| {

@@ -84,7 +84,10 @@ impl History {
         if let Some(text) = describe("regression", &regressed.collect::<Vec<_>>()) {
             return text;
         }
-        let improved = self.trends.iter().filter(|trend| !trend.changes.is_empty());
+        let improved = self
+            .trends
+            .iter()
+            .filter(|trend| !trend.changes.is_empty() && !trend.last.is_informational);
         let improvement = describe("improvement", &improved.collect::<Vec<_>>());
         let inconclusive = self
             .trends

@@ -14,6 +14,7 @@ fn sparkline_marks_change_points_and_downsamples() {
         critical_value: 1.0,
         verdict: Verdict::Regression,
         may_hide_regression: false,
+        is_informational: false,
         is_lower_bound: false,
     };
     let render = |values: &[f64], run: usize| {

@@ -1,0 +1,47 @@
+//! Selects and names the metrics of observed components that are compared.
+
+use kperf_formats::report_names::MetricName;
+use kperf_report::{Metric, Report};
+use run_result::{named, names::metric};
+
+use super::Measure;
+use crate::{component_metrics::component_of, terminal_summary::number_format};
+
+/// The labels of values that describe only one step of a search, or one of several merged runs.
+const PARTIAL: [&str; 3] = ["part", "runner", "of_runners"];
+
+pub(super) fn from_report(report: &Report) -> impl Iterator<Item = (String, Measure, &Metric)> {
+    // An operator's controller has rows of its own.
+    let has_controller_rows = named(report, metric::CONTROLLER_PEAK_MEMORY).count() > 0;
+    report
+        .metrics
+        .iter()
+        .filter(|metric| PARTIAL.iter().all(|key| metric.label(key).is_none()))
+        .filter_map(move |metric| {
+            let component = component_of(metric, &report.metrics)?;
+            let (name, measure) = describe(metric)?;
+            let is_repeated = has_controller_rows && component == "controller";
+            (!is_repeated).then(|| (format!("{component}: {name}"), measure, metric))
+        })
+}
+
+fn describe(metric: &Metric) -> Option<(String, Measure)> {
+    let statistic = metric.label("statistic").unwrap_or_default();
+    let statistic = statistic.replace("max", "peak");
+    Some(match &MetricName(&metric.name) {
+        metric::COMPONENT_CPU => (statistic, Measure::Cores),
+        metric::COMPONENT_MEMORY => (statistic, Measure::Memory),
+        metric::COMPONENT_CPU_PER_REQUEST => ("per-request".to_owned(), Measure::Cpu),
+        metric::COMPONENT_CPU_PER_OBJECT => ("per-object".to_owned(), Measure::Cpu),
+        metric::COMPONENT_MEMORY_PER_OBJECT => ("per-object memory".to_owned(), Measure::Size),
+        // The buckets of a histogram are too coarse to compare percentiles.
+        metric::COMPONENT_METRIC if matches!(&*statistic, "mean" | "peak" | "rate") => {
+            let mut labels = metric.labels.clone();
+            let name = labels.remove("metric")?;
+            labels.retain(|key, _| !matches!(&**key, "component" | "statistic" | "bound"));
+            let labels = number_format::labels(&labels);
+            (format!("{name}{labels} {statistic}"), Measure::Value)
+        }
+        _ => return None,
+    })
+}
