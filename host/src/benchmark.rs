@@ -221,6 +221,7 @@ pub fn run(
     // A failed dry run prints only the reason for the failure.
     run.job.summary_on_stderr |= benchmark.is_dry_run() && !outcome.is_pass();
     // Finish after the cleanup, which gives Prometheus time to scrape the end of the run.
+    let components = run.job.observe.clone();
     let mut finished = run.finish(report, window, &conclusion_inputs, &stop, live);
     finished.missing_grants = host.session.gate().missing_grants();
     if benchmark.is_dry_run() {
@@ -233,7 +234,7 @@ pub fn run(
         finished.exit = Exit::Usage;
     }
     if let Some(dry_run) = dry_run.filter(|_| outcome.is_pass()) {
-        dry_run.report(&host, &stop)?;
+        dry_run.report(&host, &components, &stop)?;
     }
     Ok(finished)
 }

@@ -21,7 +21,7 @@ pub mod validation;
 use std::sync::Arc;
 
 use anyhow::Context as _;
-use kperf_cluster::access::authorization_gate::Access;
+use kperf_cluster::{access::authorization_gate::Access, observe::ComponentSpec};
 use kperf_runtime::{Plugin, World};
 
 use self::input_file::{PluginInput, Source};
@@ -35,11 +35,15 @@ pub use self::{
 pub use crate::run::prepared_run::Mode;
 use crate::{
     benchmark::Benchmark,
-    input::{common_keys::CommonKeys, format_detection::FileKind, profile::Problem},
+    input::{
+        common_keys::{CommonKeys, Components},
+        format_detection::FileKind,
+        profile::Problem,
+    },
     load_driver::setup::Setup,
     output::live_progress::LiveView,
-    plugins::{Plugins, suggest_only},
-    process::exit_code::{Exit, ExitError, OrExit as _},
+    plugins::{Plugins, file_access::FileAccess, suggest_only},
+    process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     run::prepared_run::Job,
     server_metrics::prometheus::PrometheusSource,
 };
@@ -146,8 +150,42 @@ impl<'a> Resolver<'a> {
             .or_exit(Exit::Plugin)
     }
 
+    fn components(
+        &mut self,
+        common: &CommonKeys,
+        files: &FileAccess,
+    ) -> Result<Vec<ComponentSpec>, ExitError> {
+        let request = self.request;
+        let mut components = Components::default();
+        if let (Some(_), Some(document)) = (&common.observe, &common.document) {
+            components
+                .add_list(document, files, request.load.lenient)
+                .or_exit(Exit::Usage)?;
+        }
+        for text in &request.observe {
+            components
+                .add_flag(text, request.files.as_deref())
+                .or_exit(Exit::Usage)?;
+        }
+        for (token, problem) in components.external_tokens {
+            // `validate` has no `--allow-token`.
+            if request.mode == Mode::Validate {
+                components.warnings.push(problem);
+            } else if !request.allowed_tokens.contains(&token) {
+                bail_usage!("{problem}");
+            }
+        }
+        self.warn_all(&components.warnings);
+        Ok(components.specs)
+    }
+
     /// Combines the common keys of a file with the flags of the request.
-    fn job(&mut self, common: &CommonKeys, mut setup: Setup) -> Result<Job, ExitError> {
+    fn job(
+        &mut self,
+        common: &CommonKeys,
+        files: &FileAccess,
+        mut setup: Setup,
+    ) -> Result<Job, ExitError> {
         let request = self.request;
         let mut access = Access::for_user_profile([&common.grants[..], &request.grants].concat());
         access.policy.enforces_baseline = request.enforces_baseline;
@@ -171,6 +209,7 @@ impl<'a> Resolver<'a> {
             cleanup: request.cleanup,
             deletes_load_objects: request.deletes_load_objects,
             server: request.server,
+            observe: self.components(common, files)?,
             prometheus: prometheus.transpose().or_exit(Exit::Usage)?,
             timeout: request.timeout,
             thresholds,

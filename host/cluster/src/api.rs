@@ -42,8 +42,8 @@ pub use manifest::Manifest;
 pub use pagination::ListLimits;
 pub(crate) use pagination::Pager;
 pub use request::{FIELD_MANAGER, PatchType, PreparedRequest, Scope};
-pub use resource_path::is_namespace_name;
-pub(crate) use resource_path::{is_label_value, is_resource_name};
+pub(crate) use resource_path::is_resource_name;
+pub use resource_path::{is_label_value, is_namespace_name};
 pub use retry::{Idempotent, RetryPolicy, is_retryable};
 
 use discovery::Discovery;

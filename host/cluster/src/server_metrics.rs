@@ -36,6 +36,6 @@ pub use error::ScrapeError;
 pub use histogram::{BoundSide, Buckets, QuantileEstimate};
 pub use instance_discovery::{Origin, Resolve, SystemResolver};
 pub use kernel_cpu_stats::CpuTimes;
-pub use prometheus_parser::MetricsParseError;
+pub use prometheus_parser::{MetricsParseError, parse_labels};
 pub use scrape::{Scrape, ScrapeFailure, Scraper};
 pub use snapshot::{Gauges, InstanceSample};

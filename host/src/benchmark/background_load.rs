@@ -353,6 +353,10 @@ fn parse_profile(
             "a plugin's profile cannot contain `setup`; a benchmark creates objects with `create` or a bulk operation",
         ));
     }
+    if parsed.profile.common.observe.is_some() {
+        let reason = "a plugin's profile cannot contain `observe`; use --observe";
+        return Err(invalid_load(name, reason));
+    }
     if !parsed.profile.common.grants.is_empty() {
         return Err(invalid_load(
             name,

@@ -11,6 +11,7 @@ use std::{
 use kperf_cluster::{
     Operation,
     access::grant::{Grant, Verb},
+    observe::ComponentSpec,
     run_preview::Intents,
 };
 use kperf_engine::StopSignal;
@@ -185,7 +186,12 @@ impl DryRun {
     }
 
     /// Prints the plans of the declared loads, the affected objects and the missing permissions.
-    pub(super) fn report(self, host: &Host, stop: &StopSignal) -> Result<(), ExitError> {
+    pub(super) fn report(
+        self,
+        host: &Host,
+        components: &[ComponentSpec],
+        stop: &StopSignal,
+    ) -> Result<(), ExitError> {
         let Declarations {
             mut intents, loads, ..
         } = self
@@ -210,6 +216,7 @@ impl DryRun {
             add_grants(&mut intents, &self.grants);
         }
         host.setup.add_intents(&mut intents);
+        dry_run_preview::print_components(components, &mut intents);
         let preview = self
             .cluster
             .as_ref()

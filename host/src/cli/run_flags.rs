@@ -88,6 +88,8 @@ impl CommonArgs {
             placement: self.placement.placement(&self.target)?,
             runners: None,
             server: self.server.scrape_schedule()?,
+            observe: self.server.observe.clone(),
+            allowed_tokens: self.server.allow_token.clone(),
             prometheus: self.prometheus.access(),
             queries_file: self.prometheus.queries.clone(),
             cleanup: self.cleanup.options(),

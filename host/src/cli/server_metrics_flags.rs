@@ -1,4 +1,4 @@
-//! Flags that control scraping of API server metrics.
+//! Flags that control the scraping of the API server and other components.
 
 use std::time::Duration;
 
@@ -24,6 +24,15 @@ pub struct ServerArgs {
     /// Also scrape at this interval during the run, at most ten times per second. Each scrape prints a line on stderr.
     #[arg(long, value_name = "TIME", value_parser = parse_interval, hide_short_help = true)]
     pub server_metrics_interval: Option<Duration>,
+    /// Record the CPU, memory and metrics of a component.
+    ///
+    /// COMPONENT is NAME=URL, NAME=pods:NAMESPACE/SELECTOR, NAME=service:NAMESPACE/NAME:PORT, an entry of the key
+    /// `observe` as a YAML mapping in braces, or a file with a list of entries. Repeatable.
+    #[arg(long, value_name = "COMPONENT", hide_short_help = true)]
+    pub observe: Vec<String>,
+    /// Allow `observe` in a file to send a service account's token to a host: NAMESPACE/NAME=https://HOST:PORT. Repeatable.
+    #[arg(long, value_name = "ACCOUNT=URL", hide_short_help = true)]
+    pub allow_token: Vec<String>,
 }
 
 /// When to scrape server metrics.

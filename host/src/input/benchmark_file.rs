@@ -84,7 +84,10 @@ pub fn file_schema(manifest: &PluginManifest) -> Value {
     else {
         return file;
     };
-    for key in COMMON_KEYS {
+    for key in COMMON_KEYS
+        .iter()
+        .filter(|key| !is_plugin_key(manifest, key.name))
+    {
         let mut property = schema::property(key);
         if let Some(default) = properties.get(key.name).and_then(|own| own.get("default")) {
             property["default"] = default.clone();
@@ -105,6 +108,11 @@ pub fn file_schema(manifest: &PluginManifest) -> Value {
         );
     }
     file
+}
+
+/// A plugin may be older than the common key `observe`, and have its own key of that name.
+fn is_plugin_key(manifest: &PluginManifest, common_key: &str) -> bool {
+    common_key == "observe" && !manifest.config_schema["properties"][common_key].is_null()
 }
 
 /// Describes an optional key as the schemas of plugins do: null is allowed, and there is no default to fill in.
@@ -173,8 +181,9 @@ fn split_all_keys(
             .chain([written.to_string()]);
         texts.any(|text| used_in(&text, &variables.values).contains(name))
     })?;
-    let mut file = split(&document, variables, |key| {
-        Some(if key == "setup" { setup_key } else { key })
+    let mut file = split(&document, variables, |key| match key {
+        "setup" => Some(setup_key),
+        _ => (!is_plugin_key(plugin.manifest(), key)).then_some(key),
     })?;
     if let Value::Object(config) = &mut file.config {
         // A title may consist of a numeric variable.
@@ -294,7 +303,9 @@ fn default_document(plugin: &Plugin, opt_in: &CommonKeysOptIn) -> Document {
     let mut config = plugin.default_config();
     if let Value::Object(keys) = &mut config {
         keys.retain(|name, _| {
-            !opt_in.aliases.contains_key(name) && COMMON_KEYS.iter().all(|key| key.name != name)
+            let is_common = COMMON_KEYS.iter().any(|key| key.name == name);
+            !opt_in.aliases.contains_key(name) && !is_common
+                || is_plugin_key(plugin.manifest(), name)
         });
     }
     Document::from_json(&config, Path::new(&plugin.manifest().name))

@@ -2,6 +2,7 @@
 //! plugin gets only its own keys.
 
 mod grants;
+mod observe;
 mod setup_entry;
 mod thresholds;
 
@@ -12,11 +13,12 @@ use kperf_results::threshold::ThresholdSpec;
 use serde_json::{Map, Value};
 
 pub use self::{
+    observe::{Components, OBSERVE_KEYS, read_component, substitute_run_scope},
     setup_entry::{ManifestSource, Readiness, SETUP_KEYS, SetupEntry, SetupObjects},
     thresholds::THRESHOLD_KEYS,
 };
 use super::{
-    document::{Document, FieldReader, Problem},
+    document::{Document, FieldReader, Problem, get_non_null},
     keys::{Key, keys},
     variables::ResolvedVariables,
 };
@@ -27,6 +29,8 @@ pub const COMMON_KEYS: &[Key] = keys! {
     "variables": Map(&Any);
     /// Objects that are created in order before the measurement, and deleted after it.
     "setup": List(&Mapping(SETUP_KEYS));
+    /// Up to 32 components whose CPU, memory and metrics are recorded during the measurement.
+    "observe": List(&Mapping(OBSERVE_KEYS));
     /// Pass/fail thresholds: expressions such as `response p99 < 1s`, or mappings with options.
     "thresholds": List(&AnyOf(&[String, Mapping(THRESHOLD_KEYS)]));
     /// API requests that third-party plugins may send, as `VERBS:RESOURCE[.GROUP][@NAMESPACE]`, such as `list:pods`.
@@ -41,6 +45,8 @@ pub struct CommonKeys {
     pub variable_facts: Vec<(String, String)>,
     /// The objects to create before the measurement. Their manifests still refer to the variables.
     pub setup: Vec<SetupEntry>,
+    /// As written. [`Components`] reads the entries from `document`, once the access to files is known.
+    pub observe: Option<serde_yaml::Value>,
     pub thresholds: Vec<ThresholdSpec>,
     /// The API requests that third-party plugins may make.
     pub grants: Vec<Grant>,
@@ -64,6 +70,7 @@ impl CommonKeys {
             variables: variables.values,
             variable_facts: variables.facts,
             setup: written_name("setup").map_or_else(Vec::new, |key| reader.setup(top, key)),
+            observe: written_name("observe").and_then(|key| get_non_null(top, key).cloned()),
             thresholds: reader.thresholds("", top),
             grants: reader.grants(top),
             document: Some(Arc::new(document.clone())),

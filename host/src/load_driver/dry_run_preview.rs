@@ -8,6 +8,7 @@
 //!
 //! All output goes to standard error.
 
+mod components;
 pub mod countdown;
 mod plan;
 mod request_sampling;
@@ -23,6 +24,7 @@ use std::{
 };
 
 use anyhow::{Context as _, anyhow};
+pub use components::print_components;
 use kperf_cluster::{
     api::{Code, json_accessors::full_name},
     run_preview::{AffectedObject, Effect, Evidence, Inspector, Intents},

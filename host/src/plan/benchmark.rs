@@ -70,7 +70,7 @@ impl Resolver<'_> {
         }
         let setup =
             Setup::for_benchmark(plugin, &file.common, &files, self.request.namespace.clone())?;
-        Ok((self.job(&file.common, setup)?, file))
+        Ok((self.job(&file.common, &files.for_host(), setup)?, file))
     }
 
     pub(super) fn new_benchmark(

@@ -179,7 +179,11 @@ impl Resolver<'_> {
         }
         let resolved = profile.resolve().or_exit(Exit::Usage)?;
         self.warn_all(&resolved.warnings);
-        let mut job = self.job(&profile.common, Setup::from_profile(&profile)?)?;
+        let mut job = self.job(
+            &profile.common,
+            &profile.files(),
+            Setup::from_profile(&profile)?,
+        )?;
         let mut phases = prepare_phases(&profile, &resolved, &mut self.plugins)?;
         if schedule == Schedule::Generator
             && profile.flags.total.is_none()

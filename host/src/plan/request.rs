@@ -39,6 +39,8 @@ pub struct RunRequest {
     pub runners: Option<u32>,
     pub thresholds: Vec<ThresholdSpec>,
     pub server: ServerMetrics,
+    pub observe: Vec<String>,
+    pub allowed_tokens: Vec<String>,
     pub prometheus: Option<ClientConfig>,
     pub queries_file: Option<PathBuf>,
     pub cleanup: CleanupOptions,

@@ -67,8 +67,6 @@ impl GroupRequest {
                     "duplicate runner group name {name}; set a different `name` in one of the files"
                 );
             }
-            let mut job = self.job(&mut resolver, &name, &file.profile.common)?;
-            job.deletes_load_objects |= file.profile.cleanup;
             if is_untrusted(uri) {
                 check_untrusted_file(&file, &self.run.grants, options)
                     .with_context(|| text.clone())
@@ -78,6 +76,9 @@ impl GroupRequest {
             } else {
                 file.profile.set_files_directory(self.run.files.as_deref());
             }
+            let files = file.profile.files();
+            let mut job = self.job(&mut resolver, &name, &file.profile.common, &files)?;
+            job.deletes_load_objects |= file.profile.cleanup;
             if launcher.supervision == Supervision::Detached {
                 check_detached(&file, &job)?;
             }
@@ -117,7 +118,8 @@ impl GroupRequest {
         let mut resolver = Resolver::new(&self.run, self.run.new_plugins()?, warn);
         let mut jobs = Vec::with_capacity(groups.len());
         for group in groups {
-            let job = self.job(&mut resolver, &group.name, &CommonKeys::default())?;
+            let (common, files) = (CommonKeys::default(), FileAccess::none());
+            let job = self.job(&mut resolver, &group.name, &common, &files)?;
             jobs.push((group, job));
         }
         report_results(&connection, jobs, live)
@@ -128,6 +130,7 @@ impl GroupRequest {
         resolver: &mut Resolver<'_>,
         group: &str,
         common: &CommonKeys,
+        files: &FileAccess,
     ) -> Result<Job, ExitError> {
         let mut selection = self.outputs.clone();
         for output in &mut selection.outputs {
@@ -136,7 +139,7 @@ impl GroupRequest {
         Ok(Job {
             outputs: selection.prepare(&mut resolver.plugins)?,
             // The set-up depends on the run ID, so it is part of the prepared group.
-            ..resolver.job(common, Setup::default())?
+            ..resolver.job(common, files, Setup::default())?
         })
     }
 
@@ -169,6 +172,8 @@ fn check_detached(file: &GroupFile, job: &Job) -> Result<(), ExitError> {
         (in_file("`cleanup: true`"), "delete the load's objects")
     } else if job.deletes_load_objects {
         ("--cleanup".to_owned(), "delete the load's objects")
+    } else if !job.observe.is_empty() {
+        ("`observe`".to_owned(), "poll the components")
     } else if let Some(threshold) = job
         .thresholds
         .iter()
@@ -188,7 +193,7 @@ fn check_detached(file: &GroupFile, job: &Job) -> Result<(), ExitError> {
 }
 
 /// Checks a group file from a ConfigMap, which is untrusted because others may have written it. Its grants and image
-/// must be confirmed by flags, and it must not set a service account or a set-up.
+/// must be confirmed by flags, and it must not set a service account, a set-up or `observe`.
 fn check_untrusted_file(
     file: &GroupFile,
     granted: &[Grant],
@@ -204,6 +209,11 @@ fn check_untrusted_file(
         bail!(
             "the runner group file in the ConfigMap has a `setup`, which would be applied with your credentials; to allow \
              this, save the file locally and pass its path to --runnergroup"
+        );
+    }
+    if file.profile.common.observe.is_some() {
+        bail!(
+            "the runner group file in the ConfigMap has `observe`, which would send requests from this machine; use --observe instead"
         );
     }
     let requested = file.grants.iter().chain(&file.profile.common.grants);

@@ -26,7 +26,7 @@ use crate::{
         kind_discovery, object_hints, phases::check_shards, prepare_phases::prepare_phases,
         setup::Setup,
     },
-    plugins::shorthands,
+    plugins::{file_access::FileAccess, shorthands},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     run::{PlannedLoad, prepared_run::Job},
 };
@@ -157,6 +157,7 @@ impl Resolver<'_> {
             self.request.namespace.clone(),
         )?;
         job.setup.set_seed(job.seed)?;
+        job.observe = self.components(&file.common, &input.files)?;
         *content = file.config;
         Ok(())
     }
@@ -207,7 +208,10 @@ impl Resolver<'_> {
             );
         }
         let setup = Setup::in_namespace(request.namespace.clone());
-        Ok((self.job(&CommonKeys::default(), setup)?, workload))
+        Ok((
+            self.job(&CommonKeys::default(), &FileAccess::none(), setup)?,
+            workload,
+        ))
     }
 
     fn operator_steps(
@@ -256,7 +260,11 @@ impl Resolver<'_> {
         self.assign_scope(&mut profile);
         // Validate the profile here, because errors from the plugin cannot include line numbers.
         let resolved = profile.resolve().or_exit(Exit::Usage)?;
-        let job = self.job(&profile.common, Setup::from_profile(&profile)?)?;
+        let job = self.job(
+            &profile.common,
+            &profile.files(),
+            Setup::from_profile(&profile)?,
+        )?;
         let phases = prepare_phases(&profile, &resolved, &mut self.plugins)?;
         check_shards(None, resolved.conns, &phases, false)?;
         // With `--grow`, steps have more metrics than those of the load.
@@ -277,6 +285,7 @@ impl Resolver<'_> {
         profile.flags = request.load.spec.clone();
         let resolved = profile.resolve().or_exit(Exit::Usage)?;
         profile.common.setup.clear();
+        profile.common.observe = None;
         profile.common.grants.clear();
         let text = profile.to_yaml(&resolved).or_exit(Exit::Failure)?;
         let profile = profile::yaml_to_json(&text).or_exit(Exit::Failure)?;

@@ -4,6 +4,7 @@ use kperf_engine::StopSignal;
 
 use super::prepared_run::Job;
 use crate::{
+    input::common_keys::substitute_run_scope,
     load_driver::{
         dry_run_preview::{self, Preview},
         kind_discovery::{self, UnknownKind},
@@ -41,6 +42,9 @@ pub fn preview_load(job: &Job, phases: &[PreparedPhase]) -> Result<(), ExitError
     job.setup.print_plan();
     let mut intents = dry_run_preview::print_plan("plan:", phases, cluster.is_some());
     job.setup.add_intents(&mut intents);
+    let (mut components, run) = (job.observe.clone(), job.setup.run_id().unwrap_or_default());
+    substitute_run_scope(&mut components, job.setup.namespace(), run)?;
+    dry_run_preview::print_components(&components, &mut intents);
     let preview =
         cluster.map(|cluster| Preview::query(&cluster, &intents, &job.setup, &StopSignal::new()));
     dry_run_preview::print_dry_run(preview.transpose()?.as_ref(), &intents);

@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use kperf_cluster::access::{authorization_gate::Access, load_objects::Containers};
+use kperf_cluster::{
+    access::{authorization_gate::Access, load_objects::Containers},
+    observe::ComponentSpec,
+};
 use kperf_engine::config::EngineConfig;
 use kperf_results::threshold::ThresholdSpec;
 
@@ -48,6 +51,8 @@ pub struct Job {
     /// Whether the objects that loads create outside the run's own namespaces are deleted too.
     pub deletes_load_objects: bool,
     pub server: ServerMetrics,
+    /// Names may contain `$namespace` and `$run` until the run starts.
+    pub observe: Vec<ComponentSpec>,
     /// Prometheus queries about the run.
     pub prometheus: Option<PrometheusSource>,
     /// Time limit of the load or the benchmark, if any.
@@ -83,6 +88,7 @@ impl Job {
             cleanup: CleanupOptions::default(),
             deletes_load_objects: false,
             server: ServerMetrics::Off,
+            observe: Vec::new(),
             prometheus: None,
             timeout: None,
             thresholds: Vec::new(),

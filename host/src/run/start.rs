@@ -10,6 +10,7 @@ use kperf_results::{
 use kperf_runtime::Plugin;
 
 use crate::{
+    input::common_keys::substitute_run_scope,
     load_driver::phases::LoadSettings,
     load_driver::required_grants,
     output::{live_progress::LiveView, run_exporters::Exporters},
@@ -44,6 +45,7 @@ impl Run {
         let seed = job.seed.unwrap_or_else(run_id::random_seed);
         let id = id.or_else(|| job.setup.run_id().map(str::to_owned));
         let id = id.unwrap_or_else(|| run_id::new(start, seed));
+        substitute_run_scope(&mut job.observe, job.setup.namespace(), &id)?;
         job.setup.set_pod_security(&job.access.policy)?;
         let granted = required_grants::format_grants(&job.access.policy.grants);
         // Respect `disable-compression` in the kubeconfig.

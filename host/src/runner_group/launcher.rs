@@ -16,7 +16,10 @@ use super::{
     prepare, start_in_cluster, start_locally, unique_name,
 };
 use crate::{
-    input::profile::{GroupFile, Profile},
+    input::{
+        common_keys::substitute_run_scope,
+        profile::{GroupFile, Profile},
+    },
     load_driver::{dry_run_preview::countdown, required_grants},
     output::live_progress::LiveView,
     plugins::Plugins,
@@ -148,7 +151,9 @@ impl Launcher {
             Site::Cluster { .. } => &self.target,
         })?;
         let mut runs = Vec::with_capacity(jobs.len());
-        for (group, job) in groups.iter().zip(jobs) {
+        for (group, mut job) in groups.iter().zip(jobs) {
+            let namespace = group.setup.namespace();
+            substitute_run_scope(&mut job.observe, namespace, group.run().as_str())?;
             runs.push(Run::start(
                 job,
                 connection.resolved.clone(),

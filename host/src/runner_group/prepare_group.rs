@@ -151,8 +151,9 @@ pub fn prepare(
     // Check the cheap settings first: opening thousands of generators takes long.
     let mut profile = file.profile.clone();
     let mut components = collect_components(&mut profile, plugins)?;
-    // The set-up, thresholds and grants are for the whole group, not for each runner.
+    // The set-up, observation, thresholds and grants are for the whole group, not for each runner.
     profile.common.setup.clear();
+    profile.common.observe = None;
     profile.common.thresholds.clear();
     if file
         .profile

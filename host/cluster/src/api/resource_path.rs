@@ -98,7 +98,7 @@ pub(crate) fn is_resource_name(text: &str) -> bool {
 }
 
 /// Returns whether `text` is a valid, non-empty label value.
-pub(crate) fn is_label_value(text: &str) -> bool {
+pub fn is_label_value(text: &str) -> bool {
     let is_alphanumeric = |c: char| c.is_ascii_alphanumeric();
     text.len() <= 63
         && text.starts_with(is_alphanumeric)

@@ -155,7 +155,7 @@ fn parse_line(
 type Labels<'a> = Vec<(&'a str, Cow<'a, str>)>;
 
 /// Returns the labels and the text after the closing brace.
-fn parse_labels(mut text: &str) -> Result<(Labels<'_>, &str), String> {
+pub fn parse_labels(mut text: &str) -> Result<(Labels<'_>, &str), String> {
     let mut labels = Vec::with_capacity(12);
     loop {
         if let Some(after) = strip_delimiter(b'}', text) {

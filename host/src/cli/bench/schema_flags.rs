@@ -19,7 +19,7 @@ use crate::{
 };
 
 /// Released plugins may have keys with the names of these flags. The flag of `bench` then gets the prefix `host-`.
-const YIELDING_FLAGS: [&str; 2] = ["cleanup", "variables"];
+const YIELDING_FLAGS: [&str; 4] = ["allow-token", "cleanup", "observe", "variables"];
 
 /// Builds the `bench NAME` command from the common flags and the scenario's configuration schema.
 pub fn command(name: &str, summary: &str, schema: &Value) -> Command {
@@ -37,7 +37,7 @@ pub fn command(name: &str, summary: &str, schema: &Value) -> Command {
     let command = BenchFlags::augment_args(command)
         .mut_arg("variables", |arg| arg.alias(None))
         .mut_args(|arg| {
-            let id = arg.get_id().to_string();
+            let id = arg.get_id().as_str().replace('_', "-");
             if YIELDING_FLAGS.contains(&&*id) && flags.iter().any(|flag| flag.long == id) {
                 arg.long(format!("host-{id}"))
             } else {

@@ -7,6 +7,7 @@ fn server_metrics_off_conflicts_with_scrape_interval() {
         ServerArgs {
             server_metrics,
             server_metrics_interval: seconds.map(Duration::from_secs),
+            ..ServerArgs::default()
         }
         .scrape_schedule()
     };

@@ -50,6 +50,9 @@ impl Profile {
             let entries: Vec<_> = self.common.setup.iter().map(SetupEntry::to_json).collect();
             top.insert("setup".into(), serde_yaml::to_value(entries)?);
         }
+        if let Some(entries) = &self.common.observe {
+            top.insert("observe".into(), entries.clone());
+        }
         if self.cleanup {
             top.insert("cleanup".into(), true.into());
         }

@@ -1,0 +1,132 @@
+//! Reads `observe` and the values of `--observe`. Errors never quote a URL, which may contain credentials.
+
+mod address;
+mod entry;
+
+use std::path::Path;
+
+use kperf_cluster::observe::ComponentSpec;
+use kperf_text::file::{self, Kind};
+use serde_json::{Value, json};
+
+pub use self::{address::substitute_run_scope, entry::OBSERVE_KEYS};
+use crate::{
+    input::document::{Document, FieldReader, Problem, ProfileError, source_map::item_path},
+    plugins::file_access::FileAccess,
+};
+
+const MAX_COMPONENTS: usize = 32;
+const FLAG: &str = "--observe";
+const FLAG_SYNTAX: &str = "expected NAME=URL, NAME=pods:NAMESPACE/SELECTOR, NAME=service:NAMESPACE/NAME:PORT, \
+    NAME=pod:NAMESPACE/NAME:PORT, a YAML mapping in braces, or a file";
+
+/// The components of a run, from all of its files and flags.
+#[derive(Default)]
+pub struct Components {
+    pub specs: Vec<ComponentSpec>,
+    /// For each token that a file sends to a URL: the value of `--allow-token`, and the error without that flag.
+    pub external_tokens: Vec<(String, Problem)>,
+    pub warnings: Vec<Problem>,
+}
+
+/// Reads one entry of `observe` that a plugin provides.
+pub fn read_component(
+    entry: &Value,
+    files: &FileAccess,
+) -> Result<Vec<ComponentSpec>, ProfileError> {
+    let document = Document::from_json(entry, Path::new("component"));
+    let mut components = Components::default();
+    components.add_entry(&document, files)?;
+    if !components.external_tokens.is_empty() {
+        return Err(document
+            .problem("serviceAccount", "cannot be combined with `url`")
+            .into());
+    }
+    Ok(components.specs)
+}
+
+impl Components {
+    /// Reads a document that is a list of entries, or has the key `observe`.
+    pub fn add_list(
+        &mut self,
+        document: &Document,
+        files: &FileAccess,
+        lenient: bool,
+    ) -> Result<(), ProfileError> {
+        let (path, list) = match document.value.get("observe") {
+            Some(list) => ("observe", list),
+            None => ("", &document.value),
+        };
+        let Some(items) = list.as_sequence() else {
+            return Err(document
+                .problem(
+                    path,
+                    "must be a list of components such as `{name: etcd, url: URL}`",
+                )
+                .into());
+        };
+        let mut reader = FieldReader::new(document, lenient);
+        reader.warnings.clear();
+        for (index, item) in items.iter().enumerate() {
+            reader.component(&item_path(path, index), item, files, self);
+        }
+        self.finish(reader)
+    }
+
+    /// Reads a value of `--observe`. `directory` is the value of `--files`.
+    pub fn add_flag(&mut self, text: &str, directory: Option<&Path>) -> Result<(), ProfileError> {
+        let path = Path::new(text);
+        let document = if text.trim_start().starts_with('{') {
+            Document::parse(text, Path::new(FLAG), false)?
+        } else if path.exists() || !text.contains(['=', ':']) {
+            let document = Document::parse(&file::read(path, Kind::CONFIGURATION)?, path, false)?;
+            return self.add_list(
+                &document,
+                &FileAccess::new(directory, Some(path), true),
+                false,
+            );
+        } else {
+            let entry =
+                expand_shorthand(text).ok_or_else(|| Problem::without_file(FLAG, FLAG_SYNTAX))?;
+            Document::from_json(&entry, Path::new(FLAG))
+        };
+        // The command line needs no confirmation.
+        let tokens_of_files = self.external_tokens.len();
+        self.add_entry(&document, &FileAccess::new(directory, None, true))?;
+        self.external_tokens.truncate(tokens_of_files);
+        Ok(())
+    }
+
+    fn add_entry(&mut self, document: &Document, files: &FileAccess) -> Result<(), ProfileError> {
+        let mut reader = FieldReader::new(document, false);
+        reader.component("", &document.value, files, self);
+        self.finish(reader)
+    }
+
+    fn finish(&mut self, mut reader: FieldReader<'_>) -> Result<(), ProfileError> {
+        if self.specs.iter().filter(|spec| spec.has_usage()).count() > MAX_COMPONENTS {
+            reader.add_problem(
+                "",
+                format!("a run can observe at most {MAX_COMPONENTS} components"),
+            );
+        }
+        if !reader.problems.is_empty() {
+            return Err(ProfileError::new(reader.problems));
+        }
+        self.warnings.extend(reader.warnings);
+        Ok(())
+    }
+}
+
+fn expand_shorthand(text: &str) -> Option<Value> {
+    let (name, address) = text.split_once('=')?;
+    match address.split_once(':')? {
+        ("http" | "https", _) => Some(json!({"name": name, "url": address})),
+        (key @ ("service" | "pod"), object) => Some(json!({"name": name, key: object})),
+        ("pods", pods) => {
+            let (namespace, selector) = pods.split_once('/').unwrap_or((pods, ""));
+            Some(json!({"name": name, "pods": {"namespace": namespace, "selector": selector}}))
+        }
+        _ => None,
+    }
+}
