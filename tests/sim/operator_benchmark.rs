@@ -527,3 +527,17 @@ fn interrupted_run_keeps_its_samples_requests_and_metrics() {
     assert!(report["overall"]["succeeded"].as_u64() >= Some(20));
     assert!(metric(&report, "controller_peak_memory", &[]).is_some());
 }
+
+#[test]
+fn html_report_plots_created_ready_and_pending_objects() {
+    let testbed = Testbed::new();
+    let _controller = testbed.start_controller(Behaviour::GenerationInStatus);
+    testbed.run("run", &["--output", "html=r.html"], 0);
+    let page = fs::read_to_string(testbed.kperf.path("r.html")).unwrap();
+    for (line, last) in [("created", COUNT), ("ready", COUNT), ("pending", 0)] {
+        let start = format!(r#"data-name="{line}" data-values=""#);
+        let values = page.split_once(&start).expect(line).1.split('"').next();
+        let last_value = values.unwrap().lines().last().unwrap();
+        assert_eq!(last_value, last.to_string(), "{line}");
+    }
+}

@@ -186,6 +186,7 @@ impl QueryResults {
         }
         report.metrics.extend(self.metrics);
         report.findings.extend(self.findings);
+        self.timeline.add_to(report);
         QueryThresholds {
             required: self.thresholds,
             warn_only: self.warn_only,

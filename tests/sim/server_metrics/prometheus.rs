@@ -76,6 +76,20 @@ fn serve(stream: TcpStream, post_status: Option<&str>) {
             values[150] = "999";
             vector(&values)
         }
+        // Pod `n` has the value `n` every 10 s from 2026-01-01T00:00:00Z, with one spike and one gap.
+        "range" => {
+            let series = (0..20).map(|pod| {
+                let values = (0..300).chain(400..720).map(|index| {
+                    let value = if index == 101 { 50 * pod } else { pod };
+                    (1_767_225_600 + 10 * index, value.to_string())
+                });
+                serde_json::json!({"metric": {"pod": format!("<pod-{pod}>")}, "values": Vec::from_iter(values)})
+            });
+            let data =
+                serde_json::json!({"resultType": "matrix", "result": Vec::from_iter(series)});
+            let response = serde_json::json!({"status": "success", "data": data});
+            ("200 OK", response.to_string())
+        }
         "infinite" => vector(&["+Inf"]),
         "wrong" => error("400 Bad Request", "bad_data"),
         "slow" => error("503 Service Unavailable", "timeout"),
@@ -122,6 +136,41 @@ fn thresholds_evaluate_all_time_series_even_if_report_truncates_them() {
     let warning = finding(&report, "prometheus/limit");
     assert!(warning.is_some_and(|message| message.contains("was 999")));
     assert_eq!(report["metrics"].as_array().unwrap().len(), 100);
+}
+
+#[test]
+fn charts_the_top_series_of_range_queries_with_their_peaks_and_gaps() {
+    let (kperf, url) = (kperf!(), start_prometheus());
+    let queries = "queries:\n  - {name: depth, expr: range, aggregate: avg, step: 10s}\n  - {name: instant, expr: up}\n";
+    kperf.write("queries.yaml", queries);
+    let command = format!(
+        "audit --prometheus {url} --queries queries.yaml --start 2026-01-01T00:00:00Z --end 2026-01-01T02:00:00Z \
+         --output json=a.json --output html=a.html"
+    );
+    kperf
+        .run(&Vec::from_iter(command.split(' ')))
+        .assert_exit_code(0);
+    let report = kperf.json("a.json");
+    assert_eq!(
+        metric(&report, "depth", &[("pod", "<pod-1>")]),
+        Some(669.0 / 620.0)
+    );
+    let timeline = report["documents"][0]["text"].as_str().unwrap();
+    let timeline: serde_json::Value = serde_json::from_str(timeline).unwrap();
+    assert_eq!(timeline["series"].as_array().unwrap().len(), 8);
+    assert_eq!(
+        timeline["series"][0]["points"].as_array().unwrap().len(),
+        240
+    );
+
+    let page = std::fs::read_to_string(kperf.path("a.html")).unwrap();
+    let mut elements = page.split('<');
+    let line = elements
+        .find(|element| element.contains(r#"data-name="&lt;pod-19&gt;""#))
+        .unwrap();
+    assert!(line.contains("\n950\n"), "{line}");
+    assert_eq!(line.matches('M').count(), 2, "{line}");
+    assert!(page.contains("Only the top 8 series"), "{page}");
 }
 
 #[test]

@@ -10,6 +10,7 @@ use super::{
 };
 use kperf_formats::report_names::FindingCode;
 use kperf_results::{names::code, threshold::ThresholdSpec};
+use run_result::time_series::{Point, TimeSeries, Timeline};
 
 use crate::process::shutdown;
 
@@ -20,6 +21,9 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Maximum number of series per query in the report. Thresholds are evaluated on all series.
 const MAX_SERIES: usize = 100;
+/// Maximum number of series whose points are in the report: per query, and in total if that leaves one per query.
+const MAX_PLOTTED_PER_QUERY: usize = 8;
+const MAX_PLOTTED: usize = 100;
 /// Prometheus rejects range queries with more points.
 const MAX_POINTS: u32 = 10_000;
 
@@ -49,6 +53,8 @@ pub struct QueryResults {
     pub metrics: Vec<report::Metric>,
     /// Series beyond [`MAX_SERIES`]. Thresholds apply to them, but the report omits them.
     pub unreported_metrics: Vec<report::Metric>,
+    /// The values of range queries over time.
+    pub timeline: Timeline,
     /// Thresholds that determine the exit code.
     pub thresholds: Vec<ThresholdSpec>,
     /// Thresholds that only cause a warning.
@@ -219,6 +225,10 @@ pub(super) async fn run_queries(
         while let [query, rest @ ..] = pending {
             let response = send(client, queries, query, window).await;
             let is_unreachable = response.as_ref().is_err_and(ClientError::is_unreachable);
+            if let Ok(response) = &response {
+                let series = time_series(queries, query, window, &response.series);
+                results.timeline.series.extend(series);
+            }
             results.add_response(query, response);
             pending = rest;
             if is_unreachable && !pending.is_empty() && !is_reachable(client).await {
@@ -245,8 +255,7 @@ async fn send(
     let mut response = if query.aggregate.is_none() {
         client.query(&query.name, &expression, window.end).await?
     } else {
-        let step = query.step.unwrap_or(queries.scrape_interval);
-        let step = step.max(window.length() / MAX_POINTS);
+        let step = step(queries, query, window);
         let range = (window.start, window.end);
         client
             .query_range(&query.name, &expression, range, step)
@@ -256,6 +265,42 @@ async fn send(
         .warnings
         .extend(client.spelling_warnings(&expression, window).await);
     Ok(response)
+}
+
+fn step(queries: &Queries, query: &Query, window: &Window) -> Duration {
+    let step = query.step.unwrap_or(queries.scrape_interval);
+    step.max(window.length() / MAX_POINTS)
+}
+
+/// Converts the series of a range query that have the highest results, or the lowest for `aggregate: min`.
+fn time_series(
+    queries: &Queries,
+    query: &Query,
+    window: &Window,
+    all: &[Series],
+) -> Vec<TimeSeries> {
+    let with_result = |series| Some((query.aggregate?.apply(series)?, series));
+    let mut ranked: Vec<_> = all.iter().filter_map(with_result).collect();
+    ranked.sort_by(|(a, _), (b, _)| match query.aggregate {
+        Some(Aggregate::Min) => a.total_cmp(b),
+        _ => b.total_cmp(a),
+    });
+    let ranges = queries.queries.iter().filter_map(|query| query.aggregate);
+    ranked.truncate((MAX_PLOTTED / ranges.count().max(1)).clamp(1, MAX_PLOTTED_PER_QUERY));
+    let step = step(queries, query, window).as_secs_f64();
+    let converted = ranked.into_iter().map(|(_, series)| {
+        let mut converted = TimeSeries {
+            name: query.name.clone(),
+            labels: report::labels(series.labels.clone()),
+            unit: query.unit.clone(),
+            ..TimeSeries::default()
+        };
+        for &(at, value) in &series.values {
+            converted.push(Point::new(at - step, at, value));
+        }
+        converted
+    });
+    converted.collect()
 }
 
 async fn is_reachable(client: &Client) -> bool {

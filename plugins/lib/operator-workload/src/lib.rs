@@ -17,6 +17,7 @@ mod controller_metrics;
 mod file;
 mod lifecycle;
 pub mod names;
+mod object_counts;
 mod stage;
 mod template;
 

@@ -50,6 +50,7 @@ pub(crate) fn run(
         count: indices.end - indices.start,
         rate,
         timeout_ns: workload.timeout_ns,
+        start_unix_us: workload.start_unix_us,
         part,
         scraper: workload
             .endpoint

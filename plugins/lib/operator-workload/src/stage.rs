@@ -46,7 +46,7 @@ impl Write {
     }
 
     /// The state that the controller should bring about.
-    fn goal(self) -> &'static str {
+    pub(crate) fn goal(self) -> &'static str {
         match self {
             Self::Create => "ready",
             Self::Update => "reconciled",
@@ -79,6 +79,7 @@ pub(crate) struct Stages<'a> {
     pub(crate) count: u64,
     pub(crate) rate: f64,
     pub(crate) timeout_ns: u64,
+    pub(crate) start_unix_us: u64,
     pub(crate) part: Option<&'a str>,
     pub(crate) scraper: Option<Scraper<'a>>,
     /// One sentence for each reason why objects are missing.
@@ -103,7 +104,7 @@ pub(crate) struct Stage {
 pub(crate) struct WrittenObject {
     pub(crate) tracked: Tracked,
     pub(crate) writes: ObjectWrites,
-    sent_ns: u64,
+    pub(crate) sent_ns: u64,
 }
 
 impl WrittenObject {
@@ -328,6 +329,9 @@ impl Stages<'_> {
             }
         }
         self.report_latencies(stage.write, &latencies_ns);
+        if self.part.is_none() || stage.write == Write::Create {
+            crate::object_counts::report(stage.write, &observed.objects, self.start_unix_us);
+        }
         let requests = observed.requests.clone()?;
 
         let first_ns = observed.objects.iter().map(|object| object.sent_ns).min();
