@@ -18,6 +18,7 @@ pub mod fault_injection;
 pub mod gadget_operator;
 pub mod generated_file_checks;
 pub mod kubelet_trace;
+pub mod metrics_endpoint;
 pub mod openshift;
 pub mod process_memory;
 pub mod public_interface;

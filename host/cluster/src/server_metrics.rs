@@ -6,7 +6,7 @@
 //!
 //! ```text
 //! instance_discovery (DNS and EndpointSlice addresses) → address_scrape (until each instance has responded)
-//!   → metrics_request (one GET /metrics) → prometheus_parser, kernel_cpu_stats (of a local server)
+//!   → metrics_request (one GET /metrics) → metrics_response → prometheus_parser, kernel_cpu_stats (of a local server)
 //!   → snapshot (one instance, one instant) → instance_registry (names, restarts) → delta (two samples)
 //! ```
 //!
@@ -18,14 +18,16 @@ mod counters;
 mod delta;
 mod error;
 mod histogram;
-mod http_get;
+pub(crate) mod http_get;
 mod instance_discovery;
 mod instance_registry;
 mod kernel_cpu_stats;
 mod metrics_request;
+pub(crate) mod metrics_response;
 mod prometheus_parser;
 mod scrape;
 mod snapshot;
+mod start_time;
 
 #[cfg(test)]
 mod tests;
@@ -39,3 +41,4 @@ pub use kernel_cpu_stats::CpuTimes;
 pub use prometheus_parser::{MetricsParseError, parse_labels};
 pub use scrape::{Scrape, ScrapeFailure, Scraper};
 pub use snapshot::{Gauges, InstanceSample};
+pub use start_time::is_same_start_time;

@@ -5,29 +5,20 @@
 use std::{io, time::Duration};
 
 use bytes::Bytes;
-use http::{Request, StatusCode, header};
-use http_body_util::{BodyExt as _, Limited};
-use hyper_util::rt::TokioIo;
-use kube::client::Body;
 use serde_json::Value;
-use tokio::io::{AsyncRead, AsyncReadExt as _};
+use tokio::io::AsyncRead;
 
 use super::{
     Cluster,
     discovery::Resource,
     error::{ApiFailure, Code},
     resource_path::ResourcePath,
+    streaming::read_frame,
 };
 
 const EXEC_TIMEOUT: Duration = Duration::from_secs(600);
-/// The key only proves that the server supports WebSockets, so any 16 bytes work.
-const WEBSOCKET_KEY: &str = "a3BlcmYtaG9zdC5leGVjLg==";
 /// Maximum number of bytes from the end of stderr that an error message includes.
 const STDERR_TAIL_BYTES: usize = 500;
-
-/// Frame opcodes (RFC 6455).
-const BINARY: u8 = 2;
-const CLOSE: u8 = 8;
 
 #[derive(Clone, Debug)]
 pub struct Command {
@@ -55,34 +46,9 @@ impl Cluster {
             .append_pair("container", &command.container)
             .extend_pairs(command.argv.iter().map(|arg| ("command", arg)))
             .finish();
-        let request = Request::get(format!("{path}?{query}"))
-            .header(header::CONNECTION, "Upgrade")
-            .header(header::UPGRADE, "websocket")
-            .header(header::SEC_WEBSOCKET_VERSION, "13")
-            .header(header::SEC_WEBSOCKET_KEY, WEBSOCKET_KEY)
-            .header(header::SEC_WEBSOCKET_PROTOCOL, "v4.channel.k8s.io")
-            .body(Body::empty())
-            .map_err(|error| ApiFailure::invalid(format!("{request_line}: {error}")))?;
         let exchange = async {
-            let response = self.client().send(request).await;
-            let response = response
-                .map_err(|error| ApiFailure::from_connection_error(&request_line, &error))?;
-            if response.status() != StatusCode::SWITCHING_PROTOCOLS {
-                let (head, body) = response.into_parts();
-                let body = Limited::new(body, max_bytes).collect().await;
-                let body = body.map(|body| body.to_bytes()).unwrap_or_default();
-                let status = head.status.as_u16();
-                return Err(ApiFailure::from_response(
-                    &request_line,
-                    status,
-                    &head.headers,
-                    &body,
-                ));
-            }
-            let socket = hyper::upgrade::on(response).await;
-            let socket =
-                socket.map_err(|error| ApiFailure::from_connection_error(&request_line, &error))?;
-            match read_streams(TokioIo::new(socket), max_bytes).await {
+            let socket = self.open_websocket(&format!("{path}?{query}")).await?;
+            match read_streams(socket, max_bytes).await {
                 Ok(Some(streams)) => into_stdout(streams, &command.pod),
                 Ok(None) => {
                     let message = format!(
@@ -105,39 +71,18 @@ async fn read_streams(
     max_bytes: usize,
 ) -> io::Result<Option<Streams>> {
     let mut streams = Streams::default();
-    let (mut remaining, mut stream) = (max_bytes as u64, 0);
+    let (mut remaining, mut stream) = (max_bytes, 0);
     loop {
-        let opcode = match socket.read_u8().await {
-            Ok(first) => first & 0x0f,
+        let data = match read_frame(&mut socket, &mut stream, remaining).await {
+            Ok(Some(data)) => data,
+            Err(error) if error.kind() == io::ErrorKind::FileTooLarge => return Ok(None),
+            Err(error) if streams[3].is_empty() => return Err(error),
             // A kubelet may close the connection without sending a close frame.
-            Err(_) if !streams[3].is_empty() => CLOSE,
-            Err(error) => return Err(error),
+            Ok(None) | Err(_) => return Ok(Some(streams)),
         };
-        if opcode == CLOSE {
-            return Ok(Some(streams));
-        }
-        let length = match socket.read_u8().await? {
-            126 => socket.read_u16().await?.into(),
-            127 => socket.read_u64().await?,
-            short => u64::from(short),
-        };
-        let Some(rest) = remaining.checked_sub(length) else {
-            return Ok(None);
-        };
-        remaining = rest;
-        let mut payload = vec![0; length as usize];
-        socket.read_exact(&mut payload).await?;
-        let data = match (opcode, payload.split_first()) {
-            (BINARY, Some((first, data))) => {
-                stream = usize::from(*first);
-                data
-            }
-            // A continuation frame.
-            (0, _) => &payload,
-            _ => continue,
-        };
+        remaining -= data.len();
         if let Some(stream) = streams.get_mut(stream) {
-            stream.extend_from_slice(data);
+            stream.extend(data);
         }
     }
 }

@@ -21,8 +21,10 @@ pub enum ScrapeError {
     Status(StatusCode),
     #[error("`/metrics` does not contain API server metrics")]
     NotAnApiServer,
-    #[error("`/metrics` is not in the Prometheus text format: {0}")]
+    #[error("the response is not in the Prometheus text format: {0}")]
     Text(#[from] MetricsParseError),
+    #[error("the response exceeds the limit of {} MiB", .0 >> 20)]
+    TooLarge(usize),
     #[error("{0}")]
     Connection(String),
     #[error("{0}")]

@@ -1,9 +1,9 @@
 //! Sends `GET` requests to one address of the server, on a dedicated connection.
 
-use std::{fmt, io, net::SocketAddr, sync::Arc, time::Duration};
+use std::{error::Error, fmt, io, net::SocketAddr, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use http::{Request, Response, StatusCode, header, uri::Authority};
+use http::{Request, Response, StatusCode, header, request::Builder, uri::Authority};
 use http_body_util::{BodyExt as _, Empty, Limited};
 use hyper::{body::Incoming, client::conn::http1};
 use hyper_util::rt::TokioIo;
@@ -61,11 +61,11 @@ impl<'a> Connection<'a> {
     pub(super) async fn get(
         &mut self,
         path: &str,
-        accept: &'static str,
+        request: Builder,
     ) -> Result<Response<Incoming>, ScrapeError> {
         let target = self.target;
-        let request = Request::get(format!("{}{path}", target.path_prefix))
-            .header(header::ACCEPT, accept)
+        let request = request
+            .uri(format!("{}{path}", target.path_prefix))
             .header(header::HOST, host_header(target))
             .header(
                 header::USER_AGENT,
@@ -103,7 +103,8 @@ pub(super) async fn get(
     accept: &'static str,
 ) -> Result<Response<Incoming>, ScrapeError> {
     let mut connection = Connection::open(target, endpoint).await?;
-    connection.get(path, accept).await
+    let request = Request::builder().header(header::ACCEPT, accept);
+    connection.get(path, request).await
 }
 
 pub(super) async fn read_body(response: Response<Incoming>) -> Option<Bytes> {
@@ -119,11 +120,11 @@ fn stage_error(stage: &str, error: &dyn fmt::Display) -> ScrapeError {
     ScrapeError::Connection(format!("{stage}: {error}"))
 }
 
-pub(super) fn connection_error(error: &hyper::Error) -> ScrapeError {
+pub(super) fn connection_error(error: &(dyn Error + 'static)) -> ScrapeError {
     ScrapeError::ConnectionLost(with_causes(error))
 }
 
-async fn handshake<S>(stream: S) -> Result<http1::SendRequest<Empty<Bytes>>, ScrapeError>
+pub(crate) async fn handshake<S>(stream: S) -> Result<http1::SendRequest<Empty<Bytes>>, ScrapeError>
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {

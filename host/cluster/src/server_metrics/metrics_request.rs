@@ -5,23 +5,22 @@ use std::{
     time::Instant,
 };
 
-use http::{HeaderMap, StatusCode, header};
-use http_body_util::BodyExt as _;
+use http::{HeaderMap, StatusCode};
 use kperf_engine::config::Target;
 
 use super::{
     error::ScrapeError,
-    http_get::{Connection, connection_error, read_body, read_json},
+    http_get::{Connection, read_body, read_json},
     instance_discovery::{Endpoint, Origin},
     kernel_cpu_stats,
-    prometheus_parser::Parser,
+    metrics_response::{metrics_request, read_metrics, server_time},
+    prometheus_parser::Sample,
     snapshot::{InstanceSample, is_collected},
 };
 use crate::api::{ApiFailure, Code, Idempotent, retry_transient, transient_status};
 
 /// Larger than the `/metrics` response of any API server.
 const MAX_TEXT_BYTES: usize = 512 << 20;
-const TEXT_FORMAT: &str = "text/plain;version=0.0.4";
 /// Has the process start time in a few kilobytes, whereas `/metrics` has megabytes.
 const PROBE_PATH: &str = "/metrics/slis";
 
@@ -90,15 +89,17 @@ impl MetricsClient {
         &self,
         connection: &mut Connection<'_>,
     ) -> Result<Option<f64>, ScrapeError> {
-        let response = connection.get(PROBE_PATH, TEXT_FORMAT).await?;
+        let response = connection.get(PROBE_PATH, metrics_request()).await?;
         let status = response.status();
-        let body = read_body(response).await.unwrap_or_default();
         let mut start_time = None;
         if status.is_success() {
             let is_start_time = |name: &str| name == "process_start_time_seconds";
-            Parser::default()
-                .feed(&body, is_start_time, |line| start_time = Some(line.value))
-                .ok();
+            let record = |line: &Sample<'_>| start_time = Some(line.value);
+            let read = read_metrics(response, MAX_TEXT_BYTES, is_start_time, record);
+            read.await.ok();
+        } else {
+            // The connection is reusable only after the body has been read.
+            read_body(response).await;
         }
         let is_transient = status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS;
         if start_time.is_none() && !is_transient {
@@ -139,7 +140,7 @@ async fn read_sample(
     endpoint: &Endpoint,
 ) -> Result<InstanceSample, ScrapeError> {
     let sent_at = Instant::now();
-    let response = connection.get("/metrics", TEXT_FORMAT).await?;
+    let response = connection.get("/metrics", metrics_request()).await?;
     let scraped_at = Instant::now();
     match response.status() {
         StatusCode::FORBIDDEN => {
@@ -158,28 +159,9 @@ async fn read_sample(
         status if !status.is_success() => return Err(ScrapeError::Status(status)),
         _ => {}
     }
-    let server_time = response
-        .headers()
-        .get(header::DATE)
-        .and_then(|date| date.to_str().ok())
-        .and_then(|date| jiff::fmt::rfc2822::parse(date).ok())
-        .map(|date| date.timestamp().as_second() as f64);
-    let mut sample = InstanceSample::new(endpoint.name.clone(), scraped_at, server_time);
-    let mut parser = Parser::default();
-    let mut body = response.into_body();
-    let mut bytes = 0;
-    while let Some(frame) = body.frame().await {
-        let frame = frame.map_err(|error| connection_error(&error))?;
-        let Ok(data) = frame.into_data() else {
-            continue;
-        };
-        bytes += data.len();
-        if bytes > MAX_TEXT_BYTES {
-            return Err(ScrapeError::NotAnApiServer);
-        }
-        parser.feed(&data, is_collected, |line| sample.record(line))?;
-    }
-    parser.finish()?;
+    let mut sample = InstanceSample::new(endpoint.name.clone(), scraped_at, server_time(&response));
+    let record = |line: &Sample<'_>| sample.record(line);
+    read_metrics(response, MAX_TEXT_BYTES, is_collected, record).await?;
     if sample.is_empty() {
         return Err(ScrapeError::NotAnApiServer);
     }

@@ -8,14 +8,37 @@ use std::borrow::Cow;
 
 use memchr::{memchr, memchr2};
 
-/// API servers do not produce longer lines.
-const MAX_LINE_BYTES: usize = 64 << 10;
+const MAX_LINE_BYTES: usize = 1 << 20;
 
 #[derive(Debug, PartialEq)]
-pub(crate) struct Sample<'a> {
-    pub(crate) name: &'a str,
-    labels: Vec<(&'a str, Cow<'a, str>)>,
-    pub(crate) value: f64,
+pub struct Sample<'a> {
+    pub name: &'a str,
+    pub labels: Labels<'a>,
+    pub value: f64,
+    pub timestamp_ms: Option<i64>,
+    pub metric_type: MetricType,
+}
+
+/// The type that a `# TYPE` line declares.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MetricType {
+    Gauge,
+    /// A counter, a histogram or a summary.
+    Cumulative,
+    Untyped,
+}
+
+impl MetricType {
+    /// `declaration` is the text after the latest `# TYPE`, which may belong to another metric.
+    fn from_declaration(declaration: &str, name: &str) -> Self {
+        let (family, kind) = declaration.split_once(' ').unwrap_or_default();
+        match (kind.trim_ascii(), name.strip_prefix(family)) {
+            ("gauge", Some("")) => Self::Gauge,
+            ("counter", Some("" | "_total"))
+            | ("histogram" | "summary", Some("_bucket" | "_sum" | "_count")) => Self::Cumulative,
+            _ => Self::Untyped,
+        }
+    }
 }
 
 impl Sample<'_> {
@@ -44,13 +67,14 @@ pub(crate) struct Parser {
     line: usize,
     /// The last name that the filter rejected. Most lines have the same name as the previous line.
     last_skipped_name: Vec<u8>,
+    type_declaration: String,
 }
 
 impl Parser {
     pub(crate) fn feed(
         &mut self,
         mut bytes: &[u8],
-        wanted: impl Fn(&str) -> bool,
+        mut wanted: impl FnMut(&str) -> bool,
         mut on_sample: impl FnMut(&Sample<'_>),
     ) -> Result<(), MetricsParseError> {
         while let Some(end) = memchr(b'\n', bytes) {
@@ -69,6 +93,9 @@ impl Parser {
             if !self.last_skipped_name.is_empty() && matches!(after_name, Some([b'{', ..])) {
                 continue;
             }
+            if let Some(declaration) = line.strip_prefix(b"# TYPE ") {
+                self.type_declaration = String::from_utf8_lossy(declaration).into_owned();
+            }
             let wanted = |name: &str| {
                 let is_wanted = wanted(name);
                 if !is_wanted {
@@ -76,9 +103,11 @@ impl Parser {
                 }
                 is_wanted
             };
-            parse_line(line, wanted, &mut on_sample).map_err(|reason| MetricsParseError {
-                line: self.line,
-                reason,
+            parse_line(line, &self.type_declaration, wanted, &mut on_sample).map_err(|reason| {
+                MetricsParseError {
+                    line: self.line,
+                    reason,
+                }
             })?;
         }
         if self.partial_line.len() + bytes.len() > MAX_LINE_BYTES {
@@ -106,11 +135,13 @@ impl Parser {
 
 fn parse_line(
     line: &[u8],
+    type_declaration: &str,
     wanted: impl FnOnce(&str) -> bool,
     on_sample: &mut impl FnMut(&Sample<'_>),
 ) -> Result<(), String> {
     let line = line.trim_ascii();
-    if line.is_empty() || line.first() == Some(&b'#') {
+    // Prometheus 3 allows a quoted name inside the braces. No filter selects such a name.
+    if matches!(line, [] | [b'#', ..] | [b'{', b'"', ..]) {
         return Ok(());
     }
     let name_end = line
@@ -130,14 +161,17 @@ fn parse_line(
         Some(inside) => parse_labels(inside).map_err(|reason| format!("{name}: {reason}"))?,
         None => (Vec::new(), rest),
     };
-    let mut fields = rest.split_ascii_whitespace();
+    // In OpenMetrics, an exemplar may follow `#`, and a timestamp is in seconds with a fraction.
+    let mut fields = rest
+        .split_ascii_whitespace()
+        .take_while(|field| *field != "#");
     let value = fields.next().unwrap_or_default();
     let value = value
         .parse()
         .map_err(|_| format!("{name}: {value:?} is not a number"))?;
-    // A timestamp may follow, although API servers do not send one.
-    if let Some(timestamp) = fields.next()
-        && timestamp.parse::<i64>().is_err()
+    let timestamp = fields.next();
+    if let Some(timestamp) = timestamp
+        && timestamp.parse::<f64>().is_err()
     {
         return Err(format!("{name}: {timestamp:?} is not a timestamp"));
     }
@@ -148,6 +182,8 @@ fn parse_line(
         name,
         labels,
         value,
+        timestamp_ms: timestamp.and_then(|text| text.parse().ok()),
+        metric_type: MetricType::from_declaration(type_declaration, name),
     });
     Ok(())
 }

@@ -68,3 +68,22 @@ fn rejects_malformed_lines_with_line_number() {
     let error = parse_in_chunks(&too_long, 4096).unwrap_err().to_string();
     assert!(error.contains("longer than"), "{error}");
 }
+
+#[test]
+fn reads_types_and_timestamps_and_skips_extensions() {
+    let text = "# TYPE a gauge\r\na 1 1700000000123\na_total 2\n{\"a.b\",c=\"d\"} 3\n# TYPE b histogram\n\
+        b_bucket{le=\"1\"} 4 1700000000.5 # {trace=\"x\"} 0.5\nb_created 5\n# EOF\n";
+    let mut samples = Vec::new();
+    let record =
+        |sample: &Sample<'_>| samples.push((sample.value, sample.metric_type, sample.timestamp_ms));
+    Parser::default()
+        .feed(text.as_bytes(), |_| true, record)
+        .unwrap();
+    let expected = [
+        (1.0, MetricType::Gauge, Some(1_700_000_000_123)),
+        (2.0, MetricType::Untyped, None),
+        (4.0, MetricType::Cumulative, None),
+        (5.0, MetricType::Untyped, None),
+    ];
+    assert_eq!(samples, expected);
+}
