@@ -67,6 +67,7 @@ mod network_tool_parsers;
 mod node_pools;
 mod oci_registry_credentials;
 mod operator_benchmark;
+mod operator_conditions;
 mod operator_diagnostics;
 mod output_url_redaction;
 mod plugin_compilation;

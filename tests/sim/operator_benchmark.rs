@@ -343,11 +343,24 @@ fn search_evaluates_the_file_thresholds_in_each_step() {
     let _controller = testbed.start_controller(Behaviour::GenerationInStatus);
     testbed.file["thresholds"] = json!(["update_to_reconciled p50 < 40ms"]);
     // The first step runs whatever the timeout.
-    let (_, report) = testbed.run(
+    let (output, report) = testbed.run(
         "search",
-        &["--from", "20", "--step", "1s", "--timeout", "1s"],
+        &[
+            "--from=20",
+            "--step=1s",
+            "--timeout=1s",
+            "--output=html=r.html",
+            "--output=markdown=r.md",
+        ],
         3,
     );
+    let read = |name| fs::read_to_string(testbed.kperf.path(name)).unwrap();
+    for text in [output.stdout, read("r.html"), read("r.md").replace('`', "")] {
+        assert!(
+            text.to_lowercase().contains("steps (update_to_reconciled)"),
+            "{text}"
+        );
+    }
     assert_all_delayed(&report, 20);
     let step = [("step", "20/s"), ("result", "fail")];
     assert_eq!(metric(&report, "search_step", &step), Some(20.0));

@@ -1,6 +1,8 @@
 //! Reads the steps of a search, or of another benchmark.
 
-use kperf_report::{Metric, Report};
+use kperf_report::{Histogram, Metric, Report};
+
+use crate::names::metric;
 
 /// The result of one step: a metric with the labels `step` and `result`, which is `pass` or `fail`.
 #[derive(Clone, Copy, Debug)]
@@ -19,6 +21,51 @@ impl<'a> Step<'a> {
     pub fn from_report(report: &'a Report) -> Vec<Self> {
         let metrics = report.metrics.iter();
         metrics.filter_map(Self::from_metric).collect()
+    }
+
+    /// Returns the name of the distribution that represents the steps, or `None` for the response time of their requests.
+    /// It is the subject of the first latency threshold that failed a step, or else of the first latency threshold.
+    pub fn latency_name(report: &'a Report) -> Option<&'a str> {
+        let steps = Self::from_report(report);
+        let mut names = report
+            .distributions
+            .iter()
+            .filter(|distribution| distribution.label("part").is_some())
+            .map(|distribution| &*distribution.name);
+        let subject = |expression: &str| {
+            names
+                .clone()
+                .find(|name| expression.trim_start().replace('-', "_").starts_with(name))
+        };
+        let deciding = report
+            .metrics
+            .iter()
+            .filter(|limit| limit.name == metric::LATENCY_THRESHOLD)
+            .filter_map(|limit| limit.label("expression"))
+            .filter(|expression| {
+                expression.starts_with("response") || subject(expression).is_some()
+            })
+            .min_by_key(|expression| !steps.iter().any(|step| step.reason.contains(expression)));
+        match deciding {
+            Some(expression) => subject(expression),
+            None if report.phases.iter().any(|phase| !phase.is_bulk()) => None,
+            None => names.next(),
+        }
+    }
+
+    /// Returns the step's latencies. `name` comes from [`Self::latency_name`].
+    pub fn latency<'r>(&self, report: &'r Report, name: Option<&str>) -> Option<&'r Histogram> {
+        let Some(name) = name else {
+            let phase = report.phases.iter().find(|phase| phase.name == self.name)?;
+            return Some(&phase.overall.response_time);
+        };
+        report
+            .distributions
+            .iter()
+            .find(|distribution| {
+                distribution.name == name && distribution.label("part") == Some(self.name)
+            })
+            .map(|distribution| &distribution.times)
     }
 
     /// Returns true if a table of steps shows the metric.

@@ -103,7 +103,7 @@ impl Row {
 
 #[derive(Debug)]
 pub struct Table {
-    title: &'static str,
+    title: String,
     headers: Vec<String>,
     rows: Vec<Row>,
 }
@@ -135,9 +135,9 @@ impl Columns {
 }
 
 impl Table {
-    pub fn new(title: &'static str, headers: &[&str], rows: impl IntoIterator<Item = Row>) -> Self {
+    pub fn new(title: &str, headers: &[&str], rows: impl IntoIterator<Item = Row>) -> Self {
         Self {
-            title,
+            title: title.to_owned(),
             headers: headers.iter().map(|&header| header.to_owned()).collect(),
             rows: rows.into_iter().collect(),
         }
@@ -249,7 +249,7 @@ impl Layout {
         }
         let columns = table.columns();
         let padding = (columns.name_start() + columns.name).saturating_sub(table.title.len());
-        let title = self.style.paint(table.title, Tone::Heading);
+        let title = self.style.paint(&table.title, Tone::Heading);
         self.push(&(title + &spaces(padding) + &columns.align(&table.headers)));
         let mut group = None;
         for row in &table.rows {

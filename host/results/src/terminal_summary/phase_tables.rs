@@ -13,6 +13,8 @@ use super::{
 use crate::{ordered_map::OrderedMap, report_builder::per_second};
 
 const HEADERS: [&str; 5] = ["sent", "failed", "req/s", "p50", "p99"];
+const QUANTILES: [f64; 2] = [0.5, 0.99];
+const MAX_TITLE_CHARS: usize = 24;
 const MAX_ROWS: usize = 16;
 const MAX_STEPS: usize = 40;
 /// A gap between successful responses is shown if it lasts this many seconds, and [`MIN_GAP_REQUESTS`] requests.
@@ -24,8 +26,18 @@ pub(super) fn write_loads(report: &Report, out: &mut Layout) {
     let steps = Step::from_report(report);
     let impacts = Impact::by_phase(report);
     let phases_by_name: HashMap<_, _> = group_by_name(&report.phases, &[]).into_iter().collect();
+    let latency_name = Step::latency_name(report);
     let rows = steps.iter().map(|step| {
         let phases = phases_by_name.get(step.name).map_or(&[][..], Vec::as_slice);
+        let mut cells = cells(phases, impacts.get(step.name));
+        if latency_name.is_some() {
+            cells.truncate(HEADERS.len() - QUANTILES.len());
+            let times = step
+                .latency(report, latency_name)
+                .cloned()
+                .unwrap_or_default();
+            cells.extend(number_format::quantiles(&times, &QUANTILES));
+        }
         Row {
             // Lower case, because only a threshold row may start with `PASS` or `FAIL`.
             status: Some(match step.passed {
@@ -33,10 +45,14 @@ pub(super) fn write_loads(report: &Report, out: &mut Layout) {
                 false => ("fail", Tone::Bad),
             }),
             detail: step.reason.to_owned(),
-            ..Row::new(step.name, cells(phases, impacts.get(step.name)))
+            ..Row::new(step.name, cells)
         }
     });
-    out.limited_table(Table::new("Steps", &HEADERS, rows), MAX_STEPS);
+    let title = latency_name.map_or_else(
+        || "Steps".to_owned(),
+        |name| format!("Steps ({})", kperf_text::one_line(name, MAX_TITLE_CHARS)),
+    );
+    out.limited_table(Table::new(&title, &HEADERS, rows), MAX_STEPS);
     let loads = loads(report);
     if loads.len() > 1 {
         let groups = group_by_name(loads, &steps);
@@ -127,7 +143,7 @@ fn cells(phases: &[&Phase], impact: Option<&Impact>) -> Vec<String> {
         ),
         ([phase], None) => cells.extend(number_format::quantiles(
             &phase.overall.response_time,
-            &[0.5, 0.99],
+            &QUANTILES,
         )),
         _ => {}
     }

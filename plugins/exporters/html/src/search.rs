@@ -23,6 +23,7 @@ pub(crate) struct Search<'a> {
     lowest_failed: Option<f64>,
     /// In the order in which they ran.
     steps: Vec<Step<'a>>,
+    latency_name: Option<&'a str>,
 }
 
 impl<'a> Search<'a> {
@@ -50,6 +51,7 @@ impl<'a> Search<'a> {
             highest_passed,
             lowest_failed,
             steps,
+            latency_name: Step::latency_name(report),
         })
     }
 
@@ -75,19 +77,10 @@ impl<'a> Search<'a> {
         phases.find(|phase| phase.name == step.name)
     }
 
-    /// Returns the name and the latencies of what a step measured: a load's requests, or else the objects it created.
+    /// Returns the name and the latencies of the distribution that represents a step.
     fn latency(&self, step: &Step<'_>) -> Option<(&'a str, &'a Histogram)> {
-        let phase = self.phase(step);
-        let objects = self
-            .report
-            .distributions
-            .iter()
-            .find(|distribution| {
-                distribution.label("part") == Some(step.name) && distribution.times.count > 0
-            })
-            .filter(|_| phase.is_none_or(|phase| phase.is_bulk() || phase.overall.succeeded == 0))
-            .map(|distribution| (&*distribution.name, &distribution.times));
-        objects.or(phase.map(|phase| ("response", &phase.overall.response_time)))
+        let times = step.latency(self.report, self.latency_name)?;
+        Some((self.latency_name.unwrap_or("response"), times))
     }
 
     pub(crate) fn tiles(&self) -> Vec<Tile> {
@@ -171,7 +164,10 @@ impl<'a> Search<'a> {
         });
         let mut headers = with_percentile_columns(&["step", "result", "sent", "failed"]);
         headers.extend(has_reasons.then_some("reason"));
-        table("Steps", &headers, &rows.collect::<Vec<_>>())
+        let title = self
+            .latency_name
+            .map_or_else(|| "Steps".to_owned(), |name| format!("Steps ({name})"));
+        table(&title, &headers, &rows.collect::<Vec<_>>())
     }
 }
 

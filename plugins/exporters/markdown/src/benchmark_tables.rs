@@ -34,13 +34,8 @@ fn phase_requests<'a>(report: &'a Report, name: &str) -> Option<&'a Series> {
     Some(&phase.overall)
 }
 
-fn response_time(requests: Option<&Series>, q: f64) -> String {
-    requests.map_or_else(String::new, |requests| {
-        inline::quantile(&requests.response_time, q)
-    })
-}
-
 pub(crate) fn write_search_steps(report: &Report, document: &mut Document) {
+    let latency_name = Step::latency_name(report);
     let rows: Vec<Row> = Step::from_report(report)
         .iter()
         .map(|step| {
@@ -49,13 +44,15 @@ pub(crate) fn write_search_steps(report: &Report, document: &mut Document) {
                 false => ThresholdStatus::Failed,
             };
             let requests = phase_requests(report, step.name);
+            let times = step.latency(report, latency_name);
+            let quantile = |q| times.map_or_else(String::new, |times| inline::quantile(times, q));
             vec![
                 status_cell(status),
                 inline::code(step.name),
                 requests.map_or_else(String::new, |requests| inline::count(requests.sent)),
                 requests.map_or_else(String::new, |requests| inline::count(requests.failed)),
-                response_time(requests, 0.5),
-                response_time(requests, 0.99),
+                quantile(0.5),
+                quantile(0.99),
                 inline::message(step.reason),
             ]
         })
@@ -69,7 +66,9 @@ pub(crate) fn write_search_steps(report: &Report, document: &mut Document) {
         Number("p99"),
         Text("Reason"),
     ];
-    document.table("Search steps", &columns, &rows);
+    let subject =
+        latency_name.map_or_else(String::new, |name| format!(" ({})", inline::code(name)));
+    document.table(&format!("Search steps{subject}"), &columns, &rows);
 }
 
 pub(crate) fn write_incident_impact(report: &Report, document: &mut Document) {

@@ -49,6 +49,9 @@ pub struct OperatorFile {
     pub(crate) ready: Ready,
     /// A JSON merge patch that changes the spec of each object. Without it, updates are not measured.
     pub(crate) update: Option<Map<String, Value>>,
+    /// When an update is reconciled, for a controller that writes no `observedGeneration`. It must not hold before the
+    /// update.
+    updated: Option<Ready>,
     /// JSON pointer to the generation that the controller has reconciled. Defaults to `/status/observedGeneration` or,
     /// if the objects lack that field, to `observedGeneration` of the `ready` condition.
     observed_generation: Option<String>,
@@ -85,6 +88,20 @@ pub(crate) struct Ready {
     field: Option<String>,
     /// The value that `field` must have. Without it, the field must exist.
     equals: Option<Value>,
+    /// Evaluates `condition` or `field` on an object that the measured object owns.
+    child: Option<Child>,
+}
+
+/// Objects with an owner reference to a measured object. The first child that meets the condition counts.
+#[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(crate) struct Child {
+    /// The API version of the child, such as `apps/v1`.
+    pub(crate) api_version: String,
+    /// The kind of the child, such as `Deployment`.
+    pub(crate) kind: String,
+    /// A label selector, for an object with several children of this kind.
+    pub(crate) selector: Option<String>,
 }
 
 /// Set one of `url`, `service` and `pod`.
@@ -108,12 +125,31 @@ pub(crate) struct Metrics {
 
 /// The resolved form of [`Ready`].
 #[derive(Clone, Debug)]
+pub(crate) struct Goal {
+    pub(crate) readiness: Readiness,
+    pub(crate) child: Option<Child>,
+}
+
+#[derive(Clone, Debug)]
 pub(crate) enum Readiness {
     Condition(String),
     Field { path: String, value: Option<Value> },
 }
 
 impl OperatorFile {
+    pub(crate) fn update_goal(&self) -> Result<Option<Goal>, Failure> {
+        if self.updated.is_some() && (self.update.is_none() || self.observed_generation.is_some()) {
+            return Err(Failure::invalid_config(
+                "updated",
+                "requires `update`, and cannot be combined with `observedGeneration`",
+            ));
+        }
+        self.updated
+            .as_ref()
+            .map(|updated| updated.resolve("updated"))
+            .transpose()
+    }
+
     pub(crate) fn observed_generation_path(&self) -> Result<Option<String>, Failure> {
         let Some(path) = &self.observed_generation else {
             return Ok(None);
@@ -130,17 +166,27 @@ impl OperatorFile {
 }
 
 impl Ready {
-    pub(crate) fn resolve(&self) -> Result<Readiness, Failure> {
+    pub(crate) fn resolve(&self, key: &str) -> Result<Goal, Failure> {
+        Ok(Goal {
+            readiness: self.readiness(key)?,
+            child: self.child.clone(),
+        })
+    }
+
+    fn readiness(&self, key: &str) -> Result<Readiness, Failure> {
         match (&self.condition, &self.field, &self.equals) {
             (Some(condition), None, None)
                 if condition.is_empty() || condition.contains([']', '=']) =>
             {
                 let message = "expected the type of a condition, such as Ready";
-                Err(Failure::invalid_config("ready.condition", message))
+                Err(Failure::invalid_config(
+                    &format!("{key}.condition"),
+                    message,
+                ))
             }
             (Some(condition), None, None) => Ok(Readiness::Condition(condition.clone())),
             (None, Some(path), value) => {
-                check_pointer("ready.field", path)?;
+                check_pointer(&format!("{key}.field"), path)?;
                 Ok(Readiness::Field {
                     path: path.clone(),
                     value: value.clone(),
@@ -149,7 +195,7 @@ impl Ready {
             _ => {
                 let message =
                     "expected either {condition: Ready} or {field: /status/phase, equals: Running}";
-                Err(Failure::invalid_config("ready", message))
+                Err(Failure::invalid_config(key, message))
             }
         }
     }
@@ -178,16 +224,19 @@ impl Readiness {
     }
 }
 
-impl fmt::Display for Readiness {
+impl fmt::Display for Goal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Condition(condition) => write!(f, "the condition {condition} is True"),
-            Self::Field { path, value: None } => write!(f, "{path} exists"),
-            Self::Field {
+        match &self.readiness {
+            Readiness::Condition(condition) => write!(f, "the condition {condition} is True"),
+            Readiness::Field { path, value: None } => write!(f, "{path} exists"),
+            Readiness::Field {
                 path,
                 value: Some(value),
             } => write!(f, "{path} is {value}"),
-        }
+        }?;
+        self.child
+            .as_ref()
+            .map_or(Ok(()), |child| write!(f, " in its {}", child.kind))
     }
 }
 

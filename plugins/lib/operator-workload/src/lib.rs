@@ -20,6 +20,7 @@ pub mod names;
 mod object_counts;
 mod stage;
 mod template;
+mod watch;
 
 use std::cell::Cell;
 
@@ -28,8 +29,8 @@ use kperf_variables::Variables;
 use workload::{dry_run_preview, namespaces};
 
 use controller_metrics::Endpoint;
+use file::Goal;
 pub use file::OperatorFile;
-use file::Readiness;
 pub use lifecycle::Measurement;
 pub use stage::StageResult;
 use template::{Renderer, Template};
@@ -41,7 +42,8 @@ pub struct OperatorWorkload {
     run_id: String,
     start_unix_us: u64,
     objects: Template,
-    readiness: Readiness,
+    ready: Goal,
+    updated: Option<Goal>,
     update: Option<Template>,
     observed_generation_path: Option<String>,
     timeout_ns: u64,
@@ -67,7 +69,8 @@ impl OperatorWorkload {
             run_id: context.run_id.clone(),
             start_unix_us: context.start_unix_us,
             objects,
-            readiness: file.ready.resolve()?,
+            ready: file.ready.resolve("ready")?,
+            updated: file.update_goal()?,
             update,
             observed_generation_path: file.observed_generation_path()?,
             timeout_ns: file::parse_duration("timeout", &file.timeout)?,
@@ -75,7 +78,19 @@ impl OperatorWorkload {
             next_index: Cell::new(0),
         };
         workload.objects.resolve_kind(&namespace, context.dry_run)?;
+        for (key, child) in workload.children() {
+            template::discover_namespaced(key, &child.kind(), context.dry_run)?;
+        }
         Ok(workload)
+    }
+
+    fn children(&self) -> impl Iterator<Item = (&str, &file::Child)> {
+        [
+            ("ready.child", Some(&self.ready)),
+            ("updated.child", self.updated.as_ref()),
+        ]
+        .into_iter()
+        .filter_map(|(key, goal)| Some((key, goal?.child.as_ref()?)))
     }
 
     /// Describes and declares the changes of a run, for a dry run. `amount` says how many objects the run creates.
@@ -83,9 +98,14 @@ impl OperatorWorkload {
         let kind = self.objects.kind();
         let mut lines = vec![format!(
             "{}: creates {amount}, and waits until {}",
-            kind.kind, self.readiness
+            kind.kind, self.ready
         )];
-        if self.update.is_some() {
+        if let Some(goal) = &self.updated {
+            lines.push(format!(
+                "{}: updates each object, and waits until {goal}",
+                kind.kind
+            ));
+        } else if self.update.is_some() {
             lines.push(format!(
                 "{}: updates each object, and waits for its observedGeneration and until it is ready",
                 kind.kind
@@ -126,6 +146,14 @@ impl OperatorWorkload {
         }
         operations.push(Operation::delete(kind.clone(), &namespace, &name));
         dry_run_preview::declare(context, operations);
+        for (_, child) in self.children() {
+            Tracker::start(
+                &child
+                    .tracker_options(&namespace)
+                    .milestone(Milestone::new("seen")),
+            )
+            .ok();
+        }
         let scope =
             Scope::namespace(namespace).labels(format!("{}={}", lifecycle::RUN_LABEL, self.run_id));
         Tracker::start(

@@ -8,7 +8,7 @@ use workload::{manifest, tracked_objects::capture};
 use crate::{
     OperatorWorkload,
     controller_metrics::Scraper,
-    file::Readiness,
+    file::{Goal, Readiness},
     stage::{Stage, StageResult, Stages, Write, WrittenObject},
     template::{Template, identity},
 };
@@ -81,7 +81,7 @@ fn run_stages(
     batch: &str,
 ) -> Result<StageResult, Failure> {
     let generation_paths = observed_generation_paths(workload);
-    let stage = create_stage(&workload.readiness, &generation_paths);
+    let stage = create_stage(&workload.ready, &generation_paths);
     let mut index_by_name = Indices::new();
     let creates = indices.map(|index| {
         let mut object = workload.objects.render(index)?;
@@ -102,7 +102,7 @@ fn run_stages(
         update(
             stages,
             patch,
-            &workload.readiness,
+            workload,
             &ready.collect::<Vec<_>>(),
             &index_by_name,
             &generation_paths,
@@ -117,7 +117,11 @@ fn observed_generation_paths(workload: &OperatorWorkload) -> Vec<String> {
     if let Some(path) = &workload.observed_generation_path {
         return vec![path.clone()];
     }
-    let in_condition = workload.readiness.condition_field("observedGeneration");
+    let in_condition = workload
+        .ready
+        .readiness
+        .condition_field("observedGeneration")
+        .filter(|_| workload.ready.child.is_none());
     let paths = [STATUS_OBSERVED_GENERATION.to_owned()].into_iter();
     paths.chain(in_condition).collect()
 }
@@ -146,8 +150,9 @@ fn is_generation(value: &Value) -> bool {
 }
 
 /// The captures are the generation, followed by `generation_paths`.
-fn create_stage(readiness: &Readiness, generation_paths: &[String]) -> Stage {
+fn create_stage(Goal { readiness, child }: &Goal, generation_paths: &[String]) -> Stage {
     Stage {
+        child: child.clone(),
         write: Write::Create,
         state_fields: readiness_fields(readiness),
         milestone: Write::Create.milestone().when(readiness.check()),
@@ -161,54 +166,78 @@ fn create_stage(readiness: &Readiness, generation_paths: &[String]) -> Stage {
     }
 }
 
+/// Returns `None` if nothing shows the end of an update.
+fn update_stage(
+    workload: &OperatorWorkload,
+    ready: &[&WrittenObject],
+    generation_paths: &[String],
+) -> Option<Stage> {
+    let mut milestone = Write::Update.milestone();
+    let mut state_fields = Vec::new();
+    if let Some(goal) = &workload.updated {
+        milestone = milestone.when(goal.readiness.check());
+        state_fields = readiness_fields(&goal.readiness);
+    } else {
+        // All fields that the controller writes must catch up: a condition with an old generation describes the old spec.
+        let paths = (1..).zip(generation_paths).filter(|(index, _)| {
+            ready
+                .iter()
+                .any(|object| is_generation(&capture(&object.tracked, *index)))
+        });
+        for ((_, path), name) in
+            paths.zip(["observedGeneration", "the condition's observedGeneration"])
+        {
+            milestone = milestone.when(Check::at_least_field(path, GENERATION));
+            state_fields.push((name.to_owned(), path.clone()));
+        }
+        if state_fields.is_empty() {
+            return None;
+        }
+        milestone = milestone.when(Check::exists(format!("/metadata/labels/{UPDATED_LABEL}")));
+        state_fields.push(("generation".to_owned(), GENERATION.to_owned()));
+    }
+    let child = workload
+        .updated
+        .as_ref()
+        .and_then(|goal| goal.child.clone());
+    let readiness = &workload.ready.readiness;
+    // `updated` may expect a new value in the field of `ready`.
+    let replaces_ready = workload
+        .updated
+        .as_ref()
+        .is_some_and(|goal| goal.readiness.check().path == readiness.check().path);
+    if child == workload.ready.child && !replaces_ready {
+        milestone = milestone.when(readiness.check());
+        state_fields.extend(readiness_fields(readiness));
+    }
+    Some(Stage {
+        write: Write::Update,
+        milestone,
+        child,
+        state_fields,
+        captures: Vec::new(),
+        condition_types: Vec::new(),
+    })
+}
+
 fn update(
     stages: &mut Stages<'_>,
     patch: &Template,
-    readiness: &Readiness,
+    workload: &OperatorWorkload,
     ready: &[&WrittenObject],
     indices: &Indices,
     generation_paths: &[String],
 ) -> Result<(), Failure> {
-    // All fields that the controller writes must catch up: a condition with an old generation describes the old spec.
-    let paths: Vec<&String> = (1..)
-        .zip(generation_paths)
-        .filter(|(index, _)| {
-            ready
-                .iter()
-                .any(|object| is_generation(&capture(&object.tracked, *index)))
-        })
-        .map(|(_, path)| path)
-        .collect();
-    if paths.is_empty() {
+    let Some(stage) = update_stage(workload, ready, generation_paths).filter(|_| !ready.is_empty())
+    else {
         if !ready.is_empty() {
             stages.problems.push(format!(
-                "updates were not measured, because the ready objects have no number at {}; set `observedGeneration` to the field that the controller writes, or remove `update`",
+                "updates were not measured, because the ready objects have no number at {}; set `observedGeneration` to the field that the controller writes, set `updated`, or remove `update`",
                 generation_paths.join(" or ")
             ));
         }
         stages.report_latencies(Write::Update, &[]);
         return Ok(());
-    }
-    let mut milestone = Write::Update
-        .milestone()
-        .when(Check::exists(format!("/metadata/labels/{UPDATED_LABEL}")))
-        .when(readiness.check());
-    let mut state_fields = Vec::new();
-    for (path, name) in paths
-        .into_iter()
-        .zip(["observedGeneration", "the condition's observedGeneration"])
-    {
-        milestone = milestone.when(Check::at_least_field(path, GENERATION));
-        state_fields.push((name.to_owned(), path.clone()));
-    }
-    state_fields.push(("generation".to_owned(), GENERATION.to_owned()));
-    state_fields.extend(readiness_fields(readiness));
-    let stage = Stage {
-        write: Write::Update,
-        milestone,
-        state_fields,
-        captures: Vec::new(),
-        condition_types: Vec::new(),
     };
     let kind = stages.kind.clone();
     let patches = ready.iter().map(|object| {
@@ -222,13 +251,26 @@ fn update(
         Ok(Operation::merge_patch(kind.clone(), key.0, key.1, &patch))
     });
     let mut updated = stages.observe(&stage, patches)?;
+    let written = updated.objects.len();
+    if let Some(goal) = &workload.updated {
+        updated
+            .objects
+            .retain(|object| !object.reached_before_write());
+        if updated.objects.len() < written {
+            stages.problems.push(format!(
+                "`updated` held before the update for {} of {} objects ({goal}); choose a value that the update changes",
+                written - updated.objects.len(),
+                stages.count
+            ));
+        }
+        return stages.report(&stage, &updated).map(drop);
+    }
 
     // An update that leaves the generation unchanged reaches the milestone at once, without the controller.
     let old_generations: BTreeMap<&str, u64> = ready
         .iter()
         .filter_map(|object| Some((&*object.tracked.uid, capture(&object.tracked, 0).as_u64()?)))
         .collect();
-    let written = updated.objects.len();
     updated.objects.retain(|object| {
         let old_generation = old_generations
             .get(&*object.tracked.uid)
@@ -257,6 +299,7 @@ fn delete(stages: &mut Stages<'_>, objects: &[WrittenObject]) -> Result<(), Fail
     }
     let stage = Stage {
         write: Write::Delete,
+        child: None,
         milestone: Write::Delete.milestone(),
         state_fields: vec![(
             "the finalizers".to_owned(),

@@ -3,11 +3,13 @@
 use std::collections::BTreeMap;
 
 use kperf_sdk::benchmark::{prelude::*, tracking::ObjectWrites};
-use workload::{bulk_operations, label, ms, tracked_objects};
+use workload::{bulk_operations, label, ms};
 
 use crate::{
     controller_metrics::Scraper,
+    file::Child,
     names::{code, metric},
+    watch::Watch,
 };
 
 /// The maximum number of operations, and of their bytes, passed to the host in one call.
@@ -92,6 +94,8 @@ pub(crate) struct Stage {
     pub(crate) write: Write,
     /// A tracker has only this milestone, because the host may give several milestones of an object one timestamp.
     pub(crate) milestone: Milestone,
+    /// The child to which the milestone, `state_fields` and `condition_types` apply.
+    pub(crate) child: Option<Child>,
     /// Fields that explain why an object did not reach the milestone: a name for messages, and the path.
     pub(crate) state_fields: Vec<(String, String)>,
     /// Further paths to capture. They precede `state_fields` in the captures of an object.
@@ -108,6 +112,11 @@ pub(crate) struct WrittenObject {
 }
 
 impl WrittenObject {
+    pub(crate) fn reached_before_write(&self) -> bool {
+        self.stamp()
+            .is_some_and(|stamp| stamp.received_ns < self.sent_ns)
+    }
+
     /// Returns when the object reached the milestone.
     pub(crate) fn stamp(&self) -> Option<&Stamp> {
         self.tracked
@@ -146,21 +155,20 @@ impl Stages<'_> {
         operations: impl Iterator<Item = Result<Operation, Failure>>,
     ) -> Result<Observed, Failure> {
         let mut options =
-            TrackerOptions::new(&self.kind.kind, self.kind.clone(), self.scope.clone())
-                .milestone(stage.milestone.clone());
+            TrackerOptions::new(&self.kind.kind, self.kind.clone(), self.scope.clone());
+        options.capture.clone_from(&stage.captures);
         let state_paths = stage.state_fields.iter().map(|(_, path)| path);
-        options.capture = stage
-            .captures
-            .iter()
-            .chain(state_paths)
-            .chain(&stage.condition_types)
-            .cloned()
-            .collect();
-        let tracker = Tracker::start(&options)?;
+        let state_paths = state_paths.chain(&stage.condition_types).cloned().collect();
+        let watch = Watch::start(
+            options,
+            stage.child.as_ref(),
+            stage.milestone.clone(),
+            state_paths,
+        )?;
         let write = stage.write;
         // An abort must not cut the deletions of a step short, because the next step needs an idle controller.
         let part = self.part.filter(|_| write != Write::Delete);
-        tracker.monitor_latency(
+        watch.tracker.monitor_latency(
             write.distribution(),
             part,
             write.verb(),
@@ -169,12 +177,12 @@ impl Stages<'_> {
         )?;
         let mut pending = 0;
         let requests = self.send(stage.write, operations).and_then(|requests| {
-            pending = count_pending(&tracker, stage.write, requests.succeeded);
-            self.wait(&tracker, stage, requests.succeeded)?;
+            pending = count_pending(&watch, stage.write, requests.succeeded);
+            self.wait(&watch, stage, requests.succeeded)?;
             Ok(requests)
         });
-        tracker.stop();
-        let objects: Vec<_> = written_objects(&tracker, stage.write).collect();
+        watch.stop();
+        let objects: Vec<_> = written_objects(&watch, stage.write).collect();
 
         if let Ok(requests) = &requests {
             let verb = stage.write.verb();
@@ -233,32 +241,38 @@ impl Stages<'_> {
         bulk.finish()
     }
 
-    fn wait(&mut self, tracker: &Tracker, stage: &Stage, written: u64) -> Result<(), Failure> {
+    fn wait(&mut self, watch: &Watch, stage: &Stage, written: u64) -> Result<(), Failure> {
         let deadline_ns = run::now_ns().saturating_add(self.timeout_ns);
         let mut target = written;
         loop {
             self.process_scrapes()?;
             let remaining_ms = ms(deadline_ns.saturating_sub(run::now_ns()));
-            match tracker.wait(
+            match watch.tracker.wait(
                 &stage.milestone.name,
                 target,
                 remaining_ms.min(WAIT_SLICE_MS),
             ) {
-                Err(failure) if failure.code == "timeout" && remaining_ms > WAIT_SLICE_MS => {}
+                Err(failure) if failure.code == "timeout" && remaining_ms > WAIT_SLICE_MS => {
+                    // The event of a child can arrive before that of its owner.
+                    if watch.owners.is_some() && count_pending(watch, stage.write, written) == 0 {
+                        return Ok(());
+                    }
+                }
                 Err(failure) if failure.code == "timeout" => return Ok(()),
                 Err(failure) if failure.code == "aborted" => {
                     self.is_aborted = true;
-                    return self.wait_until_seen(tracker, written);
+                    return self.wait_until_seen(watch, written);
                 }
                 Err(failure) => return Err(failure),
                 Ok(()) => {
                     // The tracker's count includes other objects. It is read first, so that the target is never too high.
-                    let reached = tracker
+                    let reached = watch
+                        .tracker
                         .counts()
                         .milestones
                         .first()
                         .map_or(0, |count| count.reached);
-                    let pending = count_pending(tracker, stage.write, written);
+                    let pending = count_pending(watch, stage.write, written);
                     if pending == 0 || remaining_ms == 0 {
                         return Ok(());
                     }
@@ -269,9 +283,9 @@ impl Stages<'_> {
     }
 
     /// Waits until the watch has observed the objects, so that they can be deleted.
-    fn wait_until_seen(&self, tracker: &Tracker, written: u64) -> Result<(), Failure> {
+    fn wait_until_seen(&self, watch: &Watch, written: u64) -> Result<(), Failure> {
         let deadline_ns = run::now_ns().saturating_add(self.timeout_ns);
-        while (written_objects(tracker, Write::Create).count() as u64) < written
+        while (written_objects(watch, Write::Create).count() as u64) < written
             && run::now_ns() < deadline_ns
         {
             run::sleep(WAIT_SLICE_MS)?;
@@ -374,22 +388,20 @@ impl Stages<'_> {
 }
 
 /// Returns the objects that the stage wrote. The tracker also has the objects to which the controller copied their labels.
-fn written_objects(tracker: &Tracker, write: Write) -> impl Iterator<Item = WrittenObject> {
-    tracked_objects::objects(tracker)
-        .zip(tracked_objects::writes(tracker))
-        .filter_map(move |(tracked, writes)| {
-            let sent_ns = write.sent_ns(&tracked, &writes)?;
-            Some(WrittenObject {
-                tracked,
-                writes,
-                sent_ns,
-            })
+fn written_objects(watch: &Watch, write: Write) -> impl Iterator<Item = WrittenObject> {
+    watch.objects().filter_map(move |(tracked, writes)| {
+        let sent_ns = write.sent_ns(&tracked, &writes)?;
+        Some(WrittenObject {
+            tracked,
+            writes,
+            sent_ns,
         })
+    })
 }
 
 /// Returns how many of the `written` objects have not reached the milestone.
-fn count_pending(tracker: &Tracker, write: Write, written: u64) -> u64 {
-    let reached = written_objects(tracker, write).filter(|object| object.stamp().is_some());
+fn count_pending(watch: &Watch, write: Write, written: u64) -> u64 {
+    let reached = written_objects(watch, write).filter(|object| object.stamp().is_some());
     written.saturating_sub(reached.count() as u64)
 }
 
@@ -416,6 +428,20 @@ fn most_frequent_state(stage: &Stage, objects: &[&WrittenObject]) -> String {
         .max_by_key(|(_, objects)| objects.len())
         .unwrap_or_default();
     let name = objects.first().map_or("", |object| object.name.as_str());
+    let name = match &stage.child {
+        Some(child)
+            if objects
+                .iter()
+                .all(|object| object.captures.len() == stage.captures.len()) =>
+        {
+            return format!(
+                "no {} has an owner reference to {name}; check `child`, and that the controller is running",
+                child.kind
+            );
+        }
+        Some(child) => format!("the {} of {name}", child.kind),
+        None => name.to_owned(),
+    };
     let conditions: Vec<&str> = objects
         .iter()
         .take(1)

@@ -101,21 +101,7 @@ impl Template {
         namespace: &str,
         is_dry_run: bool,
     ) -> Result<(), Failure> {
-        let is_namespaced = match cluster::discover(&self.kind()) {
-            Ok(resource) => resource.namespaced,
-            Err(failure) if failure.code != "no-such-kind" => return Err(failure),
-            // A dry run may target the simulator, which lacks the custom resources of the real cluster.
-            Err(failure) if is_dry_run => {
-                findings::warning(code::DRY_RUN, &format!("{}: {}", self.key, failure.message));
-                true
-            }
-            Err(failure) => {
-                return Err(self.invalid(format!(
-                    "{}; install the operator, or add its CRD to `setup`",
-                    failure.message
-                )));
-            }
-        };
+        let is_namespaced = discover_namespaced(&self.key, &self.kind(), is_dry_run)?;
         self.default_namespace = is_namespaced.then(|| namespace.to_owned());
         Ok(())
     }
@@ -152,4 +138,28 @@ pub(crate) fn identity(manifest: &Value) -> (String, String) {
             .to_owned()
     };
     (text("namespace"), text("name"))
+}
+
+/// Returns whether the kind is namespaced. An unknown kind is an error at `key`.
+pub(crate) fn discover_namespaced(
+    key: &str,
+    kind: &Kind,
+    is_dry_run: bool,
+) -> Result<bool, Failure> {
+    match cluster::discover(kind) {
+        Ok(resource) => Ok(resource.namespaced),
+        Err(failure) if failure.code != "no-such-kind" => Err(failure),
+        // A dry run may target the simulator, which lacks the custom resources of the real cluster.
+        Err(failure) if is_dry_run => {
+            findings::warning(code::DRY_RUN, &format!("{key}: {}", failure.message));
+            Ok(true)
+        }
+        Err(failure) => Err(Failure::invalid_config(
+            key,
+            format!(
+                "{}; install the operator, or add its CRD to `setup`",
+                failure.message
+            ),
+        )),
+    }
 }
