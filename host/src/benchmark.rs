@@ -187,6 +187,9 @@ pub fn run(
     results.findings.extend(access_findings);
     let facts = run_facts(&run, &host, &run_info);
     let mut report = report_builder::build(&facts, &phases, results);
+    for (key, value) in server.environment {
+        report.environment.entry(key).or_insert(value);
+    }
     run.job.thresholds = thresholds.run_specs();
     thresholds.add_distributions(&mut report, &phases, &run.job.thresholds);
     thresholds.add_results(&mut report);

@@ -20,10 +20,13 @@ pub mod request_labels;
 mod scrape_findings;
 mod scraper;
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use kperf_report as report;
-use kperf_results::threshold::ThresholdSpec;
+use kperf_results::{
+    compare::{FEATURE_GATES_KEY, VERSION_KEY},
+    threshold::ThresholdSpec,
+};
 
 use self::request_labels::SeriesClasses;
 use crate::diagnosis::{Breakdown, Diagnosis, Load, Window};
@@ -96,6 +99,8 @@ pub struct ServerResults {
     pub metrics: Vec<report::Metric>,
     /// Findings with codes `server/…`.
     pub findings: Vec<report::Finding>,
+    /// The version and the feature gates, as entries of the report's `environment`.
+    pub environment: report::Labels,
 }
 
 impl ServerResults {
@@ -133,5 +138,20 @@ pub fn results(observations: &Observations, client_requests: &ClientRequests) ->
     ServerResults {
         metrics: report_metrics::build(observations),
         findings,
+        environment: environment(observations),
     }
+}
+
+/// If the instances differ, an entry lists the values of all of them.
+fn environment(observations: &Observations) -> report::Labels {
+    let (mut versions, mut gates) = (BTreeSet::new(), BTreeSet::new());
+    for sample in &observations.before.samples {
+        versions.extend(sample.gauges.version.split_whitespace());
+        gates.extend(sample.gauges.feature_gates.split_terminator(','));
+    }
+    [(VERSION_KEY, versions), (FEATURE_GATES_KEY, gates)]
+        .into_iter()
+        .filter(|(_, values)| !values.is_empty())
+        .map(|(key, values)| (key.to_owned(), Vec::from_iter(values).join(",")))
+        .collect()
 }

@@ -182,6 +182,7 @@ impl Metrics {
             );
         }
         let rejected = self.rejected.load(Ordering::Relaxed);
+        let (version, watch_list) = (store.version, u8::from(store.version.has_watch_list()));
         let mut text = format!(
             "# HELP apiserver_request_total [STABLE] Counter of apiserver requests broken out for each verb, dry run value, group, version, resource, scope, component, and HTTP response code.\n\
              # TYPE apiserver_request_total counter\n{requests}\
@@ -189,6 +190,10 @@ impl Metrics {
              # TYPE apiserver_request_duration_seconds histogram\n{durations}\
              # HELP apiserver_storage_objects [STABLE] Number of stored objects at the time of last check split by kind.\n\
              # TYPE apiserver_storage_objects gauge\n{objects}\
+             # HELP kubernetes_build_info [ALPHA] The version of Kubernetes.\n\
+             # TYPE kubernetes_build_info gauge\nkubernetes_build_info{{git_version=\"{version}\"}} 1\n\
+             # HELP kubernetes_feature_enabled [BETA] Whether a feature gate is enabled.\n\
+             # TYPE kubernetes_feature_enabled gauge\nkubernetes_feature_enabled{{name=\"WatchList\"}} {watch_list}\n\
              # HELP go_sched_gomaxprocs_threads The current runtime.GOMAXPROCS setting, or the number of operating system threads that can execute user-level Go code simultaneously.\n\
              # TYPE go_sched_gomaxprocs_threads gauge\ngo_sched_gomaxprocs_threads {threads}\n\
              # HELP apiserver_flowcontrol_rejected_requests_total [BETA] Number of requests rejected by API Priority and Fairness subsystem\n\

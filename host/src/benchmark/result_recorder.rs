@@ -109,11 +109,12 @@ impl RunInfo {
 }
 
 /// Facts that the host sets only for some runs. Their absence has a meaning too, so a benchmark may never set them.
-const OPTIONAL_HOST_FACTS: [&str; 4] = [
+const OPTIONAL_HOST_FACTS: [&str; 5] = [
     kperf_report::SIMULATOR_KEY,
     kperf_results::terminal_summary::UNOPTIMISED_KEY,
     "grants",
-    "k8sVersion",
+    kperf_results::compare::VERSION_KEY,
+    kperf_results::compare::FEATURE_GATES_KEY,
 ];
 
 pub(super) fn fact_name(name: &str, is_taken: bool) -> String {

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use kperf_cluster::api::Cluster;
+use kperf_results::compare::VERSION_KEY;
 
 /// Some proxies forward only resource requests, and respond to other requests late or never.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
@@ -15,7 +16,7 @@ pub(super) async fn fetch_fact(cluster: &Cluster) -> Option<(String, String)> {
         .ok()?
         .ok()?;
     Some((
-        "k8sVersion".to_owned(),
+        VERSION_KEY.to_owned(),
         version["gitVersion"].as_str()?.to_owned(),
     ))
 }

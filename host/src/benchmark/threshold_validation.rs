@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use anyhow::bail;
+use kperf_cluster::observe::ComponentSpec;
 use kperf_results::{
+    component_metrics,
     names::metric,
     threshold::{SERVER_METRICS, ThresholdSpec},
 };
@@ -12,7 +14,7 @@ use kperf_runtime::Plugin;
 use crate::{
     run::{
         prepared_run::Job,
-        threshold_validation::{distributions, window_problem},
+        threshold_validation::{component_problem, distributions, window_problem},
     },
     terminal::did_you_mean::closest_match,
 };
@@ -37,6 +39,9 @@ pub(super) struct PlannedBenchmark {
     /// Empty if the plugin does not declare its results. A final `*` stands for any text.
     results: Vec<String>,
     live_results: Vec<String>,
+    components: Vec<ComponentSpec>,
+    /// The components that the plugin observes itself, declared as the results `component:NAME`.
+    plugin_components: Vec<String>,
     interval: Duration,
     /// Whether Prometheus queries add metrics, which can have any name.
     has_queries: bool,
@@ -50,6 +55,12 @@ impl PlannedBenchmark {
         Self {
             results: normalise(&declarations.results),
             live_results: normalise(&declarations.live_results),
+            components: job.observe.clone(),
+            plugin_components: declarations
+                .results
+                .iter()
+                .filter_map(|name| Some(name.strip_prefix("component:")?.to_owned()))
+                .collect(),
             interval: job.load.interval,
             has_queries: job.prometheus.is_some(),
         }
@@ -65,7 +76,16 @@ impl PlannedBenchmark {
                 .metric_name()
                 .unwrap_or_default()
                 .replace('-', "_");
-            if let Some(problem) = self.metric_problem(threshold, &name) {
+            let mut problem = self.metric_problem(threshold, &name);
+            if threshold.is_on_components() {
+                match component_problem(threshold, &self.components, &self.plugin_components) {
+                    None => continue,
+                    // The plugin or a query may have a result of this name.
+                    Some(_) if problem.is_none() && self.components.is_empty() => {}
+                    found => problem = found,
+                }
+            }
+            if let Some(problem) = problem {
                 bail!(
                     "{location}the threshold `{expression}` can never pass: {}",
                     kperf_text::line(&problem)
@@ -112,6 +132,7 @@ impl PlannedBenchmark {
 
     fn hint(&self, name: &str) -> String {
         let mut candidates: Vec<&str> = distributions().chain(SERVER_METRICS).collect();
+        candidates.extend(component_metrics::names());
         candidates.extend(self.results.iter().map(String::as_str));
         match closest_match(name, candidates) {
             Some(closest) if closest != name => format!("did you mean `{closest}`?"),
@@ -123,7 +144,8 @@ impl PlannedBenchmark {
     }
 
     fn options_problem(&self, threshold: &ThresholdSpec, name: &str) -> Option<String> {
-        if threshold.options().is_empty() || !threshold.is_on_objects() {
+        let needs_plugin = threshold.is_on_objects() || threshold.is_on_components();
+        if threshold.options().is_empty() || !needs_plugin {
             return window_problem(threshold, self.interval);
         }
         if !self.live_results.iter().any(|live| live == name) {

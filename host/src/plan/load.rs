@@ -306,6 +306,7 @@ pub(super) fn check_thresholds(
         deadline: job.load.deadline,
         interval: job.load.interval,
         has_queries: job.prometheus.is_some(),
+        components: &job.observe,
         has_runners,
         ..PlannedLoad::new(phases)
     };

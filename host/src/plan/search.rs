@@ -273,6 +273,7 @@ impl Resolver<'_> {
                 deadline: job.load.deadline,
                 interval: job.load.interval,
                 has_runners: request.placement.is_some(),
+                components: &job.observe,
                 ..PlannedLoad::new(&phases)
             };
             load.check_thresholds(&job.thresholds)

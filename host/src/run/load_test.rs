@@ -288,6 +288,7 @@ fn build_report(
         ..ExtraResults::default()
     };
     let mut report = report_builder::build(facts, phases, results);
+    report.environment.extend(server.environment);
     // The client's findings come first: if all requests were rejected, that also explains a rejected metrics scrape.
     report.findings.extend(server.findings);
     report.findings.extend(access_finding);

@@ -1,5 +1,7 @@
 //! Rejects thresholds that can match no result of a load, before the load starts.
 
+mod components;
+
 use std::{
     cell::LazyCell,
     collections::BTreeSet,
@@ -8,10 +10,14 @@ use std::{
 };
 
 use anyhow::bail;
-use kperf_cluster::access::authorization_gate::{Access, Gate};
+use kperf_cluster::{
+    access::authorization_gate::{Access, Gate},
+    observe::ComponentSpec,
+};
 use kperf_engine::request::ShardContext;
 use kperf_formats::report_names::MetricName;
 use kperf_results::{
+    component_metrics,
     names::metric,
     threshold::{
         LOAD_DISTRIBUTIONS, LOAD_METRICS, SERVER_LABELS, SERVER_METRICS, ThresholdSpec,
@@ -20,6 +26,7 @@ use kperf_results::{
     user_results::{USER_LABEL, is_user_result},
 };
 
+pub(crate) use self::components::component_problem;
 use crate::{
     load_driver::{
         generator_request_source::{self, PhaseContext},
@@ -88,6 +95,7 @@ pub struct PlannedLoad<'a> {
     pub has_runners: bool,
     /// Whether Prometheus queries add metrics, which can have any name and labels.
     pub has_queries: bool,
+    pub components: &'a [ComponentSpec],
 }
 
 impl<'a> PlannedLoad<'a> {
@@ -100,6 +108,7 @@ impl<'a> PlannedLoad<'a> {
             interval: DEFAULT_INTERVAL,
             has_runners: false,
             has_queries: false,
+            components: &[],
         }
     }
 
@@ -114,14 +123,14 @@ impl<'a> PlannedLoad<'a> {
             if let Some(problem) = self.options_problem(threshold) {
                 bail!("{location}the threshold `{expression}` is not supported: {problem}");
             }
+            let may_be_query =
+                self.has_queries && !threshold.has_statistic() && threshold.load().is_none();
             let problem = match threshold.metric_name() {
-                Some(_)
-                    if self.has_queries
-                        && !threshold.has_statistic()
-                        && threshold.load().is_none() =>
-                {
-                    None
+                Some(_) if may_be_query && threshold.options().is_empty() => None,
+                Some(_) if threshold.is_on_components() => {
+                    component_problem(threshold, self.components, &[])
                 }
+                Some(_) if may_be_query => None,
                 Some(name) => self.metric_problem(threshold, &name.replace('-', "_")),
                 None => series_label_problem(threshold),
             };
@@ -293,6 +302,7 @@ fn describe_unknown_metric(name: &str) -> String {
         .iter()
         .map(String::as_str)
         .chain(distributions().map(|name| -> &str { name }))
+        .chain(component_metrics::names())
         .chain(SERVER_METRICS);
     let hint = match (example, closest_match(name, candidates)) {
         (Some((example, _)), _) => format!("write it like `{example}`;"),

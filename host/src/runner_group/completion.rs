@@ -249,6 +249,9 @@ impl PendingGroup {
             None => evaluated.skip_server_thresholds(),
         }
         let (mut report, thresholds) = evaluated.into_parts();
+        if let Some(server) = server {
+            report.environment.extend(server.environment.clone());
+        }
         let planned = std::mem::replace(&mut job.thresholds, thresholds);
         if let Some((live_thresholds, stream)) = &self.live_results {
             report.findings.extend(stream.finding());

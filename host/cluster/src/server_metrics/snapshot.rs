@@ -13,7 +13,7 @@ use super::{
 /// The metric names that are collected, sorted. `apiserver_watch_cache_read_wait_seconds` exists since 1.30.
 /// `apiserver_resource_objects` replaces `apiserver_storage_objects` in 1.34, and `…_fail_open_total` replaces
 /// `…_fail_open_count` in 1.38.
-const COLLECTED_METRICS: [&str; 45] = [
+const COLLECTED_METRICS: [&str; 47] = [
     "apiserver_admission_controller_admission_duration_seconds_count",
     "apiserver_admission_controller_admission_duration_seconds_sum",
     "apiserver_admission_webhook_admission_duration_seconds_bucket",
@@ -53,6 +53,8 @@ const COLLECTED_METRICS: [&str; 45] = [
     "go_sched_latencies_seconds_bucket",
     "go_sched_latencies_seconds_sum",
     "kubelet_running_pods",
+    "kubernetes_build_info",
+    "kubernetes_feature_enabled",
     "process_cpu_seconds_total",
     "process_resident_memory_bytes",
     "process_start_time_seconds",
@@ -66,6 +68,8 @@ const WEBHOOK_CONTROLLERS: [&str; 2] = ["MutatingAdmissionWebhook", "ValidatingA
 
 /// Maximum number of series per metric family. A real API server has fewer.
 const MAX_SERIES: usize = 20_000;
+/// The feature gates of a real API server take about a sixth of this.
+const MAX_FEATURE_GATE_BYTES: usize = 64 << 10;
 
 pub(crate) fn is_collected(name: &str) -> bool {
     COLLECTED_METRICS.binary_search(&name).is_ok()
@@ -80,6 +84,10 @@ pub struct Gauges {
     pub objects: BTreeMap<String, f64>,
     /// Size of the server's largest etcd database.
     pub storage_bytes: Option<f64>,
+    /// Such as `v1.34.1`; empty if unknown.
+    pub version: String,
+    /// `NAME=BOOLEAN,` for each feature gate.
+    pub feature_gates: String,
 }
 
 #[derive(Clone, Debug)]
@@ -154,6 +162,15 @@ impl InstanceSample {
         match sample.name {
             "go_sched_gomaxprocs_threads" => self.gomaxprocs = Some(value),
             "go_gc_limiter_last_enabled_gc_cycle" => counters.limited_gc_cycle = value,
+            "kubernetes_build_info" => self.gauges.version = label("git_version"),
+            "kubernetes_feature_enabled"
+                if self.gauges.feature_gates.len() < MAX_FEATURE_GATE_BYTES =>
+            {
+                let state = if value > 0.0 { "=true," } else { "=false," };
+                self.gauges
+                    .feature_gates
+                    .extend([sample.label("name"), state]);
+            }
             "process_cpu_seconds_total" => counters.cpu_seconds = Some(value),
             "process_resident_memory_bytes" => self.resident_bytes = Some(value),
             "process_start_time_seconds" => self.start_time = Some(value),

@@ -11,6 +11,12 @@ use crate::{
 };
 
 impl Subject {
+    /// Includes misspelt names, for which the validation of a run has better messages than the parser.
+    pub(super) fn has_component_prefix(&self) -> bool {
+        let is_prefixed = |name: &String| name.starts_with("component");
+        matches!(self, Self::Named(selector) if selector.name.iter().any(is_prefixed))
+    }
+
     /// A quoted name, as in the thresholds of a queries file, never refers to a component.
     pub(super) fn component_metric(&self, expression: &str) -> Option<Definition> {
         let name = match self {
@@ -103,12 +109,21 @@ impl ThresholdSpec {
             .partition(|metric| self.is_decided_by(metric));
         let values = certain.iter().copied().map(Measurement::from).collect();
         let result = self.evaluate_values(values, &Report::default(), Failures::EvaluatedElsewhere);
+        // In a merged report, a component may lack data in only one of the runs.
+        let has_no_data = |name| {
+            metrics.iter().any(|metric| {
+                metric.name == metric::COMPONENT_INSTANCES
+                    && metric.value == 0.0
+                    && metric.label("component") == Some(name)
+            })
+        };
         let unmeasured = components(metrics)
             .filter(|name| self.label("component").is_none_or(|wanted| wanted == *name))
             .find(|name| {
-                certain
-                    .iter()
-                    .all(|metric| metric.label("component") != Some(name))
+                has_no_data(*name)
+                    || certain
+                        .iter()
+                        .all(|metric| metric.label("component") != Some(name))
             });
         let reason = match (self.component_problem(), uncertain.first(), unmeasured) {
             (Some(problem), ..) => problem,

@@ -166,7 +166,7 @@ impl ThresholdSpec {
         ))
     }
 
-    pub(super) fn is_on(&self, metric: &str) -> bool {
+    pub fn is_on(&self, metric: &str) -> bool {
         self.metric_name()
             .is_some_and(|name| names_match(name, metric))
     }

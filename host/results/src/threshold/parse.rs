@@ -324,7 +324,6 @@ impl<'a> Parser<'a> {
         self.skip_spaces();
         let start = self.position;
         let word = self.word();
-        let component_metric = subject.component_metric(self.text);
         let statistic = match word {
             "" => Some(Statistic::Value),
             "min" => Some(Statistic::Min),
@@ -333,13 +332,15 @@ impl<'a> Parser<'a> {
             "count" => Some(Statistic::Count),
             "missing" => Some(Statistic::Missing),
             "ratio" => Some(Statistic::Ratio),
-            "rate" if component_metric.is_some() => Some(Statistic::Rate),
+            "rate" if subject.has_component_prefix() => Some(Statistic::Rate),
             _ => quantile(word),
         };
         let allowed = match subject {
             Subject::Latency(..) => "p50 (or any other percentile), min, max, mean or count",
             Subject::Errors(_) => "ratio or count",
-            Subject::Named(_) if component_metric.is_some() => "a statistic such as max or mean",
+            Subject::Named(_) if subject.has_component_prefix() => {
+                "a statistic such as max or mean"
+            }
             Subject::Named(_) => STATISTICS,
         };
         let valid = statistic.filter(|statistic| match (subject, statistic) {
@@ -409,7 +410,7 @@ impl<'a> Parser<'a> {
                 return Err(self.error(unit_start, message));
             }
         };
-        if component_metric.is_none() {
+        if !subject.has_component_prefix() {
             self.check_unit(statistic, unit, unit_start)?;
         }
         Ok((limit, unit))

@@ -14,6 +14,7 @@ use crate::{
 
 const REGRESSION: Verdict = ("regression", Status::Fail);
 const MISSING_AFTER: Verdict = ("missing", Status::Fail);
+const INCREASE: Verdict = ("increase (informational)", Status::Warning);
 const IMPROVEMENT: Verdict = ("improvement", Status::Pass);
 const EQUIVALENT: Verdict = ("equivalent", Status::Neutral);
 const INCONCLUSIVE: Verdict = ("inconclusive", Status::Warning);
@@ -58,7 +59,10 @@ impl<'a> Comparison<'a> {
     pub(crate) fn tiles(&self, runs: &[Report]) -> Vec<Tile> {
         let total = format!("of {}", kperf_text::count(self.changes.len(), "metric"));
         let tile = |label: &str, status: Status| {
-            let changes = self.changes.iter();
+            let changes = self
+                .changes
+                .iter()
+                .filter(|(verdict, _)| *verdict != INCREASE);
             let count = changes.filter(|(verdict, _)| verdict.1 == status).count();
             let status = if count > 0 { status } else { Status::Neutral };
             Tile::new(label, format_count(count as u64), &*total).with_status(status)
@@ -123,6 +127,7 @@ fn verdict(change: &Change<'_>, report: &Report) -> Verdict {
         "worse" => REGRESSION,
         "gone" => MISSING_AFTER,
         _ if run_result::is_inconclusive_comparison(report) => INCONCLUSIVE,
+        "higher" => INCREASE,
         "better" => IMPROVEMENT,
         "same" => EQUIVALENT,
         _ => INCONCLUSIVE,

@@ -229,7 +229,12 @@ fn reproduction_details(report: &Report) -> Markup {
                 @if let Some(phase) = report.phases.first().filter(|phase| !is_concurrent(phase)) {
                     @for (name, text) in &phase.settings { dt { (name) } dd { (text) } }
                 }
-                @for (name, text) in report.labels.iter().chain(&report.environment) { dt { (name) } dd { (text) } }
+                @for (name, text) in report.labels.iter().chain(&report.environment) {
+                    dt { (name) }
+                    @if name == "k8sFeatureGates" {
+                        dd { details { summary { "show" } (text.replace(',', ", ")) } }
+                    } @else { dd { (text) } }
+                }
                 dt { "kperf-host" } dd { (report.host_version) }
             }
         }

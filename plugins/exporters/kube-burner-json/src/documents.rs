@@ -124,6 +124,13 @@ pub(crate) fn from_report(report: &report::Report) -> Files {
         file.push(metric_document(report, metric, end_ns));
     }
     let has_jobs = !files.is_empty();
+    // Components are observed during the whole run, so their documents belong to no job.
+    for metric in &report.metrics {
+        if has_jobs && run_result::component::covers(metric) && job_end(metric).is_none() {
+            let file = files.entry(metric.name.clone()).or_default();
+            file.push(metric_document(report, metric, report.length_ns));
+        }
+    }
     for alert in alerts::from_report(report).into_iter().filter(|_| has_jobs) {
         let file = files.entry("alert".to_owned()).or_default();
         file.push(json!({
@@ -165,10 +172,12 @@ pub(crate) fn from_report(report: &report::Report) -> Files {
         }
     }
     // Reports of the first release have no documents, so build them from the object tables.
-    let tables = report
-        .objects
-        .iter()
-        .filter(|_| report.documents.is_empty());
+    let tables = report.objects.iter().filter(|_| {
+        report
+            .documents
+            .iter()
+            .all(|document| document.name == run_result::time_series::DOCUMENT_NAME)
+    });
     for table in tables {
         if let Some(job) = table.name.strip_prefix("podLatency of ") {
             let pods =

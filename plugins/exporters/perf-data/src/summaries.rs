@@ -51,7 +51,7 @@ pub(crate) fn from_report(report: &report::Report) -> Result<Vec<Summary>, Failu
         summaries.extend(measurement_summary(report, group)?);
     }
     // Job configurations, profiles and alerts belong to kube-burner's output and are not summaries.
-    // The subjects of findings and the codes of thresholds are metadata for other exporters.
+    // The subjects of findings, the codes of thresholds and the time series are for other exporters.
     let documents = report.documents.iter().filter(|document| {
         !matches!(
             &*document.name,
@@ -60,6 +60,7 @@ pub(crate) fn from_report(report: &report::Report) -> Result<Vec<Summary>, Failu
                 | "kube-burner-alerts"
                 | kperf_formats::finding_subjects::DOCUMENT
                 | run_result::InvalidMeasurement::DOCUMENT
+                | run_result::time_series::DOCUMENT_NAME
         )
     });
     summaries.extend(documents.map(|document| Summary {

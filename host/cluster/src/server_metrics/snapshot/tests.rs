@@ -93,6 +93,7 @@ fn parses_seat_webhook_cache_and_storage_metrics() {
         seats,
         objects,
         storage_bytes,
+        ..
     } = sample("a", APISERVER_METRICS).gauges;
     assert_eq!(seats["workload-low"], 49.0);
     let objects: Vec<_> = objects
