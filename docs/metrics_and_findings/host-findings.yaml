@@ -376,11 +376,11 @@
       fix: "Alternate the runs before and after the change."
     - code: compare/settings
       severity: [warning]
-      meaning: "The runs differ in their load settings, in a benchmark's configuration or files, or in the sampling of a peak."
+      meaning: "The runs differ in their load settings, in a benchmark's configuration or files, in the measured components, or in the sampling of a peak."
       fix: "Use the same settings, unless they are the change under test."
     - code: compare/conditions
       severity: [info]
-      meaning: "The runs differ in their environment."
+      meaning: "The runs differ in their environment, such as the server's version or feature gates."
       fix: "Check that the difference is intended."
     - code: compare/new
       severity: [info]

@@ -1,9 +1,10 @@
 //! A seeded property test of the four guarantees: no harm, no false pass, true figures, nothing lost.
 //!
-//! Each seed selects a kind of run, a fault, and how the run ends. The oracle is the simulator's audit log and its final
-//! state. `tests/README.md` shows how to run other seeds and other binaries.
+//! Each seed selects a kind of run, a fault, the behaviour of an observed component, and how the run ends. The oracle is
+//! the simulator's audit log and its final state. `tests/README.md` shows how to run other seeds and other binaries.
 
 mod audit_log;
+mod component;
 mod execution;
 mod oracle;
 mod scenario;

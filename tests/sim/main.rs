@@ -23,6 +23,7 @@ mod compare_command;
 mod compare_stored_runs;
 mod completions_and_man;
 mod component_outputs;
+mod component_results;
 mod compressed_watches;
 mod concurrent_loads;
 mod conformance;

@@ -13,7 +13,8 @@ use serde_json::Value;
 
 use super::{
     audit_log::AuditLog,
-    scenario::{Ending, Fault, MAX_LATENCY, Scenario},
+    component::Component,
+    scenario::{Ending, Fault, MAX_LATENCY, Scenario, Trigger},
 };
 
 pub(super) struct Observed {
@@ -25,12 +26,16 @@ pub(super) struct Observed {
     pub(super) after: BTreeSet<String>,
     pub(super) signalled_at: Option<SystemTime>,
     pub(super) bearer_token: String,
+    /// Whether the run received the behaviour of the component before its last request.
+    pub(super) has_seen_component: bool,
 }
 
 pub(super) fn run(kperf: &Kperf, scenario: &Scenario) -> Observed {
+    let component = Component::start(scenario.component);
     let command = format!(
-        "{} --kubeconfig kubeconfig --output json=report.json",
-        scenario.prepare(kperf)
+        "{} {} --kubeconfig kubeconfig --output json=report.json",
+        scenario.prepare(kperf),
+        component.flag()
     );
     let sim = Sim::start(SimConfig {
         seed_objects: "nodes=1,namespaces=1,pods=0,configmaps=1".parse().unwrap(),
@@ -49,7 +54,7 @@ pub(super) fn run(kperf: &Kperf, scenario: &Scenario) -> Observed {
             .set(format!("{faults},seed={}", scenario.seed).parse().unwrap());
     }
 
-    let (mut output, signalled_at) = disturb(kperf, &command, scenario, &sim, &mut log);
+    let (mut output, signalled_at) = disturb(kperf, &command, scenario, &sim, &component, &mut log);
     if let (Ending::Kill(_), Some(run)) = (scenario.ending, &log.run_id) {
         let cleanup = kperf.run(&[
             "cleanup",
@@ -66,7 +71,12 @@ pub(super) fn run(kperf: &Kperf, scenario: &Scenario) -> Observed {
     let after = cluster_state(&client);
     log.read_new_requests();
     let report = fs::read(kperf.path("report.json"));
+    let has_seen_component = component.received_at().is_some_and(|time| {
+        log.requests("create", "gadgets")
+            .any(|request| request.received > time)
+    });
     Observed {
+        has_seen_component,
         output,
         report: report.map_or(Value::Null, |json| serde_json::from_slice(&json).unwrap()),
         log,
@@ -83,6 +93,7 @@ fn disturb(
     command: &str,
     scenario: &Scenario,
     sim: &Sim,
+    component: &Component,
     log: &mut AuditLog,
 ) -> (ProcessOutput, Option<SystemTime>) {
     let mut stall = match scenario.fault {
@@ -100,6 +111,9 @@ fn disturb(
         log.read_new_requests();
         if process.has_exited() {
             return Ok(());
+        }
+        if log.has_reached(Trigger::Gadget(1)) {
+            component.start_load();
         }
         if stall.take_if(|trigger| log.has_reached(*trigger)).is_some() {
             sim.faults().stall(MAX_LATENCY * 3 / 2);

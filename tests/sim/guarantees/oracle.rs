@@ -7,6 +7,7 @@ use kperf_tests::gadget_operator::PASSWORD;
 use serde_json::Value;
 
 use super::{
+    component::{Behaviour, NORMAL_BYTES, SPIKE_BYTES},
     execution::Observed,
     scenario::{Ending, GADGETS, Kind, MAX_LATENCY, QUERY_TOKEN, Scenario},
 };
@@ -19,10 +20,14 @@ const HISTOGRAM_PRECISION: f64 = 0.99;
 pub(super) fn violations(scenario: &Scenario, observed: &Observed) -> Vec<String> {
     let mut results = vec![
         ("no harm", no_harm(observed)),
-        ("no false pass", no_false_pass(scenario.kind, observed)),
+        ("no false pass", no_false_pass(scenario, observed)),
     ];
     if !matches!(scenario.ending, Ending::Kill(_)) {
         results.push(("true figures", true_figures(scenario.kind, observed)));
+        results.push((
+            "true figures",
+            component_figures(scenario.component, observed),
+        ));
         results.push(("nothing lost", nothing_lost(scenario.kind, observed)));
     }
     results
@@ -56,7 +61,10 @@ fn no_harm(observed: &Observed) -> Result<()> {
     Ok(())
 }
 
-fn no_false_pass(kind: Kind, observed: &Observed) -> Result<()> {
+fn no_false_pass(scenario: &Scenario, observed: &Observed) -> Result<()> {
+    let Scenario {
+        kind, component, ..
+    } = *scenario;
     let Observed {
         log,
         output,
@@ -65,6 +73,12 @@ fn no_false_pass(kind: Kind, observed: &Observed) -> Result<()> {
     } = observed;
     if output.code != Some(0) && report["answer"]["outcome"] != "passed" {
         return Ok(());
+    }
+    if scenario.limits_component() && observed.has_seen_component {
+        ensure!(
+            component == Behaviour::Steady,
+            "passed despite the component's {component:?}"
+        );
     }
     let finished = match kind {
         Kind::Workflow => log.successes("get", "nodes"),
@@ -138,6 +152,40 @@ fn true_figures(kind: Kind, observed: &Observed) -> Result<()> {
             "reports {rate} req/s for {sent} requests in {span:?}"
         );
     }
+    Ok(())
+}
+
+fn component_figures(behaviour: Behaviour, observed: &Observed) -> Result<()> {
+    if !observed.has_seen_component {
+        return Ok(());
+    }
+    let memory = |statistic: &str| {
+        items(&observed.report["metrics"])
+            .filter(|metric| {
+                metric["name"] == "component_memory" && metric["labels"]["part"].is_null()
+            })
+            .find(|metric| metric["labels"]["statistic"] == statistic)
+            .unwrap_or(&Value::Null)
+    };
+    let (mean, peak) = (memory("mean"), memory("max"));
+    let expected = if behaviour == Behaviour::Spike {
+        SPIKE_BYTES
+    } else {
+        NORMAL_BYTES
+    };
+    ensure!(
+        peak["value"] == expected,
+        "reports the peak {peak}, not {expected}"
+    );
+    let bytes = mean["value"].as_f64().unwrap_or_default().round();
+    ensure!(
+        (NORMAL_BYTES..=expected).contains(&bytes),
+        "reports the mean {mean}"
+    );
+    ensure!(
+        behaviour != Behaviour::Outage || peak["labels"]["bound"] == "at-least",
+        "reports an exact peak despite an outage"
+    );
     Ok(())
 }
 

@@ -10,11 +10,14 @@ use kperf_tests::{
 };
 use serde_json::{Value, json};
 
+use super::component::{self, Behaviour};
+
 /// The latency that the thresholds allow.
 pub(super) const MAX_LATENCY: Duration = Duration::from_secs(2);
 /// The number of Gadgets that a complete run creates; a search and an incident create more.
 pub(super) const GADGETS: usize = 16;
 pub(super) const QUERY_TOKEN: &str = "made-up-query-token";
+const SMALL_DELAY: Fault = Fault::Injected("latency=10ms,jitter=20ms");
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
@@ -63,6 +66,7 @@ pub(super) struct Scenario {
     /// Whether the Gadgets are created next to the existing objects.
     shares_namespace: bool,
     pub(super) copies_labels: bool,
+    pub(super) component: Behaviour,
 }
 
 fn choose<T: Copy>(random: &mut SplitMix64, choices: &[T]) -> T {
@@ -97,7 +101,7 @@ impl Scenario {
         ];
         let faults = [
             Fault::None,
-            Fault::Injected("latency=10ms,jitter=20ms"),
+            SMALL_DELAY,
             Fault::Injected("429=0.1:0s"),
             Fault::Injected("5xx=0.05"),
             Fault::Injected("respond=403:create:gadgets:2"),
@@ -121,7 +125,16 @@ impl Scenario {
             // The loads of a third-party benchmark may create objects only in the run's namespaces.
             shares_namespace: choose(random, &[true, false]) && kind != Kind::ThirdPartyBenchmark,
             copies_labels: choose(random, &[true, true, false]),
+            component: choose(
+                random,
+                &[Behaviour::Steady, Behaviour::Spike, Behaviour::Outage],
+            ),
         }
+    }
+
+    /// A failed threshold on the component would hide a false pass after another fault. In a search, it fails one step.
+    pub(super) fn limits_component(&self) -> bool {
+        self.kind != Kind::Search && [Fault::None, SMALL_DELAY].contains(&self.fault)
     }
 
     /// Writes the input file, and returns the command line without a target and outputs.
@@ -186,6 +199,9 @@ impl Scenario {
         // The `--namespace` of a runner group is that of its pods.
         if self.shares_namespace && self.kind != Kind::RunnerGroup {
             command.push_str(" --namespace default");
+        }
+        if self.limits_component() {
+            command.extend([" --threshold ", component::THRESHOLD]);
         }
         command
     }

@@ -51,6 +51,28 @@ fn threshold_check_knows_exactly_the_registered_server_metrics() {
 }
 
 #[test]
+fn threshold_check_knows_exactly_the_registered_component_metrics() {
+    let registered: BTreeSet<_> = metrics()
+        .filter(|metric| metric.name().starts_with("component_"))
+        .map(|metric| {
+            (
+                metric.name(),
+                metric.entry.unit.as_deref(),
+                metric.has_label("statistic"),
+            )
+        })
+        .collect();
+    let known = kperf_results::component_metrics::DEFINITIONS.map(|(name, unit, statistics)| {
+        (
+            name.as_str(),
+            unit.or(Some("varies")),
+            !statistics.is_empty(),
+        )
+    });
+    assert_eq!(registered, BTreeSet::from(known));
+}
+
+#[test]
 fn thresholds_can_use_every_registered_metric() {
     for section in METRICS.iter() {
         let values =
@@ -130,8 +152,10 @@ fn benchmarks_declare_exactly_their_registered_metrics() {
                     .replace("TYPE", "*")
             })
             .collect();
-        let declared = serde_json::from_value(plugin.schema["x-results"].clone()).ok();
-        assert_eq!(declared, Some(registered), "{}", plugin.name);
+        let mut declared: BTreeSet<String> =
+            serde_json::from_value(plugin.schema["x-results"].clone()).unwrap();
+        declared.retain(|name| !name.starts_with("component:"));
+        assert_eq!(declared, registered, "{}", plugin.name);
     }
 }
 
@@ -141,6 +165,7 @@ fn benchmarks_accept_thresholds_on_every_metric_of_the_host() {
         .filter(|metric| metric.by().iter().any(|source| source == "host"))
         .filter(|metric| metric.section.reported_in.is_some() && !metric.is_in(Location::Intervals))
         .filter(|metric| !metric.name().starts_with("network_"))
+        .filter(|metric| !metric.name().starts_with("component_"))
         .map(|metric| {
             format!(
                 "--threshold={} {} >= 0",
