@@ -1,0 +1,202 @@
+//! Reads the CPU time and working set of pods from `/metrics/resource` of their kubelets.
+//!
+//! The `pod_*` series describe the pod's cgroup, which outlives container restarts. cAdvisor samples each cgroup on its
+//! own timer, every 10 to 20 s, and the kubelet repeats the last sample with its original timestamp.
+
+use std::{
+    collections::{HashMap, HashSet},
+    sync::Arc,
+    time::{Duration, Instant, UNIX_EPOCH},
+};
+
+use tokio::{sync::Semaphore, task::JoinSet, time::timeout};
+
+use super::{
+    pod::Pod,
+    pod_cache::PodCache,
+    round::{Quantity, Reading, Round, Value},
+    spec::PodSelector,
+};
+use crate::{
+    api::{Cluster, Code, Scope},
+    server_metrics::{Sample, scrape_path},
+};
+
+const CPU: &str = "pod_cpu_usage_seconds_total";
+const MEMORY: &str = "pod_memory_working_set_bytes";
+const MAX_CONCURRENT_SCRAPES: usize = 32;
+/// The scrapes pass through the API server under test, so rounds are skipped if there are many nodes.
+const MAX_SCRAPES_PER_SECOND: u64 = 50;
+const ROUND_TIMEOUT: Duration = Duration::from_secs(10);
+const DATE_RESOLUTION: Duration = Duration::from_secs(1);
+
+pub struct KubeletPoller {
+    cluster: Cluster,
+    namespace: String,
+    pods: PodCache,
+    started: Instant,
+    next_scrape: Instant,
+    by_node: HashMap<String, Result<Scrape, String>>,
+    by_uid: HashMap<String, History>,
+}
+
+struct Scrape {
+    received: Instant,
+    /// The node's clock at `received`, in Unix seconds.
+    node_time: f64,
+    by_pod: HashMap<String, Usage>,
+}
+
+#[derive(Clone, Copy, Default)]
+struct Usage {
+    /// In Unix seconds, on the node's clock.
+    timestamp: f64,
+    cpu_seconds: f64,
+    working_set: f64,
+}
+
+#[derive(Default)]
+struct History {
+    previous: Option<(Instant, Usage)>,
+}
+
+impl KubeletPoller {
+    pub fn new(cluster: &Cluster, pods: &PodSelector) -> Self {
+        let scope = Scope::namespace(&pods.namespace).labels(&pods.selector);
+        Self {
+            cluster: cluster.clone(),
+            namespace: pods.namespace.clone(),
+            pods: PodCache::new(cluster, scope),
+            started: Instant::now(),
+            next_scrape: Instant::now(),
+            by_node: HashMap::new(),
+            by_uid: HashMap::new(),
+        }
+    }
+
+    pub async fn poll(&mut self) -> Round {
+        let pods = self.pods.list().await?;
+        if Instant::now() >= self.next_scrape {
+            self.scrape_nodes(&pods).await;
+        }
+        let mut histories = std::mem::take(&mut self.by_uid);
+        let mut instances = Vec::new();
+        for pod in pods {
+            let mut history = histories.remove(&pod.uid).unwrap_or_default();
+            let reading = match self.by_node.get(&pod.node).filter(|_| pod.is_running) {
+                Some(Ok(scrape)) => Ok(history.advance(&pod, scrape, self.started)),
+                Some(Err(error)) => Err(format!("the kubelet of node {}: {error}", pod.node)),
+                None => Ok(None),
+            };
+            self.by_uid.insert(pod.uid.clone(), history);
+            if pod.is_running || !pod.events.is_empty() {
+                instances.push(pod.into_instance(reading));
+            }
+        }
+        Ok(instances)
+    }
+
+    async fn scrape_nodes(&mut self, pods: &[Pod]) {
+        let running = pods.iter().filter(|pod| pod.is_running);
+        let nodes: HashSet<String> = running.map(|pod| pod.node.clone()).collect();
+        let pause = Duration::from_secs(nodes.len() as u64 / MAX_SCRAPES_PER_SECOND);
+        self.next_scrape = Instant::now() + pause;
+        let permits = Arc::new(Semaphore::new(MAX_CONCURRENT_SCRAPES));
+        let mut scrapes = JoinSet::new();
+        for node in nodes {
+            let (cluster, namespace) = (self.cluster.clone(), self.namespace.clone());
+            let permits = Arc::clone(&permits);
+            scrapes.spawn(async move {
+                let scrape = async {
+                    let _permit = permits.acquire().await;
+                    Scrape::fetch(&cluster, &node, &namespace).await
+                };
+                let result = timeout(ROUND_TIMEOUT, scrape).await;
+                (node, result.unwrap_or_else(|_| Err("timed out".to_owned())))
+            });
+        }
+        self.by_node = scrapes.join_all().await.into_iter().collect();
+    }
+}
+
+impl Scrape {
+    async fn fetch(cluster: &Cluster, node: &str, namespace: &str) -> Result<Self, String> {
+        let unix_now = || UNIX_EPOCH.elapsed().unwrap_or_default().as_secs_f64();
+        let mut by_pod: HashMap<String, Usage> = HashMap::new();
+        let on_sample = |sample: &Sample<'_>| {
+            if sample.label("namespace") != namespace || !sample.value.is_finite() {
+                return;
+            }
+            let usage = by_pod.entry(sample.label("pod").to_owned()).or_default();
+            if sample.name == CPU {
+                usage.cpu_seconds = sample.value;
+                usage.timestamp = sample.timestamp_ms.map_or(unix_now(), |ms| ms as f64 / 1e3);
+            } else {
+                usage.working_set = sample.value;
+            }
+        };
+        let path = format!("/api/v1/nodes/{node}/proxy/metrics/resource");
+        let is_wanted = |name: &str| matches!(name, CPU | MEMORY);
+        let sent = Instant::now();
+        let response = scrape_path(cluster, &path, is_wanted, on_sample).await;
+        let date = response.map_err(|failure| match (failure.code, failure.status) {
+            (Code::Forbidden, _) => {
+                format!("{failure}; grant the RBAC permission `get` on `nodes/proxy`")
+            }
+            (_, 400 | 404 | 500..=503) => {
+                format!("{failure}; virtual nodes and the simulator have no kubelet")
+            }
+            _ => failure.message,
+        })?;
+        // The proxy forwards the kubelet's `Date` header. The local clock is more precise unless the two disagree.
+        let uncertainty = (sent.elapsed() + DATE_RESOLUTION).as_secs_f64();
+        let now = unix_now();
+        Ok(Self {
+            received: Instant::now(),
+            node_time: date.map_or(now, |date| now.clamp(date, date + uncertainty)),
+            by_pod,
+        })
+    }
+
+    fn to_local(&self, timestamp: f64) -> Option<Instant> {
+        let age = Duration::try_from_secs_f64((self.node_time - timestamp).max(0.0));
+        self.received.checked_sub(age.ok()?)
+    }
+}
+
+impl History {
+    fn advance(&mut self, pod: &Pod, scrape: &Scrape, started: Instant) -> Option<Reading> {
+        let usage = *scrape.by_pod.get(&pod.name)?;
+        // Such a sample is of an earlier pod with this name, or of a cgroup whose containers have not started.
+        if usage.timestamp <= pod.start_time || usage.working_set <= 0.0 {
+            return None;
+        }
+        let mut at = scrape.to_local(usage.timestamp)?;
+        let (since, cpu_before) = match (self.previous, scrape.to_local(pod.start_time)) {
+            (Some((since, previous)), _) => {
+                // The interval between two timestamps is exact unless the node's clock was adjusted.
+                let interval = Duration::try_from_secs_f64(usage.timestamp - previous.timestamp);
+                let exact = since.checked_add(interval.unwrap_or_default())?;
+                at = exact.clamp(at.checked_sub(DATE_RESOLUTION)?, at + DATE_RESOLUTION);
+                if usage.timestamp == previous.timestamp || at <= since {
+                    return None;
+                }
+                (since, previous.cpu_seconds)
+            }
+            // `startTime` is rounded down to a second.
+            (None, Some(start)) if start + DATE_RESOLUTION > started => (start, 0.0),
+            (None, _) => (at, usage.cpu_seconds),
+        };
+        self.previous = Some((at, usage));
+        let was_reset = usage.cpu_seconds < cpu_before;
+        let cpu = usage.cpu_seconds - if was_reset { 0.0 } else { cpu_before };
+        let values = vec![
+            (Quantity::Cpu, Value::Increase(cpu)),
+            (Quantity::Memory, Value::Gauge(usage.working_set)),
+        ];
+        Some(Reading { since, at, values })
+    }
+}
+
+#[cfg(test)]
+mod tests;
