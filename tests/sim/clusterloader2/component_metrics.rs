@@ -11,6 +11,7 @@ use std::{
     thread,
 };
 
+use flate2::{Compression, write::GzEncoder};
 use kperf_control_plane::Client;
 use kperf_sim::{Sim, SimConfig};
 use kperf_tests::{Kperf, kperf};
@@ -70,7 +71,17 @@ fn start_proxy(server: SocketAddr) -> String {
         thread::spawn(move || io::copy(&mut from, &mut to));
         let mut buffer = [0; 8192];
         while let length @ 1.. = client.read(&mut buffer)? {
-            match mock_response(&String::from_utf8_lossy(&buffer[..length]), scrapes) {
+            let request = String::from_utf8_lossy(&buffer[..length]);
+            match mock_response(&request, scrapes) {
+                Some(body) if request.contains("/metrics ") => {
+                    assert!(request.contains("accept-encoding: gzip"), "{request}");
+                    let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
+                    encoder.write_all(body.as_bytes())?;
+                    let body = encoder.finish()?;
+                    let head = "HTTP/1.1 200 OK\r\ncontent-encoding: gzip";
+                    write!(client, "{head}\r\ncontent-length: {}\r\n\r\n", body.len())?;
+                    client.write_all(&body)?;
+                }
                 Some(body) => write!(
                     client,
                     "HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n{body}",

@@ -188,6 +188,9 @@ impl PreparedRequest {
         if !self.content_type.is_empty() {
             request = request.header(header::CONTENT_TYPE, self.content_type);
         }
+        if self.method == Method::GET && self.path.ends_with("/metrics") {
+            request = request.header(header::ACCEPT_ENCODING, "gzip");
+        }
         request.body(Body::from(self.body.to_vec()))
     }
 

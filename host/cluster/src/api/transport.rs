@@ -1,9 +1,13 @@
 //! Sends a single request, with a timeout and a limit on the response size.
 
-use std::time::Duration;
+use std::{error::Error, io::Read as _, time::Duration};
 
 use bytes::Bytes;
-use http::{HeaderMap, header::CONTENT_TYPE};
+use flate2::read::MultiGzDecoder;
+use http::{
+    HeaderMap,
+    header::{CONTENT_ENCODING, CONTENT_TYPE},
+};
 use http_body_util::{BodyExt as _, LengthLimitError, Limited};
 use kperf_engine::{
     config::Target,
@@ -69,6 +73,14 @@ impl Transport {
         let request = prepared
             .to_http()
             .map_err(|error| ApiFailure::invalid(format!("{}: {error}", request_line())))?;
+        let too_large = || {
+            let message = format!(
+                "{}: the response exceeds the limit of {}; select fewer objects",
+                request_line(),
+                kperf_text::bytes(max_body_bytes as u64)
+            );
+            ApiFailure::new(Code::TooLarge, message)
+        };
         let exchange = async {
             let response = self
                 .client
@@ -76,25 +88,26 @@ impl Transport {
                 .await
                 .map_err(|error| ApiFailure::from_connection_error(&request_line(), &error))?;
             let (head, body) = response.into_parts();
-            let body = match Limited::new(body, max_body_bytes).collect().await {
-                Ok(collected) => collected.to_bytes(),
-                Err(error) if error.is::<LengthLimitError>() => {
-                    return Err(ApiFailure::new(
-                        Code::TooLarge,
-                        format!(
-                            "{}: the response exceeds the limit of {}; select fewer objects",
-                            request_line(),
-                            kperf_text::bytes(max_body_bytes as u64)
-                        ),
-                    ));
-                }
-                Err(error) => {
-                    return Err(ApiFailure::from_connection_error(
-                        &request_line(),
-                        error.as_ref(),
-                    ));
-                }
+            let read_error = |error: &(dyn Error + 'static)| {
+                ApiFailure::from_connection_error(&request_line(), error)
             };
+            let mut body = match Limited::new(body, max_body_bytes).collect().await {
+                Ok(collected) => collected.to_bytes(),
+                Err(error) if error.is::<LengthLimitError>() => return Err(too_large()),
+                Err(error) => return Err(read_error(error.as_ref())),
+            };
+            let encoding = head.headers.get(CONTENT_ENCODING);
+            if encoding.is_some_and(|name| name == "gzip") {
+                let mut text = Vec::new();
+                MultiGzDecoder::new(&*body)
+                    .take(max_body_bytes as u64 + 1)
+                    .read_to_end(&mut text)
+                    .map_err(|error| read_error(&error))?;
+                body = text.into();
+            }
+            if body.len() > max_body_bytes {
+                return Err(too_large());
+            }
             Ok((head.status.as_u16(), head.headers, body))
         };
         let (status, headers, body): (u16, HeaderMap, Bytes) =
