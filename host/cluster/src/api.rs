@@ -17,6 +17,7 @@ pub(crate) mod label_selector;
 mod manifest;
 mod object_watch;
 mod pagination;
+mod port_forward;
 mod request;
 mod resource_path;
 pub(crate) mod retry;
@@ -43,7 +44,7 @@ pub use manifest::Manifest;
 pub use pagination::ListLimits;
 pub(crate) use pagination::Pager;
 pub use request::{FIELD_MANAGER, PatchType, PreparedRequest, Scope};
-pub(crate) use resource_path::is_resource_name;
+pub(crate) use resource_path::{core_object_path, is_resource_name};
 pub use resource_path::{is_label_value, is_namespace_name};
 pub use retry::{Idempotent, RetryPolicy, is_retryable};
 

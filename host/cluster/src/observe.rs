@@ -2,13 +2,21 @@
 //!
 //! A poller returns the increases of counters, so its caller needs no knowledge of resets, restarts or clock offsets.
 
+mod endpoint_client;
+mod endpoint_poller;
+mod endpoint_scrape;
 mod kubelet_poller;
 mod pod;
 mod pod_cache;
+mod process_history;
+mod replicas;
 mod round;
 mod spec;
 
+pub use endpoint_client::EndpointClient;
+pub use endpoint_poller::EndpointPoller;
 pub use kubelet_poller::KubeletPoller;
+pub use replicas::Replica;
 pub use round::{Instance, InstanceEvent, Quantity, Reading, Round, Value};
 pub use spec::{
     Address, ComponentSpec, EndpointSpec, MetricSelector, ObjectName, PodSelector, Source,

@@ -79,6 +79,21 @@ impl ResourcePath {
     }
 }
 
+/// Returns the path of a namespaced object of the core group, without discovery.
+pub(crate) fn core_object_path(
+    plural: &str,
+    namespace: &str,
+    name: &str,
+) -> Result<String, ApiFailure> {
+    let resource = Resource {
+        version: "v1".to_owned(),
+        plural: plural.to_owned(),
+        namespaced: true,
+        ..Resource::default()
+    };
+    Ok(ResourcePath::object(&resource, namespace, name, "")?.path)
+}
+
 pub(super) fn missing_namespace_error(resource: &Resource) -> ApiFailure {
     ApiFailure::invalid(format!(
         "{} is namespaced, but no namespace was specified; set metadata.namespace",

@@ -1,0 +1,22 @@
+use super::*;
+
+#[tokio::test]
+async fn separates_data_from_port_numbers_and_errors() {
+    let frames = b"\x82\x03\x00\x50\x00\x82\x03\x01\x50\x00\x02\x03\x00ab\x89\x01p\x80\x01c\x82\x08\x01refused";
+    let mut data = Vec::new();
+    let error = receive(&frames[..], &mut data).await;
+    assert_eq!(
+        (&data[..], error.as_deref()),
+        (&b"abc"[..], Some("refused"))
+    );
+}
+
+#[tokio::test]
+async fn splits_a_request_into_masked_frames() {
+    let mut frames = Vec::new();
+    send(&[b'x'; MAX_SENT_BYTES + 1][..], &mut frames)
+        .await
+        .unwrap();
+    assert!(frames.starts_with(b"\x82\xfd\0\0\0\0\0xx"));
+    assert!(frames.ends_with(b"x\x82\x82\0\0\0\0\0x"));
+}

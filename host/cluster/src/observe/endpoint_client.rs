@@ -1,0 +1,262 @@
+//! Sends GET requests to the replicas of an endpoint. They never receive the user's credentials.
+//!
+//! A URL is dialled directly, and a pod through the API server's proxy. The proxy neither forwards a token nor verifies a
+//! certificate, so these settings need a port forward.
+
+use std::{
+    fmt::Display,
+    io,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
+    time::{Duration, Instant},
+};
+
+use http::{Request, header, request::Builder};
+use http_body_util::{BodyExt as _, Empty};
+use kperf_text::with_causes;
+use rustls_pki_types::{CertificateDer, ServerName, pem::PemObject as _};
+use serde_json::json;
+use tokio::{
+    io::{AsyncRead, AsyncWrite},
+    sync::Mutex,
+};
+use tokio_rustls::TlsConnector;
+use tower::Service as _;
+
+use super::{
+    Address, EndpointSpec, ObjectName, Verification,
+    replicas::{Replica, Replicas},
+};
+use crate::{
+    api::{
+        ApiFailure, Cluster, Code, PreparedRequest, core_object_path,
+        json_accessors::string_or_empty,
+        streaming::{StreamedResponse, check_status},
+        transport::parse_json,
+    },
+    server_metrics::http_get::handshake,
+    target::{known_credentials, proxy::strip_brackets, tcp_connector::Dialer, tls},
+};
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+/// The shortest lifetime that the API server accepts.
+const TOKEN_LIFETIME: Duration = Duration::from_secs(600);
+
+#[derive(Clone)]
+pub struct EndpointClient {
+    cluster: Cluster,
+    pub(super) spec: Arc<EndpointSpec>,
+    tls: Option<Result<(TlsConnector, ServerName<'static>), String>>,
+    replicas: Arc<Mutex<Option<Replicas>>>,
+    /// Set once the address as written has replaced the list of pods.
+    skips_pods: Arc<AtomicBool>,
+    token: Arc<Mutex<Option<(String, Instant)>>>,
+}
+
+impl EndpointClient {
+    pub fn new(cluster: &Cluster, spec: &EndpointSpec) -> Self {
+        Self {
+            cluster: cluster.clone(),
+            spec: Arc::new(spec.clone()),
+            tls: spec.tls.as_ref().map(|tls| connector(&spec.address, tls)),
+            replicas: Arc::default(),
+            skips_pods: Arc::new(matches!(spec.address, Address::Host(_)).into()),
+            token: Arc::default(),
+        }
+    }
+
+    pub async fn instances(&self) -> Result<Vec<Replica>, String> {
+        let address = &self.spec.address;
+        let fallback = Replica::from_address(address);
+        if self.skips_pods() {
+            return Ok(Vec::from_iter(fallback));
+        }
+        let mut resolved = self.replicas.lock().await;
+        if let Some(replicas) = &mut *resolved {
+            return replicas.list().await;
+        }
+        let first_list = async {
+            let mut replicas = Replicas::resolve(&self.cluster, address).await?;
+            let list = replicas.list().await?;
+            if list.is_empty() && matches!(address, Address::Pod { .. }) {
+                return Err("the pod is not running".to_owned());
+            }
+            *resolved = Some(replicas);
+            Ok(list)
+        };
+        match (first_list.await, fallback) {
+            (Err(_), Some(fallback)) if self.can_use_proxy() => Ok(vec![fallback]),
+            (list, _) => list,
+        }
+    }
+
+    /// Returns a successful response with its body unread. The caller limits the time and the size.
+    pub async fn get(&self, replica: &Replica, path: &str) -> Result<StreamedResponse, String> {
+        let response = self.send(replica, path, Request::builder()).await;
+        response.map_err(|failure| failure.message)
+    }
+
+    pub(super) fn skips_pods(&self) -> bool {
+        self.skips_pods.load(Relaxed)
+    }
+
+    fn can_use_proxy(&self) -> bool {
+        self.spec.service_account.is_none()
+            && matches!(self.spec.tls, None | Some(Verification::Skip))
+    }
+
+    pub(super) async fn send(
+        &self,
+        replica: &Replica,
+        path: &str,
+        mut request: Builder,
+    ) -> Result<StreamedResponse, ApiFailure> {
+        if let Some(account) = &self.spec.service_account {
+            let token = self.token(account).await?;
+            request = request.header(header::AUTHORIZATION, format!("Bearer {token}"));
+        }
+        let response = if let Address::Host(authority) = &self.spec.address {
+            let scheme = if self.tls.is_some() { "https" } else { "http" };
+            let url = format!("{scheme}://{authority}").parse().map_err(failed)?;
+            let stream = Dialer::from_env(CONNECT_TIMEOUT).call(url).await;
+            let stream = stream.map_err(|error| failed(with_causes(&*error)))?;
+            let request = request.header(header::HOST, authority.as_str());
+            self.exchange(stream.into_inner(), path, request).await
+        } else if self.can_use_proxy() {
+            self.send_via_proxy(replica, path, request).await
+        } else {
+            let pod = core_object_path("pods", &replica.namespace, &replica.name)?;
+            let (stream, relay) = self.cluster.port_forward(&pod, &replica.port).await?;
+            let request = request.header(header::HOST, format!("localhost:{}", replica.port));
+            let response = self.exchange(stream, path, request).await;
+            if response.as_ref().is_err_and(|failure| failure.status == 0)
+                && let Ok(Some(reason)) = relay.await
+            {
+                return Err(failed(reason));
+            }
+            response
+        };
+        response.map_err(|failure| self.with_hint(failure))
+    }
+
+    async fn send_via_proxy(
+        &self,
+        replica: &Replica,
+        path: &str,
+        request: Builder,
+    ) -> Result<StreamedResponse, ApiFailure> {
+        let is_service = matches!(self.spec.address, Address::Service { .. });
+        let plural = match replica.pod {
+            None if is_service => "services",
+            _ => "pods",
+        };
+        let name = match (&self.tls, replica.port.as_str()) {
+            (Some(_), port) => format!("https:{}:{port}", replica.name),
+            (None, "") => replica.name.clone(),
+            (None, port) => format!("{}:{port}", replica.name),
+        };
+        let uri = core_object_path(plural, &replica.namespace, &name)? + "/proxy" + path;
+        let response = self.cluster.open(&uri, request).await;
+        let needs_fallback = match &response {
+            Ok(_) => replica.pod.is_none(),
+            // The user may have the permission for `services/proxy` only.
+            Err(failure) => is_service && failure.status == 403 && replica.pod.is_some(),
+        };
+        self.skips_pods.fetch_or(needs_fallback, Relaxed);
+        response
+    }
+
+    async fn exchange(
+        &self,
+        stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+        path: &str,
+        request: Builder,
+    ) -> Result<StreamedResponse, ApiFailure> {
+        let sender = match self.tls.clone().transpose().map_err(failed)? {
+            Some((tls, name)) => {
+                handshake(tls.connect(name, stream).await.map_err(tls_failure)?).await
+            }
+            None => handshake(stream).await,
+        };
+        let request = request.uri(path).body(Empty::new()).map_err(failed)?;
+        let response = sender.map_err(failed)?.send_request(request).await;
+        let response = response
+            .map_err(|error| ApiFailure::from_connection_error("no HTTP response", &error))?;
+        let response = response.map(|body| body.map_err(io::Error::other).boxed_unsync());
+        check_status(path, response).await
+    }
+
+    async fn token(&self, account: &ObjectName) -> Result<String, ApiFailure> {
+        let mut cached = self.token.lock().await;
+        if let Some((token, issued)) = &*cached
+            && issued.elapsed() < TOKEN_LIFETIME / 2
+        {
+            return Ok(token.clone());
+        }
+        let ObjectName { namespace, name } = account;
+        let resource = self.cluster.resolve_kind("v1", "ServiceAccount").await?;
+        let body = json!({"spec": {"expirationSeconds": TOKEN_LIFETIME.as_secs()}}).to_string();
+        let request =
+            PreparedRequest::create_subresource(&resource, namespace, name, "token", body)?;
+        let response = parse_json(request.series(), &self.cluster.send(&request).await?)?;
+        let token = string_or_empty(&response["status"]["token"]);
+        known_credentials::register(&format!("the token of {namespace}/{name}"), &token);
+        *cached = Some((token.clone(), Instant::now()));
+        Ok(token)
+    }
+
+    fn with_hint(&self, mut failure: ApiFailure) -> ApiFailure {
+        failure.message += match failure.status {
+            300..400 => "; redirects are not followed, so use the final address",
+            401 | 403 if self.spec.service_account.is_some() => {
+                "; bind `serviceAccount` to a ClusterRole that may `get` this non-resource URL"
+            }
+            401 | 403 => {
+                "; if the endpoint requires a token, set `serviceAccount` to an account whose ClusterRole may `get` the \
+                 non-resource URL `/metrics`"
+            }
+            0 | 400 if self.tls.is_none() => {
+                "; if the port serves HTTPS, set `tls` or use https://"
+            }
+            _ => "",
+        };
+        failure
+    }
+}
+
+fn connector(
+    address: &Address,
+    verification: &Verification,
+) -> Result<(TlsConnector, ServerName<'static>), String> {
+    let mut name = match address {
+        Address::Host(authority) => strip_brackets(authority.host()).to_owned(),
+        Address::Service { name, .. } => format!("{}.{}.svc", name.name, name.namespace),
+        Address::Pod { .. } | Address::Pods { .. } => "localhost".to_owned(),
+    };
+    let mut config = kube::Config::new(http::Uri::default());
+    if let Verification::Verify { ca, server_name } = verification {
+        let certificates = ca.as_deref().map(CertificateDer::pem_slice_iter);
+        config.root_cert = certificates.map(|all| all.flatten().map(|der| der.to_vec()).collect());
+        name = server_name.clone().unwrap_or(name);
+    } else {
+        (config.accept_invalid_certs, config.root_cert) = (true, Some(Vec::new()));
+    }
+    let name = ServerName::try_from(name).map_err(|error| format!("`tls.serverName`: {error}"))?;
+    Ok((Arc::new(tls::client_config(&config)?).into(), name))
+}
+
+fn tls_failure(error: io::Error) -> ApiFailure {
+    let hint = match error.get_ref().and_then(|cause| cause.downcast_ref()) {
+        Some(rustls::Error::InvalidCertificate(_)) => {
+            "set `tls.caFile` and `tls.serverName`, or `tls.insecureSkipVerify`"
+        }
+        _ => "check that the port serves HTTPS",
+    };
+    failed(format!("TLS handshake failed: {error}; {hint}"))
+}
+
+fn failed(reason: impl Display) -> ApiFailure {
+    ApiFailure::new(Code::Unreachable, reason.to_string())
+}
