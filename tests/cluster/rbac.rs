@@ -217,7 +217,12 @@ fn case_names() -> Vec<&'static str> {
 
 #[test]
 fn every_role_has_a_case() {
-    let on_real_nodes = [rbac::RUNNER_GROUPS, rbac::NET_LAUNCH];
+    let on_real_nodes = [
+        rbac::RUNNER_GROUPS,
+        rbac::NET_LAUNCH,
+        rbac::OBSERVE_PODS,
+        rbac::OBSERVE_ENDPOINTS,
+    ];
     let tested = [&case_names()[..], &on_real_nodes].concat();
     for role in rbac::roles() {
         assert!(tested.contains(&&*role.name), "{} has no case", role.name);

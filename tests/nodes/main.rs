@@ -18,6 +18,7 @@ mod kperf_scenarios;
 mod kubelet_trace;
 mod network_launch;
 mod node_pools;
+mod observe;
 mod openshift;
 mod pod_startup;
 mod rbac;

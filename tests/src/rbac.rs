@@ -13,6 +13,10 @@ use crate::repo_root;
 
 /// The row of `net launch`.
 pub const NET_LAUNCH: &str = "kperf-net-launch";
+/// The row of `observe` with `pods`.
+pub const OBSERVE_PODS: &str = "kperf-observe-pods";
+/// The row of `observe` with an endpoint in the cluster.
+pub const OBSERVE_ENDPOINTS: &str = "kperf-observe-endpoints";
 /// The row of loads.
 pub const REQUESTS: &str = "kperf-requests";
 /// The row of `bench` and `warmup`.

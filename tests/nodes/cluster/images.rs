@@ -25,6 +25,8 @@ pub(crate) const KPERF_HOST: &str = "localhost/kperf-host:test";
 pub(crate) const WORKER: &str = "localhost/kperf-host-worker:test";
 /// The worker image with an additional layer for nuttcp, as the user of a third-party tool plugin would build it.
 pub(crate) const NUTTCP_WORKER: &str = "localhost/kperf-host-worker-nuttcp:test";
+/// A component with known resource usage.
+pub(crate) const PLANTED_COMPONENT: &str = "localhost/planted-component:test";
 /// The default image of node pools.
 pub(crate) const KWOK: &str = kperf_cluster::provisioning::nodepool::KWOK_IMAGE;
 /// The default image of workload pods. It runs as user 65535.
@@ -49,7 +51,7 @@ fn image_config(path: &str) -> Value {
     })
 }
 
-/// Returns an archive with the product images and [`NUTTCP_WORKER`]. Test processes share it until one of the
+/// Returns an archive with all images from `localhost`. Test processes share it until one of the
 /// executables changes.
 pub(super) fn archive() -> anyhow::Result<PathBuf> {
     let cache = target_dir().join("test-images");
@@ -105,6 +107,7 @@ fn build(staging: &Path, code_cache: &Path) -> anyhow::Result<PathBuf> {
             .args([name, &config])
             .args(layers))?;
     }
+    add_planted_component(staging, &images)?;
     let archive = staging.join("images.tar");
     run(Command::new("tar")
         .arg("-C")
@@ -113,6 +116,25 @@ fn build(staging: &Path, code_cache: &Path) -> anyhow::Result<PathBuf> {
         .arg(&archive)
         .arg("."))?;
     Ok(archive)
+}
+
+fn add_planted_component(staging: &Path, images: &Path) -> anyhow::Result<()> {
+    fs::write(
+        staging.join("main.go"),
+        include_str!("../fixture/planted_component.go"),
+    )?;
+    // With the flags of `fixture/install`, Go reuses the compiled standard library.
+    run(Command::new("go")
+        .args(["build", "-trimpath", "-gcflags=all=-N -l -dwarf=false"])
+        .args(["-ldflags=-s -w", "-o", "planted/component", "main.go"])
+        .env("CGO_ENABLED", "0")
+        .current_dir(staging))?;
+    let config = json!({"Entrypoint": ["/component"], "User": USER_ID.to_string()});
+    run(script("image")
+        .arg(images)
+        .args([PLANTED_COMPONENT, &config.to_string()])
+        .arg(format!("0:{}", staging.join("planted").display())))?;
+    Ok(())
 }
 
 /// Copies a file to the absolute path `destination` below `root`. `install` ignores the umask, which matters because
