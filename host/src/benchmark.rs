@@ -156,6 +156,9 @@ pub fn run(
     let observer = start_observer(&run, benchmark);
     let cores = CoreCountScraper::discover(&run, benchmark, &runtime);
     let cores_before = cores.scrape(&runtime);
+    if !host.is_setup_deferred() {
+        runtime.block_on(host.begin_observation());
+    }
     drop(setup);
 
     let outcome = runtime.block_on(plugin_execution::run_plugin(&host, &run, &stop));
@@ -163,6 +166,7 @@ pub fn run(
     let cleanup_guard = (!run.target.in_process_server()).then(|| CleanupGuard::for_run(&run.id));
     let has_leftover_groups = host.finish_loads(&runtime, live);
     let elapsed = epoch.elapsed();
+    run.end_observation();
     let thresholds = &host.loads.thresholds;
     // An abort applies only to the benchmark. The final scrape and the Prometheus queries run in full.
     let stop = if thresholds.has_aborted() && !shutdown::is_requested() {
@@ -193,6 +197,7 @@ pub fn run(
     run.job.thresholds = thresholds.run_specs();
     thresholds.add_distributions(&mut report, &phases, &run.job.thresholds);
     thresholds.add_results(&mut report);
+    run.add_observation(&mut report, &host.loads.classes);
     if benchmark
         .kperf
         .as_ref()

@@ -14,6 +14,7 @@
 //! | [`run_id`] | run IDs and seeds |
 //! | [`target`], `protected_contexts` | the cluster or simulator that a command contacts |
 //! | [`output`] | exporters, their destinations, live progress |
+//! | [`observe`] | the CPU, memory and metrics of components over time |
 //! | [`server_metrics`] | metrics from API servers and Prometheus |
 //! | `diagnosis` | the impact on a load, and the breakdown of its latency |
 //! | [`input`] | file format detection; load profiles; durations |
@@ -34,6 +35,7 @@ mod http_client;
 pub mod input;
 pub mod load_driver;
 pub mod network_benchmark;
+pub mod observe;
 pub mod output;
 pub mod plan;
 pub mod plugin_checks;

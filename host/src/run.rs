@@ -12,6 +12,7 @@ mod dry_run;
 mod finish;
 mod live_thresholds;
 mod load_test;
+mod observation;
 pub mod prepared_run;
 mod remaining_objects;
 pub mod server_warnings;
@@ -26,6 +27,7 @@ pub use self::{
     finish::{FinishedRun, conclude_and_export, print_and_export},
     live_thresholds::{LiveThresholds, LoadFeed},
     load_test::{GroupMember, Role, run_load, run_load_with, timeout_finding},
+    observation::Observation,
     start::{Run, describe_plugins, environment},
     threshold_evaluation::evaluate_thresholds,
     threshold_validation::PlannedLoad,

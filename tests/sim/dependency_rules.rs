@@ -207,6 +207,7 @@ const LAYERS: [(&str, &[&str]); 2] = [
             "target",
             "protected_contexts",
             "output",
+            "observe",
             "server_metrics",
             "diagnosis",
             "input",

@@ -45,7 +45,7 @@ use crate::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _},
     },
-    run::{Run, cleanup::CleanupOptions},
+    run::{Observation, Run, cleanup::CleanupOptions},
     server_metrics::prometheus::{Client, ClientError},
 };
 
@@ -77,6 +77,7 @@ pub(super) struct Host {
     pub(super) pools: AddedPools,
     pub(super) programs: Programs,
     pub(super) servers: Arc<Servers>,
+    pub(super) observation: Option<Arc<Observation>>,
     pub(super) probes: Probes,
     pub(super) prometheus: Option<Client>,
 }
@@ -128,6 +129,7 @@ impl Host {
         let session = Session::new(cluster, id, Vec::new(), epoch, stop.clone())
             .with_retry_policy(RetryPolicy::for_benchmarks());
         Ok(Self {
+            observation: run.observation.clone().filter(|_| !benchmark.is_dry_run()),
             benchmark,
             session: Arc::new(session.with_access(access)),
             setup: run.job.setup.clone(),

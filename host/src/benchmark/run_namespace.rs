@@ -76,7 +76,7 @@ impl Host {
     }
 
     /// An untrusted plugin must not run first, because it could place pods in the set-up's namespaces.
-    fn is_setup_deferred(&self) -> bool {
+    pub(super) fn is_setup_deferred(&self) -> bool {
         self.setup.options().deferred && self.benchmark.is_builtin
     }
 
@@ -97,14 +97,24 @@ impl Host {
             host: self,
             progress: None,
         };
-        let apply = || {
+        let apply = || async {
             self.setup
                 .apply(&self.session, self.targets_simulator, &reporter)
+                .await?;
+            self.begin_observation().await;
+            Ok::<_, ExitError>(())
         };
         match self.deferred_setup.get_or_try_init(apply).await {
             Ok(()) => Ok(()),
             Err(error) if error.exit == Exit::Interrupted => Err(interrupted()),
             Err(error) => Err(failure("setup", error.to_string())),
+        }
+    }
+
+    /// Follows the set-up, which may install the components.
+    pub(super) async fn begin_observation(&self) {
+        if let Some(observation) = &self.observation {
+            observation.begin(&self.loads.thresholds).await;
         }
     }
 

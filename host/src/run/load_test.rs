@@ -148,10 +148,20 @@ pub fn run_load_with(
         Arc::clone(&classes),
         stop,
     );
-    if observer.is_some() || launcher.is_some() || !run.job.thresholds.is_empty() {
+    if observer.is_some()
+        || run.observation.is_some()
+        || launcher.is_some()
+        || !run.job.thresholds.is_empty()
+    {
         loads
             .runners()
             .for_each(|runner| runner.set_classes(&classes));
+    }
+    if let Some(observation) = &run.observation {
+        observation
+            .observer
+            .runtime()
+            .block_on(observation.begin(&thresholds));
     }
     let mut listener = ProgressListener {
         live: &mut live,
@@ -164,6 +174,7 @@ pub fn run_load_with(
     let (measured_phases, timed_out_after) =
         run_with_timeout(run.job.timeout, stop, || loads.run(stop, &mut listener));
     drop(listener);
+    run.end_observation();
     let end = SystemTime::now();
     // A timeout or an abort applies only to the load. The final scrape and the Prometheus queries run in full.
     let fresh_stop = StopSignal::new();
@@ -199,6 +210,7 @@ pub fn run_load_with(
     );
     thresholds.add_distributions(&mut report, &measured_phases, &run.job.thresholds);
     thresholds.add_results(&mut report);
+    run.add_observation(&mut report, &classes);
     // A runner only measures for the thresholds of its group.
     run.job.thresholds.retain(|_| role.is_standalone());
     let cleanup = applied.finish(&run, &mut report, &live);

@@ -1,6 +1,6 @@
 //! Starts a run: assigns its ID, and sets up its target and outputs. No request of the run is sent yet.
 
-use std::{num::NonZero, time::SystemTime};
+use std::{num::NonZero, sync::Arc, time::SystemTime};
 
 use kperf_report as report;
 use kperf_results::{
@@ -13,10 +13,12 @@ use crate::{
     input::common_keys::substitute_run_scope,
     load_driver::phases::LoadSettings,
     load_driver::required_grants,
+    observe::Observer,
     output::{live_progress::LiveView, run_exporters::Exporters},
-    process::exit_code::ExitError,
-    run::prepared_run::Job,
+    process::exit_code::{Exit, ExitError, OrExit as _},
+    run::{Observation, prepared_run::Job},
     run_id,
+    server_metrics::ServerMetrics,
     target::RunTarget,
 };
 
@@ -29,6 +31,8 @@ pub struct Run {
     /// The settings of the run, without the outputs, which have moved to `exporters`.
     pub job: Job,
     pub exporters: Exporters,
+    /// `None` if the run observes no component.
+    pub observation: Option<Arc<Observation>>,
     /// The user's grants to plugins, formatted for display.
     pub granted: Option<String>,
 }
@@ -54,6 +58,14 @@ impl Run {
         if let Some(source) = &job.prometheus {
             source.check()?;
         }
+        let mut observation = None;
+        if !job.observe.is_empty() {
+            let observer = Observer::start(&target.server, &job.observe).or_exit(Exit::Failure)?;
+            observation = Some(Arc::new(Observation::new(observer)));
+            if job.server == (ServerMetrics::BeforeAndAfter { explicit: false }) {
+                job.server = ServerMetrics::WithComponents;
+            }
+        }
         let outputs = std::mem::take(&mut job.outputs);
         job.summary_on_stderr |= outputs.iter().any(|output| output.destination.is_stdout());
         Ok(Self {
@@ -63,6 +75,7 @@ impl Run {
             start,
             target,
             job,
+            observation,
             granted,
         })
     }

@@ -24,7 +24,7 @@ use crate::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError},
     },
-    run::{LiveThresholds, Run, prepared_run::Job, signals, timeout_finding},
+    run::{LiveThresholds, Observation, Run, prepared_run::Job, signals, timeout_finding},
     server_metrics::{
         self, ClientRequests, Observations, Observer, ServerResults, request_labels::SeriesClasses,
     },
@@ -34,6 +34,8 @@ use crate::{
 
 /// Interval between polls of the observer for new server metrics.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// The time for the baseline of the observed components.
+const BASELINE_LEAD: Duration = Duration::from_millis(500);
 
 /// How a command is tied to its runner groups.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -150,7 +152,10 @@ pub(super) fn wait(
                 .and_then(GroupResult::describe_missing);
             MergedGroup {
                 report: outcome.and_then(|outcome| {
-                    group.build_report(outcome, server.as_ref(), supervision, live)
+                    let mut report =
+                        group.build_report(outcome, server.as_ref(), supervision, live)?;
+                    group.run.add_observation(&mut report, &classes);
+                    Ok(report)
                 }),
                 inputs: ConclusionInputs {
                     missing,
@@ -179,6 +184,19 @@ impl PendingGroup {
         let stops_runners = supervision == Supervision::Owned
             || self.plan.as_ref().is_some_and(Plan::accepts_commands);
         let timeout = job.timeout;
+        let (classes, abort) = (Arc::default(), StopSignal::new());
+        let thresholds = LiveThresholds::new(
+            &job.thresholds,
+            job.load.interval,
+            Arc::clone(&classes),
+            &abort,
+        );
+        let observing = observe_from(
+            running.start_time(),
+            self.run.observation.clone(),
+            thresholds.clone(),
+        );
+        let observing = tokio::spawn(observing);
         let finished = async {
             if stops_runners {
                 running.supervise(timeout, &stop, &mut || {}, &print).await
@@ -188,15 +206,10 @@ impl PendingGroup {
         };
         let Some(plan) = self.plan.as_ref().filter(|plan| plan.streams_intervals) else {
             let status = finished.await;
+            observing.abort();
+            self.run.end_observation();
             return (self, status);
         };
-        let (classes, abort) = (Arc::default(), StopSignal::new());
-        let thresholds = LiveThresholds::new(
-            &job.thresholds,
-            job.load.interval,
-            Arc::clone(&classes),
-            &abort,
-        );
         let mut feed = thresholds.feed(&abort);
         let exporters = self.run.exporters.interval_sender();
         let mut on_event = |phase: &str, event: PhaseEvent| {
@@ -221,6 +234,8 @@ impl PendingGroup {
             stop: &abort,
         };
         let (status, stream) = coordinator.run(start_time, finished, &mut on_event).await;
+        observing.abort();
+        self.run.end_observation();
         all_classes.import(classes.export());
         self.live_results = Some((thresholds, stream));
         (self, status)
@@ -280,6 +295,22 @@ impl PendingGroup {
         });
         report.findings.extend(expired.map(timeout_finding));
         Ok(report)
+    }
+}
+
+/// Starts to observe the components just before the runners start.
+async fn observe_from(
+    start: impl Future<Output = SystemTime>,
+    observation: Option<Arc<Observation>>,
+    thresholds: LiveThresholds,
+) {
+    if let Some(observation) = observation {
+        let delay = start
+            .await
+            .duration_since(SystemTime::now())
+            .unwrap_or_default();
+        tokio::time::sleep(delay.saturating_sub(BASELINE_LEAD)).await;
+        observation.begin(&thresholds).await;
     }
 }
 

@@ -1,0 +1,20 @@
+//! Observes the CPU, memory and Prometheus metrics of components during a run.
+//!
+//! ```text
+//! observer (polls each component) → recorder (one component in one period) → report_metrics
+//!                                     └ accumulator (one quantity)
+//! ```
+//!
+//! Periods may overlap, as the run and a step of a search do. They share the polls.
+
+mod accumulator;
+mod observer;
+mod recorder;
+mod report_metrics;
+#[cfg(test)]
+mod tests;
+
+pub use self::{
+    observer::{Observer, Period, Snapshot},
+    report_metrics::{Observed, Work},
+};

@@ -1,0 +1,107 @@
+//! Accumulates the values of one quantity in constant memory. Times are seconds since the start of the period.
+
+use run_result::time_series::{MIN_RATE_SECONDS, Point, TimeSeries};
+
+/// The samples of a gauge, or the rates of a counter.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Samples {
+    pub(super) series: TimeSeries,
+    /// The time and the value of the previous sample, or `None` after a gap.
+    pub(super) latest: Option<(f64, f64)>,
+    pub(super) peak: Option<f64>,
+    integral: f64,
+    seconds: f64,
+}
+
+impl Samples {
+    /// `since` applies only after a gap.
+    pub(super) fn add(&mut self, since: f64, at: f64, value: f64) {
+        let earliest = self.series.points.last().map_or(0.0, |point| point.end);
+        let (start, previous) = self.latest.unwrap_or((since.max(earliest), value));
+        let end = at.max(start);
+        self.integral += previous.midpoint(value) * (end - start);
+        self.seconds += end - start;
+        self.series.push(Point::new(start, end, value));
+        self.latest = Some((end, value));
+        self.raise_peak(value);
+    }
+
+    pub(super) fn raise_peak(&mut self, value: f64) {
+        self.peak = Some(self.peak.map_or(value, |peak| peak.max(value)));
+    }
+
+    /// The mean of a counter comes from its `increase`. That of a gauge is weighted by time, without the gaps.
+    pub(super) fn mean_and_peak(&self, increase: Option<Increase>) -> [Option<f64>; 2] {
+        let of_samples = (self.seconds > 0.0).then(|| self.integral / self.seconds);
+        let mean = increase.map(Increase::rate).or(of_samples);
+        // A short period has no rate of its own.
+        [mean, self.peak.into_iter().chain(mean).reduce(f64::max)]
+    }
+}
+
+/// An increase of a counter, with the time that it covers.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Increase {
+    pub(super) since: f64,
+    pub(super) at: f64,
+    pub(super) value: f64,
+}
+
+impl Increase {
+    pub(super) fn sum(increases: impl IntoIterator<Item = Self>) -> Option<Self> {
+        increases.into_iter().reduce(|a, b| Self {
+            since: a.since.min(b.since),
+            at: a.at.max(b.at),
+            value: a.value + b.value,
+        })
+    }
+
+    fn add_to(self, sum: &mut Option<Self>) {
+        *sum = Self::sum(sum.iter().copied().chain([self]));
+    }
+
+    pub(super) fn rate(self) -> f64 {
+        self.value / (self.at - self.since)
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Counter {
+    /// The sum of the increases that lie entirely within the period.
+    pub(super) inside: Option<Increase>,
+    /// The increases that cross the start or the end of the period.
+    crossing: Vec<Increase>,
+    /// The increases that are too short for a rate.
+    pending: Option<Increase>,
+}
+
+impl Counter {
+    /// Returns the increase since the previous rate, once it is long enough for the next.
+    pub(super) fn add(&mut self, increase: Increase, end: f64) -> Option<Increase> {
+        if increase.at.min(end) <= increase.since.max(0.0) {
+            return None;
+        }
+        if increase.since < 0.0 || increase.at > end {
+            self.crossing.push(increase);
+        } else {
+            increase.add_to(&mut self.inside);
+        }
+        increase.add_to(&mut self.pending);
+        self.pending
+            .take_if(|pending| pending.at - pending.since >= MIN_RATE_SECONDS)
+    }
+
+    /// Returns the increase within the period.
+    ///
+    /// A component is often idle outside the period, so a crossing increase counts for more than its share of the time if
+    /// the rate inside the period was higher.
+    pub(super) fn total(&self, end: f64) -> Option<Increase> {
+        let rate_inside = self.inside.map_or(0.0, Increase::rate);
+        let parts = self.crossing.iter().map(|increase| {
+            let (since, at) = (increase.since.max(0.0), increase.at.min(end));
+            let value = (rate_inside.max(increase.rate()) * (at - since)).min(increase.value);
+            Increase { since, at, value }
+        });
+        Increase::sum(parts.chain(self.inside))
+    }
+}

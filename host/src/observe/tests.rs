@@ -1,0 +1,186 @@
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use kperf_cluster::observe::{
+    ComponentSpec, Instance, PodSelector, Quantity, Reading, Source, Value,
+};
+use kperf_report::{Metric, Report};
+use run_result::time_series::MAX_POINTS;
+
+use super::{Observed, Work, recorder::Recorder};
+
+/// Times are seconds. The period starts at [`START`].
+struct Pods {
+    origin: Instant,
+    recorder: Recorder,
+}
+
+const START: u64 = 100;
+
+impl Pods {
+    fn new() -> Self {
+        let source = Source::Kubelets(PodSelector {
+            namespace: "default".to_owned(),
+            selector: String::new(),
+        });
+        let spec = ComponentSpec {
+            name: "web".to_owned(),
+            source,
+            interval: None,
+        };
+        let origin = Instant::now();
+        Self {
+            origin,
+            recorder: Recorder::new(Arc::new(spec), origin + Duration::from_secs(START)),
+        }
+    }
+
+    fn instant(&self, seconds: u64) -> Instant {
+        self.origin + Duration::from_secs(seconds)
+    }
+
+    /// A reading of the ten seconds before `at`.
+    fn pod(&self, name: &str, at: u64, cores: f64, bytes: f64) -> Instance {
+        let values = vec![
+            (Quantity::Cpu, Value::Increase(cores * 10.0)),
+            (Quantity::Memory, Value::Gauge(bytes)),
+        ];
+        Instance::new(
+            name.to_owned(),
+            Ok(Some(Reading {
+                since: self.instant(at - 10),
+                at: self.instant(at),
+                values,
+            })),
+        )
+    }
+
+    fn add(&mut self, at: u64, instances: Vec<Instance>) {
+        self.recorder
+            .add(&Ok(instances), self.instant(at)..self.instant(at));
+    }
+
+    fn results(&self) -> Observed {
+        let mut observed = Observed::default();
+        self.recorder.add_results(Work::default(), &mut observed);
+        observed
+    }
+}
+
+fn metric<'a>(observed: &'a Observed, name: &str, statistic: &str) -> &'a Metric {
+    let mut metrics = observed.metrics.iter();
+    metrics
+        .find(|metric| metric.name == name && metric.label("statistic") == Some(statistic))
+        .unwrap()
+}
+
+#[test]
+fn idle_time_around_the_period_does_not_lower_the_mean() {
+    // The first and the last interval lie half outside the period.
+    for edge_cores in [0.2, 0.4] {
+        let mut pods = Pods::new();
+        for (at, cores) in [(95, 9.0), (105, edge_cores), (115, 0.4), (125, 0.4)] {
+            pods.add(at + 5, vec![pods.pod("a", at, cores, 1.0)]);
+        }
+        pods.recorder = pods.recorder.until(pods.instant(130));
+        pods.add(131, vec![Instance::new("a".to_owned(), Ok(None))]);
+        assert!(!pods.recorder.is_finished());
+        pods.add(136, vec![pods.pod("a", 135, edge_cores, 1.0)]);
+        assert!(pods.recorder.is_finished());
+        let observed = pods.results();
+        for statistic in ["mean", "max"] {
+            let cpu = metric(&observed, "component_cpu", statistic);
+            assert!(
+                (cpu.value - 0.4).abs() < 1e-9 && cpu.label("bound").is_none(),
+                "{cpu:?}"
+            );
+        }
+    }
+}
+
+#[test]
+fn failed_instance_leaves_a_gap_in_the_total() {
+    let mut pods = Pods::new();
+    for at in (START..160).step_by(10) {
+        let mut second = pods.pod("b", at, 0.1, 50.0);
+        if at == 130 {
+            second.reading = Err("timed out".to_owned());
+        }
+        pods.add(at, vec![pods.pod("a", at, 0.1, 50.0), second]);
+    }
+    let observed = pods.results();
+    assert_eq!(metric(&observed, "component_memory", "mean").value, 100.0);
+    assert_eq!(
+        metric(&observed, "component_memory", "max").label("bound"),
+        Some("at-least")
+    );
+    let total = observed
+        .timeline
+        .series
+        .iter()
+        .find(|series| series.name == "component_memory")
+        .unwrap();
+    assert!(total.points.iter().all(|point| point.mean == 100.0));
+    assert_eq!(
+        total
+            .points
+            .windows(2)
+            .filter(|pair| pair[1].start > pair[0].end)
+            .count(),
+        1
+    );
+    assert_eq!(observed.findings[0].code, "observe/gap");
+}
+
+#[test]
+fn day_of_samples_keeps_its_peak_and_an_even_resolution() {
+    let mut pods = Pods::new();
+    for at in (START..86_400).step_by(10) {
+        let level = if at == 200 { 8.0 } else { 1.0 };
+        pods.add(at, vec![pods.pod("a", at, level, level)]);
+    }
+    let all_series = pods.results().timeline.series;
+    assert_eq!(all_series.len(), 2);
+    for series in all_series {
+        assert_eq!(series.points.len(), MAX_POINTS);
+        assert_eq!(series.points[0].max, 8.0);
+        assert!(
+            series
+                .points
+                .iter()
+                .all(|point| point.end - point.start <= 2.0 * 360.0)
+        );
+    }
+}
+
+#[test]
+fn state_and_report_are_bounded_for_a_thousand_changing_pods() {
+    let mut pods = Pods::new();
+    for round in 0..30 {
+        let at = START + round * 10;
+        let bytes = |index| if index == 77 { 9.0 } else { 1.0 };
+        let indexes = round * 100..round * 100 + 1000;
+        pods.add(
+            at,
+            indexes
+                .map(|index| pods.pod(&format!("pod-{index}"), at, 0.5, bytes(index)))
+                .collect(),
+        );
+    }
+    assert!(pods.recorder.instances.len() <= 1012);
+    let observed = pods.results();
+    assert_eq!(metric(&observed, "component_cpu", "mean").value, 500.0);
+    assert_eq!(metric(&observed, "component_memory", "max").value, 1008.0);
+    assert!(
+        observed
+            .metrics
+            .iter()
+            .any(|metric| metric.label("instance") == Some("pod-77"))
+    );
+    assert!(observed.timeline.series.len() <= 26);
+    let mut report = Report::default();
+    observed.add_to(&mut report);
+    assert!(serde_json::to_string(&report).unwrap().len() < 100_000);
+}

@@ -1,0 +1,90 @@
+//! Observes the components of a run during its measurement.
+
+use std::time::Instant;
+
+use kperf_report::Report;
+use parking_lot::Mutex;
+
+use super::{LiveThresholds, Run};
+use crate::{
+    observe::{Observer, Period, Snapshot, Work},
+    server_metrics::request_labels::SeriesClasses,
+    terminal,
+};
+
+pub struct Observation {
+    pub observer: Observer,
+    period: Mutex<Option<Period>>,
+    snapshot: Mutex<Option<Snapshot>>,
+    /// The number of objects that a benchmark has stated. By default, the successful creates count.
+    pub objects: Mutex<Option<u64>>,
+}
+
+impl Observation {
+    pub(super) fn new(observer: Observer) -> Self {
+        Self {
+            observer,
+            period: Mutex::default(),
+            snapshot: Mutex::default(),
+            objects: Mutex::default(),
+        }
+    }
+
+    /// Starts the measured period.
+    pub async fn begin(&self, thresholds: &LiveThresholds) {
+        let period = self.observer.open().await;
+        // The user may prefer to stop a long run now.
+        for failure in period.failures() {
+            terminal::print_message(&format!(
+                "cannot observe a component yet: {}",
+                kperf_text::line(&failure)
+            ));
+        }
+        let (thresholds, start) = (thresholds.clone(), Instant::now());
+        period.on_round(move |metrics| {
+            let _ = thresholds.observe_components(metrics, None, start.elapsed());
+        });
+        *self.period.lock() = Some(period);
+    }
+}
+
+impl Run {
+    /// Ends the measured period, without waiting for its last values.
+    pub fn end_observation(&self) {
+        if let Some(observation) = &self.observation {
+            *observation.snapshot.lock() = observation
+                .period
+                .lock()
+                .take()
+                .map(|period| period.snapshot());
+        }
+    }
+
+    /// Waits for the last values. The cleanup must follow later, because it may delete the components.
+    pub fn add_observation(&self, report: &mut Report, classes: &SeriesClasses) {
+        let Some(observation) = &self.observation else {
+            return;
+        };
+        let Some(snapshot) = observation.snapshot.lock().take() else {
+            return;
+        };
+        self.checkpoint(report, "the last values of the observed components");
+        let creates = report.series.iter().filter(|series| {
+            classes
+                .key(&series.name)
+                .is_some_and(|key| key.verb == "POST" && key.subresource.is_empty())
+        });
+        let work = Work {
+            requests: report.overall.succeeded,
+            objects: observation
+                .objects
+                .lock()
+                .unwrap_or_else(|| creates.map(|series| series.succeeded).sum()),
+        };
+        observation
+            .observer
+            .runtime()
+            .block_on(snapshot.results(work))
+            .add_to(report);
+    }
+}
