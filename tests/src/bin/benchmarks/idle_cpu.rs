@@ -13,14 +13,20 @@ const BUDGET_PERCENT: f64 = 0.5;
 
 /// The scheduler's counters, summed over the threads of a process.
 #[derive(Clone, Copy)]
-struct Sample {
+pub(crate) struct Sample {
     at: Instant,
     cpu_ns: u64,
     wake_ups: u64,
 }
 
 impl Sample {
-    fn read(pid: u32) -> Option<Self> {
+    pub(crate) fn percent_of_core_since(&self, earlier: &Self) -> f64 {
+        self.cpu_ns.saturating_sub(earlier.cpu_ns) as f64
+            / 1e7
+            / (self.at - earlier.at).as_secs_f64()
+    }
+
+    pub(crate) fn read(pid: u32) -> Option<Self> {
         let (mut cpu_ns, mut wake_ups) = (0, 0);
         for thread in fs::read_dir(format!("/proc/{pid}/task")).ok()? {
             let text = fs::read_to_string(thread.ok()?.path().join("schedstat")).ok()?;
@@ -66,7 +72,7 @@ pub(crate) fn idle(builds: &[(&str, &Path)], seconds: u64) -> anyhow::Result<()>
         let elapsed = (last.at - first.at).as_secs_f64();
         println!(
             "  {name:<22} {:>6.2}% of a core, {:.0} wake-ups per second",
-            last.cpu_ns.saturating_sub(first.cpu_ns) as f64 / 1e7 / elapsed,
+            last.percent_of_core_since(&first),
             last.wake_ups.saturating_sub(first.wake_ups) as f64 / elapsed,
         );
     }

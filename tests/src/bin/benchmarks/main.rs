@@ -31,6 +31,7 @@ mod regression_accuracy;
 mod request_cost;
 mod runner_group_overhead;
 mod scalability;
+mod scrape_overhead;
 mod search_accuracy;
 mod startup_and_latency;
 mod tracking_overhead;
@@ -86,6 +87,14 @@ enum Benchmark {
     Idle {
         #[arg(long, default_value_t = 20)]
         seconds: u64,
+    },
+    /// CPU usage and send lag of a load, with and without 20 observed endpoints of 1 MB that are scraped every 5 s.
+    Observe {
+        /// Measured scrapes of each endpoint in each run.
+        #[arg(long, default_value_t = 2)]
+        scrapes: u32,
+        #[arg(long, default_value_t = 5)]
+        rounds: usize,
     },
     /// Resident memory during a run without a rate limit.
     Memory {
@@ -218,6 +227,7 @@ fn main() -> anyhow::Result<()> {
             closed_loop_throughput::throughput(&builds, &Server::start()?, requests, rounds)
         }
         Benchmark::Idle { seconds } => idle_cpu::idle(&builds, seconds),
+        Benchmark::Observe { scrapes, rounds } => scrape_overhead::observe(&kperf, scrapes, rounds),
         Benchmark::Memory {
             only_workflows: true,
             seconds,

@@ -139,14 +139,14 @@ pub(crate) fn pinned(core: u32, command: Vec<String>) -> Command {
     pinned
 }
 
-struct Spread {
+pub(crate) struct Spread {
     min: f64,
     median: f64,
     max: f64,
 }
 
 impl Spread {
-    fn from_values(values: Vec<f64>) -> Self {
+    pub(crate) fn from_values(values: Vec<f64>) -> Self {
         Self {
             min: values.iter().copied().fold(f64::NAN, f64::min),
             max: values.iter().copied().fold(f64::NAN, f64::max),
