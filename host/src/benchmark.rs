@@ -11,6 +11,7 @@ mod background_load;
 mod checkpoints;
 mod cleanup;
 mod cluster_operations;
+mod component_observer;
 mod dry_run_preview;
 mod grant_preflight;
 mod host_state;
@@ -87,6 +88,8 @@ pub struct Benchmark {
     pub allowed_programs: Vec<String>,
     /// URLs that a third-party plugin may get.
     pub allowed_urls: Vec<String>,
+    /// The values of `--allow-token`.
+    pub allowed_tokens: Vec<String>,
     pub mode: Mode,
     pub pools: PoolPlacement,
     /// Where runner groups run. `None` means that this process sends the loads.
@@ -109,6 +112,7 @@ impl Benchmark {
             is_builtin,
             allowed_programs: Vec::new(),
             allowed_urls: Vec::new(),
+            allowed_tokens: Vec::new(),
             mode: Mode::Execute,
             pools: PoolPlacement::default(),
             runners: None,

@@ -66,6 +66,7 @@ mod network_benchmarks;
 mod network_launch;
 mod network_tool_parsers;
 mod node_pools;
+mod observe_benchmarks;
 mod observe_endpoints;
 mod oci_registry_credentials;
 mod operator_benchmark;

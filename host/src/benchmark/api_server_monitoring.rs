@@ -13,11 +13,13 @@ use std::{
 
 use kperf_cluster::server_metrics::{Scrape, ScrapeDelta, ScrapeError, Scraper};
 use kperf_engine::{StopSignal, config::Target};
-use kperf_report::Severity;
+use kperf_report::{Metric, Severity};
 use kperf_results::{names::code, threshold::ThresholdSpec};
 use kperf_runtime::{
     Failure, async_trait,
-    benchmark::{Answered, Bucket, Judged, Measure, ProbeHandle, ReadingHandle, ServersHost},
+    benchmark::{
+        Answered, Bucket, Judged, Measure, OpenObserver, ProbeHandle, ReadingHandle, ServersHost,
+    },
     failure,
 };
 use tokio::sync::{Mutex, OnceCell, OwnedSemaphorePermit, Semaphore};
@@ -25,6 +27,7 @@ use tokio::sync::{Mutex, OnceCell, OwnedSemaphorePermit, Semaphore};
 use self::sampler::Sampler;
 use super::{
     checkpoints::{Checkpoints, Span},
+    component_observer,
     host_state::{Host, unless_stopped},
     plugin_thresholds::PluginThresholds,
 };
@@ -85,6 +88,10 @@ impl ServersHost for Host {
             Ok(())
         })
         .await
+    }
+
+    async fn create_observer(&self, component: Option<String>) -> Result<OpenObserver, Failure> {
+        component_observer::create(self, component.as_deref())
     }
 
     async fn probe(&self, every_ms: u64) -> Result<Box<dyn ProbeHandle>, Failure> {
@@ -207,13 +214,7 @@ impl ReadingHandle for Reading {
 
     async fn measures(&self) -> Result<Vec<Measure>, Failure> {
         let metrics = to_report_metrics(&self.observations().await?);
-        let measures = metrics.into_iter().map(|metric| Measure {
-            name: metric.name,
-            labels: metric.labels.into_iter().map(Into::into).collect(),
-            value: metric.value,
-            unit: metric.unit,
-        });
-        Ok(measures.collect())
+        Ok(to_measures(metrics))
     }
 
     async fn answered(&self) -> Result<Vec<Answered>, Failure> {
@@ -230,6 +231,16 @@ impl ReadingHandle for Reading {
         }
         Ok(latency_rows(&changes))
     }
+}
+
+pub(super) fn to_measures(metrics: Vec<Metric>) -> Vec<Measure> {
+    let measures = metrics.into_iter().map(|metric| Measure {
+        name: metric.name,
+        labels: metric.labels.into_iter().map(Into::into).collect(),
+        value: metric.value,
+        unit: metric.unit,
+    });
+    measures.collect()
 }
 
 fn latency_rows(changes: &ScrapeDelta) -> Vec<Answered> {

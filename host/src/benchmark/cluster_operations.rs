@@ -4,7 +4,7 @@ pub(super) mod background_call;
 mod bulk_intervals;
 pub(super) mod bulk_operation;
 mod dry_run_bulk;
-mod url_fetch;
+pub(super) mod url_fetch;
 pub(super) mod webhook;
 
 use std::{sync::Arc, time::Duration};

@@ -56,6 +56,8 @@ const MAX_FAILURES: usize = 20;
 #[derive(Default)]
 pub(super) struct Declarations {
     pub(super) intents: Intents,
+    /// The plugin's own components, if they need more than its grants.
+    pub(super) components: Vec<ComponentSpec>,
     loads: Vec<(String, Vec<PreparedPhase>)>,
     /// Whether the plugin passed a silent dry run.
     has_passed: bool,
@@ -193,7 +195,10 @@ impl DryRun {
         stop: &StopSignal,
     ) -> Result<(), ExitError> {
         let Declarations {
-            mut intents, loads, ..
+            mut intents,
+            loads,
+            components: own_components,
+            ..
         } = self
             .cluster_declarations
             .unwrap_or_else(|| host.take_declared());
@@ -216,7 +221,7 @@ impl DryRun {
             add_grants(&mut intents, &self.grants);
         }
         host.setup.add_intents(&mut intents);
-        dry_run_preview::print_components(components, &mut intents);
+        dry_run_preview::print_components(&[components, &own_components].concat(), &mut intents);
         let preview = self
             .cluster
             .as_ref()
@@ -274,6 +279,7 @@ fn silent_dry_run(
         mode: Mode::Preview,
         allowed_programs: benchmark.allowed_programs.clone(),
         allowed_urls: benchmark.allowed_urls.clone(),
+        allowed_tokens: benchmark.allowed_tokens.clone(),
         runners: benchmark.runners.clone(),
         has_user_profile: benchmark.has_user_profile,
         ..Benchmark::new(

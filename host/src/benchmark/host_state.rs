@@ -18,13 +18,14 @@ use kperf_cluster::{
 use kperf_engine::{StopSignal, config::Target};
 use kperf_runtime::{Failure, benchmark::UnsupportedCalls, failure};
 use parking_lot::Mutex;
-use tokio::sync::OnceCell;
+use tokio::sync::{OnceCell, Semaphore};
 
 use super::{
     Benchmark,
     api_server_monitoring::{Servers, readiness_polling::Probes},
     background_load::BackgroundLoads,
     cluster_operations::{background_call::CallLimits, webhook::WebhookLimits},
+    component_observer::MAX_OBSERVERS,
     dry_run_preview::Declarations,
     is_own_simulator,
     plugin_thresholds::PluginThresholds,
@@ -78,6 +79,7 @@ pub(super) struct Host {
     pub(super) programs: Programs,
     pub(super) servers: Arc<Servers>,
     pub(super) observation: Option<Arc<Observation>>,
+    pub(super) observers: Arc<Semaphore>,
     pub(super) probes: Probes,
     pub(super) prometheus: Option<Client>,
 }
@@ -152,6 +154,7 @@ impl Host {
             pools: AddedPools::default(),
             programs,
             servers: Arc::new(servers),
+            observers: Arc::new(Semaphore::new(MAX_OBSERVERS)),
             probes,
             prometheus,
         })

@@ -291,6 +291,11 @@ impl Recorder {
         }
     }
 
+    /// Reads the phases in the order in which they ended.
+    pub(crate) fn with_phases<T>(&self, read: impl FnOnce(&[MeasuredPhase]) -> T) -> T {
+        read(&self.0.lock().phases)
+    }
+
     pub(crate) fn expect_phase(&self, name: &str) {
         self.0.lock().expected_phases.insert(name.to_owned());
     }

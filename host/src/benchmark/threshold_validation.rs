@@ -39,7 +39,7 @@ pub(super) struct PlannedBenchmark {
     /// Empty if the plugin does not declare its results. A final `*` stands for any text.
     results: Vec<String>,
     live_results: Vec<String>,
-    components: Vec<ComponentSpec>,
+    pub(super) components: Vec<ComponentSpec>,
     /// The components that the plugin observes itself, declared as the results `component:NAME`.
     plugin_components: Vec<String>,
     interval: Duration,

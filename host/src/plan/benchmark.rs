@@ -84,6 +84,7 @@ impl Resolver<'_> {
         Benchmark {
             allowed_programs: request.allowed_programs.clone(),
             allowed_urls: request.allowed_urls.clone(),
+            allowed_tokens: request.allowed_tokens.clone(),
             mode: request.mode,
             runners: request.placement.clone(),
             ..Benchmark::new(

@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use kperf_report::Report;
+use kperf_report::{Report, Series};
 use parking_lot::Mutex;
 
 use super::{LiveThresholds, Run};
@@ -69,17 +69,12 @@ impl Run {
             return;
         };
         self.checkpoint(report, "the last values of the observed components");
-        let creates = report.series.iter().filter(|series| {
-            classes
-                .key(&series.name)
-                .is_some_and(|key| key.verb == "POST" && key.subresource.is_empty())
-        });
         let work = Work {
             requests: report.overall.succeeded,
             objects: observation
                 .objects
                 .lock()
-                .unwrap_or_else(|| creates.map(|series| series.succeeded).sum()),
+                .unwrap_or_else(|| count_creates(report.series.iter(), classes)),
         };
         observation
             .observer
@@ -87,4 +82,13 @@ impl Run {
             .block_on(snapshot.results(work))
             .add_to(report);
     }
+}
+
+pub fn count_creates<'a>(series: impl Iterator<Item = &'a Series>, classes: &SeriesClasses) -> u64 {
+    let creates = series.filter(|series| {
+        classes
+            .key(&series.name)
+            .is_some_and(|key| key.verb == "POST" && key.subresource.is_empty())
+    });
+    creates.map(|series| series.succeeded).sum()
 }

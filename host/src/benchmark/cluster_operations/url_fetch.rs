@@ -18,18 +18,26 @@ const MAX_RESPONSE_BYTES: usize = 8 << 20;
 const USER_AGENT: &str = concat!("kperf-host/", env!("CARGO_PKG_VERSION"));
 
 /// A GET request that the benchmark is allowed to send.
-pub(super) struct UrlFetch {
+pub(in crate::benchmark) struct UrlFetch {
     uri: Uri,
     client: HttpsClient,
 }
 
 impl UrlFetch {
-    pub(super) fn new(url: &str, benchmark: &Benchmark) -> Result<Self, Failure> {
+    pub(in crate::benchmark) fn authorized_uri(
+        url: &str,
+        benchmark: &Benchmark,
+    ) -> Result<Uri, Failure> {
         let uri = parse(url).map_err(|reason| failure("invalid", reason))?;
         // A built-in plugin gets only the URLs that the user's configuration names.
         if !benchmark.is_builtin {
             authorize(&uri, &benchmark.allowed_urls)?;
         }
+        Ok(uri)
+    }
+
+    pub(super) fn new(url: &str, benchmark: &Benchmark) -> Result<Self, Failure> {
+        let uri = Self::authorized_uri(url, benchmark)?;
         let trust = match uri.scheme_str() {
             Some("https") => Trust::System(Vec::new()),
             _ => Trust::PlainHttp,

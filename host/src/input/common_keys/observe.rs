@@ -30,19 +30,11 @@ pub struct Components {
 }
 
 /// Reads one entry of `observe` that a plugin provides.
-pub fn read_component(
-    entry: &Value,
-    files: &FileAccess,
-) -> Result<Vec<ComponentSpec>, ProfileError> {
+pub fn read_component(entry: &Value, files: &FileAccess) -> Result<Components, ProfileError> {
     let document = Document::from_json(entry, Path::new("component"));
     let mut components = Components::default();
     components.add_entry(&document, files)?;
-    if !components.external_tokens.is_empty() {
-        return Err(document
-            .problem("serviceAccount", "cannot be combined with `url`")
-            .into());
-    }
-    Ok(components.specs)
+    Ok(components)
 }
 
 impl Components {

@@ -63,7 +63,7 @@ impl LoadResult {
         if let Some(seconds) = recovery_seconds {
             run::report_metric(metric::INCIDENT_RECOVERY, seconds, "seconds", &labels);
         }
-        let failures = evaluate(&during, &load.thresholds, &[], None)?
+        let failures = evaluate(&during, &load.thresholds, &[])?
             .failures
             .into_iter();
         let failed_thresholds = failures
@@ -94,7 +94,7 @@ impl LoadResult {
         if !is_degraded || !impact.is_valid || waits_between_requests {
             diagnosis.cause = None;
         }
-        let failed_iterations = evaluate(&phase, &[], &[metric::WORKFLOW_FAILED], None)?.values;
+        let failed_iterations = evaluate(&phase, &[], &[metric::WORKFLOW_FAILED])?.values;
         Ok(Self {
             has_failed_iterations: failed_iterations.iter().any(|count| *count > Some(0.0)),
             name: name.clone(),

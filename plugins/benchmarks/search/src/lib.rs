@@ -46,7 +46,7 @@ use crate::names::{code, metric};
     "search_step", "create_to_ready", "update_to_reconciled", "delete_to_gone", "reconcile_throughput",
     "controller_cpu", "controller_cpu_per_object", "controller_peak_memory", "controller_peak_queue_depth",
     "controller_queue_wait", "controller_queue_retries", "controller_reconciles", "controller_reconcile_errors",
-    "controller_requests_per_object", "latency_threshold",
+    "controller_requests_per_object", "component:controller", "latency_threshold",
 ], "x-live-results" = ["pod_startup", "create_to_ready", "update_to_reconciled"]))]
 pub struct Config {
     /// A load profile with exactly one spec. The search overrides its rate, total and duration, and treats its clients
@@ -436,7 +436,9 @@ fn search(
             Ok(result) => result,
             // If a lower rate passed, an error at this rate means that the server has reached its capacity. Otherwise
             // the search has no result.
-            Err(failure) if rate_search.highest_passed().is_some() => {
+            Err(failure)
+                if rate_search.highest_passed().is_some() || failure.code == "not-measured" =>
+            {
                 let reason = format!("at {rate} {unit}: {}", failure.message);
                 early_stop = Some(EarlyStop::StepError(reason));
                 break;
@@ -545,7 +547,7 @@ fn conclude(
                 "inconclusive: even the lowest step, {rate} {unit}, failed: {}{bottleneck}{stop_note}",
                 describe_failures(&step)
             ),
-            None => "inconclusive: the time limit was reached before the first step of the search finished".to_owned(),
+            None => format!("inconclusive: no step has a result{stop_note}"),
         });
     };
     let Some((rate, step)) = lowest_failed else {

@@ -4,7 +4,7 @@ use std::cell::Cell;
 
 use kperf_sdk::benchmark::prelude::*;
 use operator_workload::{OperatorFile, OperatorWorkload};
-use thresholds::{evaluate, start_reading};
+use thresholds::Period;
 
 use crate::{
     Config, StepResult,
@@ -76,12 +76,12 @@ impl OperatorSteps {
 
     pub(crate) fn run_step(&self, rate: f64, name: &str) -> Result<StepResult, Failure> {
         checkpoint()?;
-        let reading = start_reading(&self.thresholds);
+        let period = Period::start(name, &self.thresholds)?;
         let measurement = self
             .workload
             .measure(self.object_count(rate), rate, Some(name))?;
         checkpoint()?;
-        let evaluation = evaluate(name, &self.thresholds, &["response p50"], reading.as_ref())?;
+        let evaluation = period.evaluate(&["response p50"])?;
         let is_complete = measurement.problems.is_empty();
         evaluation.ensure_measured(is_complete && !measurement.is_aborted)?;
 

@@ -2,7 +2,7 @@
 
 use kperf_formats::quantity;
 use kperf_sdk::benchmark::prelude::*;
-use thresholds::{evaluate, start_reading};
+use thresholds::Period;
 
 use crate::{
     Config, StepResult,
@@ -106,7 +106,7 @@ impl PodWorkload {
     pub(crate) fn run_step(&self, rate: f64, name: &str) -> Result<StepResult, Failure> {
         let pods = self.pod_count(rate);
         checkpoint()?;
-        let reading = start_reading(&self.thresholds);
+        let period = Period::start(name, &self.thresholds)?;
         let kind = Kind::new("v1", "Pod");
         let scope = Scope::namespace(&self.namespace);
         let tracker = Tracker::start(
@@ -134,7 +134,7 @@ impl PodWorkload {
             clock::RECEIVED,
         )?;
         checkpoint()?;
-        let evaluation = evaluate(name, &self.thresholds, &["response p50"], reading.as_ref())?;
+        let evaluation = period.evaluate(&["response p50"])?;
         evaluation.ensure_measured(startup.count > 0 && !is_aborted)?;
         let mut failures = Vec::new();
         if created.failed > 0 {
@@ -156,6 +156,7 @@ impl PodWorkload {
         failures.extend(evaluation.failures.iter().cloned());
         // Even if pods start in time, the creates may be too slow.
         let is_create_failure = !has_timed_out
+            && !evaluation.is_component_failure()
             && !failures.is_empty()
             && !evaluation
                 .failed_thresholds

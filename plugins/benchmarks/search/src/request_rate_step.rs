@@ -2,7 +2,7 @@
 
 use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
-use thresholds::{comparison, evaluate, has_options, start_reading};
+use thresholds::{Period, comparison, evaluate, has_options, is_on_components};
 
 use crate::{
     Config, StepResult,
@@ -172,21 +172,25 @@ impl RequestWorkload {
         if run::now_ns() - start_ns > MAX_START_NS {
             checkpoint()?;
         }
-        let reading = start_reading(&self.thresholds);
+        let period = Period::start(name, &self.thresholds)?;
         let outcome = load.wait()?;
-        if !outcome.is_completed() && !self.was_aborted(&outcome, name)? {
+        checkpoint()?;
+        let evaluation = period.evaluate(&STEP_EXPRESSIONS)?;
+        let failed = &evaluation.failed_thresholds;
+        // Every other cause of an early end has a reason.
+        let was_aborted = outcome.reason.is_empty() && failed.iter().any(|text| has_options(text));
+        if !outcome.is_completed() && !was_aborted {
             let message = format!(
                 "the load of step {name} ended early ({}): {}",
                 outcome.ended, outcome.reason
             );
             return Err(Failure::new("load", message));
         }
-        checkpoint()?;
-        let evaluation = evaluate(name, &self.thresholds, &STEP_EXPRESSIONS, reading.as_ref())?;
         evaluation.ensure_measured(
             outcome.is_completed() && matches!(evaluation.values.last(), Some(Some(_))),
         )?;
         let backlog = Backlog::new(&evaluation.values, rate, seconds as f64);
+        let is_component_failure = evaluation.is_component_failure();
         let mut failures = evaluation.failures;
         if failures.is_empty() && self.has_unfinished_iterations(name)? {
             failures.push("workflow iterations did not finish".to_owned());
@@ -200,7 +204,10 @@ impl RequestWorkload {
         Ok(StepResult {
             evidence: Evidence {
                 part: name.to_owned(),
-                symptom: match (failures.is_empty(), evaluation.is_error_failure) {
+                symptom: match (
+                    failures.is_empty() || is_component_failure,
+                    evaluation.is_error_failure,
+                ) {
                     (true, _) => Symptom::Other,
                     (false, true) => Symptom::FailedRequests,
                     (false, false) => Symptom::SlowRequests,
@@ -212,16 +219,6 @@ impl RequestWorkload {
         })
     }
 
-    /// Returns whether a threshold ended the load of a step.
-    fn was_aborted(&self, outcome: &load::Outcome, step: &str) -> Result<bool, Failure> {
-        // Every other cause of an early end has a reason.
-        if !outcome.reason.is_empty() {
-            return Ok(false);
-        }
-        let failed = evaluate(step, &self.thresholds, &[], None)?.failed_thresholds;
-        Ok(failed.iter().any(|threshold| has_options(threshold)))
-    }
-
     /// Returns whether a step has unfinished iterations that count against none of the user's thresholds.
     fn has_unfinished_iterations(&self, step: &str) -> Result<bool, Failure> {
         let is_on_workflows = |threshold: &String| threshold.trim_start().starts_with("workflow");
@@ -230,7 +227,7 @@ impl RequestWorkload {
         }
         // An unfinished iteration counts as a failure for every reason, and no other failure has this reason.
         let threshold = r#"workflow_failed{reason="unfinished"} == 0"#.to_owned();
-        Ok(!evaluate(step, &[threshold], &[], None)?.failures.is_empty())
+        Ok(!evaluate(step, &[threshold], &[])?.failures.is_empty())
     }
 
     /// Builds the profile for a step. It gets more clients than configured if the rate needs them, unless the user
@@ -280,7 +277,8 @@ fn tokens(threshold: &str) -> impl Iterator<Item = &str> {
 
 /// Returns the number of requests that a step needs so that no threshold is decided by noise.
 fn min_requests(thresholds: &[String]) -> f64 {
-    let needed = thresholds.iter().map(|threshold| {
+    let on_requests = thresholds.iter().filter(|text| !is_on_components(text));
+    let needed = on_requests.map(|threshold| {
         let parse_percent = |word: &str| Some(word.strip_suffix('%')?.parse::<f64>().ok()? / 100.0);
         let parse_tail_ratio =
             |word: &str| Some(1.0 - word.strip_prefix('p')?.parse::<f64>().ok()? / 100.0);
@@ -297,7 +295,8 @@ fn min_requests(thresholds: &[String]) -> f64 {
 
 /// Returns the highest latency that any of the thresholds allows, in seconds.
 pub(crate) fn max_latency_seconds(thresholds: &[String]) -> f64 {
-    let latencies = thresholds.iter().filter_map(|threshold| {
+    let on_requests = thresholds.iter().filter(|text| !is_on_components(text));
+    let latencies = on_requests.filter_map(|threshold| {
         let latency_ns = go_duration::parse(tokens(threshold).last()?).ok()?;
         Some(latency_ns as f64 / 1e9)
     });

@@ -3,7 +3,7 @@
 use std::cell::{Cell, RefCell};
 
 use kperf_sdk::benchmark::prelude::*;
-use thresholds::{evaluate, start_reading};
+use thresholds::{Period, has_options, is_on_components};
 
 use crate::{
     Config, StepResult,
@@ -84,7 +84,7 @@ impl<'c> GrowthWorkload<'c> {
             && config
                 .limits
                 .iter()
-                .any(|threshold| thresholds::has_options(threshold))
+                .any(|threshold| has_options(threshold) && !is_on_components(threshold))
         {
             let message = "with `grow`, a window or an abort requires a load; add a load profile, or remove the option";
             return Err(Failure::invalid_config("limits", message));
@@ -160,11 +160,10 @@ impl<'c> GrowthWorkload<'c> {
     pub(crate) fn run_step(&self, size: f64, name: &str) -> Result<StepResult, Failure> {
         let size = size as u64;
         checkpoint()?;
-        let reading = self
-            .load
-            .is_none()
-            .then(|| start_reading(self.thresholds))
-            .flatten();
+        // A load has its own period, and its thresholds do not apply if it is not sent.
+        let thresholds = self.load.as_ref().map_or(self.thresholds, |_| &[]);
+        let part = self.create_phase_name(name);
+        let period = Period::start(&part, thresholds)?;
         let mut failures = match self.grow {
             Grow::Nodes {} => self.scale_nodes(size)?,
             Grow::Watchers(config) => match &self.load {
@@ -195,15 +194,8 @@ impl<'c> GrowthWorkload<'c> {
         {
             return load.run_step(load.profile_rate(), name);
         }
-        // The thresholds of a load do not apply if the load was not sent.
-        let thresholds = if self.load.is_some() {
-            &[]
-        } else {
-            self.thresholds
-        };
         checkpoint()?;
-        let part = self.create_phase_name(name);
-        let evaluation = evaluate(&part, thresholds, &["reached mean"], reading.as_ref())?;
+        let evaluation = period.evaluate(&["reached mean"])?;
         evaluation.ensure_measured(failures.is_empty())?;
         // If nodes or objects could not be created, an immediate retry would fail too.
         let is_final = !failures.is_empty() && !matches!(self.grow, Grow::Watchers(_));
@@ -214,7 +206,9 @@ impl<'c> GrowthWorkload<'c> {
         };
         if failures.is_empty() {
             let is_on_readiness = |threshold: &String| threshold.contains("reached");
-            if !evaluation.failed_thresholds.iter().any(is_on_readiness) {
+            if !evaluation.failed_thresholds.iter().any(is_on_readiness)
+                && !evaluation.is_component_failure()
+            {
                 evidence.symptom = Symptom::SlowRequests;
             }
             evidence.mean_time_to_ready = evaluation.values.first().copied().flatten();
@@ -288,9 +282,18 @@ impl<'c> GrowthWorkload<'c> {
         };
         let options = TrackerOptions::new(name, kind.clone(), scope.clone());
         let tracker = Tracker::start(&options.milestone(reached))?;
+        // An abort ends only the wait of a monitored tracker.
+        tracker.monitor_latency(
+            metric::REACHED,
+            Some(name),
+            "create",
+            "reached",
+            size as u64,
+        )?;
         let new_names: Vec<String> = (existing..size).map(|_| self.new_name()).collect();
         let create = |object: &String| Operation::create(&self.build_copy(manifest, object));
         let outcome = run_bulk(&self.create_phase_name(name), &new_names, create)?;
+        let is_complete = outcome.succeeded == new_names.len() as u64;
         self.objects.borrow_mut().extend(new_names);
         let mut failures = Vec::new();
         if outcome.failed > 0 {
@@ -318,12 +321,13 @@ impl<'c> GrowthWorkload<'c> {
                         "only {reached} of {size} objects reached {condition} within {seconds} s"
                     ));
                 }
+                Err(failure) if failure.code == "aborted" => {}
                 result => result?,
             }
         }
         report_latencies(&tracker, existing, name);
         tracker.stop();
-        if outcome.failed > 0 {
+        if !is_complete {
             // Some of the new objects do not exist, so the next step must not count them.
             self.shrink(existing, &kind, &scope)?;
         }

@@ -1,216 +1,203 @@
-//! Scrapes the controller's metrics endpoint during a measurement, and reports what the measurement cost it.
+//! Has the host observe the controller during a measurement, and reports what the measurement cost it.
 //!
 //! A metric that the endpoint does not expose is absent from the report, and a warning names it.
 
-mod endpoint;
-mod sample_times;
-mod totals;
+use kperf_sdk::benchmark::{
+    prelude::*,
+    servers::{Measure, Observer},
+};
+use workload::label;
 
-use kperf_sdk::benchmark::{cluster::Call, prelude::*};
-use workload::retry_call;
-
-pub(crate) use endpoint::Endpoint;
-use sample_times::SampleTimes;
-use totals::{Totals, source};
-
-use crate::names::{code, metric};
+use crate::{
+    file::{Metrics, parse_duration},
+    names::{code, metric},
+};
 
 /// A controller counts a request or a reconcile only after the write that ends the measurement.
 const SETTLE_MS: u64 = 200;
-/// The first sample is early, so that a short measurement has a sample too.
-const FIRST_SAMPLE_MS: u64 = 100;
-const MAX_LISTED_NAMES: usize = 20;
+/// A longer measurement needs a periodic sample to show its peaks.
+const MAX_UNSAMPLED_NS: u64 = 1_900_000_000;
 
-pub(crate) struct Scraper<'a> {
-    endpoint: &'a Endpoint,
-    periodic: Call,
-    totals: Totals,
-    sample_times: SampleTimes,
-    /// The messages of the scrapes that failed.
-    failures: Vec<String>,
+const QUEUE_DEPTH: &str = "workqueue_depth";
+const QUEUE_WAIT: &str = "workqueue_queue_duration_seconds";
+const QUEUE_RETRIES: &str = "workqueue_retries_total";
+const RECONCILES: &str = "controller_runtime_reconcile_total";
+const ERRORS: &str = "controller_runtime_reconcile_errors_total";
+const REQUESTS: &str = "rest_client_requests_total";
+/// The metrics of client-go and controller-runtime, each with the label that names its controller.
+const SOURCES: [(&str, Option<&str>); 6] = [
+    (QUEUE_DEPTH, Some("name")),
+    (QUEUE_WAIT, Some("name")),
+    (QUEUE_RETRIES, Some("name")),
+    (RECONCILES, Some("controller")),
+    (ERRORS, Some("controller")),
+    (REQUESTS, None),
+];
+
+pub(crate) struct Controller {
+    observer: Observer,
+    pub(crate) address: String,
+    interval_ns: u64,
+    reads_kubelets: bool,
 }
 
-impl<'a> Scraper<'a> {
-    /// Scrapes the baseline, and continues to scrape in the background. `run_start_unix_us` is the origin of the run's clock.
-    pub(crate) fn start(endpoint: &'a Endpoint, run_start_unix_us: u64) -> Result<Self, Failure> {
-        let baseline = retry_call(|times| endpoint.call(times)).map_err(|failure| {
-            let message = format!(
-                "cannot scrape the controller's metrics from {endpoint}: {}",
-                failure.message
-            );
-            Failure::new(failure.code, message)
-        })?;
-        let start_seconds = run_start_unix_us as f64 / 1e6 + baseline.begin_ns as f64 / 1e9;
-        let mut totals = Totals::new(endpoint.controller.clone(), start_seconds);
-        totals.add_scrape(&String::from_utf8_lossy(&baseline.body));
-        let times = cluster::CallTimes {
-            after_ms: FIRST_SAMPLE_MS,
-            every_ms: endpoint.interval_ms,
-        };
+impl Controller {
+    /// Validates the endpoint, without sending a request.
+    pub(crate) fn new(metrics: &Metrics) -> Result<Self, Failure> {
+        let interval_ns = parse_duration("metrics.interval", &metrics.interval)?;
+        let observer =
+            Observer::create(Some(&observe_entry(metrics).to_string())).map_err(|failure| {
+                let key = format!("metrics.{}", failure.find_hint("key").unwrap_or_default());
+                Failure::invalid_config(key.trim_end_matches('.'), failure.message)
+            })?;
+        let address = [&metrics.url, &metrics.service, &metrics.pod]
+            .into_iter()
+            .find_map(Option::clone);
         Ok(Self {
-            endpoint,
-            periodic: endpoint.call(times)?,
-            totals,
-            sample_times: SampleTimes::new(baseline.end_ns),
-            failures: Vec::new(),
+            observer,
+            address: address.unwrap_or_else(|| "its pods".to_owned()),
+            interval_ns,
+            reads_kubelets: metrics.pods.is_some(),
         })
     }
 
-    /// Processes the scrapes that have completed.
-    pub(crate) fn process_replies(&mut self) -> Result<(), Failure> {
-        while let Some(reply) = self.periodic.next(0).transpose() {
-            self.add_reply(reply)?;
-        }
-        Ok(())
-    }
-
-    /// Returns whether the scrape succeeded.
-    fn add_reply(&mut self, reply: Result<cluster::Reply, Failure>) -> Result<bool, Failure> {
-        match reply {
-            Ok(reply) => {
-                self.sample_times.add(reply.end_ns);
-                self.totals
-                    .add_scrape(&String::from_utf8_lossy(&reply.body));
-                Ok(true)
-            }
-            Err(failure) if matches!(&*failure.code, "interrupted" | "closed") => Err(failure),
-            Err(failure) => {
-                self.failures.push(failure.message);
-                Ok(false)
-            }
-        }
-    }
-
-    /// Returns whether the scrape succeeded.
-    fn scrape_last(&mut self) -> Result<bool, Failure> {
-        run::sleep(SETTLE_MS)?;
-        self.process_replies()?;
-        self.add_reply(retry_call(|times| self.endpoint.call(times)))
-    }
-
-    /// Scrapes once more, and reports the metrics of a measurement with this many objects. `None` stands for a measurement
-    /// that ended early, which has the totals so far and no values per object.
-    pub(crate) fn finish(mut self, objects: Option<u64>, labels: &[Label]) -> Result<(), Failure> {
-        let last_scrape = objects.map_or(Ok(true), |_| self.scrape_last());
-        let is_complete = !matches!(last_scrape, Ok(false));
-        let warn = |message: &str| findings::warning(code::CONTROLLER_METRICS, message);
-        if let Some(reason) = self.failures.last() {
-            let failed = kperf_text::count(self.failures.len(), "scrape");
-            let effect = if is_complete {
-                "peaks may be too low"
-            } else {
-                "the metrics are omitted"
-            };
-            warn(&format!(
-                "{failed} of the controller's metrics failed, so {effect}: {reason}"
-            ));
-        }
-        if self.totals.has_several_processes {
-            warn(
-                "the scrapes reached several processes, so the controller's metrics are omitted; scrape the leader with `metrics.pod`",
+    pub(crate) fn start(&self, part: Option<&str>) -> Result<(), Failure> {
+        self.observer.start(part).map_err(|failure| {
+            let message = format!(
+                "cannot scrape the controller's metrics from {}: {}",
+                self.address, failure.message
             );
-        } else if self.totals.has_standby() {
-            warn(
-                "the scrapes reached a standby replica (leader_election_master_status is 0), so the controller's metrics are omitted; scrape the leader with `metrics.pod`",
-            );
-        } else if is_complete {
-            if self.totals.has_reset {
-                warn(
-                    "the controller restarted during the measurement; its counters lack the time between the last scrape and the restart",
-                );
-            }
-            self.report(objects.filter(|_| last_scrape.is_ok()), labels);
-            self.describe_missing()
-                .iter()
-                .for_each(|message| warn(message));
-        }
-        last_scrape.map(drop)
+            Failure::new(failure.code, message)
+        })
     }
 
-    fn report(&self, objects: Option<u64>, labels: &[Label]) {
-        let increase = |name| self.totals.increase(name);
-        let per_object = |name| Some(increase(name)? / objects? as f64);
-        let queue_wait = increase(source::QUEUE_WAIT_SUM).zip(increase(source::QUEUE_WAIT_COUNT));
-        let has_gap = objects.is_none() || self.sample_times.has_gap(self.endpoint.interval_ms);
-        for (name, value, unit) in [
-            (metric::CONTROLLER_CPU, increase(source::CPU), "seconds"),
-            (
-                metric::CONTROLLER_CPU_PER_OBJECT,
-                per_object(source::CPU),
-                "seconds",
-            ),
-            (
-                metric::CONTROLLER_PEAK_MEMORY,
-                self.totals.peak(source::MEMORY),
-                "bytes",
-            ),
-            (
-                metric::CONTROLLER_PEAK_QUEUE_DEPTH,
-                self.totals.peak(source::QUEUE_DEPTH),
-                "count",
-            ),
-            (
-                metric::CONTROLLER_QUEUE_WAIT,
-                queue_wait.map(|(sum, count)| sum / count),
-                "seconds",
-            ),
-            (
-                metric::CONTROLLER_QUEUE_RETRIES,
-                increase(source::QUEUE_RETRIES),
-                "count",
-            ),
-            (
-                metric::CONTROLLER_RECONCILES,
-                increase(source::RECONCILES),
-                "count",
-            ),
-            (
-                metric::CONTROLLER_RECONCILE_ERRORS,
-                increase(source::RECONCILE_ERRORS),
-                "count",
-            ),
-            (
-                metric::CONTROLLER_REQUESTS_PER_OBJECT,
-                per_object(source::REQUESTS),
-                "requests",
-            ),
+    /// Reports the metrics of a measurement with this many objects. `None` stands for a measurement that ended early,
+    /// which has the totals so far and no values per object.
+    pub(crate) fn finish(
+        &self,
+        start_ns: u64,
+        objects: Option<u64>,
+        labels: &[Label],
+    ) -> Result<(), Failure> {
+        let settled = objects.map_or(Ok(()), |_| run::sleep(SETTLE_MS));
+        let objects = objects.filter(|_| settled.is_ok());
+        let lacks_samples =
+            (MAX_UNSAMPLED_NS..self.interval_ns).contains(&(run::now_ns() - start_ns));
+        let mut observed = self.observer.finish(Some(objects.unwrap_or(0)));
+        let measures = &mut observed.measures;
+        if highest(measures, "component_leader", None).is_some_and(|leader| leader.value == 0.0) {
+            let message = "the scrapes reached a standby replica (leader_election_master_status is 0), so the controller's metrics are omitted; use `metrics.service` to include the leader";
+            observed.warnings.insert(0, message.to_owned());
+            measures.retain(|measure| measure.name == "component_instances");
+        }
+        // The number of restarts is a bound only if the first or the last scrape failed.
+        if highest(measures, "component_restarts", None).is_some_and(is_bound) {
+            observed.warnings.push(
+                "the first or the last scrape failed, so the `controller_*` metrics are omitted"
+                    .to_owned(),
+            );
+        } else {
+            self.report(measures, objects, lacks_samples, labels);
+        }
+        for measure in measures {
+            measure.labels.extend_from_slice(labels);
+            run::report_metric(&measure.name, measure.value, &measure.unit, &measure.labels);
+        }
+        for warning in &observed.warnings {
+            findings::warning(code::CONTROLLER_METRICS, warning);
+        }
+        settled
+    }
+
+    fn report(
+        &self,
+        measures: &[Measure],
+        objects: Option<u64>,
+        lacks_samples: bool,
+        labels: &[Label],
+    ) {
+        let scraped = |source, statistic| {
+            measures.iter().find(|measure| {
+                label_value(measure, "metric") == Some(source)
+                    && label_value(measure, "statistic") == Some(statistic)
+            })
+        };
+        let cpu = highest(measures, "component_cpu_time", None);
+        let memory = highest(measures, "component_instance_memory", Some("max"));
+        let (depth, wait) = (scraped(QUEUE_DEPTH, "max"), scraped(QUEUE_WAIT, "mean"));
+        let [retries, reconciles, errors, requests] =
+            [QUEUE_RETRIES, RECONCILES, ERRORS, REQUESTS].map(|source| scraped(source, "count"));
+        for (name, measure, unit) in [
+            (metric::CONTROLLER_CPU, cpu, "seconds"),
+            (metric::CONTROLLER_CPU_PER_OBJECT, cpu, "seconds"),
+            (metric::CONTROLLER_PEAK_MEMORY, memory, "bytes"),
+            (metric::CONTROLLER_PEAK_QUEUE_DEPTH, depth, "count"),
+            (metric::CONTROLLER_QUEUE_WAIT, wait, "seconds"),
+            (metric::CONTROLLER_QUEUE_RETRIES, retries, "count"),
+            (metric::CONTROLLER_RECONCILES, reconciles, "count"),
+            (metric::CONTROLLER_RECONCILE_ERRORS, errors, "count"),
+            (metric::CONTROLLER_REQUESTS_PER_OBJECT, requests, "requests"),
         ] {
-            if let Some(value) = value.filter(|value| value.is_finite()) {
-                let mut labels = labels.to_vec();
-                if has_gap && name.starts_with("controller_peak_") {
-                    labels.push(Label::from(("bound", "at-least")));
-                }
-                run::report_metric(name, value, unit, &labels);
-            }
+            let divisor = if name.ends_with("_per_object") {
+                objects
+            } else {
+                Some(1)
+            };
+            let (Some(measure), Some(divisor @ 1..)) = (measure, divisor) else {
+                continue;
+            };
+            // The counters of an endpoint bridge its gaps.
+            let is_lower_bound = if name.starts_with("controller_peak_") {
+                is_bound(measure) || lacks_samples || objects.is_none()
+            } else {
+                is_bound(measure) && self.reads_kubelets
+            };
+            let mut labels = labels.to_vec();
+            labels.extend(is_lower_bound.then(|| label("bound", "at-least")));
+            run::report_metric(name, measure.value / divisor as f64, unit, &labels);
         }
     }
+}
 
-    fn describe_missing(&self) -> Option<String> {
-        let missing = self.totals.missing();
-        if missing.is_empty() {
-            return None;
-        }
-        let mut message = format!(
-            "the controller's metrics endpoint lacks {}, so the metrics that are based on them are absent",
-            missing.join(", ")
-        );
-        let names = &self.totals.controller_names;
-        if let Some(controller) = self
-            .endpoint
-            .controller
-            .as_ref()
-            .filter(|name| !names.contains(*name))
-        {
-            let names: Vec<&str> = names
-                .iter()
-                .take(MAX_LISTED_NAMES)
-                .map(String::as_str)
-                .collect();
-            message.push_str(&format!(
-                "; it has no controller named `{controller}` (its names include: {})",
-                names.join(", ")
-            ));
-        }
-        Some(message)
+fn observe_entry(metrics: &Metrics) -> Value {
+    let mut entry = json!(metrics);
+    entry["name"] = json!("controller");
+    // In `observe`, a URL without a path stands for `/metrics`.
+    if let (Some(url), None) = (&metrics.url, &metrics.path)
+        && url.matches(['/', '?']).count() == 2
+    {
+        entry["url"] = json!(format!("{url}/"));
     }
+    if metrics.pods.is_none() || metrics.port.is_some() {
+        let selectors = SOURCES.map(|(name, label)| match (label, &metrics.controller) {
+            (Some(label), Some(controller)) => format!("{name}{{{label}={controller:?}}}"),
+            _ => name.to_owned(),
+        });
+        entry["metrics"] = selectors
+            .iter()
+            .chain(metrics.selectors.iter().flatten())
+            .cloned()
+            .collect();
+    }
+    entry
+}
+
+fn highest<'a>(
+    measures: &'a [Measure],
+    name: &str,
+    statistic: Option<&str>,
+) -> Option<&'a Measure> {
+    measures
+        .iter()
+        .filter(|measure| measure.name == name && label_value(measure, "statistic") == statistic)
+        .max_by(|a, b| a.value.total_cmp(&b.value))
+}
+
+fn is_bound(measure: &Measure) -> bool {
+    label_value(measure, "bound").is_some()
+}
+
+fn label_value<'a>(measure: &'a Measure, key: &str) -> Option<&'a str> {
+    let label = measure.labels.iter().find(|label| label.key == key)?;
+    Some(&label.value)
 }

@@ -23,7 +23,7 @@ const MAX_COUNT: u64 = 100_000;
     "create_to_ready", "update_to_reconciled", "delete_to_gone", "reconcile_throughput",
     "controller_cpu", "controller_cpu_per_object", "controller_peak_memory", "controller_peak_queue_depth",
     "controller_queue_wait", "controller_queue_retries", "controller_reconciles",
-    "controller_reconcile_errors", "controller_requests_per_object",
+    "controller_reconcile_errors", "controller_requests_per_object", "component:controller",
 ]))]
 #[schemars(extend("x-live-results" = ["create_to_ready", "update_to_reconciled", "delete_to_gone"]))]
 pub struct OperatorFile {
@@ -104,19 +104,34 @@ pub(crate) struct Child {
     pub(crate) selector: Option<String>,
 }
 
-/// Set one of `url`, `service` and `pod`.
-#[derive(Clone, Debug, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
+/// An entry of `observe`, without `name` and `pprof`. Set one of `url`, `service`, `pod` and `pods`.
+#[derive(Clone, Debug, Deserialize, serde::Serialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(crate) struct Metrics {
-    /// The URL of the endpoint. The requests have no credentials.
+    /// The URL of the endpoint.
     pub(crate) url: Option<String>,
-    /// A Service, as `NAMESPACE/[https:]NAME:PORT`, which is scraped through the API server's proxy.
+    /// A Service, as `NAMESPACE/[https:]NAME:PORT`. Each of its pods is scraped.
     pub(crate) service: Option<String>,
-    /// A pod, as `NAMESPACE/[https:]NAME:PORT`, which is scraped through the API server's proxy.
+    /// A pod, as `NAMESPACE/[https:]NAME:PORT`.
     pub(crate) pod: Option<String>,
+    /// The `namespace` and `selector` of pods whose CPU and memory are read from their kubelets.
+    pub(crate) pods: Option<Map<String, Value>>,
+    /// With `pods`: the number or name of a port at which each pod is scraped too.
+    pub(crate) port: Option<Value>,
+    /// `http` or `https`. Defaults to `https` with `tls` or `serviceAccount`.
+    scheme: Option<String>,
+    /// Verification of the certificate: `caFile`, `serverName` or `insecureSkipVerify`.
+    tls: Option<Map<String, Value>>,
+    /// Sends a short-lived token of this service account, given as `NAMESPACE/NAME`. With `url`, requires `--allow-token`.
+    service_account: Option<String>,
+    /// Further counters, gauges and histograms to record, as `NAME` or `NAME{LABEL="VALUE"}`.
+    #[serde(rename = "metrics")]
+    pub(crate) selectors: Option<Vec<String>>,
     /// The path at the Service or pod. Defaults to `/metrics`.
     pub(crate) path: Option<String>,
     /// Counts only the work queue and the reconciles of the controller with this name. By default, all are summed.
+    #[serde(skip_serializing)]
+    #[schemars(!skip_serializing)]
     pub(crate) controller: Option<String>,
     /// Time between scrapes; at least 100ms.
     #[serde(default = "default_interval")]

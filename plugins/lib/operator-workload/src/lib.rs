@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! file → template (validated) → lifecycle (create, update, delete; each is a stage) → report
-//!                               controller_metrics (scraped meanwhile) ─────────────┘
+//!                               controller_metrics (observed meanwhile) ────────────┘
 //! ```
 //!
 //! Each latency starts when the object's own request is sent, and ends when the watch event arrives.
@@ -28,7 +28,7 @@ use kperf_sdk::benchmark::prelude::*;
 use kperf_variables::Variables;
 use workload::{dry_run_preview, namespaces};
 
-use controller_metrics::Endpoint;
+use controller_metrics::Controller;
 use file::Goal;
 pub use file::OperatorFile;
 pub use lifecycle::Measurement;
@@ -47,7 +47,7 @@ pub struct OperatorWorkload {
     update: Option<Template>,
     observed_generation_path: Option<String>,
     timeout_ns: u64,
-    endpoint: Option<Endpoint>,
+    controller: Option<Controller>,
     /// The `$index` of the next object. Each measurement has new names, because objects of an earlier one may remain.
     next_index: Cell<u64>,
 }
@@ -74,7 +74,7 @@ impl OperatorWorkload {
             update,
             observed_generation_path: file.observed_generation_path()?,
             timeout_ns: file::parse_duration("timeout", &file.timeout)?,
-            endpoint: file.metrics.as_ref().map(Endpoint::new).transpose()?,
+            controller: file.metrics.as_ref().map(Controller::new).transpose()?,
             next_index: Cell::new(0),
         };
         workload.objects.resolve_kind(&namespace, context.dry_run)?;
@@ -115,11 +115,12 @@ impl OperatorWorkload {
             "{}: deletes each object, and waits until it is gone",
             kind.kind
         ));
-        lines.extend(
-            self.endpoint
-                .iter()
-                .map(|endpoint| format!("scrapes the controller's metrics from {endpoint}")),
-        );
+        lines.extend(self.controller.iter().map(|controller| {
+            format!(
+                "scrapes the controller's metrics from {}",
+                controller.address
+            )
+        }));
         for line in lines {
             findings::info(code::DRY_RUN, &line);
         }

@@ -7,7 +7,6 @@ use workload::{manifest, tracked_objects::capture};
 
 use crate::{
     OperatorWorkload,
-    controller_metrics::Scraper,
     file::{Goal, Readiness},
     stage::{Stage, StageResult, Stages, Write, WrittenObject},
     template::{Template, identity},
@@ -52,19 +51,18 @@ pub(crate) fn run(
         timeout_ns: workload.timeout_ns,
         start_unix_us: workload.start_unix_us,
         part,
-        scraper: workload
-            .endpoint
-            .as_ref()
-            .map(|endpoint| Scraper::start(endpoint, workload.start_unix_us))
-            .transpose()?,
         problems: Vec::new(),
         is_aborted: false,
     };
+    if let Some(controller) = &workload.controller {
+        controller.start(part)?;
+    }
+    let start_ns = run::now_ns();
     let create = run_stages(workload, &mut stages, indices, &batch);
     let labels = stages.labels();
-    if let Some(scraper) = stages.scraper {
+    if let Some(controller) = &workload.controller {
         let objects = create.as_ref().ok().map(|create| create.requests.succeeded);
-        scraper.finish(objects, &labels)?;
+        controller.finish(start_ns, objects, &labels)?;
     }
     Ok(Measurement {
         create: create?,

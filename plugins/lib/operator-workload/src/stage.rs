@@ -6,7 +6,6 @@ use kperf_sdk::benchmark::{prelude::*, tracking::ObjectWrites};
 use workload::{bulk_operations, label, ms};
 
 use crate::{
-    controller_metrics::Scraper,
     file::Child,
     names::{code, metric},
     watch::Watch,
@@ -20,7 +19,7 @@ const UNPACED_IN_FLIGHT: u32 = 50;
 /// With a rate, the concurrency limit is that of this many seconds, within these bounds.
 const IN_FLIGHT_SECONDS: f64 = 0.5;
 const IN_FLIGHT_BOUNDS: (f64, f64) = (200.0, 5000.0);
-/// How often a wait is interrupted to process the scrapes, which the host buffers.
+/// How often a wait checks the objects again.
 const WAIT_SLICE_MS: u64 = 1000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -83,7 +82,6 @@ pub(crate) struct Stages<'a> {
     pub(crate) timeout_ns: u64,
     pub(crate) start_unix_us: u64,
     pub(crate) part: Option<&'a str>,
-    pub(crate) scraper: Option<Scraper<'a>>,
     /// One sentence for each reason why objects are missing.
     pub(crate) problems: Vec<String>,
     /// True once a threshold has ended the step of a search.
@@ -204,7 +202,7 @@ impl Stages<'_> {
     }
 
     fn send(
-        &mut self,
+        &self,
         write: Write,
         operations: impl Iterator<Item = Result<Operation, Failure>>,
     ) -> Result<BulkOutcome, Failure> {
@@ -235,7 +233,6 @@ impl Stages<'_> {
                 pushed += chunk.len() as u64;
                 (chunk, chunk_bytes) = (Vec::new(), 0);
                 run::progress(&name, pushed, self.count);
-                self.process_scrapes()?;
             }
         }
         bulk.finish()
@@ -245,7 +242,6 @@ impl Stages<'_> {
         let deadline_ns = run::now_ns().saturating_add(self.timeout_ns);
         let mut target = written;
         loop {
-            self.process_scrapes()?;
             let remaining_ms = ms(deadline_ns.saturating_sub(run::now_ns()));
             match watch.tracker.wait(
                 &stage.milestone.name,
@@ -291,12 +287,6 @@ impl Stages<'_> {
             run::sleep(WAIT_SLICE_MS)?;
         }
         Ok(())
-    }
-
-    fn process_scrapes(&mut self) -> Result<(), Failure> {
-        self.scraper
-            .as_mut()
-            .map_or(Ok(()), Scraper::process_replies)
     }
 
     /// Reports the latencies and the throughput of a stage, and adds a problem for the objects that timed out. If the

@@ -44,13 +44,39 @@ pub struct Evaluation {
     pub values: Vec<Option<f64>>,
     /// The first threshold whose metric has no samples.
     pub not_measured: Option<String>,
+    /// The number of failed thresholds that have no samples.
+    unmeasured_count: usize,
+    component_warnings: Vec<String>,
 }
 
 impl Evaluation {
+    /// Returns true if thresholds failed, and all of them are on observed components.
+    pub fn is_component_failure(&self) -> bool {
+        let failed = &self.failed_thresholds;
+        !failed.is_empty() && failed.iter().all(|text| is_on_components(text))
+    }
+
     /// Fails if the metric of a threshold has no samples although the step produced some, because no other rate would
     /// change that.
     pub fn ensure_measured(&self, has_samples: bool) -> Result<(), Failure> {
         match &self.not_measured {
+            // An overloaded component may stop responding, so another threshold that failed decides the step.
+            Some(threshold)
+                if is_on_components(threshold) && self.unmeasured_count < self.failures.len() =>
+            {
+                Ok(())
+            }
+            Some(threshold) if is_on_components(threshold) && has_samples => {
+                let problem = format!(
+                    "threshold `{threshold}` was not evaluated, because the step has no complete value for it"
+                );
+                Err(Failure::new(
+                    "not-measured",
+                    [vec![problem], self.component_warnings.clone()]
+                        .concat()
+                        .join("; "),
+                ))
+            }
             Some(threshold) if has_samples => {
                 let message = format!(
                     "threshold `{threshold}` uses a metric that this search does not measure"
@@ -62,13 +88,71 @@ impl Evaluation {
     }
 }
 
-/// Scrapes the baseline of the server metrics if a threshold needs them. Without access to them, such a threshold has
-/// no samples.
-pub fn start_reading(thresholds: &[String]) -> Option<servers::Reading> {
-    let is_needed = thresholds
-        .iter()
-        .any(|threshold| threshold.trim_start().starts_with("server"));
-    is_needed.then(servers::Reading::start)?.ok()
+/// Returns true if the threshold is on an observed component.
+pub fn is_on_components(threshold: &str) -> bool {
+    threshold.trim_start().starts_with("component")
+}
+
+/// Measures the API servers and the observed components during a part of the run, if its thresholds need them.
+pub struct Period<'a> {
+    part: &'a str,
+    thresholds: &'a [String],
+    reading: Option<servers::Reading>,
+    observer: servers::Observer,
+}
+
+impl<'a> Period<'a> {
+    /// Without access to the server metrics, a threshold on them has no samples.
+    pub fn start(part: &'a str, thresholds: &'a [String]) -> Result<Self, Failure> {
+        let observer = servers::Observer::create(None)?;
+        if thresholds.iter().any(|text| is_on_components(text)) {
+            observer.start(Some(part))?;
+        }
+        let needs_reading = thresholds
+            .iter()
+            .any(|threshold| threshold.trim_start().starts_with("server"));
+        let reading = needs_reading
+            .then(servers::Reading::start)
+            .and_then(Result::ok);
+        Ok(Self {
+            part,
+            thresholds,
+            reading,
+            observer,
+        })
+    }
+
+    /// Evaluates the thresholds and the additional metric `expressions`.
+    pub fn evaluate(self, expressions: &[&str]) -> Result<Evaluation, Failure> {
+        // The last values of a component can take seconds, which must not count for the API servers.
+        let mut results = judge(
+            self.part,
+            self.thresholds,
+            expressions,
+            self.reading.as_ref(),
+        )?;
+        let observed = self.observer.finish(None);
+        let thresholds = self.thresholds.join(" ").replace('-', "_");
+        for mut measure in observed.measures {
+            // `component_instances` lists the components, including those without data.
+            if measure.name == "component_instances" || thresholds.contains(&measure.name) {
+                measure.labels.push(Label::from(("part", self.part)));
+                run::report_metric(&measure.name, measure.value, &measure.unit, &measure.labels);
+            }
+        }
+        for (threshold, result) in self.thresholds.iter().zip(&mut results) {
+            if is_on_components(threshold)
+                && let Some(judged) =
+                    run::judge(self.part, std::slice::from_ref(threshold), None)?.pop()
+            {
+                *result = judged;
+            }
+        }
+        Ok(Evaluation {
+            component_warnings: observed.warnings,
+            ..summarise(self.thresholds, &results)
+        })
+    }
 }
 
 /// Evaluates `thresholds` and the additional metric `expressions` for the phase named `phase`.
@@ -76,20 +160,32 @@ pub fn evaluate(
     phase: &str,
     thresholds: &[String],
     expressions: &[&str],
-    reading: Option<&servers::Reading>,
 ) -> Result<Evaluation, Failure> {
+    judge(phase, thresholds, expressions, None).map(|results| summarise(thresholds, &results))
+}
+
+/// Returns the results of the thresholds, the error ratio and the expressions.
+fn judge(
+    phase: &str,
+    thresholds: &[String],
+    expressions: &[&str],
+    reading: Option<&servers::Reading>,
+) -> Result<Vec<run::Judged>, Failure> {
     let expressions = [&[ERROR_RATIO_EXPRESSION], expressions].concat();
     let expressions = expressions
         .iter()
         .map(|expression| (*expression).to_owned());
     let queries: Vec<String> = thresholds.iter().cloned().chain(expressions).collect();
-    let results = match run::judge(phase, &queries, reading) {
+    match run::judge(phase, &queries, reading) {
         // The server may be too busy to serve its metrics.
         Err(failure) if reading.is_some() && failure.code != "interrupted" => {
-            run::judge(phase, &queries, None)?
+            run::judge(phase, &queries, None)
         }
-        results => results?,
-    };
+        results => results,
+    }
+}
+
+fn summarise(thresholds: &[String], results: &[run::Judged]) -> Evaluation {
     let (threshold_results, expression_results) =
         results.split_at(thresholds.len().min(results.len()));
     let (error_result, expression_results) =
@@ -111,8 +207,10 @@ pub fn evaluate(
     };
     let has_latency_failure =
         error_ratio <= MAX_ERROR_RATIO_FOR_LATENCY && failures.clone().any(is_on_latency);
-    Ok(Evaluation {
+    Evaluation {
         is_error_failure: error_ratio > 0.0 && failures.clone().count() > 0 && !has_latency_failure,
+        unmeasured_count: unmeasured.clone().count(),
+        component_warnings: Vec::new(),
         not_measured: unmeasured.next().map(|(threshold, _)| threshold.clone()),
         failed_thresholds: failures
             .clone()
@@ -125,7 +223,7 @@ pub fn evaluate(
             .iter()
             .map(|result| result.measured)
             .collect(),
-    })
+    }
 }
 
 /// With a higher error ratio, a latency threshold fails whatever the latency.
@@ -145,10 +243,14 @@ fn is_within_limit(threshold: &str, result: &run::Judged) -> bool {
 fn describe_failure(threshold: &str, result: &run::Judged, error_ratio: f64) -> String {
     match (result.measured, &*result.unit) {
         // Only successful requests have a latency, and few succeeded.
-        (Some(_), "seconds") if error_ratio > MAX_ERROR_RATIO_FOR_LATENCY => format!(
-            "threshold `{threshold}` failed ({:.0}% of requests returned errors)",
-            error_ratio * 100.0
-        ),
+        (Some(_), "seconds")
+            if error_ratio > MAX_ERROR_RATIO_FOR_LATENCY && !is_on_components(threshold) =>
+        {
+            format!(
+                "threshold `{threshold}` failed ({:.0}% of requests returned errors)",
+                error_ratio * 100.0
+            )
+        }
         _ if is_within_limit(threshold, result) => {
             format!(
                 "threshold `{threshold}` failed (too much of the work failed or did not finish)"
@@ -187,7 +289,12 @@ fn parse_bound(threshold: &str) -> f64 {
     let percent = bound
         .strip_suffix('%')
         .and_then(|digits| digits.parse().ok());
-    let duration = || go_duration::parse(&bound).ok();
+    // A component's limit is no latency, and its `m` may stand for millicores.
+    let duration = || {
+        go_duration::parse(&bound)
+            .ok()
+            .filter(|_| !is_on_components(threshold))
+    };
     percent
         .map(|percent: f64| percent / 100.0)
         .or_else(|| bound.parse().ok())

@@ -39,10 +39,9 @@ pub fn wait_for_reply(call: &cluster::Call) -> Result<cluster::Reply, Failure> {
     }
 }
 
-/// Makes an idempotent call, and repeats it after transient errors. The host does not retry calls.
-pub fn retry_call(
-    start: impl Fn(cluster::CallTimes) -> Result<cluster::Call, Failure>,
-) -> Result<cluster::Reply, Failure> {
+/// Gets a path of the API server, and retries after transient errors. The host does not retry calls.
+pub fn fetch(path: &str) -> Result<cluster::Reply, Failure> {
+    let start = |times| cluster::Call::fetch(path, times);
     let deadline_ns = run::now_ns() + RETRY_WINDOW_NS;
     let mut reply = wait_for_reply(&start(IMMEDIATELY)?);
     for after_ms in RETRY_DELAYS_MS {
@@ -57,11 +56,6 @@ pub fn retry_call(
         })?);
     }
     reply
-}
-
-/// Gets a path of the API server, with retries.
-pub fn fetch(path: &str) -> Result<cluster::Reply, Failure> {
-    retry_call(|times| cluster::Call::fetch(path, times))
 }
 
 /// Waits until at least `count` pods are running in a namespace, and returns them.

@@ -24,9 +24,7 @@ pub mod tracked_objects;
 
 pub use bulk_operations::RateLimit;
 pub use duration::GoDuration;
-pub use exec_and_http::{
-    IMMEDIATELY, fetch, report_packed, retry_call, wait_for_reply, wait_for_running_pods,
-};
+pub use exec_and_http::{IMMEDIATELY, fetch, report_packed, wait_for_reply, wait_for_running_pods};
 pub use object_group::{Group, GroupOptions};
 pub use yaml::find_duplicate_key;
 

@@ -137,6 +137,19 @@ fn perform(op: &str, step: &Value) -> Result<String, Failure> {
                 outcome.sent, outcome.succeeded, outcome.ended, outcome.reason
             ))
         }
+        "observe" => {
+            let component = step.get("component").map(Value::to_string);
+            let observer = servers::Observer::create(component.as_deref())?;
+            observer.start(None)?;
+            let measures = observer.finish(step["objects"].as_u64()).measures;
+            let memory = measures
+                .iter()
+                .find(|measure| measure.name == "component_memory");
+            Ok(format!(
+                "{} bytes",
+                memory.map_or(0.0, |memory| memory.value)
+            ))
+        }
         "finding" => {
             run::report_finding(&text("severity"), &text("code"), &text("message"));
             Ok(String::new())

@@ -1,0 +1,198 @@
+//! Components in the steps of a search, in operator files and in third-party benchmarks.
+
+use kperf_tests::{
+    kperf,
+    metrics_endpoint::MetricsEndpoint,
+    plugin_build::scripted,
+    report_assertions::{metric, metrics},
+};
+use serde_json::{Value, json};
+
+const MIB: u64 = 1 << 20;
+
+/// Runs the command with the file as its last argument. Returns the unwrapped output and the report.
+#[track_caller]
+fn run(command: &[&str], file: &Value, exit_code: i32) -> (String, Value) {
+    let kperf = kperf!();
+    kperf.write("f.yaml", &file.to_string());
+    let output = kperf.run(&[command, &["f.yaml", "--sim", "--output=json=r.json"]].concat());
+    let text = output.assert_exit_code(exit_code).text();
+    let report = (exit_code != 2).then(|| kperf.json("r.json"));
+    (
+        text.split_whitespace().collect::<Vec<_>>().join(" "),
+        report.unwrap_or_default(),
+    )
+}
+
+fn profile() -> Value {
+    json!({"version": 1, "specs": [{"requests": [{"request": {"path": "/api/v1/namespaces/default"}}]}]})
+}
+
+fn config_map() -> Value {
+    json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "map-$index"}})
+}
+
+fn operator(metrics: &Value) -> Value {
+    json!({"operator": "test", "count": 2, "manifest": config_map(), "ready": {"field": "/metadata/uid"}, "metrics": metrics})
+}
+
+#[test]
+fn step_is_judged_over_its_own_period() {
+    // Only the baseline of the run has the peak.
+    let endpoint = MetricsEndpoint::start(|request| {
+        let memory = if request.index == 0 { 900 * MIB } else { MIB };
+        format!("process_resident_memory_bytes {memory}\nprocess_cpu_seconds_total 1\n")
+    });
+    let observe = format!("--observe=x={}", endpoint.url());
+    let command = [
+        "search",
+        &observe,
+        "--from=5",
+        "--to=5",
+        "--step=1s",
+        "--server-metrics=off",
+        "--threshold=component_memory max < 2MiB",
+        "--threshold=component_cpu mean < 500m",
+        "--threshold=component_cpu_per_request < 1ms",
+    ];
+    let (_, report) = run(&command, &profile(), 3);
+    assert_eq!(metric(&report, "highest_rate", &[]), Some(5.0));
+    let peak = metric(
+        &report,
+        "component_memory",
+        &[("part", "5/s"), ("statistic", "max")],
+    );
+    assert_eq!(peak, Some(MIB as f64));
+    assert_eq!(metric(&report, "latency_threshold", &[]), None);
+}
+
+/// Without the abort, each step would last minutes.
+#[test]
+fn component_aborts_each_kind_of_step() {
+    let endpoint = MetricsEndpoint::planted(0.1, 64 * MIB);
+    let observe = format!("--observe=controller={}", endpoint.url());
+    let threshold = r#"component_memory{component="controller"} max < 32MiB abort"#;
+    let search = [
+        "search",
+        "--from=5",
+        "--step=600s",
+        "--timeout=500s",
+        "--threshold",
+        threshold,
+    ];
+    for (flags, file) in [
+        (&[&*observe][..], profile()),
+        (&[&observe, "--condition=Never", "--grow"], config_map()),
+        (&[&observe], operator(&Value::Null)),
+        (&[], operator(&json!({"url": endpoint.url()}))),
+    ] {
+        let (_, report) = run(&[&search, flags].concat(), &file, 3);
+        let reason = &metrics(&report, "search_step")[0]["labels"]["reason"];
+        assert!(
+            reason
+                .as_str()
+                .unwrap()
+                .contains("abort` failed (measured 64"),
+            "{reason}"
+        );
+        assert_eq!(report["ended"], "completed");
+    }
+}
+
+#[test]
+fn step_does_not_pass_without_the_values_of_its_component() {
+    let endpoint = MetricsEndpoint::start(|_| "up 1\n".to_owned());
+    let observe = format!("--observe=x={}", endpoint.url());
+    let command = [
+        "search",
+        &observe,
+        "--from=5",
+        "--step=1s",
+        "--threshold=component_memory max < 1GiB",
+    ];
+    let (text, report) = run(&command, &profile(), 3);
+    assert_eq!(metric(&report, "highest_rate", &[]), None);
+    assert!(text.contains("was not evaluated"), "{text}");
+}
+
+#[test]
+fn operator_file_reports_its_controller_as_a_component() {
+    let endpoint = MetricsEndpoint::planted(0.1, 64 * MIB);
+    let file = operator(&json!({"url": endpoint.url(), "metrics": ["queue_depth"]}));
+    let threshold = r#"--threshold=component_metric{metric="queue_depth"} max == 7"#;
+    let (_, report) = run(&["run", threshold], &file, 0);
+    let cost = metric(
+        &report,
+        "component_cpu_per_object",
+        &[("component", "controller")],
+    );
+    assert!(cost.is_some());
+    assert_eq!(cost, metric(&report, "controller_cpu_per_object", &[]));
+    assert!(report["documents"].to_string().contains("component_memory"));
+}
+
+#[test]
+fn operator_file_alone_cannot_send_a_token_to_a_url() {
+    let endpoint = MetricsEndpoint::planted(0.1, MIB);
+    let file = operator(&json!({"url": endpoint.url(), "serviceAccount": "default/default"}));
+    let (text, _) = run(&["run"], &file, 2);
+    assert!(
+        text.contains("metrics.serviceAccount") && text.contains("--allow-token"),
+        "{text}"
+    );
+    assert!(endpoint.requests().is_empty());
+}
+
+#[test]
+fn third_party_benchmark_observes_only_what_it_may_fetch() {
+    let (plugin, endpoint) = (scripted("benchmark"), MetricsEndpoint::planted(0.1, 4096));
+    let url = endpoint.url();
+    let https_url = url.replace("http:", "https:");
+    let steps = [
+        json!({"name": "x", "url": url}),
+        json!({"name": "x", "url": format!("{url}?more")}),
+        json!({"name": "x", "url": url, "serviceAccount": "default/default"}),
+        json!({"name": "x", "service": "default/metrics:80"}),
+        json!({"name": "x", "pods": {"namespace": "default"}}),
+        json!({"name": "x", "url": https_url, "tls": {"caFile": "f.yaml"}}),
+    ]
+    .map(|component| json!({"op": "observe", "component": component}));
+    let command = [
+        "run",
+        "--plugin",
+        plugin.to_str().unwrap(),
+        "--allow-url",
+        &url,
+        "--config",
+    ];
+    let (text, _) = run(&command, &json!({"steps": steps}), 0);
+    for (result, count) in [
+        ("OK 4096 bytes", 1),
+        ("ERR denied", 4),
+        ("ERR invalid-config", 1),
+    ] {
+        assert_eq!(text.matches(result).count(), count, "{result}: {text}");
+    }
+}
+
+#[test]
+fn third_party_benchmark_states_its_number_of_objects() {
+    let (plugin, endpoint) = (scripted("benchmark"), MetricsEndpoint::planted(0.5, 4096));
+    let observe = format!("--observe=x={}", endpoint.url());
+    let command = [
+        "run",
+        "--plugin",
+        plugin.to_str().unwrap(),
+        &observe,
+        "--config",
+    ];
+    let (text, report) = run(
+        &command,
+        &json!({"steps": [{"op": "observe", "objects": 4}]}),
+        0,
+    );
+    assert!(text.contains("OK 4096 bytes"), "{text}");
+    let [total, cost] = ["component_cpu_time", "component_cpu_per_object"]
+        .map(|name| metric(&report, name, &[]).unwrap());
+    assert!((total - 4.0 * cost).abs() < 1e-9, "{total}, {cost}");
+}
