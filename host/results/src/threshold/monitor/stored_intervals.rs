@@ -11,7 +11,10 @@ use kperf_report::{self as report, Report, Threshold};
 use run_result::rates::is_concurrent;
 
 use super::Monitor;
-use crate::threshold::{LOAD_METRICS, SeriesKind, ThresholdSpec};
+use crate::{
+    names::metric,
+    threshold::{LOAD_METRICS, SeriesKind, ThresholdSpec},
+};
 
 /// Larger counts are not plausible. The limit keeps the sums over an edited report from overflowing.
 const MAX_COUNT: u64 = 1 << 40;
@@ -20,12 +23,13 @@ const MAX_COUNT: u64 = 1 << 40;
 pub(crate) fn evaluate_stored_intervals(report: &mut Report, spec: &ThresholdSpec) -> Threshold {
     let window = spec.options.window.unwrap_or(Duration::MAX);
     let median = median_length(report.intervals.iter());
+    let has_concurrent_loads = has_concurrent_loads(report, median.unwrap_or_default());
     let problem = spec.merged_reports_problem().or(match median {
         None => Some("the report has no intervals"),
         Some(length) if length.saturating_sub(length / 10) > window => {
             Some("the intervals of the report are longer than the window")
         }
-        Some(length) if has_other_resolution(report, length) => {
+        Some(length) if has_concurrent_loads && has_other_resolution(report, length) => {
             Some("the intervals of the concurrent loads were stored at different resolutions")
         }
         Some(_) => None,
@@ -50,7 +54,7 @@ pub(crate) fn evaluate_stored_intervals(report: &mut Report, spec: &ThresholdSpe
         }
     };
     let mut monitor = Monitor::new(slice::from_ref(spec), median.unwrap_or_default());
-    if report.phases.iter().any(is_concurrent) {
+    if has_concurrent_loads {
         replay_concurrent_loads(report, &mut monitor, &kind_of);
     } else {
         for stored in &report.intervals {
@@ -72,12 +76,25 @@ fn median_length<'a>(intervals: impl Iterator<Item = &'a report::Interval>) -> O
         .map(Duration::from_nanos)
 }
 
+/// The loads of a benchmark are not marked as concurrent, but overlap by more than an `interval`.
+fn has_concurrent_loads(report: &Report, interval: Duration) -> bool {
+    let start = |phase: &report::Phase| phase.start_unix_us as f64 / 1e6;
+    let mut phases = Vec::from_iter(report.phases.iter().filter(|phase| !phase.is_bulk()));
+    phases.sort_by_key(|phase| phase.start_unix_us);
+    let overlaps = phases.windows(2).any(|pair| {
+        // Sequential phases of merged runners overlap by their start skew.
+        let skew = pair[1].metric(metric::START_SKEW).unwrap_or(0.0);
+        start(pair[0]) + pair[0].length_ns as f64 / 1e9
+            > start(pair[1]) + skew + interval.as_secs_f64()
+    });
+    overlaps || report.phases.iter().any(is_concurrent)
+}
+
 /// Each load of a long run is downsampled separately, by a power of two.
 fn has_other_resolution(report: &Report, length: Duration) -> bool {
     report
         .phases
         .iter()
-        .filter(|phase| is_concurrent(phase))
         .filter_map(|phase| {
             let intervals = report
                 .intervals

@@ -493,6 +493,31 @@ fn stored_intervals_of_concurrent_loads_are_summed() {
 }
 
 #[test]
+fn stored_intervals_of_overlapping_phases_are_summed() {
+    let mut report = Report::default();
+    for (name, start, length) in [("bystander", 0, 40), ("trigger", 20, 10)] {
+        report.phases.push(kperf_report::Phase {
+            name: name.to_owned(),
+            start_unix_us: u64::from(start) * 1_000_000,
+            length_ns: length as u64 * 1_000_000_000,
+            ..Default::default()
+        });
+        for (second, interval) in (start..).zip(healthy(length)) {
+            report.intervals.push(report_builder::interval(&Interval {
+                phase: name.to_owned(),
+                start: UNIX_EPOCH + SECOND * second,
+                ..interval
+            }));
+        }
+    }
+    let spec = ThresholdSpec::parse("sent < 300 over 2s").unwrap();
+    assert_eq!(
+        evaluate_stored_intervals(&mut report, &spec).measured,
+        Some(400.0)
+    );
+}
+
+#[test]
 fn memory_does_not_grow_with_the_window() {
     for (length, max_slices) in [(None, 1), (Some(SECOND * 600), 61)] {
         let mut window = Window::new(length, Rounding::Up);
