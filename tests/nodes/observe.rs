@@ -1,5 +1,7 @@
 //! Observes pods with known resource usage, as a user who has only the roles in `docs/guides/rbac.md`.
 
+use std::{thread, time::Duration};
+
 use kperf_tests::{
     ChildProcess, Kperf, eventually, kperf,
     rbac::{OBSERVE_ENDPOINTS, OBSERVE_PODS, Roles},
@@ -133,6 +135,23 @@ fn cpu_and_memory_agree_with_the_cgroup() {
     let mut unrelated = pod("unrelated", &["-mebibytes=32"]);
     unrelated["metadata"]["labels"] = json!({});
     fixture.start_pods(&[pod("steady", &["-cores=0.1", "-mebibytes=96"]), unrelated]);
+    let node = fixture.cluster.get(&fixture.path("pods/steady"))["spec"]["nodeName"].take();
+    let path = format!(
+        "/api/v1/nodes/{}/proxy/metrics/resource",
+        node.as_str().unwrap()
+    );
+    let series = format!(
+        r#"pod_memory_working_set_bytes{{namespace="{}",pod="steady"}} "#,
+        fixture.namespace
+    );
+    eventually("the kubelet has sampled the allocated memory", || {
+        thread::sleep(Duration::from_secs(1));
+        let text = fixture.cluster.client().get(&path).unwrap().text;
+        let bytes = text
+            .split_once(&series)
+            .and_then(|(_, rest)| rest.split(' ').next()?.parse::<f64>().ok());
+        (bytes > Some(96.0 * MIB)).then_some(()).ok_or(text)
+    });
 
     let run = fixture.start_run(30, &[fixture.pods_component()]);
     let before = fixture.call("steady", "cgroup");
