@@ -188,9 +188,9 @@ fn secrets_in_variables_do_not_reach_the_report() {
     );
     kperf.write("test.yaml", "
 version: 1
-variables: {inline: hunter1, in_file: hunter2, header: hunter3, dbPassword: hunter4, format: protobuf}
+variables: {inline: hunter1, in_file: hunter2, header: hunter3, dbPassword: hunter4, code: 4711, format: protobuf}
 setup:
-  - manifest: {apiVersion: v1, kind: Secret, metadata: {name: a}, stringData: {key: $inline}}
+  - manifest: {apiVersion: v1, kind: Secret, metadata: {name: a}, stringData: {key: $inline, other: pin-$code}}
   - file: secret.yaml
   - manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: c}, data: {key: $dbPassword}}
 specs:
@@ -200,6 +200,12 @@ specs:
     let report = kperf.json("r.json");
     assert!(!format!("{report}{}", output.text()).contains("hunter"));
     assert_eq!(report["environment"]["variable/format"], "protobuf");
+    assert!(
+        report["environment"]["variable/code"]
+            .as_str()
+            .unwrap()
+            .starts_with("hash ")
+    );
 }
 
 #[test]

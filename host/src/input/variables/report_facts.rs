@@ -15,16 +15,17 @@ const MAX_WORD_BYTES: usize = 19;
 /// A version or an amount has few letters: `v1.30`, `1m30s`, `600/min`.
 const MAX_AMOUNT_LETTERS: usize = 3;
 /// The keys below which credentials commonly appear.
-const SENSITIVE_KEYS: [&str; 8] = [
-    "args",
-    "body",
-    "command",
-    "env",
-    "headers",
-    "query",
-    "stringData",
-    "url",
-];
+const SENSITIVE_KEYS: [&str; 7] = ["args", "body", "command", "env", "headers", "query", "url"];
+
+/// How likely a place in a file is to hold a secret.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Sensitivity {
+    None,
+    /// Text may be a credential, but a number is a setting.
+    Text,
+    /// The data of a Secret, where a number may be a PIN.
+    Secret,
+}
 
 pub fn fingerprint(text: &str) -> String {
     format!("hash {:.FINGERPRINT_DIGITS$}", sha256(text.as_bytes()))
@@ -33,11 +34,12 @@ pub fn fingerprint(text: &str) -> String {
 /// Returns one entry of the report's `environment` for each variable. `file` is not substituted yet.
 pub(super) fn describe(file: &Value, values: &Map<String, Value>) -> Vec<(String, String)> {
     let mut uses = BTreeMap::new();
-    find_uses(file, false, values, &mut uses);
+    find_uses(file, Sensitivity::None, values, &mut uses);
     let describe = |(name, value): (&String, &Value)| {
         let is_safe = match (value, uses.get(name.as_str())) {
+            (_, Some(Sensitivity::Secret)) => false,
             (Value::Null | Value::Bool(_) | Value::Number(_), _) => true,
-            (Value::String(text), Some(false)) => is_plain(text),
+            (Value::String(text), Some(Sensitivity::None)) => is_plain(text),
             // Only the files that this file names can use the variable, and they may contain Secrets.
             (Value::String(text), None) => is_plain(text) && is_amount(text),
             _ => false,
@@ -53,23 +55,29 @@ pub(super) fn describe(file: &Value, values: &Map<String, Value>) -> Vec<(String
     values.iter().map(describe).collect()
 }
 
-/// Records for each variable in `value` whether any of its uses is in a sensitive place.
+/// Records the most sensitive use of each variable in `value`.
 fn find_uses<'a>(
     value: &'a Value,
-    is_sensitive: bool,
+    sensitivity: Sensitivity,
     values: &Map<String, Value>,
-    uses: &mut BTreeMap<&'a str, bool>,
+    uses: &mut BTreeMap<&'a str, Sensitivity>,
 ) {
     match value {
         Value::String(text) => {
             let has_query_or_user = text.contains(['?', '@']);
+            let own = if has_query_or_user {
+                Sensitivity::Text
+            } else {
+                Sensitivity::None
+            };
             for name in kperf_variables::used_in(text, values) {
-                *uses.entry(name).or_default() |= is_sensitive || has_query_or_user;
+                let highest = uses.entry(name).or_insert(own);
+                *highest = sensitivity.max(own).max(*highest);
             }
         }
         Value::Array(items) => {
             for item in items {
-                find_uses(item, is_sensitive, values, uses);
+                find_uses(item, sensitivity, values, uses);
             }
         }
         Value::Object(entries) => {
@@ -77,12 +85,17 @@ fn find_uses<'a>(
                 .as_str()
                 .is_some_and(|kind| kind == "Secret" || kind.contains('$'));
             for (key, child) in entries {
-                // The variables of a request pass a value on under another name.
-                let is_sensitive_key = key == "variables"
-                    || key == "data" && may_be_secret
-                    || SENSITIVE_KEYS.contains(&key.as_str())
-                    || names_credential(key);
-                find_uses(child, is_sensitive || is_sensitive_key, values, uses);
+                let own = match key.as_str() {
+                    "stringData" => Sensitivity::Secret,
+                    "data" if may_be_secret => Sensitivity::Secret,
+                    // The variables of a request pass a value on under another name.
+                    "variables" => Sensitivity::Text,
+                    key if SENSITIVE_KEYS.contains(&key) || names_credential(key) => {
+                        Sensitivity::Text
+                    }
+                    _ => Sensitivity::None,
+                };
+                find_uses(child, sensitivity.max(own), values, uses);
             }
         }
         _ => {}
