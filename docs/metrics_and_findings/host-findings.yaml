@@ -133,6 +133,13 @@
       severity: [warning]
       meaning: "The measurement contains no two readings of a kubelet."
       fix: "Measure for at least a minute, or scrape the metrics endpoint of the component."
+    - code: observe/profile
+      severity: [info]
+      meaning: "A Go profile was saved. The message has the command that opens it."
+    - code: observe/missing-profile
+      severity: [warning]
+      meaning: "A Go profile, or a part of it, could not be saved."
+      fix: "Check that the component serves `/debug/pprof` at the observed port, and that no other client is recording a CPU profile."
     - code: observe/restart
       severity: [warning]
       meaning: "An instance restarted or ran out of memory."

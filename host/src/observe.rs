@@ -9,6 +9,7 @@
 
 mod accumulator;
 mod observer;
+mod pprof;
 mod recorder;
 mod report_metrics;
 #[cfg(test)]

@@ -84,6 +84,15 @@ fn dry_run_warns_about_missing_permissions() {
         missing_permissions(&output),
         ["update configmaps in default", "list nodes"]
     );
+    let observe = "observe: [{name: a, pods: {namespace: shop}}, {name: b, service: shop/b, serviceAccount: shop/b}]";
+    kperf.write("observe.yaml", &format!("{PROFILE}{observe}"));
+    dry_run("observe.yaml", &reader).assert_stderr_contains(&[
+        "list pods in shop",
+        "get nodes/proxy",
+        "get services in shop",
+        "create pods/portforward in shop",
+        "create serviceaccounts/token in shop",
+    ]);
     let output = dry_run("delete.yml", &reader);
     assert_eq!(
         missing_permissions(&output),

@@ -112,6 +112,30 @@ const COMPLETED_RUN: &[Feature] = &[
         },
     },
     Feature {
+        name: "observe, with a variable and a threshold",
+        except: &[],
+        configure: |test| {
+            test.file["variables"]["endpoint"] = json!(test.endpoint.url());
+            test.file["observe"] = json!([{"name": "webhook", "url": "$endpoint"}]);
+            test.add_threshold(json!(
+                r#"component_memory{component="webhook"} max < 32MiB"#
+            ));
+        },
+        has_effect: |run| {
+            run.peak_memory("webhook") == Some(f64::from(64 << 20)) && run.has_failed("max < 32MiB")
+        },
+    },
+    Feature {
+        name: "--observe",
+        except: &[],
+        configure: |test| {
+            let list = json!([{"name": "etcd", "url": test.endpoint.url()}]);
+            test.kperf.write("components.yaml", &list.to_string());
+            test.flags.push("--observe=components.yaml");
+        },
+        has_effect: |run| run.peak_memory("etcd").is_some(),
+    },
+    Feature {
         name: "--label",
         except: &[],
         configure: |test| test.flags.push("--label=team=storage"),

@@ -89,6 +89,21 @@ fn group_file_from_a_config_map_cannot_send_arbitrary_requests() {
 }
 
 #[test]
+fn group_file_from_a_config_map_cannot_observe() {
+    let fixture = Fixture::start();
+    let load = profile("{shares: 1, staleList: {version: v1, resource: nodes}}");
+    fixture.create_map(
+        "a",
+        &format!("count: 1\nobserve: [{{name: x, pod: default/x}}]\nloadProfile: {load}"),
+    );
+    fixture
+        .cli()
+        .run("rg run --local --runnergroup configmap://a")
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["use --observe instead"]);
+}
+
+#[test]
 fn deletes_exactly_the_objects_that_a_workflow_created() {
     let fixture = Fixture::start();
     fixture.create_map("mine", "");

@@ -68,6 +68,7 @@ mod network_tool_parsers;
 mod node_pools;
 mod observe_benchmarks;
 mod observe_endpoints;
+mod observe_input;
 mod oci_registry_credentials;
 mod operator_benchmark;
 mod operator_conditions;

@@ -1,6 +1,7 @@
 //! Polls the components from a dedicated thread, off the measured path.
 
 use std::{
+    path::Path,
     sync::{Arc, Weak},
     time::{Duration, Instant},
 };
@@ -10,16 +11,17 @@ use kperf_cluster::{
     api::Cluster,
     observe::{ComponentSpec, EndpointPoller, KubeletPoller, Round, Source},
 };
-use kperf_engine::config::Target;
-use kperf_report::Metric;
+use kperf_engine::{StopSignal, config::Target};
+use kperf_report::{Finding, Metric};
 use parking_lot::Mutex;
 use tokio::{
     runtime::Handle,
     sync::{Notify, oneshot, watch},
+    task::JoinSet,
     time::timeout,
 };
 
-use super::{Observed, Work, recorder::Recorder};
+use super::{Observed, Work, pprof, recorder::Recorder};
 use crate::process::{blocking_runtime::BlockingRuntime, shutdown};
 
 /// A period starts without the baseline of a component that takes longer.
@@ -31,6 +33,7 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 /// Polls only while a [`Period`] exists. The thread ends with the last clone.
 #[derive(Clone)]
 pub struct Observer {
+    cluster: Cluster,
     components: Vec<Arc<Component>>,
     /// Notifies after each round of any component.
     rounds: watch::Sender<()>,
@@ -83,6 +86,7 @@ impl Observer {
             components.push(component);
         }
         Ok(Self {
+            cluster,
             components,
             rounds,
             runtime: runtime.clone(),
@@ -93,6 +97,16 @@ impl Observer {
     /// The runtime of the observer's thread.
     pub fn runtime(&self) -> &Handle {
         &self.runtime
+    }
+
+    /// Saves the Go profiles of the components until `end`.
+    pub fn profile(&self, directory: &Path, end: &StopSignal) -> JoinSet<Vec<Finding>> {
+        let _guard = self.runtime.enter();
+        self.components
+            .iter()
+            .map(|component| Arc::clone(&component.spec))
+            .map(|spec| pprof::record(self.cluster.clone(), spec, directory.into(), end.clone()))
+            .collect()
     }
 
     /// Polls the baseline of a new period.

@@ -61,7 +61,7 @@ impl Run {
         let mut observation = None;
         if !job.observe.is_empty() {
             let observer = Observer::start(&target.server, &job.observe).or_exit(Exit::Failure)?;
-            observation = Some(Arc::new(Observation::new(observer)));
+            observation = Some(Arc::new(Observation::new(observer, &job.outputs, &id)));
             if job.server == (ServerMetrics::BeforeAndAfter { explicit: false }) {
                 job.server = ServerMetrics::WithComponents;
             }

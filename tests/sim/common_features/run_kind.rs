@@ -3,7 +3,9 @@
 use std::{collections::BTreeSet, fs, path::Path};
 
 use kperf_control_plane::Client;
-use kperf_tests::{Kperf, ProcessOutput, kperf, plugin_build, repo_root};
+use kperf_tests::{
+    Kperf, ProcessOutput, kperf, metrics_endpoint::MetricsEndpoint, plugin_build, repo_root,
+};
 use serde_json::{Value, json};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,6 +40,7 @@ pub(super) struct Test {
     pub(super) load: Value,
     pub(super) seconds: u64,
     pub(super) flags: Vec<&'static str>,
+    pub(super) endpoint: MetricsEndpoint,
     pub(super) faults: Vec<&'static str>,
 }
 
@@ -50,6 +53,7 @@ impl Test {
             load: json!({"name": "reads", "rate": 10, "requests": [{"request": {"path": "/api/v1/nodes/node-1", "query": {"id": "$random(1000000000)"}}}]}),
             seconds: 4,
             flags: vec!["--seed=4711"],
+            endpoint: MetricsEndpoint::planted(0.5, 64 << 20),
             faults: vec!["latency=20ms"],
         }
     }
@@ -204,6 +208,12 @@ impl Outcome {
             .into_iter()
             .map(|event| &event["requestObject"]["metadata"]["labels"]["id"]);
         uris.chain(labels).map(Value::to_string).collect()
+    }
+
+    pub(super) fn peak_memory(&self, component: &str) -> Option<f64> {
+        let labels = json!({"component": component, "statistic": "max"});
+        let mut metrics = self.report["metrics"].as_array()?.iter();
+        metrics.find(|metric| metric["name"] == "component_memory" && metric["labels"] == labels)?["value"].as_f64()
     }
 
     pub(super) fn thresholds(&self, text: &'static str) -> impl Iterator<Item = &Value> {

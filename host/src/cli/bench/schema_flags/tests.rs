@@ -41,3 +41,15 @@ fn flag_values_follow_schema_types() {
     assert_eq!(flags[3].parse_value("json"), json!("json"));
     assert_eq!(flags[3].choices, ["json", "protobuf"]);
 }
+
+#[test]
+fn key_named_observe_keeps_its_flag() {
+    let schema = json!({"properties": {"observe": {"type": "integer"}}});
+    let matches = command("test", "", &schema).get_matches_from([
+        "bench",
+        "--observe=3",
+        "--host-observe=x.yaml",
+    ]);
+    assert_eq!(to_overrides(&schema, &matches)[0].path, ["observe"]);
+    assert_eq!(matches.get_one::<String>("observe").unwrap(), "x.yaml");
+}
