@@ -3,4 +3,5 @@
 mod cpu_and_memory;
 mod load_balancer;
 pub(crate) mod prometheus;
+mod request_stages;
 mod simulator;

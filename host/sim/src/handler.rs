@@ -171,7 +171,13 @@ async fn serve(
     };
     let verb = request_verb(&head.method, &resource_path, &params)
         .ok_or_else(Status::method_not_allowed)?;
-    *labels = RequestLabels::new(verb, &resource, &resource_path, &head.headers);
+    // The real server counts a list of one custom resource by name as a GET.
+    let selects_name = || params.field_selector.contains("metadata.name=");
+    let counted_verb = match verb {
+        "list" if resource.custom && selects_name() => "get",
+        _ => verb,
+    };
+    *labels = RequestLabels::new(counted_verb, &resource, &resource_path, &head.headers);
     if !allowed {
         return Err(verbs::forbidden_anonymous(verb, &resource, &resource_path));
     }

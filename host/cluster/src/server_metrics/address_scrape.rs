@@ -101,8 +101,13 @@ impl AddressScrape {
         }
     }
 
-    fn record(&mut self, result: Result<Option<InstanceSample>, ScrapeError>, can_probe: bool) {
+    fn record(&mut self, mut result: Result<Option<InstanceSample>, ScrapeError>, can_probe: bool) {
         self.fruitless_attempts += 1;
+        if let Ok(Some(sample)) = &mut result {
+            let seen = self.samples.iter();
+            let seen = seen.filter_map(|seen| Some((seen.start_time?, &seen.counters)));
+            sample.restore_start_time(self.expected.iter().map(Instance::process).chain(seen));
+        }
         match result {
             Ok(Some(sample))
                 if !self

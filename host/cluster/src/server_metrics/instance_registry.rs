@@ -1,9 +1,12 @@
 //! Remembers the API server processes behind each address, and gives each instance a name that never changes.
 
+use std::sync::Arc;
+
 use jiff::Timestamp;
 
 use super::{
     address_scrape::AddressScrape,
+    counters::Counters,
     delta::started_after,
     error::ScrapeError,
     scrape::{Scrape, ScrapeFailure},
@@ -23,12 +26,17 @@ pub(super) struct Instance {
     start_time: f64,
     /// The server's clock at the last sample.
     last_seen: Option<f64>,
+    last_counters: Arc<Counters>,
     /// The addresses at which the instance has responded.
     addresses: Vec<String>,
     misses: u32,
 }
 
 impl Instance {
+    pub(super) fn process(&self) -> (f64, &Counters) {
+        (self.start_time, &self.last_counters)
+    }
+
     pub(super) fn produced(&self, sample: &InstanceSample) -> bool {
         sample.start_time == Some(self.start_time)
     }
@@ -68,7 +76,11 @@ impl InstanceRegistry {
     }
 
     /// Updates the instances from the results of all addresses, and merges the results under the instances' names.
-    pub(super) fn record(&mut self, results: Vec<AddressScrape>) -> Scrape {
+    pub(super) fn record(&mut self, mut results: Vec<AddressScrape>) -> Scrape {
+        // An address may also have reached an instance that it did not expect.
+        for sample in results.iter_mut().flat_map(|result| &mut result.samples) {
+            sample.restore_start_time(self.instances.iter().map(Instance::process));
+        }
         let samples: Vec<&InstanceSample> =
             results.iter().flat_map(|result| &result.samples).collect();
         for sample in &samples {
@@ -154,6 +166,7 @@ impl InstanceRegistry {
                 name: String::new(),
                 start_time,
                 last_seen: sample.server_time,
+                last_counters: Arc::new(sample.counters.clone()),
                 addresses: vec![address.clone()],
                 misses: 0,
             });
@@ -161,6 +174,7 @@ impl InstanceRegistry {
         };
         instance.start_time = start_time;
         instance.last_seen = sample.server_time;
+        instance.last_counters = Arc::new(sample.counters.clone());
         instance.misses = 0;
         if !instance.is_at(address) {
             instance.addresses.push(address.clone());

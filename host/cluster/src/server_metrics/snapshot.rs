@@ -7,7 +7,7 @@ use std::{
 
 use super::{
     counters::{Counters, EtcdKey, RejectedKey, RequestKey, WaitKey, WebhookKey},
-    prometheus_parser,
+    is_same_start_time, prometheus_parser,
 };
 
 /// The metric names that are collected, sorted. `apiserver_watch_cache_read_wait_seconds` exists since 1.30.
@@ -143,6 +143,25 @@ impl InstanceSample {
             (Some(start), Some(other_start)) => start.total_cmp(&other_start).is_eq(),
             _ => self.instance == other.instance,
         }
+    }
+
+    /// Replaces a start time that has shifted with the original, given the start time and the last counters of each known
+    /// process. A replica that started a second later stays distinct, because it does not continue all of the counters.
+    pub(super) fn restore_start_time<'a>(
+        &mut self,
+        known: impl Iterator<Item = (f64, &'a Counters)>,
+    ) {
+        let Some(reported) = self.start_time else {
+            return;
+        };
+        let continues = |counters| self.counters.checked_since(counters).is_some();
+        let original = known
+            .filter(|(start, counters)| {
+                *start == reported || is_same_start_time(*start, reported) && continues(*counters)
+            })
+            .map(|(start, _)| start)
+            .min_by_key(|start| *start != reported);
+        self.start_time = original.or(self.start_time);
     }
 
     /// Returns whether the response contained no API server metrics.

@@ -146,3 +146,25 @@ fn truncates_scrape_with_too_many_time_series() {
     assert!(sample.truncated);
     assert_eq!(sample.counters.requests.len(), MAX_SERIES);
 }
+
+#[test]
+fn restores_shifted_start_time_but_keeps_replicas_distinct() {
+    let process = |start: f64, cpu: u32| {
+        sample(
+            "a",
+            &format!("process_start_time_seconds {start}\nprocess_cpu_seconds_total {cpu}\n"),
+        )
+    };
+    let counters = process(0.0, 50).counters;
+    for (known, start, cpu, expected) in [
+        (&[10.37][..], 11.37, 51, 10.37),
+        (&[10.37], 9.37, 51, 10.37),
+        (&[10.37], 10.38, 51, 10.38),
+        (&[10.37], 11.37, 49, 11.37),
+        (&[10.37, 11.37], 11.37, 51, 11.37),
+    ] {
+        let mut next = process(start, cpu);
+        next.restore_start_time(known.iter().map(|start| (*start, &counters)));
+        assert_eq!(next.start_time, Some(expected));
+    }
+}
