@@ -63,7 +63,7 @@
       fix: "See [missing objects](../guides/operators.md#missing-objects)."
     - code: controller-metrics
       severity: [warning]
-      meaning: "The controller's metrics are incomplete: the endpoint lacks a metric, a scrape failed, the controller restarted, or several replicas responded."
+      meaning: "The controller's metrics are incomplete: the endpoint lacks a metric, a scrape failed, the controller restarted, one address reached several processes, or no scrape reached the leader."
 
 - title: ClusterLoader2
   by: [clusterloader2]
