@@ -5,9 +5,9 @@ use std::{fs, time::Duration};
 use kperf_control_plane::{ControlPlane, Options, Seed};
 use kperf_tests::{
     Port,
-    fault_injection::{AdmissionWebhook, Delay, TcpProxy, WebhookKind},
+    fault_injection::{AdmissionWebhook, Delay, Filter, FilterWebhook, TcpProxy, WebhookKind},
     kperf,
-    report_assertions::metric,
+    report_assertions::{finding, metric},
 };
 
 /// Long enough to dominate the latency on a busy machine.
@@ -78,4 +78,47 @@ fn attributes_planted_delays_to_their_components() {
             assert!(time < found / 4.0, "{innocent}: {}", output.stdout);
         }
     }
+}
+
+#[test]
+#[ignore = "needs a control plane"]
+fn measures_authorization_and_audit_and_reports_a_webhook_that_fails_open() {
+    let kperf = kperf!();
+    let filters = [Filter::Authorization, Filter::Audit(&["RequestReceived"])];
+    let [authorization, audit] = filters.map(|filter| FilterWebhook::start(filter).unwrap());
+    let seed = Seed {
+        namespaces: 1,
+        configmaps: 50,
+        ..Seed::default()
+    };
+    let options = Options::api_server().dedicated().seed(seed);
+    let plane = ControlPlane::start(audit.configure(authorization.configure(options))).unwrap();
+    let webhook =
+        AdmissionWebhook::install(plane.client().unwrap(), WebhookKind::FailOpen, "ns-0").unwrap();
+    let guest = plane.kubeconfig_for_user("guest", &["system:monitoring"]);
+    kperf.write("kubeconfig", &fs::read_to_string(guest.unwrap()).unwrap());
+    for slowdown in [
+        authorization.slowdown(),
+        audit.slowdown(),
+        webhook.slowdown(),
+    ] {
+        slowdown.set(Some(Delay::Constant(DELAY)));
+    }
+    let run = "run --plugin=put --set=name=cm --set=keySpaceSize=50 --set=payloadSize=10 --set=resource=configmaps \
+               --set=namespace=ns-0 --rate=10 --total=20 --client=20 --kubeconfig=kubeconfig --output=json=r.json";
+    let output = kperf
+        .run(&run.split_whitespace().collect::<Vec<_>>())
+        .assert_exit_code(0);
+    let report = kperf.json("r.json");
+    for detail in ["authorization", "audit"] {
+        let found = metric(&report, "added_latency_detail", &[("detail", detail)]);
+        assert!(
+            found >= Some(DELAY.as_secs_f64() * 0.6),
+            "{detail}: {}",
+            output.stdout
+        );
+    }
+    assert!(metric(&report, "server_webhook_failed_open", &[]) >= Some(1.0));
+    assert!(finding(&report, "server/webhook-failed-open").is_some());
+    assert!(finding(&report, "server/shared-process").is_none());
 }

@@ -144,8 +144,11 @@ impl<'a> Breakdown<'a> {
                     let has_burst = (sent.requests..=server.requests).contains(&client.requests);
                     let sent = if has_burst { &client } else { sent };
                     times = breakdown.split_service_time(sent, server);
+                    // The window may include faster requests from before and after the period.
+                    let slowdown = (service * sent.requests / sent.service_seconds).max(1.0);
+                    let audit = max_audit_delay(&breakdown.counters, sent.requests) * slowdown;
                     times.fit(service);
-                    breakdown.add_stages(&mut times, server, client.requests);
+                    breakdown.add_stages(&mut times, server, audit, client.requests);
                     let cpu_wait = breakdown.split_outside_time(&mut times, series);
                     breakdown.cpu_wait += cpu_wait * client.requests;
                 }
@@ -258,14 +261,19 @@ impl<'a> Breakdown<'a> {
     }
 
     /// Adds the stages of a series, and moves the audit time after the server's timer from `network` to `apiserver`.
-    fn add_stages(&mut self, times: &mut ComponentTimes, server: &ServerTime, requests: f64) {
+    fn add_stages(
+        &mut self,
+        times: &mut ComponentTimes,
+        server: &ServerTime,
+        max_audit: f64,
+        requests: f64,
+    ) {
         let share = times.get(Component::ApiServer) / server.times.get(Component::ApiServer);
         if share.is_finite() {
             self.stages.add_scaled(&server.stages, share * requests);
         }
-        let max_delay = max_audit_delay(&self.counters, requests);
-        if max_delay > 0.0 {
-            let audit = times.take(Component::Network, max_delay);
+        if max_audit > 0.0 {
+            let audit = times.take(Component::Network, max_audit);
             times.add(Component::ApiServer, audit);
             self.stages.add(Stage::Audit, audit * requests);
         }

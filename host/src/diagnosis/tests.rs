@@ -578,6 +578,17 @@ fn blocking_audit_is_not_network() {
 }
 
 #[test]
+fn audit_time_is_not_diluted_by_requests_outside_the_period() {
+    let server = gets(HEALTHY).serves("GET", REQUESTS, HEALTHY);
+    let (during, after) = (phase("GET", |_| 1005.0, 0.0), phase("GET", |_| 5.0, 0.0));
+    diagnose(
+        &[server.audits(2 * REQUESTS, 2 * REQUESTS)],
+        &[&during, &after],
+    )
+    .assert(Some(ApiServer), &[(ApiServer, 1000.0)]);
+}
+
+#[test]
 fn batched_audit_and_other_webhooks_do_not_hide_the_network() {
     diagnose(
         &[gets(HEALTHY).audits(REQUESTS, 20)],
