@@ -85,6 +85,11 @@ pub(super) struct Gaps {
 }
 
 impl Gaps {
+    /// A pod's usage after its last reading is lost. That time is within the resolution, so it affects only sums.
+    fn miss_pod_end(&mut self, seconds: f64, pods: usize) {
+        self.seconds += seconds.max(0.0) / pods.max(1) as f64;
+    }
+
     pub(super) fn miss_boundary(&mut self, reason: &str) {
         self.is_at_boundary = true;
         self.reason.get_or_insert_with(|| reason.to_owned());
@@ -270,6 +275,11 @@ impl Recorder {
             .any(|samples| samples.latest.is_some());
         if let Some(previous) = record.last_reading.replace(at).filter(|_| follows_sample) {
             self.resolution = Some(self.resolution.unwrap_or(0.0).max(at - previous));
+            if self.reads_kubelets() {
+                // The readings are contiguous unless a new pod has taken the name.
+                self.gaps
+                    .miss_pod_end(since.min(end) - previous.max(0.0), self.max_instances);
+            }
         }
         // A series that has disappeared is no longer part of the total.
         for (quantity, samples) in &mut record.samples {
@@ -373,11 +383,17 @@ impl Recorder {
 
     fn evict_former_instances(&mut self) {
         let (largest, end) = (self.largest_instances(), self.end_offset());
+        let reads_kubelets = self.reads_kubelets();
         self.instances.retain(|name, record| {
             if record.last_round == self.rounds {
                 return true;
             }
             record.interrupt();
+            if reads_kubelets && record.last_round + 1 == self.rounds {
+                let measured_until = record.last_reading.unwrap_or(0.0).max(0.0);
+                self.gaps
+                    .miss_pod_end(self.elapsed.min(end) - measured_until, self.max_instances);
+            }
             if record.appeared.is_some() && record.last_reading.is_none() {
                 self.gaps
                     .miss_boundary(&format!("{name} ended before its first reading"));

@@ -356,6 +356,10 @@ impl Recorder {
                 code::OBSERVE_NO_DATA,
                 &format!("nothing was measured: {reason}"),
             ),
+            None if has_readings && self.gaps.seconds > self.elapsed * MAX_GAP_RATIO => warn(
+                code::OBSERVE_GAP,
+                "pods ended, and their usage after the kubelet's last sample is missing",
+            ),
             None if has_readings => {}
             None => warn(
                 code::OBSERVE_NO_DATA,

@@ -184,3 +184,18 @@ fn state_and_report_are_bounded_for_a_thousand_changing_pods() {
     observed.add_to(&mut report);
     assert!(serde_json::to_string(&report).unwrap().len() < 100_000);
 }
+
+#[test]
+fn replaced_pod_makes_the_mean_a_lower_bound() {
+    for successor in ["a", "b"] {
+        let mut pods = Pods::new();
+        for (at, name) in [(100, "a"), (110, "a"), (120, "a"), (139, successor)] {
+            pods.add(at, vec![pods.pod(name, at, 0.1, 50.0)]);
+        }
+        let observed = pods.results();
+        let bound = |name, statistic| metric(&observed, name, statistic).label("bound");
+        assert_eq!(bound("component_cpu", "mean"), Some("at-least"));
+        assert_eq!(bound("component_memory", "max"), None);
+        assert_eq!(observed.findings[0].code, "observe/gap");
+    }
+}
