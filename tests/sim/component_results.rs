@@ -123,7 +123,7 @@ fn growing_memory_aborts_the_run() {
         .assert_exit_code(3);
         let report = kperf.json("r.json");
         assert!(finding(&report, "threshold/aborted").is_some(), "{command}");
-        assert_eq!(report["answer"]["outcome"], "failed", "{command}");
+        assert_eq!(report["answer"]["outcome"], "missed", "{command}");
         assert_eq!(
             report["environment"]["k8sFeatureGates"], "WatchList=true",
             "{command}"
