@@ -21,7 +21,11 @@ impl Samples {
         let end = at.max(start);
         self.integral += previous.midpoint(value) * (end - start);
         self.seconds += end - start;
-        self.series.push(Point::new(start, end, value));
+        // A rate across a gap would hide the gap, and is too low after a restart. It is plotted only as a new peak.
+        let spans_gap = self.latest.is_none() && since <= earliest && earliest < at;
+        if !spans_gap || self.series.points.is_empty() || self.peak < Some(value) {
+            self.series.push(Point::new(start, end, value));
+        }
         self.latest = Some((end, value));
         self.raise_peak(value);
     }

@@ -26,7 +26,7 @@ pub(crate) fn render(report: &Report) -> Markup {
     }
     html! {
         (metric_table("Components", "Component", &COLUMNS.map(|(header, ..)| header), &usage))
-        (metric_table("Component metrics", "metric", &STATISTICS, &named))
+        (metric_table("Component metrics", "Metric", &STATISTICS, &named))
     }
 }
 

@@ -89,8 +89,8 @@ fn run_content(report: &Report) -> Markup {
         (tile_row(&tiles.unwrap_or_else(|| tiles::of_run(report))))
         div.row { (conclusion::thresholds(report)) (conclusion::warnings(report)) }
         (breakdown::chart(&diagnosed))
-        (component_tables::render(report))
         (chart_grid(&charts))
+        (component_tables::render(report))
         (breakdown::chart(&plain))
         (incident::impact_table(report))
         (breakdown::tables(&diagnosed))

@@ -242,8 +242,16 @@ fn bands(report: &Report, is_sequential: bool) -> Vec<Band> {
             }
         }));
     }
+    bands.sort_by(|a, b| a.span.start.total_cmp(&b.span.start));
     // The labels of concurrent bulk operations would overlap.
     bands.dedup_by(|next, band| has_only_bulks && next.span.start < band.span.midpoint());
+    // A benchmark waits for the effects of a bulk operation until it starts the next.
+    if has_only_bulks && search.is_none() {
+        let mut end = end_seconds(report);
+        for band in bands.iter_mut().rev() {
+            (band.span.end, end) = (end, band.span.start);
+        }
+    }
     let stalls = stalls::detect(report).into_iter();
     bands.extend(stalls.map(|span| event(span, "stall")));
     bands

@@ -19,13 +19,14 @@ use crate::{
 };
 
 /// A comparison shows only the first [`COMPARED_SERIES`] of these, because its colours cannot also identify instances.
-const TITLES: [(&str, &str); 6] = [
+const TITLES: [(&str, &str); 7] = [
     (metric::SERVER_INTERVAL_CORES_USED.0, "API server CPU usage"),
     (metric::SERVER_INTERVAL_MEMORY.0, "API server memory"),
     (metric::COMPONENT_CPU.0, "CPU usage"),
     (metric::COMPONENT_MEMORY.0, "memory"),
     (metric::COMPONENT_INSTANCE_CPU.0, "CPU usage by instance"),
     (metric::COMPONENT_INSTANCE_MEMORY.0, "memory by instance"),
+    ("objects", "Objects"),
 ];
 const COMPARED_SERIES: usize = 4;
 /// The units that fit next to an axis. Other units are part of the title.
@@ -128,7 +129,7 @@ fn chart(
         notes.push(format!("Leader: {leader}."));
     }
     for (limit, _) in group_by(group, |series| series.limit) {
-        let text = format_value(limit, chart.unit);
+        let text = format_value(limit, &group[0].unit);
         if limit <= peak(group) * MAX_LIMIT_DISTANCE {
             chart.thresholds.push((limit, format!("limit {text}")));
         } else {
