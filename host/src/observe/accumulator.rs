@@ -37,6 +37,8 @@ impl Samples {
     /// The mean of a counter comes from its `increase`. That of a gauge is weighted by time, without the gaps.
     pub(super) fn mean_and_peak(&self, increase: Option<Increase>) -> [Option<f64>; 2] {
         let of_samples = (self.seconds > 0.0).then(|| self.integral / self.seconds);
+        // Rounding must not lift a constant gauge above a threshold of the same value.
+        let of_samples = of_samples.zip(self.peak).map(|(mean, peak)| mean.min(peak));
         let mean = increase.map(Increase::rate).or(of_samples);
         // A short period has no rate of its own.
         [mean, self.peak.into_iter().chain(mean).reduce(f64::max)]

@@ -379,7 +379,8 @@ impl Recorder {
                 "kubelets refresh their values only every 10 to 20 s; measure for at least a minute",
             );
         }
-        if let Some((_, _, instance)) = self.events.first().filter(|_| self.spec.has_usage()) {
+        let first_event = self.events.iter().min_by(|a, b| a.0.total_cmp(&b.0));
+        if let Some((_, _, instance)) = first_event.filter(|_| self.spec.has_usage()) {
             let counts = [(self.oom_kills, "OOM kill"), (self.restarts, "restart")]
                 .into_iter()
                 .filter(|(count, _)| *count > 0);
@@ -388,7 +389,7 @@ impl Recorder {
                 .collect();
             warn(
                 code::OBSERVE_RESTART,
-                &format!("{}, first of {instance}", counts.join(" and ")),
+                &format!("{}, the first in {instance}", counts.join(" and ")),
             );
         }
         findings
