@@ -168,7 +168,9 @@ fn third_party_benchmark_observes_only_what_it_may_fetch() {
     let (text, _) = run(&command, &json!({"steps": steps}), 0);
     for (result, count) in [
         ("OK 4096 bytes", 1),
-        ("ERR denied", 4),
+        ("ERR denied", 3),
+        // With --sim, a missing grant is only reported.
+        ("needs --grant 'get:services/proxy@default'", 1),
         ("ERR invalid-config", 1),
     ] {
         assert_eq!(text.matches(result).count(), count, "{result}: {text}");

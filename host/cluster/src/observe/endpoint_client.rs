@@ -40,6 +40,7 @@ use crate::{
     target::{known_credentials, proxy::strip_brackets, tcp_connector::Dialer, tls},
 };
 
+const USER_AGENT: &str = concat!("kperf-host/", env!("CARGO_PKG_VERSION"));
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// The shortest lifetime that the API server accepts.
 const TOKEN_LIFETIME: Duration = Duration::from_secs(600);
@@ -180,6 +181,7 @@ impl EndpointClient {
             }
             None => handshake(stream).await,
         };
+        let request = request.header(header::USER_AGENT, USER_AGENT);
         let request = request.uri(path).body(Empty::new()).map_err(failed)?;
         let response = sender.map_err(failed)?.send_request(request).await;
         let response = response
