@@ -77,7 +77,10 @@ impl<'a> Diagnosis<'a> {
     pub(crate) fn cause(&self) -> Option<(Component, f64)> {
         let candidates = self.candidates();
         let (component, seconds) = candidates.ranked().first().copied()?;
-        let share = (seconds - self.max_call_wait(component)) / candidates.positive_total();
+        // Time that was unattributed only in the baseline may have been in this component all along.
+        let reattributed = (-self.added.get(Component::Unattributed)).max(0.0);
+        let share =
+            (seconds - self.max_call_wait(component) - reattributed) / candidates.positive_total();
         let is_nameable = match component {
             Component::Unattributed => false,
             Component::Client => self.client_wait != ClientWait::Failures,
@@ -131,8 +134,7 @@ impl<'a> Diagnosis<'a> {
                 self.added.get(Component::Client) - self.added_mean(metric::SEND_LAG_MEAN);
             candidates.take(Component::Client, consequence);
         }
-        let own = candidates.get(Component::ApiServer);
-        if candidates.iter().all(|(_, seconds)| seconds <= own) {
+        if candidates.get(Component::ApiServer) >= candidates.positive_total() / 2.0 {
             for component in [Component::Webhook, Component::Etcd] {
                 candidates.take(component, self.max_call_wait(component));
             }
@@ -141,7 +143,7 @@ impl<'a> Diagnosis<'a> {
     }
 
     /// Returns how much of a component's added time may be the wait of a saturated server for its own CPU. This estimate
-    /// changes no figure, and cannot make a component the cause if another component was measured to be larger.
+    /// changes no figure, and cannot make the server the cause unless the server has half of the measured time.
     fn max_call_wait(&self, component: Component) -> f64 {
         let is_saturated = self.measured.pressure.is_some_and(Pressure::is_saturation);
         let before = self.baseline.map_or(0.0, |baseline| baseline.cpu_wait);

@@ -644,6 +644,29 @@ fn starvation_does_not_change_the_measured_etcd_time() {
 }
 
 #[test]
+fn starvation_does_not_make_a_minor_component_the_cause() {
+    let planted = Planted {
+        webhook: 280.0,
+        etcd: 282.0,
+        ..HEALTHY
+    };
+    let server = Server::default().serves("PUT", REQUESTS, planted);
+    let bursts = phase("PUT", |index| 5.0 + f64::from(index % 20) * 100.0, 0.0);
+    diagnose(&[server.cpu_saturated()], &[&bursts])
+        .assert(None, &[(ApiServer, 390.0), (Etcd, 280.0), (Webhook, 280.0)]);
+}
+
+#[test]
+fn time_that_was_unattributed_in_the_baseline_is_not_growth() {
+    let server = gets(Planted {
+        etcd: 6.0,
+        ..Planted::default()
+    });
+    let outcome = diagnose_against(Server::default(), &[server], &[&phase("GET", |_| 8.0, 0.0)]);
+    assert_eq!(outcome.cause, None);
+}
+
+#[test]
 fn new_etcd_operations_count_as_etcd() {
     for (verb, operation, cause) in [
         ("GET", "getCurrentResourceVersion", Etcd),

@@ -229,6 +229,10 @@ impl<'a> PlannedLoad<'a> {
                     "series" => !is_series_counter(name),
                     "reason" if name == metric::WORKFLOW_FAILED => false,
                     "verb" | "resource" | "scope" if name == metric::API_CALL_LATENCY => false,
+                    "component" | "load" if name == metric::ADDED_LATENCY => false,
+                    "component" | "load" | "detail" if name == metric::ADDED_LATENCY_DETAIL => {
+                        false
+                    }
                     "shard" => !name.starts_with("shard_"),
                     "runner" | "run" | "of_runners" | "load" => !self.has_runners,
                     label => !(is_server_metric && SERVER_LABELS.contains(&label)),

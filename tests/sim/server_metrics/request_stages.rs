@@ -79,9 +79,10 @@ fn reports_stages_and_findings_of_a_server_whose_start_time_shifts() {
     let run = [
         "run",
         "--server-metrics=ends",
+        r#"--threshold=added_latency{component="etcd"} < 1s"#,
         r#"--threshold=added_latency_detail{detail="audit"} < 200ms"#,
     ];
-    let output = kperf.run(&[run, flags].concat()).assert_exit_code(3);
+    let output = kperf.run(&[&run[..], &flags].concat()).assert_exit_code(3);
     let report = kperf.json("r.json");
     for (name, label, expected) in [
         ("added_latency", ("component", "etcd"), 0.098),
