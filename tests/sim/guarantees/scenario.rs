@@ -134,7 +134,10 @@ impl Scenario {
 
     /// A failed threshold on the component would hide a false pass after another fault. In a search, it fails one step.
     pub(super) fn limits_component(&self) -> bool {
-        self.kind != Kind::Search && [Fault::None, SMALL_DELAY].contains(&self.fault)
+        match (self.kind, self.fault) {
+            (Kind::Search, _) | (Kind::Workflow | Kind::Operator, Fault::StuckGadgets) => false,
+            (_, fault) => [Fault::None, SMALL_DELAY, Fault::StuckGadgets].contains(&fault),
+        }
     }
 
     /// Writes the input file, and returns the command line without a target and outputs.
