@@ -17,7 +17,7 @@ use super::{
 /// Components with a smaller share of the added latency are not mentioned.
 const MIN_LISTED_SHARE: f64 = 0.05;
 /// The net growth stands for the sum of all increases if it is at least this fraction of the sum.
-const MIN_NET_RATIO: f64 = 0.98;
+const MIN_NET_RATIO: f64 = 0.995;
 
 impl Diagnosis<'_> {
     /// Returns, for example, "+3.1s per request: APF queue 2.9s (94%), API server 200ms (6%)".

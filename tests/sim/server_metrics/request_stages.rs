@@ -12,7 +12,7 @@ use serde_json::json;
 use crate::external_tool_compatibility::http_mock::{Action, serve};
 
 /// Each request takes 600 ms within the server's timer, and 300 ms after it.
-const TIMERS: [(&str, &str, f64); 4] = [
+const TIMERS: [(&str, &str, f64); 5] = [
     ("apiserver_request", r#"verb="GET",resource="nodes""#, 0.6),
     (
         "etcd_request",
@@ -20,6 +20,11 @@ const TIMERS: [(&str, &str, f64); 4] = [
         0.098,
     ),
     ("apiserver_request_filter", r#"filter="authorization""#, 0.5),
+    (
+        "rest_client_request",
+        r#"host="authorizer",verb="POST""#,
+        0.5,
+    ),
     ("rest_client_request", r#"host="sink",verb="POST""#, 0.3),
 ];
 
