@@ -1,13 +1,17 @@
 //! Observes the CPU, memory and Prometheus metrics of components during a run.
 //!
 //! ```text
-//! observer (polls each component) → recorder (one component in one period) → report_metrics
-//!                                     └ accumulator (one quantity)
+//! observer (polls each component) → recorder (one component in one period) → report_metrics, findings
+//!                                     ├ instance_record → accumulator (one quantity)
+//!                                     └ gaps (which values are only bounds)
 //! ```
 //!
 //! Periods may overlap, as the run and a step of a search do. They share the polls.
 
 mod accumulator;
+mod findings;
+mod gaps;
+mod instance_record;
 mod observer;
 mod pprof;
 mod recorder;

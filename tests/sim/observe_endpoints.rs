@@ -248,6 +248,7 @@ fn verifies_certificates_unless_disabled() {
     let run = Run::with_sim(&kperf, &components);
     run.assert_memory("verified", MEMORY);
     run.assert_memory("skipped", MEMORY);
+    assert!(!run.log.contains("bypassed"), "{}", run.log);
     run.assert_no_data("wrong-name", "`tls.serverName`");
     run.assert_no_data("wrong-ca", "`tls.caFile`");
     run.assert_no_data("plain", "if the port serves HTTPS");

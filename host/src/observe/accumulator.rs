@@ -82,6 +82,13 @@ pub(super) struct Counter {
 }
 
 impl Counter {
+    /// Returns a counter that did not increase between `since` and `at`.
+    pub(super) fn idle(since: f64, at: f64, end: f64) -> Self {
+        let (mut counter, value) = (Self::default(), 0.0);
+        counter.add(Increase { since, at, value }, end);
+        counter
+    }
+
     /// Returns the increase since the previous rate, once it is long enough for the next.
     pub(super) fn add(&mut self, increase: Increase, end: f64) -> Option<Increase> {
         if increase.at.min(end) <= increase.since.max(0.0) {

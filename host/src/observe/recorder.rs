@@ -1,7 +1,7 @@
 //! Records the rounds of one component during one period. Times are seconds since the start of the period.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     ops::Range,
     sync::Arc,
     time::{Duration, Instant},
@@ -12,19 +12,27 @@ use kperf_cluster::{
     server_metrics::Buckets,
 };
 
-use super::accumulator::{Counter, Increase, Samples};
+use super::{
+    accumulator::{Counter, Increase, Samples},
+    gaps::Gaps,
+    instance_record::{self, InstanceRecord},
+};
 
 /// The first sample is early, so that a short period has a sample too.
 const FIRST_INTERVAL: Duration = Duration::from_millis(100);
 const MIN_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_INTERVAL: Duration = Duration::from_secs(5);
-/// A round that is later than this leaves a gap that may hide a peak.
-const MAX_DELAY_SECONDS: f64 = 3.0;
+/// A sample that is later than this may have missed a peak. Tolerates one failed scrape at [`MIN_INTERVAL`].
+const MAX_DELAY_SECONDS: f64 = 1.8;
+/// Kubelets repeat each value for at least this long.
+const KUBELET_REFRESH: Duration = Duration::from_secs(10);
+/// How long a new replica may take to open its port.
+const MAX_STARTUP_SECONDS: f64 = 10.0;
+/// How long a new process may wait for the lease of its predecessor.
+const MAX_ELECTION_SECONDS: f64 = 60.0;
 /// Kubelets refresh their values several times within this time.
 const MAX_AGE_SECONDS: f64 = 60.0;
 const MAX_EVENTS: usize = 100;
-/// A multiple of the four rankings.
-const MAX_REPORTED_INSTANCES: usize = 12;
 
 #[derive(Clone, Debug)]
 pub(super) struct Recorder {
@@ -42,22 +50,11 @@ pub(super) struct Recorder {
     /// The longest time between two consecutive readings of an instance.
     pub(super) resolution: Option<f64>,
     pub(super) gaps: Gaps,
+    /// True if a replica that is not observed was the leader at some time.
+    pub(super) missed_leader: bool,
     pub(super) restarts: u64,
     pub(super) oom_kills: u64,
     pub(super) events: Vec<(f64, InstanceEvent, String)>,
-}
-
-#[derive(Clone, Debug, Default)]
-pub(super) struct InstanceRecord {
-    pub(super) samples: BTreeMap<Quantity, Samples>,
-    pub(super) counters: BTreeMap<Quantity, Counter>,
-    /// `None` without leader election.
-    pub(super) was_leader: Option<bool>,
-    /// When the instance appeared, or `None` if it was in the baseline.
-    appeared: Option<f64>,
-    first_reading: Option<f64>,
-    pub(super) last_reading: Option<f64>,
-    last_round: u64,
 }
 
 /// The sum of a quantity over the instances.
@@ -75,27 +72,6 @@ pub(super) struct Total {
     round_histogram: Buckets,
 }
 
-#[derive(Clone, Debug, Default)]
-pub(super) struct Gaps {
-    pub(super) seconds: f64,
-    /// True if the values at the start or the end are missing, so that counters cannot bridge the gap.
-    pub(super) is_at_boundary: bool,
-    /// The reason for the latest gap.
-    pub(super) reason: Option<String>,
-}
-
-impl Gaps {
-    /// A pod's usage after its last reading is lost. That time is within the resolution, so it affects only sums.
-    fn miss_pod_end(&mut self, seconds: f64, pods: usize) {
-        self.seconds += seconds.max(0.0) / pods.max(1) as f64;
-    }
-
-    pub(super) fn miss_boundary(&mut self, reason: &str) {
-        self.is_at_boundary = true;
-        self.reason.get_or_insert_with(|| reason.to_owned());
-    }
-}
-
 impl Recorder {
     pub(super) fn new(spec: Arc<ComponentSpec>, start: Instant) -> Self {
         Self {
@@ -110,6 +86,7 @@ impl Recorder {
             totals: BTreeMap::new(),
             resolution: None,
             gaps: Gaps::default(),
+            missed_leader: false,
             restarts: 0,
             oom_kills: 0,
             events: Vec::new(),
@@ -172,15 +149,17 @@ impl Recorder {
             return;
         }
         let length = self.offset(polled.end) - self.elapsed;
-        let is_late = self.has_baseline()
-            && length > self.regular_interval().as_secs_f64() + MAX_DELAY_SECONDS;
+        let is_overdue = self.has_baseline()
+            && self.elapsed + length - self.gaps.last_success > self.max_sample_distance();
+        let follows_failure = self.gaps.last_success < self.elapsed;
+        let is_after_end = self.end.is_some_and(|end| polled.start >= end);
         self.elapsed += length;
         self.rounds += 1;
         let mut failure = round.as_ref().err().cloned();
         // The timestamps of the kubelets do not depend on when they are polled.
-        let delay = (is_late && !self.reads_kubelets())
+        let delay = (is_overdue && !follows_failure && !self.reads_kubelets())
             .then(|| format!("a scrape ended {length:.0} s after the previous one"));
-        if failure.is_some() || delay.is_some() {
+        if (failure.is_some() && self.have_values_expired()) || delay.is_some() {
             self.instances
                 .values_mut()
                 .for_each(InstanceRecord::interrupt);
@@ -190,7 +169,7 @@ impl Recorder {
         }
         if let Ok(instances) = round {
             for instance in instances {
-                if let Err(reason) = self.add_instance(instance) {
+                if let Err(reason) = self.add_instance(instance, is_after_end) {
                     failure = Some(format!("{}: {reason}", instance.name));
                 }
             }
@@ -205,16 +184,51 @@ impl Recorder {
                 && instance.reading.is_ok()
                 && record.is_some_and(|record| !record.has_passed(self.end_offset()))
         };
-        self.is_finished = self.end.is_some_and(|end| polled.start >= end)
-            && !round.iter().flatten().any(is_pending);
-        self.gaps.is_at_boundary |= failure.is_some() && (self.rounds == 1 || self.is_finished);
+        self.is_finished = is_after_end && !round.iter().flatten().any(is_pending);
+        self.gaps.may_hide_peak |=
+            is_overdue && (follows_failure || failure.is_some() || delay.is_some());
+        if failure.is_some() {
+            self.gaps.is_at_boundary |= self.rounds == 1 || self.is_finished;
+        } else if let Ok(instances) = round {
+            self.gaps.last_success = self.elapsed;
+            self.missed_leader |= self.is_leader_elsewhere(instances);
+        }
         if let Some(reason) = failure.or(delay) {
-            self.gaps.seconds += length;
+            self.gaps.unsampled_seconds += length;
             self.gaps.reason = Some(reason);
         }
     }
 
-    fn add_instance(&mut self, instance: &Instance) -> Result<(), String> {
+    fn max_sample_distance(&self) -> f64 {
+        let mut interval = self.regular_interval();
+        if self.reads_kubelets() {
+            interval = interval.max(KUBELET_REFRESH);
+        }
+        interval.as_secs_f64() + MAX_DELAY_SECONDS
+    }
+
+    /// The latest values of the kubelets outlast a brief failure.
+    fn have_values_expired(&self) -> bool {
+        !self.reads_kubelets() || self.elapsed - self.gaps.last_success > self.max_sample_distance()
+    }
+
+    /// A failover between observed replicas, and the election of a new process, have no leader at all.
+    fn is_leader_elsewhere(&self, instances: &[Instance]) -> bool {
+        let is_new = |instance: &Instance| {
+            instance
+                .age
+                .is_some_and(|age| age < self.elapsed + MAX_ELECTION_SECONDS)
+        };
+        let may_be_failover = self.rounds > 1 && self.max_instances > 1;
+        let may_be_election = !self.is_finished && instances.iter().all(is_new);
+        let has_leader = instances
+            .iter()
+            .filter_map(|instance| instance.is_leader)
+            .max();
+        has_leader == Some(false) && !may_be_failover && !may_be_election
+    }
+
+    fn add_instance(&mut self, instance: &Instance, is_after_end: bool) -> Result<(), String> {
         for (at, event) in &instance.events {
             self.add_event(self.offset(*at), *event, &instance.name);
         }
@@ -228,6 +242,9 @@ impl Recorder {
         record.last_round = self.rounds;
         record.was_leader = record.was_leader.max(instance.is_leader);
         let age = self.elapsed - record.last_reading.or(record.appeared).unwrap_or(0.0);
+        let is_starting = record.appeared.is_some()
+            && record.last_reading.is_none()
+            && age <= MAX_STARTUP_SECONDS;
         let result = match &instance.reading {
             _ if record.last_reading >= Some(self.end_offset()) => Ok(()),
             Ok(Some(reading)) => {
@@ -236,9 +253,11 @@ impl Recorder {
             }
             Ok(None) if age <= MAX_AGE_SECONDS => Ok(()),
             Ok(None) => Err(format!("no new values for {age:.0} s")),
+            // Its first reading will count from the start of the process.
+            Err(_) if is_starting && !is_after_end => Ok(()),
             Err(reason) => Err(reason.clone()),
         };
-        if result.is_err() {
+        if result.is_err() && self.have_values_expired() {
             record.interrupt();
         }
         self.instances.insert(instance.name.clone(), record);
@@ -269,17 +288,14 @@ impl Recorder {
             self.offset(reading.since)
         };
         let first_reading = *record.first_reading.get_or_insert(at);
-        let follows_sample = record
-            .samples
-            .values()
-            .any(|samples| samples.latest.is_some());
-        if let Some(previous) = record.last_reading.replace(at).filter(|_| follows_sample) {
-            self.resolution = Some(self.resolution.unwrap_or(0.0).max(at - previous));
-            if self.reads_kubelets() {
-                // The readings are contiguous unless a new pod has taken the name.
-                self.gaps
-                    .miss_pod_end(since.min(end) - previous.max(0.0), self.max_instances);
+        let follows_gap = std::mem::take(&mut record.is_interrupted);
+        if let Some(previous) = record.last_reading.replace(at) {
+            if !follows_gap {
+                self.resolution = Some(self.resolution.unwrap_or(0.0).max(at - previous));
             }
+            // The readings are contiguous unless a new pod has taken the name.
+            let lost = since.min(end) - previous.max(0.0);
+            self.gaps.miss_pod_end(lost, self.max_instances);
         }
         // A series that has disappeared is no longer part of the total.
         for (quantity, samples) in &mut record.samples {
@@ -293,19 +309,9 @@ impl Recorder {
                 Value::Gauge(value) => Some((at.min(end), value)),
                 Value::Increase(value) => {
                     total.is_counter = true;
-                    let counter = record.counters.entry(*quantity).or_insert_with(|| {
-                        // Many counters are exposed only from their first increase.
-                        let mut counter = Counter::default();
-                        counter.add(
-                            Increase {
-                                since: first_reading,
-                                at: since,
-                                value: 0.0,
-                            },
-                            end,
-                        );
-                        counter
-                    });
+                    // Many counters are exposed only from their first increase.
+                    let idle = || Counter::idle(first_reading, since, end);
+                    let counter = record.counters.entry(*quantity).or_insert_with(idle);
                     counter
                         .add(Increase { since, at, value }, end)
                         .map(|increase| (increase.since, increase.rate()))
@@ -345,7 +351,7 @@ impl Recorder {
                 .reduce(|a, b| a + b)
                 .or(std::mem::take(&mut total.round_histogram).mean());
             let is_complete =
-                has_all_instances && !current.iter().any(|record| record.awaits_first(quantity));
+                has_all_instances && !current.iter().any(|record| record.awaits_value(quantity));
             match (sum.filter(|_| is_complete), total.round_span.take()) {
                 (Some(sum), Some((since, at))) => total.samples.add(since, at, sum),
                 (Some(_), None) => {}
@@ -382,14 +388,14 @@ impl Recorder {
     }
 
     fn evict_former_instances(&mut self) {
-        let (largest, end) = (self.largest_instances(), self.end_offset());
-        let reads_kubelets = self.reads_kubelets();
+        let end = self.end_offset();
+        let largest = instance_record::largest(&self.instances, end);
         self.instances.retain(|name, record| {
             if record.last_round == self.rounds {
                 return true;
             }
             record.interrupt();
-            if reads_kubelets && record.last_round + 1 == self.rounds {
+            if record.last_round + 1 == self.rounds {
                 let measured_until = record.last_reading.unwrap_or(0.0).max(0.0);
                 self.gaps
                     .miss_pod_end(self.elapsed.min(end) - measured_until, self.max_instances);
@@ -409,36 +415,6 @@ impl Recorder {
         });
     }
 
-    /// Returns the instances with the highest means and peaks, which decide any upper bound on the instances.
-    pub(super) fn largest_instances(&self) -> BTreeSet<String> {
-        let mut largest = BTreeSet::new();
-        for quantity in [Quantity::Cpu, Quantity::Memory] {
-            for statistic in 0..2 {
-                let others = self
-                    .instances
-                    .iter()
-                    .filter(|(name, _)| !largest.contains(*name));
-                let mut ranking: Vec<_> = others
-                    .map(|(name, record)| {
-                        (
-                            record.mean_and_peak(quantity, self.end_offset())[statistic]
-                                .unwrap_or(0.0),
-                            name,
-                        )
-                    })
-                    .collect();
-                ranking.sort_by(|a, b| b.0.total_cmp(&a.0));
-                largest.extend(
-                    ranking
-                        .iter()
-                        .take(MAX_REPORTED_INSTANCES / 4)
-                        .map(|(_, name)| (*name).clone()),
-                );
-            }
-        }
-        largest
-    }
-
     /// Returns the increase of a counter over all instances.
     pub(super) fn increase(&self, quantity: Quantity) -> Option<Increase> {
         let increases = self
@@ -446,34 +422,5 @@ impl Recorder {
             .values()
             .filter_map(|record| record.counters.get(&quantity)?.total(self.end_offset()));
         Increase::sum(increases.chain(self.totals.get(&quantity)?.evicted))
-    }
-}
-
-impl InstanceRecord {
-    fn interrupt(&mut self) {
-        self.samples
-            .values_mut()
-            .for_each(|samples| samples.latest = None);
-    }
-
-    fn has_passed(&self, end: f64) -> bool {
-        self.last_reading >= Some(end) || self.appeared >= Some(end)
-    }
-
-    /// True if the instance was in the baseline, but its first value is still unknown.
-    fn awaits_first(&self, quantity: &Quantity) -> bool {
-        let has_quantity = self.last_reading.is_none() || self.counters.contains_key(quantity);
-        self.appeared.is_none() && has_quantity && !self.samples.contains_key(quantity)
-    }
-
-    pub(super) fn mean_and_peak(&self, quantity: Quantity, end: f64) -> [Option<f64>; 2] {
-        let increase = self
-            .counters
-            .get(&quantity)
-            .and_then(|counter| counter.total(end));
-        self.samples
-            .get(&quantity)
-            .unwrap_or(&Samples::default())
-            .mean_and_peak(increase)
     }
 }

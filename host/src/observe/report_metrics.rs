@@ -1,4 +1,4 @@
-//! Converts the record of a component to the metrics, findings and time series of a report.
+//! Converts the record of a component to the metrics and time series of a report.
 
 use std::time::UNIX_EPOCH;
 
@@ -7,10 +7,7 @@ use kperf_cluster::{
     server_metrics::Buckets,
 };
 use kperf_report::{Finding, Labels, Metric, Report};
-use kperf_results::{
-    lower_bound::{AT_LEAST, BOUND_LABEL},
-    names::code,
-};
+use kperf_results::lower_bound::{AT_LEAST, BOUND_LABEL};
 use run_result::{
     names::metric,
     time_series::{Event, EventKind, Timeline},
@@ -18,11 +15,10 @@ use run_result::{
 
 use super::{
     accumulator::Samples,
+    instance_record,
     recorder::{Recorder, Total},
 };
 
-/// Means and sums remain valid with gaps of up to this share of the period.
-const MAX_GAP_RATIO: f64 = 0.05;
 const QUANTILES: [(&str, f64); 3] = [("p50", 0.5), ("p90", 0.9), ("p99", 0.99)];
 /// As in Prometheus, a metric's own label with such a name gets the prefix `exported_`.
 const RESERVED_LABELS: [&str; 4] = ["component", "metric", "statistic", BOUND_LABEL];
@@ -113,13 +109,11 @@ impl Recorder {
             }
         }
         for (name, record) in &self.instances {
-            metrics.extend(new_metric(
-                metric::COMPONENT_LEADER,
-                record.was_leader.map(f64::from),
-                "count",
-                self.labels(Some(name)),
-                None,
-            ));
+            let (value, labels) = (record.was_leader.map(f64::from), self.labels(Some(name)));
+            let bound =
+                (self.missed_leader && record.was_leader == Some(true)).then_some("at-most");
+            let leader = new_metric(metric::COMPONENT_LEADER, value, "count", labels, bound);
+            metrics.extend(leader);
         }
         if self.spec.has_usage() {
             metrics.extend(self.usage_metrics(work));
@@ -177,7 +171,8 @@ impl Recorder {
     }
 
     fn rows(&self) -> Vec<Row<'_>> {
-        let (mut rows, largest) = (Vec::new(), self.largest_instances());
+        let largest = instance_record::largest(&self.instances, self.end_offset());
+        let mut rows = Vec::new();
         for (&quantity, total) in &self.totals {
             let (name, instance_name, unit) = match quantity {
                 Quantity::Metric(index) => {
@@ -206,7 +201,7 @@ impl Recorder {
                 labels: self.labels(instance),
                 unit,
                 samples,
-                statistics: self.statistics("mean", values, unit),
+                statistics: self.statistics(total, "mean", values, unit),
             };
             let values = total.samples.mean_and_peak(self.increase(quantity));
             rows.push(row(name, None, &total.samples, values));
@@ -247,19 +242,12 @@ impl Recorder {
         let (unit, statistics) = match &total.histogram {
             Some(histogram) => (unit, self.histogram_statistics(histogram, unit)),
             None if total.is_counter => {
-                let mut statistics = self.statistics("rate", values, rate_unit);
-                statistics.insert(
-                    0,
-                    (
-                        "count",
-                        increase.map(|increase| increase.value),
-                        unit,
-                        self.sum_bound(),
-                    ),
-                );
+                let count = increase.map(|increase| increase.value);
+                let mut statistics = vec![("count", count, unit, self.sum_bound())];
+                statistics.extend(self.statistics(total, "rate", values, rate_unit));
                 (rate_unit, statistics)
             }
-            None => (unit, self.statistics("mean", values, unit)),
+            None => (unit, self.statistics(total, "mean", values, unit)),
         };
         Row {
             name: metric::COMPONENT_METRIC,
@@ -272,12 +260,18 @@ impl Recorder {
 
     fn statistics(
         &self,
+        total: &Total,
         mean_name: &'static str,
         [mean, peak]: [Option<f64>; 2],
         unit: &'static str,
     ) -> Vec<Statistic> {
+        let mean_bound = if total.is_counter {
+            self.sum_bound()
+        } else {
+            self.gauge_mean_bound()
+        };
         vec![
-            (mean_name, mean, unit, self.sum_bound()),
+            (mean_name, mean, unit, mean_bound),
             ("max", peak, unit, self.peak_bound()),
         ]
     }
@@ -308,112 +302,6 @@ impl Recorder {
     fn labels(&self, instance: Option<&String>) -> Labels {
         let instance = instance.map(|name| ("instance", name));
         kperf_report::labels([("component", &self.spec.name)].into_iter().chain(instance))
-    }
-
-    /// True if no two consecutive readings of a kubelet lie within the period.
-    fn is_too_short(&self) -> bool {
-        let mut counters = self
-            .instances
-            .values()
-            .flat_map(|record| record.counters.values());
-        self.reads_kubelets()
-            && !self.totals.is_empty()
-            && counters.all(|counter| counter.inside.is_none())
-    }
-
-    fn sum_bound(&self) -> Option<&'static str> {
-        // A pod's cgroup outlives its containers, but a process takes its last counts with it.
-        let has_lost_counts = self.restarts > 0 && !self.reads_kubelets();
-        let has_long_gaps = self.gaps.seconds > self.elapsed * MAX_GAP_RATIO;
-        (has_lost_counts || has_long_gaps || self.gaps.is_at_boundary || self.is_too_short())
-            .then_some(AT_LEAST)
-    }
-
-    /// A component often stops responding, or is killed, at its peak.
-    fn peak_bound(&self) -> Option<&'static str> {
-        (self.gaps.reason.is_some() || !self.events.is_empty() || self.is_too_short())
-            .then_some(AT_LEAST)
-    }
-
-    fn findings(&self) -> Vec<Finding> {
-        let mut findings = Vec::new();
-        let mut warn = |code, message: &str| {
-            findings.push(Finding::warning(
-                code,
-                format!("component {}: {message}", self.spec.name),
-            ));
-        };
-        let has_readings = self
-            .instances
-            .values()
-            .any(|record| record.last_reading.is_some());
-        match &self.gaps.reason {
-            Some(reason) if has_readings => warn(
-                code::OBSERVE_GAP,
-                &format!("its values have gaps: {reason}"),
-            ),
-            Some(reason) => warn(
-                code::OBSERVE_NO_DATA,
-                &format!("nothing was measured: {reason}"),
-            ),
-            None if has_readings && self.gaps.seconds > self.elapsed * MAX_GAP_RATIO => warn(
-                code::OBSERVE_GAP,
-                "pods ended, and their usage after the kubelet's last sample is missing",
-            ),
-            None if has_readings => {}
-            None => warn(
-                code::OBSERVE_NO_DATA,
-                "no running pod was found; check the namespace and the selector",
-            ),
-        }
-        let missing = self.missing_metrics().join(", ");
-        if has_readings && !missing.is_empty() {
-            warn(
-                code::OBSERVE_MISSING_METRIC,
-                &format!("the endpoint has no matching series of {missing}"),
-            );
-        }
-        if self.is_too_short() {
-            warn(
-                code::OBSERVE_TOO_SHORT,
-                "kubelets refresh their values only every 10 to 20 s; measure for at least a minute",
-            );
-        }
-        let first_event = self.events.iter().min_by(|a, b| a.0.total_cmp(&b.0));
-        if let Some((_, _, instance)) = first_event.filter(|_| self.spec.has_usage()) {
-            let counts = [(self.oom_kills, "OOM kill"), (self.restarts, "restart")]
-                .into_iter()
-                .filter(|(count, _)| *count > 0);
-            let counts: Vec<_> = counts
-                .map(|(count, noun)| kperf_text::count(count, noun))
-                .collect();
-            warn(
-                code::OBSERVE_RESTART,
-                &format!("{}, the first in {instance}", counts.join(" and ")),
-            );
-        }
-        findings
-    }
-
-    fn missing_metrics(&self) -> Vec<&str> {
-        let process = [
-            (Quantity::Cpu, "process_cpu_seconds_total"),
-            (Quantity::Memory, "process_resident_memory_bytes"),
-        ];
-        let process = process
-            .into_iter()
-            .filter(|_| self.spec.has_usage() && !self.reads_kubelets());
-        let named = self
-            .spec
-            .metrics()
-            .iter()
-            .enumerate()
-            .map(|(index, selector)| (Quantity::Metric(index), selector.name.as_str()));
-        process
-            .chain(named)
-            .filter(|(quantity, _)| !self.totals.contains_key(quantity))
-            .map(|(_, name)| name)
-            .collect()
     }
 }
 

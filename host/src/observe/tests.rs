@@ -4,7 +4,8 @@ use std::{
 };
 
 use kperf_cluster::observe::{
-    ComponentSpec, Instance, PodSelector, Quantity, Reading, Source, Value,
+    Address, ComponentSpec, EndpointSpec, Instance, InstanceEvent, PodSelector, Quantity, Reading,
+    Source, Value,
 };
 use kperf_report::{Metric, Report};
 use run_result::time_series::MAX_POINTS;
@@ -35,6 +36,41 @@ impl Pods {
             origin,
             recorder: Recorder::new(Arc::new(spec), origin + Duration::from_secs(START)),
         }
+    }
+
+    /// Replicas that are scraped every second, with one round for each item.
+    fn scraped(rounds: &[&[(&str, Option<u64>)]], edit: impl Fn(u64, &mut Instance)) -> Observed {
+        let mut pods = Self::new();
+        Arc::make_mut(&mut pods.recorder.spec).source = Source::Endpoint(Box::new(EndpointSpec {
+            address: Address::Host("localhost:80".parse().unwrap()),
+            path: String::new(),
+            tls: None,
+            service_account: None,
+            metrics: Vec::new(),
+            pprof: Vec::new(),
+        }));
+        for (at, round) in (START..).zip(rounds) {
+            // A successful scrape covers `seconds`, in which the replica used one core.
+            let instances = round.iter().map(|&(name, seconds)| {
+                let reading = seconds.map(|seconds| Reading {
+                    since: pods.instant(at - seconds),
+                    at: pods.instant(at),
+                    values: vec![
+                        (Quantity::Cpu, Value::Increase(seconds as f64)),
+                        (Quantity::Memory, Value::Gauge(50.0)),
+                    ],
+                });
+                let mut instance = Instance::new(
+                    name.to_owned(),
+                    reading.map(Some).ok_or_else(|| "refused".to_owned()),
+                );
+                edit(at - START, &mut instance);
+                instance
+            });
+            let instances = instances.collect();
+            pods.add(at, instances);
+        }
+        pods.results()
     }
 
     fn instant(&self, seconds: u64) -> Instant {
@@ -197,5 +233,92 @@ fn replaced_pod_makes_the_mean_a_lower_bound() {
         assert_eq!(bound("component_cpu", "mean"), Some("at-least"));
         assert_eq!(bound("component_memory", "max"), None);
         assert_eq!(observed.findings[0].code, "observe/gap");
+    }
+}
+
+const UP: (&str, Option<u64>) = ("a", Some(1));
+const DOWN: (&str, Option<u64>) = ("a", None);
+
+/// Returns `None` if the value is only a bound.
+fn exact(observed: &Observed, name: &str, statistic: &str) -> Option<f64> {
+    let metric = metric(observed, name, statistic);
+    metric.label("bound").is_none().then_some(metric.value)
+}
+
+#[test]
+fn only_a_long_gap_hides_the_peak_and_counters_bridge_it() {
+    let short = Pods::scraped(&[&[UP], &[UP], &[DOWN], &[("a", Some(2))]], |_, _| {});
+    assert_eq!(exact(&short, "component_memory", "max"), Some(50.0));
+    let long = Pods::scraped(
+        &[&[UP], &[UP], &[DOWN], &[DOWN], &[("a", Some(3))]],
+        |_, _| {},
+    );
+    assert_eq!(exact(&long, "component_memory", "max"), None);
+    assert_eq!(exact(&long, "component_memory", "mean"), None);
+    assert_eq!(exact(&long, "component_cpu", "mean"), Some(1.0));
+}
+
+#[test]
+fn oom_kill_hides_the_peak_but_a_restart_does_not() {
+    for (event, peak) in [
+        (InstanceEvent::Restart, Some(50.0)),
+        (InstanceEvent::OomKill, None),
+    ] {
+        let observed = Pods::scraped(&[&[UP], &[UP]], |_, instance| {
+            instance.events.push((Instant::now(), event))
+        });
+        assert_eq!(exact(&observed, "component_memory", "max"), peak);
+    }
+}
+
+#[test]
+fn starting_replica_leaves_no_gap() {
+    let starting = [UP, ("b", None)];
+    let observed = Pods::scraped(
+        &[&[UP], &starting, &starting, &[UP, ("b", Some(3))]],
+        |_, _| {},
+    );
+    assert_eq!(exact(&observed, "component_memory", "max"), Some(100.0));
+    assert_eq!(exact(&observed, "component_cpu", "mean"), Some(2.0));
+    assert!(observed.findings.is_empty());
+}
+
+#[test]
+fn deleted_replica_makes_the_counters_lower_bounds() {
+    let observed = Pods::scraped(&[&[UP, ("b", Some(1))], &[UP]], |_, _| {});
+    assert_eq!(exact(&observed, "component_cpu", "mean"), None);
+}
+
+#[test]
+fn old_standby_that_takes_over_was_not_the_only_leader() {
+    for (age, bound) in [(5.0, None), (500.0, Some("at-most"))] {
+        let observed = Pods::scraped(&[&[UP], &[UP]], |round, instance| {
+            (instance.is_leader, instance.age) = (Some(round > 0), Some(age));
+        });
+        let leader = observed
+            .metrics
+            .iter()
+            .find(|metric| metric.name == "component_leader")
+            .unwrap();
+        assert_eq!((leader.value, leader.label("bound")), (1.0, bound));
+    }
+}
+
+#[test]
+fn total_does_not_dip_while_a_recovered_kubelet_repeats_its_values() {
+    for (outage, peak) in [(130..135, Some(100.0)), (120..135, None)] {
+        let mut pods = Pods::new();
+        for at in (START..160).step_by(5) {
+            let mut second = pods.pod("b", at, 0.1, 50.0);
+            if outage.contains(&at) {
+                second.reading = Err("timed out".to_owned());
+            } else if (135..145).contains(&at) {
+                second.reading = Ok(None);
+            }
+            pods.add(at, vec![pods.pod("a", at, 0.1, 50.0), second]);
+        }
+        let observed = pods.results();
+        assert_eq!(metric(&observed, "component_memory", "mean").value, 100.0);
+        assert_eq!(exact(&observed, "component_memory", "max"), peak);
     }
 }

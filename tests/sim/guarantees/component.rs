@@ -1,4 +1,4 @@
-//! An observed component whose memory spikes, or whose endpoint fails, for one scrape.
+//! An observed component whose memory spikes for one scrape, or whose endpoint fails for three seconds.
 
 use std::{
     sync::{Arc, Mutex},
@@ -22,7 +22,7 @@ pub(super) enum Behaviour {
 #[derive(Default)]
 struct State {
     is_loaded: bool,
-    /// The times of the scrapes under load. The first of them gets the behaviour.
+    /// The times of the scrapes under load. The first of them starts the behaviour.
     scrapes: Vec<SystemTime>,
 }
 
@@ -41,7 +41,9 @@ impl Component {
                 state.scrapes.push(SystemTime::now());
             }
             let bytes = match (behaviour, state.scrapes.len()) {
-                (Behaviour::Outage, 1) => return "<html>upstream unavailable</html>\n".to_owned(),
+                (Behaviour::Outage, 1..=15) => {
+                    return "<html>upstream unavailable</html>\n".to_owned();
+                }
                 (Behaviour::Spike, 1) => SPIKE_BYTES,
                 _ => NORMAL_BYTES,
             };

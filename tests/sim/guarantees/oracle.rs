@@ -179,7 +179,8 @@ fn component_figures(behaviour: Behaviour, observed: &Observed) -> Result<()> {
     );
     let bytes = mean["value"].as_f64().unwrap_or_default().round();
     ensure!(
-        (NORMAL_BYTES..=expected).contains(&bytes),
+        (NORMAL_BYTES..=expected).contains(&bytes)
+            || (behaviour == Behaviour::Outage && mean.is_null()),
         "reports the mean {mean}"
     );
     ensure!(

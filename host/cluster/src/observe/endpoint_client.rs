@@ -24,6 +24,7 @@ use tokio::{
 };
 use tokio_rustls::TlsConnector;
 use tower::Service as _;
+use tracing::{Dispatch, instrument::WithSubscriber as _};
 
 use super::{
     Address, EndpointSpec, ObjectName, Verification,
@@ -177,7 +178,9 @@ impl EndpointClient {
     ) -> Result<StreamedResponse, ApiFailure> {
         let sender = match self.tls.clone().transpose().map_err(failed)? {
             Some((tls, name)) => {
-                handshake(tls.connect(name, stream).await.map_err(tls_failure)?).await
+                // Without verification, kube would log a warning for every scrape.
+                let connect = tls.connect(name, stream).with_subscriber(Dispatch::none());
+                handshake(connect.await.map_err(tls_failure)?).await
             }
             None => handshake(stream).await,
         };

@@ -62,6 +62,7 @@ impl EndpointPoller {
         let instances = scrapes.into_iter().map(|(replica, scrape)| {
             let mut history = histories.remove(&replica.name).unwrap_or_default();
             let is_leader = scrape.as_ref().ok().and_then(|scrape| scrape.is_leader);
+            let age = scrape.as_ref().ok().and_then(Scrape::process_age);
             let mut events = Vec::new();
             let reading = scrape.and_then(|scrape| history.add(scrape, first_poll, &mut events));
             self.histories.insert(replica.name.clone(), history);
@@ -78,6 +79,7 @@ impl EndpointPoller {
             };
             Instance {
                 is_leader,
+                age,
                 ..instance
             }
         });

@@ -80,6 +80,10 @@ impl Scrape {
         }
     }
 
+    pub(super) fn process_age(&self) -> Option<f64> {
+        Some(self.time - self.start_time?)
+    }
+
     pub(super) fn record(&mut self, selectors: &[MetricSelector], sample: &Sample<'_>) {
         let Sample { name, value, .. } = *sample;
         match name {

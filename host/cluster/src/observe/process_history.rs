@@ -33,9 +33,7 @@ impl ProcessHistory {
         events: &mut Vec<(Instant, InstanceEvent)>,
     ) -> Result<Reading, String> {
         let at = scrape.at;
-        let age = scrape
-            .start_time
-            .map(|start| (scrape.time - start).max(MIN_AGE_SECONDS));
+        let age = scrape.process_age().map(|age| age.max(MIN_AGE_SECONDS));
         let observed_seconds = (at - first_poll).as_secs_f64();
         let started = age
             .filter(|age| *age < observed_seconds)

@@ -19,6 +19,8 @@ pub struct Instance {
     pub memory_limit: Option<f64>,
     /// `None` without leader election.
     pub is_leader: Option<bool>,
+    /// The age of the process, in seconds.
+    pub age: Option<f64>,
     /// The restarts and OOM kills since the previous round.
     pub events: Vec<(Instant, InstanceEvent)>,
 }
@@ -67,6 +69,7 @@ impl Instance {
             cpu_limit: None,
             memory_limit: None,
             is_leader: None,
+            age: None,
             events: Vec::new(),
         }
     }

@@ -85,7 +85,8 @@ impl Controller {
             (MAX_UNSAMPLED_NS..self.interval_ns).contains(&(run::now_ns() - start_ns));
         let mut observed = self.observer.finish(Some(objects.unwrap_or(0)));
         let measures = &mut observed.measures;
-        if highest(measures, "component_leader", None).is_some_and(|leader| leader.value == 0.0) {
+        let leader = highest(measures, "component_leader", None);
+        if leader.is_some_and(|leader| leader.value == 0.0 || is_bound(leader)) {
             let message = "the scrapes reached a standby replica (leader_election_master_status is 0), so the controller's metrics are omitted; use `metrics.service` to include the leader";
             observed.warnings.insert(0, message.to_owned());
             measures.retain(|measure| measure.name == "component_instances");
