@@ -98,11 +98,14 @@ const COMPLETED_RUN: &[Feature] = &[
     Feature {
         name: "a window",
         except: &[Kind::Search, Kind::Operator],
-        // The three failed requests are at most 7.5% of the run.
+        // The failed requests are at most 7.5% of the run. Each runner of a group sends the whole load.
         configure: |test| {
             test.add_threshold(json!("errors ratio < 10%"));
             test.add_threshold(json!({"expression": "errors ratio < 11%", "window": "1s"}));
-            test.faults.push("respond=500:get:nodes:3");
+            test.faults.push(match test.kind {
+                Kind::RunnerGroup => "respond=500:get:nodes:6",
+                _ => "respond=500:get:nodes:3",
+            });
         },
         has_effect: |run| {
             run.has_failed("< 11%")
