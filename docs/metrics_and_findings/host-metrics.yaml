@@ -199,8 +199,10 @@
   by: [host]
   notes: |
     The statistic of a threshold selects the label `statistic`. The label `bound="at-least"` marks an incomplete value,
-    which cannot pass an upper bound. A peak is incomplete after any gap, restart or OOM kill. A mean or a sum is
-    incomplete if gaps cover the start, the end or 5% of the run, or if a scraped process restarted.
+    which cannot pass an upper bound. All values are incomplete if a gap covers the start or the end of the run. A peak is
+    also incomplete after an OOM kill, or if a sample is more than 1.8 s late. The mean of a gauge is incomplete if gaps
+    cover 5% of the run. Counters bridge such gaps, unless an instance ended or the endpoint has no process metrics. They
+    are incomplete if a scraped process restarted.
 
     The readings of a kubelet do not coincide with the start and the end of a run. CPU time in those two intervals is
     estimated from their own rate and the rate in between. A deleted pod loses the CPU time after its last reading.
@@ -222,7 +224,7 @@
     - {name: component_oom_kills, unit: count, labels: [component, bound], meaning: "Containers that ran out of memory. Reported only for `pods`."}
     - {name: component_instances, unit: count, labels: [component], meaning: "Largest number of concurrent instances."}
     - {name: component_resolution, unit: seconds, labels: [component], meaning: "Longest time between two readings, apart from gaps. A shorter peak can be missed."}
-    - {name: component_leader, unit: count, labels: [component, instance], meaning: "1 if the instance was the elected leader at some time, and 0 for a standby."}
+    - {name: component_leader, unit: count, labels: [component, instance, bound], meaning: "1 if the instance was the elected leader at some time, and 0 for a standby. `bound` is `at-most` if an unobserved replica was the leader for part of the run."}
     - {name: component_metric, unit: varies, labels: [component, metric, statistic, bound], meaning: "An entry of `metrics`, with the labels of its selector, summed over series and instances. A gauge has `mean` and `max`; a counter `count`, `rate` and its peak rate `max`; a histogram `count`, `mean`, `p50`, `p90` and `p99`."}
 
 - title: Merged reports

@@ -7,6 +7,7 @@ use super::recorder::Recorder;
 
 /// Means and sums remain valid with gaps of up to this share of the period.
 const MAX_GAP_RATIO: f64 = 0.05;
+pub(super) const LATE_BASELINE: &str = "the first scrape was late";
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Gaps {

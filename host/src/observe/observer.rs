@@ -21,7 +21,7 @@ use tokio::{
     time::timeout,
 };
 
-use super::{Observed, Work, pprof, recorder::Recorder};
+use super::{Observed, Work, gaps::LATE_BASELINE, pprof, recorder::Recorder};
 use crate::process::{blocking_runtime::BlockingRuntime, shutdown};
 
 /// A period starts without the baseline of a component that takes longer.
@@ -47,7 +47,8 @@ struct Component {
     poll_now: Notify,
 }
 
-/// Records all components until it is dropped.
+/// Records all components until its last clone is dropped.
+#[derive(Clone)]
 pub struct Period {
     observer: Observer,
     recorders: Arc<[Arc<Mutex<Recorder>>]>,
@@ -109,22 +110,17 @@ impl Observer {
             .collect()
     }
 
-    /// Polls the baseline of a new period.
+    /// Starts a period, and waits for its baseline.
     pub async fn open(&self) -> Period {
+        let period = self.start_period();
+        period.wait_for_baseline().await;
+        period
+    }
+
+    pub fn start_period(&self) -> Period {
         let now = Instant::now();
-        let period = self.subscribe(
-            self.components
-                .iter()
-                .map(|component| Recorder::new(Arc::clone(&component.spec), now)),
-        );
-        period
-            .wait_until(
-                Recorder::has_baseline,
-                BASELINE_TIMEOUT,
-                "the first scrape was late",
-            )
-            .await;
-        period
+        let specs = self.components.iter().map(|component| &component.spec);
+        self.subscribe(specs.map(|spec| Recorder::new(Arc::clone(spec), now)))
     }
 
     fn subscribe(&self, mut recorders: impl Iterator<Item = Recorder>) -> Period {
@@ -144,6 +140,11 @@ impl Observer {
 }
 
 impl Period {
+    pub async fn wait_for_baseline(&self) {
+        self.wait_until(Recorder::has_baseline, BASELINE_TIMEOUT, LATE_BASELINE)
+            .await;
+    }
+
     /// Returns the latest error of each component that had one.
     pub fn failures(&self) -> Vec<String> {
         self.recorders

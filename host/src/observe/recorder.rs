@@ -14,7 +14,7 @@ use kperf_cluster::{
 
 use super::{
     accumulator::{Counter, Increase, Samples},
-    gaps::Gaps,
+    gaps::{Gaps, LATE_BASELINE},
     instance_record::{self, InstanceRecord},
 };
 
@@ -95,10 +95,12 @@ impl Recorder {
 
     /// Returns a copy that finishes once it has the values at `end`.
     pub(super) fn until(&self, end: Instant) -> Self {
-        Self {
-            end: Some(end),
-            ..self.clone()
+        let mut copy = self.clone();
+        copy.end = Some(end);
+        if !self.has_baseline() {
+            copy.gaps.miss_boundary(LATE_BASELINE);
         }
+        copy
     }
 
     pub(super) fn has_baseline(&self) -> bool {

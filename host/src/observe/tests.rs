@@ -322,3 +322,12 @@ fn total_does_not_dip_while_a_recovered_kubelet_repeats_its_values() {
         assert_eq!(exact(&observed, "component_memory", "max"), peak);
     }
 }
+
+#[test]
+fn period_that_ends_before_its_baseline_has_a_warning() {
+    let mut pods = Pods::new();
+    pods.recorder = pods.recorder.until(pods.instant(START + 1));
+    pods.add(START + 2, vec![pods.pod("a", START + 2, 0.1, 50.0)]);
+    let message = &pods.results().findings[0].message;
+    assert!(message.contains("the first scrape was late"), "{message}");
+}

@@ -52,7 +52,10 @@ impl Observation {
     /// Starts the measured period.
     pub async fn begin(&self, thresholds: &LiveThresholds) {
         *self.profilers.lock() = self.observer.profile(&self.pprof_directory, &self.end);
-        let period = self.observer.open().await;
+        let period = self.observer.start_period();
+        // Runners do not wait for the baseline, so their run may end first.
+        *self.period.lock() = Some(period.clone());
+        period.wait_for_baseline().await;
         // The user may prefer to stop a long run now.
         for failure in period.failures() {
             terminal::print_message(&format!(
@@ -64,7 +67,6 @@ impl Observation {
         period.on_round(move |metrics| {
             let _ = thresholds.observe_components(metrics, None, start.elapsed());
         });
-        *self.period.lock() = Some(period);
     }
 }
 
