@@ -253,3 +253,33 @@ fn exporters_write_component_metrics_and_no_timeline_file() {
         );
     }
 }
+
+#[test]
+fn results_of_plugins_with_similar_names_keep_their_meaning() {
+    let kperf = kperf!();
+    write_loads(&kperf, 1);
+    run(&kperf, RUN, &["--output=json=r.json"]).assert_exit_code(0);
+    let mut report = kperf.json("r.json");
+    let times = report["overall"]["response_time"].clone();
+    report["distributions"] =
+        json!([{"name": "component_cpu", "labels": {}, "times": times, "missing": 0}]);
+    report["metrics"] =
+        json!([{"name": "component_up", "labels": {"component": "a"}, "value": 1, "unit": ""}]);
+    report["documents"] = json!([{"name": "timeline", "labels": {}, "text": "[]"}]);
+    kperf.write("r.json", &report.to_string());
+
+    run(
+        &kperf,
+        "merge r.json --output json=m.json",
+        &["--threshold=component_cpu max < 5m"],
+    );
+    assert_eq!(kperf.json("m.json")["thresholds"][0]["limit"], 300.0);
+    run(
+        &kperf,
+        "report r.json --output perf-data=perf/ --output perfscale-audit=a.json",
+        &[],
+    );
+    assert_eq!(kperf.json("a.json")["Values"]["component_up"]["value"], 1.0);
+    let mut files = fs::read_dir(kperf.path("perf")).unwrap().flatten();
+    assert!(files.any(|file| file.file_name().to_string_lossy().contains("timeline")));
+}

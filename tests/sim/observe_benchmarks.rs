@@ -144,17 +144,41 @@ fn operator_file_alone_cannot_send_a_token_to_a_url() {
 }
 
 #[test]
+fn preview_omits_the_query_of_the_controller() {
+    let endpoint = MetricsEndpoint::planted(0.1, MIB);
+    let file = operator(&json!({"url": format!("{}?t=swordfish", endpoint.url())}));
+    let (text, report) = run(&["run", "--dry-run"], &file, 0);
+    assert!(text.contains(&endpoint.url()), "{text}");
+    assert!(!format!("{text}{report}").contains("swordfish"), "{text}");
+}
+
+#[test]
+fn load_of_an_incident_cannot_limit_a_component() {
+    let endpoint = MetricsEndpoint::planted(0.1, MIB);
+    let requests = &profile()["specs"][0]["requests"];
+    let file = json!({
+        "incident": "test",
+        "observe": [{"name": "x", "url": endpoint.url()}],
+        "loads": [{"name": "a", "rate": 5, "requests": requests, "thresholds": ["component_cpu max < 1"]}],
+        "disruptions": [{"name": "b", "rate": 5, "requests": requests}],
+    });
+    let (text, _) = run(&["run", "--dry-run"], &file, 2);
+    assert!(text.contains("to the top-level `thresholds`"), "{text}");
+}
+
+#[test]
 fn third_party_benchmark_observes_only_what_it_may_fetch() {
     let (plugin, endpoint) = (scripted("benchmark"), MetricsEndpoint::planted(0.1, 4096));
     let url = endpoint.url();
     let https_url = url.replace("http:", "https:");
     let steps = [
         json!({"name": "x", "url": url}),
-        json!({"name": "x", "url": format!("{url}?more")}),
+        json!({"name": "x", "url": format!("{url}?services")}),
         json!({"name": "x", "url": url, "serviceAccount": "default/default"}),
         json!({"name": "x", "service": "default/metrics:80"}),
         json!({"name": "x", "pods": {"namespace": "default"}}),
         json!({"name": "x", "url": https_url, "tls": {"caFile": "f.yaml"}}),
+        json!({"name": "x", "url": https_url, "tls": {"insecureSkipVerify": true}}),
     ]
     .map(|component| json!({"op": "observe", "component": component}));
     let command = [
@@ -163,12 +187,16 @@ fn third_party_benchmark_observes_only_what_it_may_fetch() {
         plugin.to_str().unwrap(),
         "--allow-url",
         &url,
+        "--allow-url",
+        &https_url,
         "--config",
     ];
     let (text, _) = run(&command, &json!({"steps": steps}), 0);
     for (result, count) in [
         ("OK 4096 bytes", 1),
-        ("ERR denied", 3),
+        ("ERR denied", 4),
+        // A denied query does not become a secret.
+        ("[redacted]", 0),
         // With --sim, a missing grant is only reported.
         ("needs --grant 'get:services/proxy@default'", 1),
         ("ERR invalid-config", 1),

@@ -239,7 +239,14 @@ impl ThresholdSpec {
     }
 
     fn evaluate_with(&self, report: &Report, failures: Failures) -> Threshold {
-        self.evaluate_values(self.measurements(report), report, failures)
+        let values = self.measurements(report);
+        // For a plugin's latency with the name of a component's metric, `m` stands for minutes.
+        if self.unit == Unit::Cores && !values.is_empty() {
+            let mut spec = self.clone();
+            (spec.limit, spec.unit) = (self.limit * 1e3 * 60.0, Unit::Seconds);
+            return spec.evaluate_values(values, report, failures);
+        }
+        self.evaluate_values(values, report, failures)
     }
 
     fn evaluate_values(

@@ -59,6 +59,10 @@ pub struct EndpointClient {
 
 impl EndpointClient {
     pub fn new(cluster: &Cluster, spec: &EndpointSpec) -> Self {
+        // An endpoint may quote the request in an error.
+        if let Some((_, query)) = spec.path.split_once('?') {
+            kperf_engine::request::redaction::register_secret(query);
+        }
         Self {
             cluster: cluster.clone(),
             spec: Arc::new(spec.clone()),

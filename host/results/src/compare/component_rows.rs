@@ -2,10 +2,10 @@
 
 use kperf_formats::report_names::MetricName;
 use kperf_report::{Metric, Report};
-use run_result::{named, names::metric};
+use run_result::{component, named, names::metric};
 
 use super::Measure;
-use crate::{component_metrics::component_of, terminal_summary::number_format};
+use crate::component_metrics::component_of;
 
 /// The labels of values that describe only one step of a search, or one of several merged runs.
 const PARTIAL: [&str; 3] = ["part", "runner", "of_runners"];
@@ -36,11 +36,8 @@ fn describe(metric: &Metric) -> Option<(String, Measure)> {
         metric::COMPONENT_MEMORY_PER_OBJECT => ("per-object memory".to_owned(), Measure::Size),
         // The buckets of a histogram are too coarse to compare percentiles.
         metric::COMPONENT_METRIC if matches!(&*statistic, "mean" | "peak" | "rate") => {
-            let mut labels = metric.labels.clone();
-            let name = labels.remove("metric")?;
-            labels.retain(|key, _| !matches!(&**key, "component" | "statistic" | "bound"));
-            let labels = number_format::labels(&labels);
-            (format!("{name}{labels} {statistic}"), Measure::Value)
+            let selector = component::selector(&metric.labels)?;
+            (format!("{selector} {statistic}"), Measure::Value)
         }
         _ => return None,
     })

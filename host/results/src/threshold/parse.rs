@@ -395,7 +395,7 @@ impl<'a> Parser<'a> {
             && statistic != Statistic::Value;
         // Divide by a power of ten, so that `100ms` is exactly equal to a measured 100 000 000 ns.
         let (limit, unit) = match (unit, go_duration::unit_ns(unit)) {
-            ("m", _) if is_cores => (number / 1e3, Unit::Plain),
+            ("m", _) if is_cores => (number / 1e3, Unit::Cores),
             (_, Some(ns @ ..1_000_000_000)) => (number / (1e9 / ns as f64), Unit::Seconds),
             (_, Some(ns)) => (number * (ns as f64 / 1e9), Unit::Seconds),
             ("", _) => (number, Unit::Plain),

@@ -10,6 +10,8 @@ pub(super) enum Unit {
     Bytes,
     /// A number without a unit.
     Plain,
+    /// A limit on CPU usage that was written with `m`.
+    Cores,
 }
 
 impl Unit {
@@ -18,7 +20,7 @@ impl Unit {
     pub(super) fn convert(self, measured: &Measurement) -> Option<Measurement> {
         let unit = match self {
             Self::Plain => measured.unit.as_str(),
-            Self::Seconds | Self::Ratio | Self::Bytes => self.as_str(),
+            Self::Seconds | Self::Ratio | Self::Bytes | Self::Cores => self.as_str(),
         };
         Some(Measurement {
             value: measured.value / self.divisor_for(&measured.unit)?,
@@ -32,6 +34,7 @@ impl Unit {
             (Self::Plain, _)
             | (Self::Seconds, "seconds" | "s")
             | (Self::Ratio, "ratio")
+            | (Self::Cores, "cores")
             | (Self::Bytes, "bytes") => Some(1.0),
             (Self::Ratio, "percent" | "%") => Some(100.0),
             (Self::Seconds, "milliseconds" | "ms") => Some(1e3),
@@ -48,6 +51,7 @@ impl Unit {
             Self::Seconds => "seconds",
             Self::Ratio => "ratio",
             Self::Bytes => "bytes",
+            Self::Cores => "cores",
             Self::Plain => "",
         }
     }

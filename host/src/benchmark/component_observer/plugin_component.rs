@@ -2,7 +2,7 @@
 
 use kperf_cluster::{
     RawRequest,
-    observe::{Address, ComponentSpec, EndpointSpec, Source, Verification},
+    observe::{Address, ComponentSpec, Source, Verification},
 };
 use kperf_runtime::{Failure, failure};
 use serde_json::Value;
@@ -59,8 +59,8 @@ pub(super) fn resolve(host: &Host, entry: &str) -> Result<Vec<ComponentSpec>, Fa
     )
     .map_err(|error| invalid("", error))?;
     for spec in &components.specs {
-        match anonymous_endpoint(spec) {
-            Some(endpoint) => authorize(host, endpoint)?,
+        match authorize_as_fetch(host, spec) {
+            Some(result) => result?,
             None if benchmark.is_builtin => host.declared.lock().components.push(spec.clone()),
             None => {
                 return Err(failure(
@@ -78,49 +78,36 @@ pub(super) fn resolve(host: &Host, entry: &str) -> Result<Vec<ComponentSpec>, Fa
     Ok(components.specs)
 }
 
-/// Returns the endpoint if `call.fetch` or `call.fetch-url` could get it too.
-fn anonymous_endpoint(spec: &ComponentSpec) -> Option<&EndpointSpec> {
-    let Source::Endpoint(endpoint) = &spec.source else {
-        return None;
+/// Applies the rules of `call.fetch` or `call.fetch-url`. Returns `None` if neither could send the requests.
+fn authorize_as_fetch(host: &Host, spec: &ComponentSpec) -> Option<Result<(), Failure>> {
+    let endpoint = match &spec.source {
+        Source::Endpoint(endpoint) if endpoint.service_account.is_none() => endpoint,
+        _ => return None,
     };
-    let is_plain = matches!(
-        (&endpoint.address, &endpoint.tls),
-        (
-            Address::Host(_) | Address::Service { .. } | Address::Pod { .. },
-            None | Some(Verification::Skip)
-        ) | (
-            Address::Host(_),
-            Some(Verification::Verify {
-                ca: None,
-                server_name: None
-            })
-        )
-    );
-    (is_plain && endpoint.service_account.is_none()).then_some(endpoint)
-}
-
-fn authorize(host: &Host, endpoint: &EndpointSpec) -> Result<(), Failure> {
     let path = &endpoint.path;
-    let (resource, object) = match &endpoint.address {
-        Address::Host(authority) => {
+    let (resource, object) = match (&endpoint.address, &endpoint.tls) {
+        (
+            Address::Host(authority),
+            None
+            | Some(Verification::Verify {
+                ca: None,
+                server_name: None,
+            }),
+        ) => {
             let scheme = endpoint.tls.as_ref().map_or("http", |_| "https");
-            return UrlFetch::authorized_uri(
-                &format!("{scheme}://{authority}{path}"),
-                &host.benchmark,
-            )
-            .map(drop);
+            let url = format!("{scheme}://{authority}{path}");
+            return Some(UrlFetch::authorized_uri(&url, &host.benchmark).map(drop));
         }
-        Address::Service { name, .. } => ("services", name),
-        Address::Pod { name, .. } => ("pods", name),
-        Address::Pods { .. } => return Err(failure("denied", "no grant covers `pods`")),
+        (Address::Service { name, .. }, None | Some(Verification::Skip)) => ("services", name),
+        (Address::Pod { name, .. }, None | Some(Verification::Skip)) => ("pods", name),
+        _ => return None,
     };
     let path = format!(
         "/api/v1/namespaces/{}/{resource}/{}/proxy{path}",
         object.namespace, object.name
     );
-    host.session
-        .authorize_raw(&RawRequest::Get(path))
-        .map_err(to_plugin_failure)
+    let result = host.session.authorize_raw(&RawRequest::Get(path));
+    Some(result.map_err(to_plugin_failure))
 }
 
 fn invalid(key: &str, message: impl std::fmt::Display) -> Failure {

@@ -3,6 +3,7 @@
 use std::net::Ipv6Addr;
 
 use kperf_sdk::benchmark::prelude::*;
+use thresholds::is_on_components;
 
 use crate::{
     config::{DisruptionKind, Incident},
@@ -25,6 +26,10 @@ pub(crate) fn check(incident: &Incident, is_dry_run: bool) -> Result<(), Failure
     let periods = incident.periods;
     for (index, load) in incident.loads.iter().enumerate() {
         let key = format!("{}[{index}]", incident.keys.loads);
+        if load.thresholds.iter().any(|text| is_on_components(text)) {
+            let message = "components are observed during the whole run; move the threshold to the top-level `thresholds`";
+            return Err(Failure::invalid_config(&load.thresholds_key, message));
+        }
         run::judge("", &load.thresholds, None).map_err(at_key(&load.thresholds_key))?;
         let profile = timeline::measured_profile(load, periods).to_string();
         load::validate(&load.name, &profile, 1).map_err(at_key(&key))?;

@@ -60,8 +60,7 @@ pub(crate) fn from_report(report: &report::Report) -> Result<Vec<Summary>, Failu
                 | "kube-burner-alerts"
                 | kperf_formats::finding_subjects::DOCUMENT
                 | run_result::InvalidMeasurement::DOCUMENT
-                | run_result::time_series::DOCUMENT_NAME
-        )
+        ) && run_result::time_series::Timeline::from_document(document).is_none()
     });
     summaries.extend(documents.map(|document| Summary {
         name: document.name.clone(),

@@ -64,7 +64,7 @@ pub(crate) fn from_report(report: &Report) -> Results {
 /// Builds the name of a value. A query can return several series, which get names such as `PATCH-pods-count` and
 /// `Running-phase-count`.
 fn value_name(metric: &Metric) -> String {
-    if metric.name.starts_with("component_") && metric.label("component").is_some() {
+    if run_result::component::covers(metric) {
         let labels = metric.labels.iter().filter(|(key, _)| *key != "bound");
         let values = labels.map(|(_, value)| value.as_str());
         return values.chain([&*metric.name]).collect::<Vec<_>>().join("-");

@@ -36,6 +36,7 @@ const SOURCES: [(&str, Option<&str>); 6] = [
 
 pub(crate) struct Controller {
     observer: Observer,
+    /// Without the query, which may contain a credential.
     pub(crate) address: String,
     interval_ns: u64,
     reads_kubelets: bool,
@@ -52,10 +53,10 @@ impl Controller {
             })?;
         let address = [&metrics.url, &metrics.service, &metrics.pod]
             .into_iter()
-            .find_map(Option::clone);
+            .find_map(|address| address.as_ref()?.split('?').next());
         Ok(Self {
             observer,
-            address: address.unwrap_or_else(|| "its pods".to_owned()),
+            address: address.unwrap_or("its pods").to_owned(),
             interval_ns,
             reads_kubelets: metrics.pods.is_some(),
         })

@@ -258,10 +258,6 @@ impl<'a, 'b> Fields<'a, 'b> {
             self.reject(&["tls"], "requires the scheme https");
         }
         let path = location.path.or(self.parse("path", address::parse_path));
-        // An endpoint may quote the request in an error.
-        if let Some((_, query)) = path.as_ref().and_then(|path| path.split_once('?')) {
-            kperf_engine::request::redaction::register_secret(query);
-        }
         Source::Endpoint(Box::new(EndpointSpec {
             address: location.address,
             path: path.unwrap_or_else(|| "/metrics".to_owned()),
