@@ -17,6 +17,7 @@ fn report() -> Value {
     let metrics = report["metrics"].as_array_mut().unwrap();
     let peak = json!({"statistic": "max", "bound": "at-least"});
     let depth = json!({"metric": "depth", "name": "a", "statistic": "max"});
+    let wait = |statistic| json!({"metric": "wait", "statistic": statistic});
     for (name, value, unit, mut labels) in [
         ("cpu", 0.25, "cores", json!({"statistic": "mean"})),
         ("memory", 300.0 * MIB, "bytes", peak),
@@ -25,6 +26,9 @@ fn report() -> Value {
         ("leader", 1.0, "count", json!({"instance": "pod-12"})),
         ("leader", 0.0, "count", json!({"instance": "pod-11"})),
         ("metric", 7.0, "count", depth),
+        ("metric", 9.0, "count", wait("count")),
+        ("metric", 1.0, "seconds", wait("mean")),
+        ("instances", 12.0, "count", json!({})),
     ] {
         labels["component"] = json!(NAME);
         let name = format!("component_{name}");
@@ -40,6 +44,11 @@ fn report() -> Value {
         let labels = json!({"component": NAME, "instance": format!("pod-{pod}")});
         json!({"name": "component_instance_memory", "labels": labels, "unit": "bytes", "limit": 16.0 * MIB, "points": points})
     });
+    let points = [0.0, 10.0].map(|at| [start + at, start + at + 10.0, 1.0, 1.0]);
+    let labels = json!({"component": NAME, "metric": "wait"});
+    let series = series.chain([
+        json!({"name": "component_metric", "labels": labels, "unit": "seconds", "points": points}),
+    ]);
     let event =
         json!({"at": start + 30.0, "kind": "oom-kill", "component": NAME, "instance": "pod-12"});
     let timeline = json!({"series": Vec::from_iter(series), "events": [event]});
@@ -76,14 +85,14 @@ fn tables_show_each_value_once_and_mark_lower_bounds() {
     assert_contains(
         &summary,
         &[
-            "<b>hook 0.250 - - ≥ 300 MiB 2.00 ms",
+            "<b>hook 0.250 - - ≥ 300 MiB 2.00 ms sum of 12",
             r#"depth{name="a"} max 7"#,
         ],
     );
     assert!(summary.lines().all(|line| line.chars().count() <= 80));
     assert_contains(
         &markdown,
-        &["| `<b>hook` | 0.25 cores | ≥ 300 MiB | 2.00 ms | 15.0 s |"],
+        &["| `<b>hook` | 0.25 cores | ≥ 300 MiB | 2.00 ms | 12 | 15.0 s |"],
     );
     assert_contains(&page, &["<td>&lt;b&gt;hook</td>", ">≥ 300 MiB</td>"]);
     assert!(!page.contains(NAME), "{page}");
@@ -114,5 +123,6 @@ fn charts_show_peaks_gaps_limits_events_and_the_leader() {
             "Only the top 8 series",
         ],
     );
+    assert_eq!(page.matches("means between two scrapes").count(), 1);
     assert!(!page.contains("pod-4"), "{page}");
 }

@@ -173,7 +173,7 @@ fn third_party_benchmark_observes_only_what_it_may_fetch() {
     let https_url = url.replace("http:", "https:");
     let steps = [
         json!({"name": "x", "url": url}),
-        json!({"name": "x", "url": format!("{url}?services")}),
+        json!({"name": "x", "url": format!("{url}?requested")}),
         json!({"name": "x", "url": url, "serviceAccount": "default/default"}),
         json!({"name": "x", "service": "default/metrics:80"}),
         json!({"name": "x", "pods": {"namespace": "default"}}),
@@ -195,8 +195,8 @@ fn third_party_benchmark_observes_only_what_it_may_fetch() {
     for (result, count) in [
         ("OK 4096 bytes", 1),
         ("ERR denied", 4),
-        // A denied query does not become a secret.
-        ("[redacted]", 0),
+        // The denied query did not become a secret.
+        ("could not find the requested resource", 1),
         // With --sim, a missing grant is only reported.
         ("needs --grant 'get:services/proxy@default'", 1),
         ("ERR invalid-config", 1),

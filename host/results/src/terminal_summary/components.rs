@@ -32,7 +32,12 @@ pub(super) fn write(report: &Report, out: &mut Layout) {
             Some(metric) => format_with_bound(metric, format_value),
             None => NO_VALUE.to_owned(),
         };
-        Row::new(component.title(), columns.map(cell))
+        let mut row = Row::new(component.title(), columns.map(cell));
+        let instances = component.metric(metric::COMPONENT_INSTANCES, None);
+        if let Some(instances) = instances.filter(|instances| instances.value > 1.0) {
+            row.remark = format!("sum of {}", instances.value);
+        }
+        row
     });
     let headers = columns.map(|(header, ..)| header);
     out.limited_table(Table::new("Components", &headers, rows), MAX_ROWS);

@@ -120,6 +120,9 @@ fn chart(
     let mut chart = Chart::new(title, axis.clone(), axis_unit(group[0]), lines.collect());
 
     let mut notes = vec![resolution_note(group, components)];
+    if is_histogram(group[0], components) {
+        notes.push("The values are the means between two scrapes.".to_owned());
+    }
     let query_series =
         run_result::named(report, &group[0].name).filter(|metric| metric.label("at").is_none());
     if is_truncated || components.is_empty() && query_series.count() > named.len() {
@@ -138,6 +141,15 @@ fn chart(
     }
     chart.notes.push(notes.join(" "));
     chart
+}
+
+fn is_histogram(series: &TimeSeries, components: &[&Component<'_>]) -> bool {
+    let selector = component::selector(&series.labels);
+    components
+        .iter()
+        .flat_map(|component| component.named_metrics())
+        .filter(|(name, _)| selector.as_ref() == Some(name))
+        .any(|(_, [count, _rate, mean, ..])| count.is_some() && mean.is_some())
 }
 
 /// Series with the same name, such as those of consecutive search steps, form one line.
