@@ -34,6 +34,8 @@ const MAX_STEADY_GAP_RATIO: f64 = 0.5;
 const MIN_DELAYED_SHARE: f64 = 0.25;
 const MIN_QUARTILE_RATIO: f64 = 0.75;
 const MIN_ROUND_TRIPS: f64 = 3.0;
+/// Competition for cores adds at most this many times as much outside the server's timer as within it.
+const MAX_UNTIMED_RATIO: f64 = 3.0;
 /// A load is higher than its baseline if its rate grew by this factor.
 const MIN_RATE_GROWTH: f64 = 1.02;
 /// A load generator thread is saturated if it uses or waits for this fraction of a core.
@@ -81,8 +83,8 @@ pub(super) enum Ambiguity {
     ForeignRequests,
     /// Requests were held up in bursts outside the server's timer.
     IntermittentDelay,
-    /// The time outside the server's timer grew, but the server was as short of CPU in the baseline.
-    UnchangedPressure,
+    /// The time outside the server's timer grew by more than the server's shortage of CPU explains.
+    WeakPressure,
 }
 
 #[derive(Debug)]
@@ -294,6 +296,26 @@ impl<'a> Breakdown<'a> {
         if is_constant { low * share } else { 0.0 }
     }
 
+    /// Returns the longest wait for a CPU that the evidence supports. An unchanged signal explains only the baseline's
+    /// wait, and a server that competes for cores becomes slower within its timer too.
+    fn max_explained_wait(&self, times: &ComponentTimes) -> f64 {
+        let timed =
+            |times: &ComponentTimes| times.get(Component::ApiServer) + times.get(Component::Etcd);
+        let (wait_before, timed_before) = self.baseline.map_or((0.0, 0.0), |baseline| {
+            (
+                baseline.cpu_wait,
+                timed(&baseline.times) - baseline.cpu_wait,
+            )
+        });
+        match self.pressure {
+            None => wait_before,
+            Some(Pressure::CoresShared { .. } | Pressure::SchedulingLatency(_)) => {
+                wait_before + (timed(times) - timed_before).max(0.0) * MAX_UNTIMED_RATIO
+            }
+            Some(_) => f64::INFINITY,
+        }
+    }
+
     /// Decides how much of the time outside the server's timer is really `network`. The timer starts only once the server
     /// has a CPU to read the request, so the wait of a starved or paused server is outside it too. Returns the wait
     /// for a CPU.
@@ -313,18 +335,17 @@ impl<'a> Breakdown<'a> {
             floor -= times.get(Component::Webhook) + times.get(Component::Etcd);
         }
         let variable = (outside - floor.max(0.0)).max(0.0);
-        let max_wait = |pressure: Option<Pressure>| match pressure {
+        let max_wait = match pressure {
             Some(_) if is_direct => f64::INFINITY,
             _ => pressure.map_or(0.0, Pressure::max_delay),
         };
-        let possible = times.take(Component::Network, variable.min(max_wait(pressure)));
-        // An unchanged signal explains only as much as it did in the baseline.
-        let cpu_wait = match self.baseline.filter(|_| !is_direct) {
-            Some(baseline) => possible.min(baseline.cpu_wait.max(max_wait(self.pressure))),
-            None => possible,
+        let possible = times.take(Component::Network, variable.min(max_wait));
+        let cpu_wait = match is_direct {
+            true => possible,
+            false => possible.min(self.max_explained_wait(times)),
         };
         times.add(Component::ApiServer, cpu_wait);
-        self.leave_unattributed(times, possible - cpu_wait, Ambiguity::UnchangedPressure);
+        self.leave_unattributed(times, possible - cpu_wait, Ambiguity::WeakPressure);
         let gap = self
             .load
             .max_metric(metric::LONGEST_GAP)

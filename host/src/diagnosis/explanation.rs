@@ -304,8 +304,8 @@ impl Diagnosis<'_> {
             (Some(Ambiguity::ForeignRequests), _) => {
                 "other clients sent many requests of the same type, which the server's metrics do not separate".to_owned()
             }
-            (Some(Ambiguity::UnchangedPressure), _) => {
-                "the server was short of CPU in the baseline too, so the time outside its own timer may be the network or the wait for a CPU".to_owned()
+            (Some(Ambiguity::WeakPressure), _) => {
+                "the time outside the server's own timer may be the network, or the wait of a busy server for a CPU".to_owned()
             }
             (Some(Ambiguity::IntermittentDelay), _) => {
                 "requests were held up intermittently outside the server's own timer, by a paused server or by interrupted connections".to_owned()

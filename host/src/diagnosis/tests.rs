@@ -667,6 +667,16 @@ fn time_that_was_unattributed_in_the_baseline_is_not_growth() {
 }
 
 #[test]
+fn scheduling_latency_explains_a_wait_only_if_the_server_became_slower() {
+    let bursts = phase("GET", |index| 5.0 + f64::from(index % 20) * 50.0, 0.0);
+    for (own, cause) in [(2.0, None), (202.0, Some(ApiServer))] {
+        let mut server = gets(Planted { own, ..HEALTHY });
+        server.0.scheduler_latency = Buckets::from_counts([("0.1", 100.0), ("+Inf", 100.0)]);
+        diagnose(&[server], &[&bursts]).assert(cause, &[(cause.unwrap_or(Unattributed), 475.0)]);
+    }
+}
+
+#[test]
 fn new_etcd_operations_count_as_etcd() {
     for (verb, operation, cause) in [
         ("GET", "getCurrentResourceVersion", Etcd),
