@@ -58,7 +58,7 @@ impl Observation {
         period.wait_for_baseline().await;
         // The user may prefer to stop a long run now.
         for failure in period.failures() {
-            terminal::print_message(&format!(
+            terminal::print_message(format!(
                 "cannot observe a component yet: {}",
                 kperf_text::line(&failure)
             ));

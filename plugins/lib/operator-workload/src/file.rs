@@ -194,10 +194,7 @@ impl Ready {
                 if condition.is_empty() || condition.contains([']', '=']) =>
             {
                 let message = "expected the type of a condition, such as Ready";
-                Err(Failure::invalid_config(
-                    &format!("{key}.condition"),
-                    message,
-                ))
+                Err(Failure::invalid_config(format!("{key}.condition"), message))
             }
             (Some(condition), None, None) => Ok(Readiness::Condition(condition.clone())),
             (None, Some(path), value) => {
