@@ -5,6 +5,7 @@
 //! | module | responsibility |
 //! | --- | --- |
 //! | [`cli`] | the only module that knows flags; each command turns its flags into one library call |
+//! | [`experiment`] | runs the variants of a test repeatedly, and tabulates stored reports |
 //! | [`plan`] | resolves files, variables and flags to one description of a run |
 //! | [`plugin_checks`] | the checks of `plugin test` |
 //! | [`benchmark`] | host services for benchmark plugins |
@@ -31,6 +32,7 @@
 pub mod benchmark;
 pub mod cli;
 mod diagnosis;
+pub mod experiment;
 mod http_client;
 pub mod input;
 pub mod load_driver;

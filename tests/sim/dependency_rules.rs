@@ -196,6 +196,7 @@ const LAYERS: [(&str, &[&str]); 2] = [
         "src",
         &[
             "cli",
+            "experiment",
             "plan",
             "plugin_checks",
             "benchmark",

@@ -1,0 +1,4 @@
+//! Experiments: runs every variant of a test repeatedly, and tabulates the reports.
+
+pub mod journal;
+pub mod schedule;

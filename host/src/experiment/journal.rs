@@ -1,0 +1,195 @@
+//! The journal of an experiment: a header line, then one line for each change of a run's state.
+//!
+//! Lines are only appended, so the journal survives a SIGKILL at any moment.
+
+use std::{
+    collections::BTreeMap,
+    fs::{File, TryLockError},
+    io::Write as _,
+    path::{Path, PathBuf},
+};
+
+use anyhow::{Context as _, bail, ensure};
+use serde::{Deserialize, Serialize};
+
+pub const SCHEMA: &str = "kperf-host/experiment/v1";
+/// Commands that read all reports of a directory ignore this extension.
+const FILE_NAME: &str = "experiment.jsonl";
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Header {
+    pub schema: String,
+    pub factors: Vec<Factor>,
+    pub seed: u64,
+    pub table: TableOptions,
+    /// The command line, without secrets.
+    pub command: String,
+    pub file_name: Option<String>,
+    /// Without secrets. `None` for a file that only a plugin can parse.
+    pub file_text: Option<String>,
+    /// A digest of each file, plugin and flag that defines the runs.
+    pub inputs: BTreeMap<String, String>,
+    /// In the order of execution.
+    pub runs: Vec<PlannedRun>,
+}
+
+/// A varied name and its values, in the user's order.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Factor {
+    pub name: String,
+    pub levels: Vec<String>,
+}
+
+/// The settings of a table, as written.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct TableOptions {
+    pub columns: Vec<String>,
+    /// `NAME=VALUE`.
+    pub baseline: Option<String>,
+    pub tolerances: Vec<String>,
+    pub fail_on_inconclusive: bool,
+}
+
+impl TableOptions {
+    /// Takes each unset option from `defaults`.
+    #[must_use]
+    pub fn or(self, defaults: Self) -> Self {
+        let list = |own: Vec<String>, default| if own.is_empty() { default } else { own };
+        Self {
+            columns: list(self.columns, defaults.columns),
+            baseline: self.baseline.or(defaults.baseline),
+            tolerances: list(self.tolerances, defaults.tolerances),
+            fail_on_inconclusive: self.fail_on_inconclusive || defaults.fail_on_inconclusive,
+        }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PlannedRun {
+    /// The file name of the report.
+    pub report: String,
+    /// One level of each factor.
+    pub levels: Vec<String>,
+    /// Starts at 1.
+    pub repetition: usize,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct RunState {
+    /// `None` if the run has not started, or was interrupted. Its report is then partial.
+    pub end: Option<RunEnd>,
+    /// The ID of a run whose objects may still exist.
+    pub pending_cleanup: Option<String>,
+    /// Whether the `after` commands have yet to succeed.
+    pub pending_after: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct RunEnd {
+    /// The reason if the run has no report.
+    pub error: Option<String>,
+}
+
+/// The content of a journal.
+#[derive(Debug)]
+pub struct Progress {
+    pub header: Header,
+    /// One state for each of the header's runs.
+    pub states: Vec<RunState>,
+    /// The length without a partly written last line.
+    complete_bytes: usize,
+}
+
+impl Progress {
+    /// Returns `None` if the directory has no journal.
+    pub fn read(directory: &Path) -> anyhow::Result<Option<Self>> {
+        let path = directory.join(FILE_NAME);
+        if !path.is_file() {
+            return Ok(None);
+        }
+        let read = || Self::parse(&std::fs::read(&path)?);
+        read().with_context(|| format!("cannot read {}; without this file, `kperf-host report DIR --by NAME` still tabulates the reports", path.display()))
+    }
+
+    fn parse(bytes: &[u8]) -> anyhow::Result<Option<Self>> {
+        let Some(end) = bytes.iter().rposition(|byte| *byte == b'\n') else {
+            return Ok(None);
+        };
+        let mut lines = bytes.split_at(end).0.split(|byte| *byte == b'\n');
+        let header: Header = serde_json::from_slice(lines.next().unwrap_or_default())?;
+        ensure!(
+            header.schema == SCHEMA,
+            "unsupported schema; expected `{SCHEMA}`"
+        );
+        let is_valid = |run: &PlannedRun| {
+            !run.report.contains('/') && run.levels.len() == header.factors.len()
+        };
+        ensure!(
+            header.runs.iter().all(is_valid),
+            "the list of runs is corrupt"
+        );
+        let mut states = vec![RunState::default(); header.runs.len()];
+        for line in lines {
+            let (index, state): (usize, RunState) = serde_json::from_slice(line)?;
+            *states
+                .get_mut(index)
+                .context("a line refers to an unknown run")? = state;
+        }
+        Ok(Some(Self {
+            header,
+            states,
+            complete_bytes: end + 1,
+        }))
+    }
+}
+
+/// A journal that is open for writing, and locked against other processes.
+pub struct Journal {
+    file: File,
+    path: PathBuf,
+}
+
+impl Journal {
+    /// Creates the journal if it does not exist.
+    pub fn open(directory: &Path) -> anyhow::Result<(Self, Option<Progress>)> {
+        let path = directory.join(FILE_NAME);
+        let file = std::fs::create_dir_all(directory)
+            .and_then(|()| File::options().create(true).append(true).open(&path))
+            .with_context(|| {
+                format!(
+                    "cannot write {}; choose another --results-dir",
+                    path.display()
+                )
+            })?;
+        // Some network file systems have no locks.
+        if let Err(TryLockError::WouldBlock) = file.try_lock() {
+            bail!(
+                "the experiment in {} is still running in another process",
+                directory.display()
+            );
+        }
+        let progress = Progress::read(directory)?;
+        file.set_len(
+            progress
+                .as_ref()
+                .map_or(0, |progress| progress.complete_bytes as u64),
+        )?;
+        Ok((Self { file, path }, progress))
+    }
+
+    pub fn write_header(&self, header: &Header) -> anyhow::Result<()> {
+        self.append(header)
+    }
+
+    pub fn write_state(&self, index: usize, state: &RunState) -> anyhow::Result<()> {
+        self.append(&(index, state))
+    }
+
+    fn append(&self, entry: &impl Serialize) -> anyhow::Result<()> {
+        let line = serde_json::to_string(entry)? + "\n";
+        (&self.file)
+            .write_all(line.as_bytes())
+            .and_then(|()| self.file.sync_data())
+            .with_context(|| format!("cannot write {}", self.path.display()))
+    }
+}
