@@ -3,6 +3,7 @@
 mod breakdown;
 mod comparison;
 pub mod component;
+pub mod experiment;
 mod generator_state;
 mod impact;
 mod invalid_measurement;
