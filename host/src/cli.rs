@@ -38,7 +38,6 @@ mod misplaced_arguments;
 mod namespace_flag;
 pub mod net;
 pub mod node_affinity_flags;
-pub mod node_pool_progress;
 pub mod output_flags;
 pub mod plugin;
 pub mod prometheus_audit;

@@ -10,6 +10,7 @@ mod applied_setup;
 pub mod cleanup;
 mod dry_run;
 mod finish;
+pub mod leftovers;
 mod live_thresholds;
 mod load_test;
 mod observation;

@@ -18,23 +18,19 @@ use kperf_runtime::{
     benchmark::{ProgramEnd, ProgramHandle},
     failure,
 };
-use nix::{
-    sys::signal::{Signal, killpg},
-    unistd::Pid,
-};
+use nix::unistd::Pid;
 use parking_lot::Mutex;
 use tempfile::NamedTempFile;
 use tokio::process::{Child, Command};
 
 use self::watchdog::Watchdog;
-use crate::benchmark::host_state::interrupted;
+use crate::{
+    benchmark::host_state::interrupted,
+    process::programs::{is_installed, terminate},
+};
 
 /// Only this many bytes from the end of a program's output are returned.
 const MAX_OUTPUT_BYTES: u64 = 16 << 10;
-/// Time between SIGTERM and SIGKILL.
-const GRACE_PERIOD: Duration = Duration::from_secs(2);
-/// Interval between checks whether a process group has exited.
-const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 pub(in crate::benchmark) struct Programs {
     /// Program names, matched against the first word of a command.
@@ -159,17 +155,6 @@ impl Programs {
     }
 }
 
-/// Searches for a program as `execvp` does.
-fn is_installed(name: &str) -> bool {
-    if name.contains('/') {
-        return Path::new(name).is_file();
-    }
-    // Without PATH, the C library uses a default search path, which can only be checked by running the program.
-    std::env::var_os("PATH").is_none_or(|path| {
-        std::env::split_paths(&path).any(|directory| directory.join(name).is_file())
-    })
-}
-
 fn expand_variables(command: &[String], expand: bool) -> Vec<String> {
     if !expand {
         return command.to_vec();
@@ -179,31 +164,6 @@ fn expand_variables(command: &[String], expand: bool) -> Vec<String> {
         .iter()
         .map(|word| shellexpand::env_with_context_no_errors(word, value).into_owned())
         .collect()
-}
-
-/// Sends SIGTERM, then SIGKILL to the groups that still exist after the grace period.
-async fn terminate(groups: &[Pid]) {
-    let signal = |signal| {
-        // An error means that the group no longer exists.
-        let alive = groups
-            .iter()
-            .filter(|group| killpg(**group, signal).is_ok());
-        alive.count() > 0
-    };
-    if !signal(Some(Signal::SIGTERM)) {
-        return;
-    }
-    let until_gone = async {
-        while signal(None) {
-            tokio::time::sleep(POLL_INTERVAL).await;
-        }
-    };
-    if tokio::time::timeout(GRACE_PERIOD, until_gone)
-        .await
-        .is_err()
-    {
-        signal(Some(Signal::SIGKILL));
-    }
 }
 
 pub(super) struct Program {

@@ -8,9 +8,9 @@ use crate::{
     cli::{
         TargetArgs,
         cluster_connection::{ClusterConnection, connect_interruptible},
-        node_pool_progress, table,
+        table,
     },
-    output::live_progress::LiveView,
+    output::{live_progress::LiveView, node_pool_progress},
     process::exit_code::{Exit, ExitError, OrExit as _},
 };
 

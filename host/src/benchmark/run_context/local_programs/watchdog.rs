@@ -12,7 +12,7 @@ use std::{
 
 use nix::unistd::Pid;
 
-use super::GRACE_PERIOD;
+use crate::process::programs::GRACE_PERIOD;
 
 /// Reads process group IDs until EOF. `$1` is the kubeconfig, `$2` the seconds between SIGTERM and SIGKILL.
 const SCRIPT: &str = r#"
