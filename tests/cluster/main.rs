@@ -18,6 +18,7 @@ mod cleanup_list;
 mod compare_command;
 mod deletion_preview;
 mod dry_run_permissions;
+mod example_experiments;
 mod example_profiles;
 mod existing_cluster;
 mod grafana_dashboard;

@@ -6,6 +6,7 @@
 mod audit_log;
 mod component;
 mod execution;
+mod experiment;
 mod oracle;
 mod scenario;
 
@@ -15,12 +16,13 @@ use kperf_tests::{Kperf, kperf};
 
 use self::scenario::Scenario;
 
-const DEFAULT_SEEDS: Range<u64> = 0..28;
+const RUN_SEEDS: Range<u64> = 0..28;
+const EXPERIMENT_SEEDS: Range<u64> = 0..12;
 /// The runs mostly wait.
 const CONCURRENCY: usize = 6;
 
-fn seeds() -> Range<u64> {
-    env::var("KPERF_TEST_SEEDS").map_or(DEFAULT_SEEDS, |range| {
+fn seeds(default: Range<u64>) -> Range<u64> {
+    env::var("KPERF_TEST_SEEDS").map_or(default, |range| {
         let (start, end) = range
             .split_once("..")
             .expect("KPERF_TEST_SEEDS must be a range such as 0..300");
@@ -28,12 +30,15 @@ fn seeds() -> Range<u64> {
     })
 }
 
-/// Prints the violations of a seed, and returns whether it has none.
-fn holds_for(seed: u64) -> bool {
+/// Prints the violations of a scenario, and returns whether it has none.
+fn holds_for(scenario: &Scenario) -> bool {
     let kperf = env::var("KPERF_TEST_BINARY").map_or_else(|_| kperf!(), |path| Kperf::new(&path));
-    let scenario = Scenario::from_seed(seed);
-    let observed = execution::run(&kperf, &scenario);
-    let violations = oracle::violations(&scenario, &observed);
+    let mut observed = execution::run(&kperf, scenario);
+    let violations = if scenario.is_experiment {
+        experiment::violations(&kperf, scenario, &mut observed)
+    } else {
+        oracle::violations(scenario, &observed)
+    };
     if violations.is_empty() {
         eprintln!("ok: {scenario:?}, exit code {:?}", observed.output.code);
     } else {
@@ -49,14 +54,23 @@ fn holds_for(seed: u64) -> bool {
 
 #[test]
 fn guarantees_hold_for_every_kind_of_run() {
-    let pending = Mutex::new(seeds());
+    check_seeds(seeds(RUN_SEEDS), Scenario::from_seed);
+}
+
+#[test]
+fn guarantees_hold_for_resumed_experiments() {
+    check_seeds(seeds(EXPERIMENT_SEEDS), Scenario::experiment_from_seed);
+}
+
+fn check_seeds(seeds: Range<u64>, scenario: fn(u64) -> Scenario) {
+    let pending = Mutex::new(seeds);
     let next_seed = || pending.lock().unwrap().next();
     let failed = Mutex::new(Vec::new());
     thread::scope(|scope| {
         for _ in 0..CONCURRENCY {
             scope.spawn(|| {
                 while let Some(seed) = next_seed() {
-                    if !holds_for(seed) {
+                    if !holds_for(&scenario(seed)) {
                         failed.lock().unwrap().push(seed);
                     }
                 }

@@ -78,3 +78,15 @@ pub fn finding<'a>(report: &'a Value, code: &str) -> Option<&'a str> {
         .find(|finding| finding["code"] == code)
         .and_then(|finding| finding["message"].as_str())
 }
+
+/// Returns the table of an experiment, or null if the report has none.
+#[must_use]
+pub fn experiment_table(report: &Value) -> Value {
+    report["documents"]
+        .as_array()
+        .into_iter()
+        .flatten()
+        .find(|document| document["name"] == "experiment")
+        .and_then(|document| serde_json::from_str(document["text"].as_str()?).ok())
+        .unwrap_or_default()
+}

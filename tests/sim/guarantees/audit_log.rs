@@ -16,6 +16,8 @@ pub(super) struct Request {
     verb: String,
     /// Such as `gadgets` or `gadgets/status`.
     resource: String,
+    /// The run label of the object, or else the latest run.
+    run_id: Option<String>,
     pub(super) succeeded: bool,
     pub(super) received: SystemTime,
     pub(super) duration: Duration,
@@ -26,8 +28,10 @@ pub(super) struct AuditLog {
     /// The simulator may be in the middle of writing a line.
     partial_line: String,
     requests: Vec<Request>,
-    /// The run label of the first object that was created.
-    pub(super) run_id: Option<String>,
+    /// The run labels of the created objects, in order of appearance.
+    pub(super) run_ids: Vec<String>,
+    /// Restricts [`Self::requests`] to one run of an experiment.
+    pub(super) selected_run: Option<String>,
 }
 
 impl AuditLog {
@@ -37,7 +41,8 @@ impl AuditLog {
             file: BufReader::new(File::open(path).unwrap()),
             partial_line: String::new(),
             requests: Vec::new(),
-            run_id: None,
+            run_ids: Vec::new(),
+            selected_run: None,
         };
         log.read_new_requests();
         log.requests.clear();
@@ -63,12 +68,16 @@ impl AuditLog {
                 text("/objectRef/resource"),
                 text("/objectRef/subresource")
             );
-            if let Some(run) =
-                event["requestObject"]["metadata"]["labels"]["kperf-host.io/run"].as_str()
+            let label = event["requestObject"]["metadata"]["labels"]["kperf-host.io/run"]
+                .as_str()
+                .map(str::to_owned);
+            if let Some(run) = &label
+                && !self.run_ids.contains(run)
             {
-                self.run_id.get_or_insert_with(|| run.to_owned());
+                self.run_ids.push(run.clone());
             }
             self.requests.push(Request {
+                run_id: label.or_else(|| self.run_ids.last().cloned()),
                 verb: text("/verb").to_owned(),
                 resource: resource.trim_end_matches('/').to_owned(),
                 succeeded: event["responseStatus"]["code"].as_u64() < Some(300),
@@ -84,6 +93,7 @@ impl AuditLog {
         self.requests
             .iter()
             .filter(move |request| request.verb == verb && request.resource == resource)
+            .filter(|request| self.selected_run.is_none() || request.run_id == self.selected_run)
     }
 
     pub(super) fn successes(&self, verb: &str, resource: &str) -> usize {
@@ -94,7 +104,10 @@ impl AuditLog {
 
     pub(super) fn has_reached(&self, trigger: Trigger) -> bool {
         match trigger {
-            Trigger::FirstWrite => self.run_id.is_some(),
+            Trigger::FirstWrite => !self.run_ids.is_empty(),
+            Trigger::Elapsed(delay) => self.requests.iter().any(|request| {
+                request.run_id.is_some() && request.received + delay <= SystemTime::now()
+            }),
             Trigger::Gadget(count) => self.requests("create", "gadgets").count() >= count,
             Trigger::FirstDeletion => self
                 .requests

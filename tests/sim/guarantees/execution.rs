@@ -14,6 +14,7 @@ use serde_json::Value;
 use super::{
     audit_log::AuditLog,
     component::Component,
+    experiment::{self, Interruption},
     scenario::{Ending, Fault, MAX_LATENCY, Scenario, Trigger},
 };
 
@@ -28,6 +29,8 @@ pub(super) struct Observed {
     pub(super) bearer_token: String,
     /// Whether the run received the behaviour of the component before its last request.
     pub(super) has_seen_component: bool,
+    /// The first process of a resumed experiment.
+    pub(super) interruption: Option<Interruption>,
 }
 
 pub(super) fn run(kperf: &Kperf, scenario: &Scenario) -> Observed {
@@ -37,6 +40,10 @@ pub(super) fn run(kperf: &Kperf, scenario: &Scenario) -> Observed {
         scenario.prepare(kperf),
         component.flag()
     );
+    let mut arguments: Vec<_> = command.split(' ').collect();
+    if scenario.is_experiment {
+        arguments.extend(experiment::prepare(kperf));
+    }
     let sim = Sim::start(SimConfig {
         seed_objects: "nodes=1,namespaces=1,pods=0,configmaps=1".parse().unwrap(),
         audit_log: Some(kperf.path("audit.log")),
@@ -54,8 +61,19 @@ pub(super) fn run(kperf: &Kperf, scenario: &Scenario) -> Observed {
             .set(format!("{faults},seed={}", scenario.seed).parse().unwrap());
     }
 
-    let (mut output, signalled_at) = disturb(kperf, &command, scenario, &sim, &component, &mut log);
-    if let (Ending::Kill(_), Some(run)) = (scenario.ending, &log.run_id) {
+    let (mut output, signalled_at) =
+        disturb(kperf, &arguments, scenario, &sim, &component, &mut log);
+    let mut interruption = None;
+    if scenario.is_experiment && signalled_at.is_some() {
+        log.read_new_requests();
+        interruption = Some(Interruption::record(kperf, &output, &log));
+        arguments.push("--resume");
+        let earlier_text = output.text();
+        output = kperf.run(&arguments);
+        output.stderr.insert_str(0, &earlier_text);
+    } else if let (Ending::Kill(_), Some(run), false) =
+        (scenario.ending, log.run_ids.first(), scenario.is_experiment)
+    {
         let cleanup = kperf.run(&[
             "cleanup",
             "--run",
@@ -70,7 +88,6 @@ pub(super) fn run(kperf: &Kperf, scenario: &Scenario) -> Observed {
     sim.faults().set(Faults::default());
     let after = cluster_state(&client);
     log.read_new_requests();
-    let report = fs::read(kperf.path("report.json"));
     let has_seen_component = component.received_at().is_some_and(|time| {
         log.requests("create", "gadgets")
             .any(|request| request.received > time)
@@ -78,7 +95,8 @@ pub(super) fn run(kperf: &Kperf, scenario: &Scenario) -> Observed {
     Observed {
         has_seen_component,
         output,
-        report: report.map_or(Value::Null, |json| serde_json::from_slice(&json).unwrap()),
+        interruption,
+        report: read_report(kperf),
         log,
         before,
         after,
@@ -87,10 +105,15 @@ pub(super) fn run(kperf: &Kperf, scenario: &Scenario) -> Observed {
     }
 }
 
+pub(super) fn read_report(kperf: &Kperf) -> Value {
+    fs::read(kperf.path("report.json"))
+        .map_or(Value::Null, |json| serde_json::from_slice(&json).unwrap())
+}
+
 /// Runs the command, and stalls the server and sends the signal when the audit log reaches their triggers.
 fn disturb(
     kperf: &Kperf,
-    command: &str,
+    arguments: &[&str],
     scenario: &Scenario,
     sim: &Sim,
     component: &Component,
@@ -106,7 +129,7 @@ fn disturb(
         Ending::Kill(trigger) => Some(("KILL", trigger)),
     };
     let mut signalled_at = None;
-    let mut process = kperf.start(&command.split(' ').collect::<Vec<_>>());
+    let mut process = kperf.start(arguments);
     eventually("the run ends", || {
         log.read_new_requests();
         if process.has_exited() {

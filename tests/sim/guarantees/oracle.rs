@@ -22,7 +22,7 @@ pub(super) fn violations(scenario: &Scenario, observed: &Observed) -> Vec<String
         ("no harm", no_harm(observed)),
         ("no false pass", no_false_pass(scenario, observed)),
     ];
-    if !matches!(scenario.ending, Ending::Kill(_)) {
+    if scenario.is_experiment || !matches!(scenario.ending, Ending::Kill(_)) {
         results.push(("true figures", true_figures(scenario.kind, observed)));
         results.push((
             "true figures",
@@ -30,6 +30,10 @@ pub(super) fn violations(scenario: &Scenario, observed: &Observed) -> Vec<String
         ));
         results.push(("nothing lost", nothing_lost(scenario.kind, observed)));
     }
+    describe(results)
+}
+
+pub(super) fn describe(results: Vec<(&str, Result<()>)>) -> Vec<String> {
     results
         .into_iter()
         .filter_map(|(guarantee, result)| Some(format!("violates {guarantee}: {}", result.err()?)))
@@ -262,6 +266,6 @@ fn reported_creations(report: &Value) -> usize {
         .sum::<u64>() as usize
 }
 
-fn items(array: &Value) -> impl Iterator<Item = &Value> {
+pub(super) fn items(array: &Value) -> impl Iterator<Item = &Value> {
     array.as_array().into_iter().flatten()
 }

@@ -47,13 +47,15 @@ pub(super) enum Trigger {
     /// The server has received this number of requests to create a Gadget.
     Gadget(usize),
     FirstDeletion,
+    /// This time has passed since the first write.
+    Elapsed(Duration),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Ending {
     Complete,
     Signal(&'static str, Trigger),
-    /// SIGKILL, followed by `cleanup --run`.
+    /// SIGKILL, followed by `cleanup --run`, or in an experiment by `--resume`.
     Kill(Trigger),
 }
 
@@ -67,6 +69,7 @@ pub(super) struct Scenario {
     shares_namespace: bool,
     pub(super) copies_labels: bool,
     pub(super) component: Behaviour,
+    pub(super) is_experiment: bool,
 }
 
 fn choose<T: Copy>(random: &mut SplitMix64, choices: &[T]) -> T {
@@ -89,7 +92,6 @@ fn choose_trigger(random: &mut SplitMix64) -> Trigger {
 
 impl Scenario {
     pub(super) fn from_seed(seed: u64) -> Self {
-        let random = &mut SplitMix64::new(seed);
         let kinds = [
             Kind::Incident,
             Kind::Search,
@@ -99,6 +101,45 @@ impl Scenario {
             Kind::Operator,
             Kind::ThirdPartyBenchmark,
         ];
+        Self::choose(seed, &kinds, &mut SplitMix64::new(seed))
+    }
+
+    pub(super) fn experiment_from_seed(seed: u64) -> Self {
+        let random = &mut SplitMix64::new(seed);
+        let kinds = [
+            Kind::Load,
+            Kind::Workflow,
+            Kind::Operator,
+            Kind::ThirdPartyBenchmark,
+            Kind::Search,
+            Kind::Incident,
+        ];
+        let scenario = Self::choose(seed, &kinds, random);
+        // The signal may arrive in any run or command.
+        let experiment_ms = match scenario.kind {
+            Kind::Incident => 50_000,
+            Kind::Search => 12_000,
+            _ => 6000,
+        };
+        let elapsed = Trigger::Elapsed(Duration::from_millis(random.below(experiment_ms)));
+        let triggers = [elapsed, elapsed, choose_trigger(random)];
+        let trigger = choose(random, &triggers);
+        let endings = [
+            Ending::Complete,
+            Ending::Signal("INT", trigger),
+            Ending::Signal("TERM", trigger),
+            Ending::Kill(trigger),
+            Ending::Kill(trigger),
+        ];
+        Self {
+            ending: choose(random, &endings),
+            component: Behaviour::Steady,
+            is_experiment: true,
+            ..scenario
+        }
+    }
+
+    fn choose(seed: u64, kinds: &[Kind], random: &mut SplitMix64) -> Self {
         let faults = [
             Fault::None,
             SMALL_DELAY,
@@ -129,6 +170,7 @@ impl Scenario {
                 random,
                 &[Behaviour::Steady, Behaviour::Spike, Behaviour::Outage],
             ),
+            is_experiment: false,
         }
     }
 

@@ -21,6 +21,7 @@ mod cpu_per_request;
 mod cpu_profile;
 mod cpu_vs_kperf;
 mod diagnosis_accuracy;
+mod experiment_overhead;
 mod idle_cpu;
 mod memory_usage;
 mod nginx_server;
@@ -95,6 +96,12 @@ enum Benchmark {
         scrapes: u32,
         #[arg(long, default_value_t = 5)]
         rounds: usize,
+    },
+    /// Time between the runs of an experiment, and its resident memory.
+    ExperimentOverhead {
+        /// Runs of each of the two variants.
+        #[arg(long, default_value_t = 100)]
+        repeat: usize,
     },
     /// Resident memory during a run without a rate limit.
     Memory {
@@ -227,6 +234,7 @@ fn main() -> anyhow::Result<()> {
             closed_loop_throughput::throughput(&builds, &Server::start()?, requests, rounds)
         }
         Benchmark::Idle { seconds } => idle_cpu::idle(&builds, seconds),
+        Benchmark::ExperimentOverhead { repeat } => experiment_overhead::measure(&kperf, repeat),
         Benchmark::Observe { scrapes, rounds } => scrape_overhead::observe(&kperf, scrapes, rounds),
         Benchmark::Memory {
             only_workflows: true,
