@@ -43,7 +43,6 @@ pub mod plugin;
 pub mod prometheus_audit;
 pub mod prometheus_flags;
 pub mod report;
-pub mod report_files;
 pub mod rewrite_args;
 pub mod run;
 mod run_flags;

@@ -10,5 +10,6 @@ pub mod keys;
 pub mod overrides;
 pub mod profile;
 pub mod query_formats;
+pub mod report_files;
 pub mod units;
 pub mod variables;

@@ -52,6 +52,26 @@ pub struct Tolerance {
     pub fraction: f64,
 }
 
+impl std::str::FromStr for Tolerance {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let (measure, percent) = match text.split_whitespace().collect::<Vec<_>>().as_slice() {
+            [percent] => (None, (*percent).to_owned()),
+            [measure, percent] => (Some(measure.parse()?), (*percent).to_owned()),
+            _ => return Err("expected a tolerance such as `10%` or `p99 10%`".to_owned()),
+        };
+        let number = percent.strip_suffix('%').unwrap_or(&percent);
+        match number.parse::<f64>() {
+            Ok(number) if number.is_finite() && number >= 0.0 => Ok(Self {
+                measure,
+                fraction: number / 100.0,
+            }),
+            _ => Err(format!("`{percent}` is not a non-negative percentage")),
+        }
+    }
+}
+
 /// The result of comparing one metric, ordered from worst to best.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Verdict {

@@ -12,10 +12,8 @@ use kperf_results::{
 };
 
 use crate::{
-    cli::{
-        output_flags::{self, OutputArgs},
-        report_files::expand_paths,
-    },
+    cli::output_flags::{self, OutputArgs},
+    input::report_files::expand_paths,
     output::{
         live_progress::LiveView,
         run_exporters::{ExportTarget, Exporters},
@@ -253,7 +251,7 @@ pub struct CompareArgs {
     /// latency), p50, p99, mean, failed, rate, cpu, memory, throughput and requests. For `failed` the tolerance is
     /// absolute: 'failed 1%' allows one more failure per 100 requests. The informational measures cores, etcd-cpu, size
     /// and value affect the result only if a tolerance names them. Repeatable.
-    #[arg(long = "tolerance", value_name = "[MEASURE] PERCENT", value_parser = parse_tolerance)]
+    #[arg(long = "tolerance", value_name = "[MEASURE] PERCENT")]
     pub tolerances: Vec<Tolerance>,
     /// Exit with code 3 if a regression cannot be ruled out.
     ///
@@ -299,39 +297,5 @@ impl CompareArgs {
             );
         }
         Ok((before, after))
-    }
-}
-
-fn parse_tolerance(text: &str) -> Result<Tolerance, String> {
-    let (measure, percent) = match text.split_whitespace().collect::<Vec<_>>().as_slice() {
-        [percent] => (None, (*percent).to_owned()),
-        [measure, percent] => (Some(measure.parse()?), (*percent).to_owned()),
-        _ => return Err("expected a tolerance such as `10%` or `p99 10%`".to_owned()),
-    };
-    let number = percent.strip_suffix('%').unwrap_or(&percent);
-    match number.parse::<f64>() {
-        Ok(number) if number.is_finite() && number >= 0.0 => Ok(Tolerance {
-            measure,
-            fraction: number / 100.0,
-        }),
-        _ => Err(format!("`{percent}` is not a non-negative percentage")),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use kperf_results::compare::Measure;
-
-    use super::*;
-
-    #[test]
-    fn parses_global_and_per_metric_tolerances() {
-        let parse =
-            |text| parse_tolerance(text).map(|tolerance| (tolerance.measure, tolerance.fraction));
-        assert_eq!(parse("5%"), Ok((None, 0.05)));
-        assert_eq!(parse("p99 10%"), Ok((Some(Measure::P99), 0.1)));
-        for invalid in ["", "p98 1%", "-1%", "p99 x", "a b c"] {
-            assert!(parse(invalid).is_err(), "{invalid}");
-        }
     }
 }

@@ -15,8 +15,8 @@ use crate::{
     cli::{
         common_flags::parse_thresholds,
         output_flags::{self, OutputArgs},
-        report_files::expand_paths,
     },
+    input::report_files::expand_paths,
     output::{live_progress::LiveView, run_exporters::Exporters},
     plugins::Plugins,
     process::exit_code::{Exit, ExitError, OrExit as _},

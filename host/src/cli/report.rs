@@ -11,8 +11,8 @@ use crate::{
     cli::{
         net::{measurement_flags::ThresholdArgs, report_command},
         output_flags::{self, OutputArgs},
-        report_files::{SavedResults, read_saved_results},
     },
+    input::report_files::{SavedResults, read_saved_results},
     output::run_exporters::Exporters,
     plugins::Plugins,
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},

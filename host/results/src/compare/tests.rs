@@ -600,3 +600,16 @@ fn informational_rows_decide_only_with_their_own_tolerance() {
     assert_eq!(compare(before, after, &named).outcome(), Outcome::Failed);
     assert_eq!(history(&reports, &named).outcome(), Outcome::Failed);
 }
+
+#[test]
+fn parses_global_and_per_metric_tolerances() {
+    let parse = |text: &str| {
+        text.parse::<Tolerance>()
+            .map(|tolerance| (tolerance.measure, tolerance.fraction))
+    };
+    assert_eq!(parse("5%"), Ok((None, 0.05)));
+    assert_eq!(parse("p99 10%"), Ok((Some(Measure::P99), 0.1)));
+    for invalid in ["", "p98 1%", "-1%", "p99 x", "a b c"] {
+        assert!(parse(invalid).is_err(), "{invalid}");
+    }
+}

@@ -6,7 +6,7 @@ use anyhow::{Context as _, bail};
 use kperf_report::Report;
 
 use crate::{
-    cli::report_files::{SavedResults, expand_paths, read_saved_results},
+    input::report_files::{SavedResults, expand_paths, read_saved_results},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
 };
 
