@@ -20,6 +20,6 @@ mod report_metrics;
 mod tests;
 
 pub use self::{
-    observer::{Observer, Period, Snapshot},
+    observer::{Observer, Period},
     report_metrics::{Observed, Work},
 };

@@ -28,7 +28,7 @@ pub use self::{
     finish::{FinishedRun, conclude_and_export, print_and_export},
     live_thresholds::{LiveThresholds, LoadFeed},
     load_test::{GroupMember, Role, run_load, run_load_with, timeout_finding},
-    observation::{Observation, count_creates},
+    observation::{Observation, add_work},
     start::{Run, describe_plugins, environment},
     threshold_evaluation::evaluate_thresholds,
     threshold_validation::PlannedLoad,

@@ -8,7 +8,7 @@ mod runner_groups;
 mod standby;
 
 use std::{
-    collections::BTreeMap,
+    collections::VecDeque,
     path::{Path, PathBuf},
     sync::{
         Arc,
@@ -26,7 +26,7 @@ use kperf_engine::{
     phase_result::{Interval, counter},
 };
 use kperf_results::{
-    report_builder::MeasuredPhase,
+    report_builder::{self, MeasuredPhase},
     threshold::{ParseError, ThresholdSpec},
 };
 use kperf_runtime::{
@@ -59,7 +59,7 @@ use crate::{
     output::{live_progress::LiveView, run_exporters::IntervalSender},
     plugins::Plugins,
     process::{blocking_runtime::BlockingRuntime, exit_code::Exit},
-    run::{LiveThresholds, LoadFeed, Run},
+    run::{LiveThresholds, LoadFeed, Observation, Run, add_work},
     runner_group::check_split,
     server_metrics::request_labels::SeriesClasses,
 };
@@ -75,9 +75,9 @@ pub(super) struct BackgroundLoads {
     pub(super) classes: Arc<SeriesClasses>,
     pub(super) thresholds: LiveThresholds,
     pub(super) request_log: Arc<RequestLog>,
-    /// The details of each diagnosis, by the bits of its `apiserver` time. The record that a plugin passes back to
+    /// The details of the latest diagnoses, each with its added times. The record that a plugin passes back to
     /// `report-diagnosis` has no field for them.
-    pub(super) diagnosed_stages: Mutex<BTreeMap<u64, StageTimes>>,
+    pub(super) diagnosed_stages: Mutex<VecDeque<(Vec<f64>, StageTimes)>>,
     /// The number of loads started so far.
     started: AtomicU32,
     threads: Mutex<Vec<(StopSignal, JoinHandle<()>)>>,
@@ -133,6 +133,13 @@ impl LoadHost for Host {
             self.provide_namespace(&request.profile).await?;
             for threshold in &request.thresholds {
                 self.loads.thresholds.add(threshold.clone());
+            }
+            // Runners do not report the requests of their warm-up.
+            if let Some(observation) = &self.observation
+                && self.benchmark.runners.is_some()
+                && request.profile.warm_up.is_some()
+            {
+                *observation.warm_ups.lock() = None;
             }
             match &self.benchmark.runners {
                 Some(placement) => self.start_group(placement, request).await,
@@ -219,6 +226,7 @@ impl Host {
             classes: Arc::clone(&loads.classes),
             thresholds: loads.thresholds.clone(),
             request_log: Arc::clone(&loads.request_log),
+            observation: self.observation.clone(),
             epoch: self.epoch,
         };
         let thread = std::thread::Builder::new()
@@ -424,6 +432,7 @@ struct InProcessLoad {
     classes: Arc<SeriesClasses>,
     thresholds: LiveThresholds,
     request_log: Arc<RequestLog>,
+    observation: Option<Arc<Observation>>,
     /// The start of the run.
     epoch: Instant,
 }
@@ -441,6 +450,7 @@ impl InProcessLoad {
             classes,
             thresholds,
             request_log,
+            observation,
             epoch,
         } = self;
         let discovered = kind_discovery::connect(&specs, &engine.target, &[], UnknownKind::Wait);
@@ -454,7 +464,14 @@ impl InProcessLoad {
             _ => failure("unreachable", failed.to_string()),
         })?;
         runner.set_classes(&classes);
-        runner.warm_up(&specs, &stop, &mut |interval| request_log.add(interval));
+        runner.warm_up(&specs, &stop, &mut |interval| {
+            request_log.add(interval);
+            if let Some(observation) = &observation
+                && let Some(work) = &mut *observation.warm_ups.lock()
+            {
+                *work = add_work(*work, &report_builder::interval(interval).series, &classes);
+            }
+        });
         let mut listener = IntervalListener {
             stop: stop.clone(),
             feed,

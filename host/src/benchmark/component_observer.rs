@@ -9,6 +9,7 @@ use std::{
 
 use kperf_cluster::observe::ComponentSpec;
 use kperf_engine::{StopSignal, config::Target};
+use kperf_report::{Finding, Severity};
 use kperf_results::names::code;
 use kperf_runtime::{
     Failure, async_trait,
@@ -16,7 +17,7 @@ use kperf_runtime::{
     failure,
 };
 use run_result::time_series::DOCUMENT_NAME;
-use tokio::sync::OwnedSemaphorePermit;
+use tokio::{sync::OwnedSemaphorePermit, time::timeout};
 
 use super::{
     api_server_monitoring::{acquire_handle_permit, to_measures},
@@ -32,6 +33,8 @@ use crate::{
 pub(super) const MAX_OBSERVERS: usize = 16;
 /// How long a plugin's component may be unreachable at the start of a period.
 const BASELINE_TIMEOUT: Duration = Duration::from_secs(6);
+/// The load of a part may already be running, so a slow component must not delay the plugin.
+const PART_BASELINE_WAIT: Duration = Duration::from_millis(250);
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 
 enum Components {
@@ -73,9 +76,16 @@ pub(super) fn create(host: &Host, entry: Option<&str>) -> Result<OpenObserver, F
 }
 
 impl Components {
-    async fn open(&self) -> Result<Option<Period>, Failure> {
+    async fn open(&self, is_part: bool) -> Result<Option<Period>, Failure> {
         let (target, specs) = match self {
             Self::None => return Ok(None),
+            Self::User(observation) if is_part => {
+                let period = observation.observer.start_period(Instant::now());
+                *observation.part.lock() = Some(period.clone());
+                let baseline = period.wait_for_baseline();
+                timeout(PART_BASELINE_WAIT, baseline).await.ok();
+                return Ok(Some(period));
+            }
             Self::User(observation) => return Ok(Some(observation.observer.open().await)),
             Self::Plugin(target, specs) => (target, specs),
         };
@@ -107,7 +117,8 @@ impl ObserverHandle for PluginObserver {
     async fn start(&mut self, part: Option<String>) -> Result<(), Failure> {
         self.period = None;
         self.part.clone_from(&part);
-        if let Some(period) = unless_stopped(&self.stop, self.components.open()).await? {
+        let opening = self.components.open(part.is_some());
+        if let Some(period) = unless_stopped(&self.stop, opening).await? {
             let (thresholds, start) = (self.thresholds.live.clone(), Instant::now());
             period.on_round(move |metrics| {
                 let _ = thresholds.observe_components(metrics, part.as_deref(), start.elapsed());
@@ -126,22 +137,30 @@ impl ObserverHandle for PluginObserver {
         let recorder = &self.thresholds.recorder;
         let mut observed = Observed::default();
         if let Some((period, earlier_phases)) = self.period.take() {
-            let work = recorder.with_phases(|phases| {
-                let series = phases
-                    .iter()
-                    .skip(earlier_phases)
-                    .flat_map(|phase| &phase.report.series);
-                Work {
-                    requests: series.clone().map(|series| series.succeeded).sum(),
-                    objects: objects.unwrap_or_else(|| run::count_creates(series, &self.classes)),
-                }
+            period.stop();
+            let mut work = recorder.with_phases(|phases| {
+                let phases = phases.iter().skip(earlier_phases);
+                phases.fold(Work::default(), |work, phase| {
+                    run::add_work(work, &phase.report.series, &self.classes)
+                })
             });
+            work.objects = objects.unwrap_or(work.objects);
             let results =
                 unless_stopped(&self.stop, async { Ok(period.results(work).await) }).await;
             observed = results.unwrap_or_else(|_| period.results_so_far(work));
             if matches!(self.components, Components::Plugin(..)) {
                 let timeline = serde_json::to_string(&observed.timeline).unwrap_or_default();
                 recorder.add_document(DOCUMENT_NAME.to_owned(), [], timeline);
+            }
+        }
+        let is_note = |finding: &mut Finding| finding.severity == Severity::Info.as_str();
+        for note in observed.findings.extract_if(.., is_note) {
+            // The run reports the notes about the user's components.
+            if matches!(
+                (&self.components, &self.part),
+                (Components::Plugin(..), None)
+            ) {
+                recorder.add_finding(Severity::Info, &note.code, note.message);
             }
         }
         Observation {

@@ -20,6 +20,8 @@ use crate::diagnosis::{
     Breakdown, ClientTotals, Diagnosis, Impact, Load, Period, RequestStats, Window,
 };
 
+const MAX_STORED_DIAGNOSES: usize = 256;
+
 impl Host {
     pub(super) fn measure_impact(&self, part: &str, baseline: &str) -> Result<LoadImpact, Failure> {
         let (phases, baseline_phases) =
@@ -66,9 +68,10 @@ impl Host {
             .map(|(load, window)| Breakdown::new(load, window, None));
         let measured = Breakdown::new(&load, &window, baseline.as_ref());
         let diagnosis = Diagnosis::new(&measured);
-        let own_seconds = diagnosis.added.get(Component::ApiServer);
+        let times = diagnosis.added.iter().map(|(_, seconds)| seconds);
         let mut stages = self.loads.diagnosed_stages.lock();
-        stages.insert(own_seconds.to_bits(), diagnosis.added_stages.clone());
+        stages.push_front((times.collect(), diagnosis.added_stages.clone()));
+        stages.truncate(MAX_STORED_DIAGNOSES);
         let components = diagnosis
             .added
             .iter()
@@ -116,8 +119,10 @@ impl Host {
             );
             if time.component == Component::ApiServer.as_str() {
                 let diagnosed = self.loads.diagnosed_stages.lock();
-                let stages = diagnosed.get(&time.added_seconds.to_bits());
-                for detail in stages.into_iter().flat_map(|stages| stages.metrics(load)) {
+                let times =
+                    Vec::from_iter(diagnosis.components.iter().map(|time| time.added_seconds));
+                let found = diagnosed.iter().find(|(other, _)| *other == times);
+                for detail in found.iter().flat_map(|(_, stages)| stages.metrics(load)) {
                     recorder.add_metric(detail.name, detail.value, detail.unit, detail.labels);
                 }
             }

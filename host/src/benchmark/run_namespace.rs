@@ -114,7 +114,7 @@ impl Host {
     /// Follows the set-up, which may install the components.
     pub(super) async fn begin_observation(&self) {
         if let Some(observation) = &self.observation {
-            observation.begin(&self.loads.thresholds).await;
+            observation.begin(&self.loads.thresholds, None).await;
         }
     }
 

@@ -9,7 +9,8 @@ pub(super) struct Samples {
     /// The time and the value of the previous sample, or `None` after a gap.
     pub(super) latest: Option<(f64, f64)>,
     pub(super) peak: Option<f64>,
-    integral: f64,
+    /// A running mean has no rounding error for a constant gauge.
+    mean: f64,
     seconds: f64,
 }
 
@@ -19,8 +20,10 @@ impl Samples {
         let earliest = self.series.points.last().map_or(0.0, |point| point.end);
         let (start, previous) = self.latest.unwrap_or((since.max(earliest), value));
         let end = at.max(start);
-        self.integral += previous.midpoint(value) * (end - start);
-        self.seconds += end - start;
+        if end > start {
+            self.seconds += end - start;
+            self.mean += (previous.midpoint(value) - self.mean) * ((end - start) / self.seconds);
+        }
         // A rate across a gap would hide the gap, and is too low after a restart. It is plotted only as a new peak.
         let spans_gap = self.latest.is_none() && since <= earliest && earliest < at;
         if !spans_gap || self.series.points.is_empty() || self.peak < Some(value) {
@@ -36,9 +39,7 @@ impl Samples {
 
     /// The mean of a counter comes from its `increase`. That of a gauge is weighted by time, without the gaps.
     pub(super) fn mean_and_peak(&self, increase: Option<Increase>) -> [Option<f64>; 2] {
-        let of_samples = (self.seconds > 0.0).then(|| self.integral / self.seconds);
-        // Rounding must not lift a constant gauge above a threshold of the same value.
-        let of_samples = of_samples.zip(self.peak).map(|(mean, peak)| mean.min(peak));
+        let of_samples = (self.seconds > 0.0).then_some(self.mean);
         let mean = increase.map(Increase::rate).or(of_samples);
         // A short period has no rate of its own.
         [mean, self.peak.into_iter().chain(mean).reduce(f64::max)]

@@ -1,13 +1,13 @@
-//! The warnings about an observed component.
+//! The warnings and notes about an observed component.
 
-use kperf_cluster::observe::Quantity;
+use kperf_cluster::observe::{InstanceEvent, Quantity};
 use kperf_report::Finding;
-use kperf_results::names::code;
+use kperf_results::{names::code, terminal_summary::format_value};
 
-use super::recorder::Recorder;
+use super::{Work, recorder::Recorder};
 
 impl Recorder {
-    pub(super) fn findings(&self) -> Vec<Finding> {
+    pub(super) fn findings(&self, work: Work) -> Vec<Finding> {
         let mut findings = Vec::new();
         let mut warn = |code, message: &str| {
             findings.push(Finding::warning(
@@ -28,17 +28,37 @@ impl Recorder {
                 code::OBSERVE_NO_DATA,
                 &format!("nothing was measured: {reason}"),
             ),
-            None if has_readings && self.gaps.are_long(self.elapsed) => warn(
-                code::OBSERVE_GAP,
-                "pods ended, and their usage after the last sample is missing",
-            ),
+            None if has_readings
+                && (self.gaps.are_long(self.elapsed) || self.gaps.may_hide_overlap) =>
+            {
+                warn(
+                    code::OBSERVE_GAP,
+                    "pods ended or started between two samples, so a part of their usage is missing",
+                )
+            }
             None if has_readings => {}
             None => warn(
                 code::OBSERVE_NO_DATA,
                 "no running pod was found; check the namespace and the selector",
             ),
         }
-        let missing = self.missing_metrics().join(", ");
+        if has_readings && self.skew() != (false, false) {
+            let seconds = self.gaps.end_skew.max(self.gaps.start_skew.abs());
+            let message = format!(
+                "a scrape missed the start or the end by {seconds:.1} s; measure for longer"
+            );
+            warn(code::OBSERVE_GAP, &message);
+        }
+        let is_known = |quantity: &Quantity| self.totals.contains_key(quantity);
+        let lost = self
+            .metric_names(|quantity| is_known(quantity) && self.gaps.missing.contains(quantity));
+        if !lost.is_empty() {
+            warn(
+                code::OBSERVE_GAP,
+                &format!("some scrapes had no valid value of {lost}"),
+            );
+        }
+        let missing = self.metric_names(|quantity| !is_known(quantity));
         if has_readings && !missing.is_empty() {
             warn(
                 code::OBSERVE_MISSING_METRIC,
@@ -51,23 +71,48 @@ impl Recorder {
                 "kubelets refresh their values only every 10 to 20 s; measure for at least a minute",
             );
         }
-        let first_event = self.events.iter().min_by(|a, b| a.0.total_cmp(&b.0));
-        if let Some((_, _, instance)) = first_event.filter(|_| self.spec.has_usage()) {
-            let counts = [(self.oom_kills, "OOM kill"), (self.restarts, "restart")]
-                .into_iter()
-                .filter(|(count, _)| *count > 0);
-            let counts: Vec<_> = counts
-                .map(|(count, noun)| kperf_text::count(count, noun))
-                .collect();
-            warn(
-                code::OBSERVE_RESTART,
-                &format!("{}, the first in {instance}", counts.join(" and ")),
-            );
+        let kinds = [
+            (InstanceEvent::OomKill, self.oom_kills, "OOM kill"),
+            (InstanceEvent::Restart, self.restarts, "restart"),
+        ];
+        for (kind, count, noun) in kinds.into_iter().filter(|_| self.spec.has_usage()) {
+            let events = self.events.iter().filter(|event| event.1 == kind);
+            if let Some((.., instance)) = events.min_by(|a, b| a.0.total_cmp(&b.0)) {
+                let count = kperf_text::count(count, noun);
+                let mut message = format!("{count}, the first in {instance}");
+                // A pod that is killed at its start has no series to show its limit.
+                let limit = self
+                    .instances
+                    .get(instance)
+                    .and_then(|pod| pod.memory_limit);
+                if let (InstanceEvent::OomKill, Some(bytes)) = (kind, limit) {
+                    message = format!("{message} (limit {})", format_value(bytes, "bytes"));
+                }
+                warn(code::OBSERVE_RESTART, &message);
+            }
         }
+        findings.extend(self.notes(work));
         findings
     }
 
-    fn missing_metrics(&self) -> Vec<&str> {
+    fn notes(&self, work: Work) -> Vec<Finding> {
+        let (name, mut notes) = (&self.spec.name, Vec::new());
+        let records = self.instances.values();
+        let leaders = records.filter(|record| record.was_leader == Some(true));
+        if leaders.count() > 1 {
+            let message = format!("component {name}: the leader changed, which can delay its work");
+            notes.push(Finding::info(code::OBSERVE_LEADER_CHANGE, message));
+        }
+        if work.objects > 0 && self.spec.has_usage() && self.memory_growth() == Some(0.0) {
+            let message = format!(
+                "component {name}: the memory per object is 0, because the memory never exceeded its initial value"
+            );
+            notes.push(Finding::info(code::OBSERVE_NO_GROWTH, message));
+        }
+        notes
+    }
+
+    fn metric_names(&self, is_selected: impl Fn(&Quantity) -> bool) -> String {
         let process = [
             (Quantity::Cpu, "process_cpu_seconds_total"),
             (Quantity::Memory, "process_resident_memory_bytes"),
@@ -83,8 +128,9 @@ impl Recorder {
             .map(|(index, selector)| (Quantity::Metric(index), selector.name.as_str()));
         process
             .chain(named)
-            .filter(|(quantity, _)| !self.totals.contains_key(quantity))
+            .filter(|(quantity, _)| is_selected(quantity))
             .map(|(_, name)| name)
-            .collect()
+            .collect::<Vec<_>>()
+            .join(", ")
     }
 }

@@ -1,12 +1,16 @@
 //! Tracks the time without values, and decides which statistics it affects.
 
-use kperf_cluster::observe::Quantity;
-use kperf_results::lower_bound::AT_LEAST;
+use std::collections::BTreeSet;
 
-use super::recorder::Recorder;
+use kperf_cluster::observe::Quantity;
+use kperf_results::lower_bound::{AT_LEAST, AT_MOST, PARTIAL};
+
+use super::recorder::{MAX_DELAY_SECONDS, Recorder};
 
 /// Means and sums remain valid with gaps of up to this share of the period.
 const MAX_GAP_RATIO: f64 = 0.05;
+/// The first and the last scrape may be this far from the start and the end of the work, however short the period is.
+pub(super) const MAX_SKEW_SECONDS: f64 = 0.5;
 pub(super) const LATE_BASELINE: &str = "the first scrape was late";
 
 #[derive(Clone, Debug, Default)]
@@ -18,6 +22,14 @@ pub(super) struct Gaps {
     /// When the latest round without a failure ended, in seconds since the start of the period.
     pub(super) last_success: f64,
     pub(super) may_hide_peak: bool,
+    /// True if a pod ended before another had its first reading, so that no sum includes both.
+    pub(super) may_hide_overlap: bool,
+    /// The quantities that a successful scrape lacked.
+    pub(super) missing: BTreeSet<Quantity>,
+    /// The time from the start of the work to the baseline. Negative if the baseline was earlier.
+    pub(super) start_skew: f64,
+    /// The time from the end of the work to the last reading of an endpoint.
+    pub(super) end_skew: f64,
     /// True if the values at the start or the end are missing, so that counters cannot bridge the gap.
     pub(super) is_at_boundary: bool,
     /// The reason for the latest gap.
@@ -52,26 +64,52 @@ impl Recorder {
             && counters.all(|counter| counter.inside.is_none())
     }
 
-    /// The bound of a counter or a histogram.
-    pub(super) fn sum_bound(&self) -> Option<&'static str> {
-        // A pod's cgroup outlives its containers, but a process takes its last counts with it.
-        let has_lost_counts = self.restarts > 0 && !self.reads_kubelets();
+    /// Returns whether the readings miss the start of the work, and whether they include time outside the work.
+    pub(super) fn skew(&self) -> (bool, bool) {
+        let tolerance = MAX_SKEW_SECONDS.max(self.elapsed * MAX_GAP_RATIO);
+        let excess = self.gaps.end_skew.max(-self.gaps.start_skew);
+        (self.gaps.start_skew > tolerance, excess > tolerance)
+    }
+
+    pub(super) fn bounds(&self, quantity: Quantity) -> Bounds {
+        let gaps = &self.gaps;
+        let (is_late, has_excess) = self.skew();
+        let is_cut = gaps.is_at_boundary || self.is_too_short() || gaps.missing.contains(&quantity);
+        let has_long_gaps = gaps.are_long(self.elapsed);
         // Without the metrics of the process, a restart within a gap goes unnoticed.
-        let bridges_gaps =
-            self.gaps.lost_seconds == 0.0 && self.totals.contains_key(&Quantity::Cpu);
-        self.bound(has_lost_counts || (!bridges_gaps && self.gaps.are_long(self.elapsed)))
+        let bridges_gaps = gaps.lost_seconds == 0.0 && self.totals.contains_key(&Quantity::Cpu);
+        // A pod's cgroup outlives its containers, but a process takes its last counts with it.
+        let has_lost_counts =
+            (self.restarts > 0 && !self.reads_kubelets()) || (has_long_gaps && !bridges_gaps);
+        let lacks_counts = is_cut || is_late || has_lost_counts;
+        // A component often stops responding, or is killed, at its peak.
+        let lacks_peak = is_cut
+            || gaps.may_hide_peak
+            || self.oom_kills > 0
+            || gaps.start_skew > MAX_DELAY_SECONDS;
+        let count = match (lacks_counts, has_excess) {
+            (true, true) => Some(PARTIAL),
+            (true, false) => Some(AT_LEAST),
+            (false, _) => has_excess.then_some(AT_MOST),
+        };
+        let has_other_period = is_cut || is_late || has_excess;
+        Bounds {
+            count,
+            rate: has_other_period.then_some(PARTIAL).or(count),
+            distribution: lacks_counts.then_some(PARTIAL),
+            gauge_mean: (is_cut || is_late || has_long_gaps).then_some(PARTIAL),
+            instance_peak: lacks_peak.then_some(AT_LEAST),
+            peak: (lacks_peak || gaps.may_hide_overlap).then_some(AT_LEAST),
+        }
     }
+}
 
-    pub(super) fn gauge_mean_bound(&self) -> Option<&'static str> {
-        self.bound(self.gaps.are_long(self.elapsed))
-    }
-
-    /// A component often stops responding, or is killed, at its peak.
-    pub(super) fn peak_bound(&self) -> Option<&'static str> {
-        self.bound(self.gaps.may_hide_peak || self.oom_kills > 0)
-    }
-
-    fn bound(&self, is_incomplete: bool) -> Option<&'static str> {
-        (is_incomplete || self.gaps.is_at_boundary || self.is_too_short()).then_some(AT_LEAST)
-    }
+/// The label `bound` of each statistic of a quantity.
+pub(super) struct Bounds {
+    pub(super) count: Option<&'static str>,
+    pub(super) rate: Option<&'static str>,
+    pub(super) distribution: Option<&'static str>,
+    pub(super) gauge_mean: Option<&'static str>,
+    pub(super) instance_peak: Option<&'static str>,
+    pub(super) peak: Option<&'static str>,
 }

@@ -18,6 +18,10 @@ pub(super) struct InstanceRecord {
     pub(super) appeared: Option<f64>,
     pub(super) first_reading: Option<f64>,
     pub(super) last_reading: Option<f64>,
+    /// When the current process last exposed each quantity.
+    pub(super) last_seen: BTreeMap<Quantity, f64>,
+    pub(super) memory_limit: Option<f64>,
+    pub(super) was_oom_killed: bool,
     pub(super) last_round: u64,
     /// True from a gap until the next reading.
     pub(super) is_interrupted: bool,
@@ -54,7 +58,8 @@ impl InstanceRecord {
     }
 }
 
-/// Returns the instances with the highest means and peaks, which decide any upper bound on the instances.
+/// Returns the instances with the highest means and peaks, which decide any upper bound on the instances, and some
+/// that ran out of memory.
 pub(super) fn largest(instances: &BTreeMap<String, InstanceRecord>, end: f64) -> BTreeSet<String> {
     let mut largest = BTreeSet::new();
     for quantity in [Quantity::Cpu, Quantity::Memory] {
@@ -69,5 +74,8 @@ pub(super) fn largest(instances: &BTreeMap<String, InstanceRecord>, end: f64) ->
             largest.extend(ranking.into_iter().map(|(_, name)| name.clone()));
         }
     }
+    let killed = instances.iter().filter(|(_, record)| record.was_oom_killed);
+    let killed = killed.take(INSTANCES_PER_RANKING);
+    largest.extend(killed.map(|(name, _)| name.clone()));
     largest
 }

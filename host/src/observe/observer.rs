@@ -26,6 +26,7 @@ use crate::process::{blocking_runtime::BlockingRuntime, shutdown};
 
 /// A period starts without the baseline of a component that takes longer.
 const BASELINE_TIMEOUT: Duration = Duration::from_secs(5);
+const MAX_BASELINE_RENEWALS: usize = 2;
 /// Kubelets refresh their values within 20 s.
 const END_TIMEOUT: Duration = Duration::from_secs(25);
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
@@ -47,15 +48,12 @@ struct Component {
     poll_now: Notify,
 }
 
-/// Records all components until its last clone is dropped.
+/// Records all components until it is stopped, or its last clone is dropped.
 #[derive(Clone)]
 pub struct Period {
     observer: Observer,
     recorders: Arc<[Arc<Mutex<Recorder>>]>,
 }
-
-/// The part of a [`Period`] up to a fixed end.
-pub struct Snapshot(Period);
 
 impl Observer {
     pub fn start(target: &Target, specs: &[ComponentSpec]) -> anyhow::Result<Self> {
@@ -110,27 +108,33 @@ impl Observer {
             .collect()
     }
 
-    /// Starts a period, and waits for its baseline.
+    /// Starts a period, and waits for its baseline. The work must follow at once.
     pub async fn open(&self) -> Period {
-        let period = self.start_period();
+        let period = self.start_period(Instant::now());
         period.wait_for_baseline().await;
+        // The fast components have been idle while the slow ones responded.
+        for _ in 0..MAX_BASELINE_RENEWALS {
+            for (component, recorder) in self.components.iter().zip(&*period.recorders) {
+                if recorder.lock().renew_baseline(Instant::now()) {
+                    component.poll_now.notify_one();
+                }
+            }
+            period.wait_for_baseline().await;
+        }
+        for recorder in period.recorders.iter() {
+            recorder.lock().start_work(Instant::now());
+        }
         period
     }
 
-    pub fn start_period(&self) -> Period {
+    pub fn start_period(&self, work_start: Instant) -> Period {
         let now = Instant::now();
-        let specs = self.components.iter().map(|component| &component.spec);
-        self.subscribe(specs.map(|spec| Recorder::new(Arc::clone(spec), now)))
-    }
-
-    fn subscribe(&self, mut recorders: impl Iterator<Item = Recorder>) -> Period {
-        let subscribed = self.components.iter().filter_map(|component| {
-            // The lock comes first, so that a copy of a recorder misses no round.
-            let mut subscribers = component.recorders.lock();
-            let recorder = Arc::new(Mutex::new(recorders.next()?));
-            subscribers.push(Arc::downgrade(&recorder));
+        let subscribed = self.components.iter().map(|component| {
+            let recorder = Arc::new(Mutex::new(Recorder::new(Arc::clone(&component.spec), now)));
+            recorder.lock().start_work(work_start);
+            component.recorders.lock().push(Arc::downgrade(&recorder));
             component.poll_now.notify_one();
-            Some(recorder)
+            recorder
         });
         Period {
             observer: self.clone(),
@@ -141,7 +145,8 @@ impl Observer {
 
 impl Period {
     pub async fn wait_for_baseline(&self) {
-        self.wait_until(Recorder::has_baseline, BASELINE_TIMEOUT, LATE_BASELINE)
+        let is_done = |recorder: &Recorder| recorder.has_baseline() || recorder.gaps.is_at_boundary;
+        self.wait_until(is_done, BASELINE_TIMEOUT, LATE_BASELINE)
             .await;
     }
 
@@ -153,7 +158,7 @@ impl Period {
             .collect()
     }
 
-    /// Passes the metrics so far to `callback` after each round, until the period is dropped.
+    /// Passes the metrics so far to `callback` after each round, until the period is stopped or dropped.
     pub fn on_round(&self, mut callback: impl FnMut(&[Metric]) + Send + 'static) {
         let (recorders, mut rounds) = (
             Arc::downgrade(&self.recorders),
@@ -162,6 +167,9 @@ impl Period {
         self.observer.runtime.spawn(async move {
             while rounds.changed().await.is_ok()
                 && let Some(recorders) = recorders.upgrade()
+                && recorders
+                    .iter()
+                    .all(|recorder| recorder.lock().end.is_none())
             {
                 let metrics = recorders
                     .iter()
@@ -171,20 +179,20 @@ impl Period {
         });
     }
 
-    /// Starts the last polls for the time until now, without waiting for them. The period continues.
-    pub fn snapshot(&self) -> Snapshot {
-        let now = Instant::now();
-        Snapshot(
-            self.observer.subscribe(
-                self.recorders
-                    .iter()
-                    .map(|recorder| recorder.lock().until(now)),
-            ),
-        )
+    /// Ends the period and starts its last polls, without waiting for them.
+    pub fn stop(&self) {
+        for (component, recorder) in self.observer.components.iter().zip(&*self.recorders) {
+            recorder.lock().stop(Instant::now());
+            component.poll_now.notify_one();
+        }
     }
 
+    /// Waits for the values at the end of a stopped period.
     pub async fn results(&self, work: Work) -> Observed {
-        self.snapshot().results(work).await
+        let failure = "the values at the end are missing";
+        self.wait_until(Recorder::is_finished, END_TIMEOUT, failure)
+            .await;
+        self.results_so_far(work)
     }
 
     /// Does not poll.
@@ -206,20 +214,6 @@ impl Period {
         let done = async { while pending().count() > 0 && rounds.changed().await.is_ok() {} };
         shutdown::with_grace(SHUTDOWN_TIMEOUT, timeout(limit, done)).await;
         pending().for_each(|recorder| recorder.lock().gaps.miss_boundary(failure));
-    }
-}
-
-impl Snapshot {
-    /// Waits for the values at the end.
-    pub async fn results(self, work: Work) -> Observed {
-        self.0
-            .wait_until(
-                Recorder::is_finished,
-                END_TIMEOUT,
-                "the values at the end are missing",
-            )
-            .await;
-        self.0.results_so_far(work)
     }
 }
 

@@ -14,7 +14,7 @@ use kperf_cluster::{
 
 use super::{
     accumulator::{Counter, Increase, Samples},
-    gaps::{Gaps, LATE_BASELINE},
+    gaps::{Gaps, LATE_BASELINE, MAX_SKEW_SECONDS},
     instance_record::{self, InstanceRecord},
 };
 
@@ -23,7 +23,7 @@ const FIRST_INTERVAL: Duration = Duration::from_millis(100);
 const MIN_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_INTERVAL: Duration = Duration::from_secs(5);
 /// A sample that is later than this may have missed a peak. Tolerates one failed scrape at [`MIN_INTERVAL`].
-const MAX_DELAY_SECONDS: f64 = 1.8;
+pub(super) const MAX_DELAY_SECONDS: f64 = 1.8;
 /// Kubelets repeat each value for at least this long.
 const KUBELET_REFRESH: Duration = Duration::from_secs(10);
 /// How long a new replica may take to open its port.
@@ -32,15 +32,18 @@ const MAX_STARTUP_SECONDS: f64 = 10.0;
 const MAX_ELECTION_SECONDS: f64 = 60.0;
 /// Kubelets refresh their values several times within this time.
 const MAX_AGE_SECONDS: f64 = 60.0;
+/// How long a restart may take to appear in the status of its pod.
+const MAX_STATUS_DELAY_SECONDS: f64 = 2.0;
 const MAX_EVENTS: usize = 100;
 
 #[derive(Clone, Debug)]
 pub(super) struct Recorder {
     pub(super) spec: Arc<ComponentSpec>,
     pub(super) start: Instant,
-    end: Option<Instant>,
+    pub(super) end: Option<Instant>,
     is_finished: bool,
     rounds: u64,
+    baseline_seconds: f64,
     /// When the latest round ended.
     pub(super) elapsed: f64,
     /// The current instances, and the largest of the former instances.
@@ -80,6 +83,7 @@ impl Recorder {
             end: None,
             is_finished: false,
             rounds: 0,
+            baseline_seconds: 0.0,
             elapsed: 0.0,
             instances: BTreeMap::new(),
             max_instances: 0,
@@ -93,14 +97,33 @@ impl Recorder {
         }
     }
 
-    /// Returns a copy that finishes once it has the values at `end`.
-    pub(super) fn until(&self, end: Instant) -> Self {
-        let mut copy = self.clone();
-        copy.end = Some(end);
-        if !self.has_baseline() {
-            copy.gaps.miss_boundary(LATE_BASELINE);
+    /// Starts again if a new baseline would be much closer to `now`.
+    pub(super) fn renew_baseline(&mut self, now: Instant) -> bool {
+        let age = self.offset(now) - self.baseline_seconds;
+        let is_stale = self.has_baseline()
+            && !self.reads_kubelets()
+            && age > self.baseline_seconds.max(MAX_SKEW_SECONDS);
+        if is_stale {
+            *self = Self::new(Arc::clone(&self.spec), now);
         }
-        copy
+        is_stale
+    }
+
+    /// Postpones the start of the work from the start of the recorder to `at`.
+    pub(super) fn start_work(&mut self, at: Instant) {
+        if self.reads_kubelets() && self.rounds == 1 {
+            // No increase has been counted yet, and the first is cut at the start.
+            (self.start, self.elapsed, self.gaps.last_success) = (at, 0.0, 0.0);
+        }
+        self.gaps.start_skew -= self.offset(at);
+    }
+
+    /// The recorder finishes once it has the values at `end`. Only the first call has an effect.
+    pub(super) fn stop(&mut self, end: Instant) {
+        self.end.get_or_insert(end);
+        if !self.has_baseline() {
+            self.gaps.miss_boundary(LATE_BASELINE);
+        }
     }
 
     pub(super) fn has_baseline(&self) -> bool {
@@ -147,7 +170,7 @@ impl Recorder {
     }
 
     pub(super) fn add(&mut self, round: &Round, polled: Range<Instant>) {
-        if self.is_finished || polled.start < self.start {
+        if self.is_finished || (polled.start < self.start && !self.has_baseline()) {
             return;
         }
         let length = self.offset(polled.end) - self.elapsed;
@@ -170,6 +193,7 @@ impl Recorder {
                 .for_each(|total| total.samples.latest = None);
         }
         if let Ok(instances) = round {
+            self.track_unread_pods(instances, length);
             for instance in instances {
                 if let Err(reason) = self.add_instance(instance, is_after_end) {
                     failure = Some(format!("{}: {reason}", instance.name));
@@ -187,6 +211,7 @@ impl Recorder {
                 && record.is_some_and(|record| !record.has_passed(self.end_offset()))
         };
         self.is_finished = is_after_end && !round.iter().flatten().any(is_pending);
+        self.track_skew();
         self.gaps.may_hide_peak |=
             is_overdue && (follows_failure || failure.is_some() || delay.is_some());
         if failure.is_some() {
@@ -198,6 +223,32 @@ impl Recorder {
         if let Some(reason) = failure.or(delay) {
             self.gaps.unsampled_seconds += length;
             self.gaps.reason = Some(reason);
+        }
+    }
+
+    fn track_skew(&mut self) {
+        let records = self.instances.values().filter(|_| !self.reads_kubelets());
+        let times = records.filter_map(|record| record.last_reading);
+        let read_at = times.fold(0.0, f64::max);
+        self.gaps.end_skew = self.end.map_or(0.0, |end| read_at - self.offset(end));
+        if self.rounds == 1 {
+            self.baseline_seconds = self.elapsed;
+            self.gaps.start_skew += read_at;
+        }
+    }
+
+    /// The total lacks a new pod until its kubelet has sampled it. Must precede the readings of a round.
+    fn track_unread_pods(&mut self, instances: &[Instance], seconds: f64) {
+        let records = self.instances.iter();
+        let mut previous = records.filter(|(_, record)| record.last_round + 1 == self.rounds);
+        let unread = previous
+            .clone()
+            .filter(|(_, record)| record.appeared.is_some() && record.last_reading.is_none())
+            .count();
+        if unread > 0 && self.reads_kubelets() && self.elapsed - seconds < self.end_offset() {
+            self.gaps.unsampled_seconds += seconds * unread as f64 / self.max_instances as f64;
+            self.gaps.may_hide_overlap |=
+                previous.any(|(name, _)| instances.iter().all(|pod| pod.name != *name));
         }
     }
 
@@ -231,9 +282,6 @@ impl Recorder {
     }
 
     fn add_instance(&mut self, instance: &Instance, is_after_end: bool) -> Result<(), String> {
-        for (at, event) in &instance.events {
-            self.add_event(self.offset(*at), *event, &instance.name);
-        }
         let mut record = self
             .instances
             .remove(&instance.name)
@@ -241,6 +289,10 @@ impl Recorder {
                 appeared: (self.rounds > 1).then_some(self.elapsed),
                 ..InstanceRecord::default()
             });
+        for (at, event) in &instance.events {
+            self.add_event(&mut record, self.offset(*at), *event, &instance.name);
+        }
+        record.memory_limit = instance.memory_limit;
         record.last_round = self.rounds;
         record.was_leader = record.was_leader.max(instance.is_leader);
         let age = self.elapsed - record.last_reading.or(record.appeared).unwrap_or(0.0);
@@ -266,18 +318,20 @@ impl Recorder {
         result
     }
 
-    fn add_event(&mut self, at: f64, event: InstanceEvent, instance: &str) {
+    fn add_event(&mut self, record: &mut InstanceRecord, at: f64, event: InstanceEvent, pod: &str) {
         // The baseline has the events since the previous period.
-        if self.rounds == 1 {
+        if self.rounds == 1 || at > self.end_offset() + MAX_STATUS_DELAY_SECONDS {
             return;
         }
+        record.last_seen.clear();
+        record.was_oom_killed |= event == InstanceEvent::OomKill;
         match event {
             InstanceEvent::Restart => self.restarts += 1,
             InstanceEvent::OomKill => self.oom_kills += 1,
         }
         if self.events.len() < MAX_EVENTS {
             self.events
-                .push((at.clamp(0.0, self.end_offset()), event, instance.to_owned()));
+                .push((at.clamp(0.0, self.end_offset()), event, pod.to_owned()));
         }
     }
 
@@ -299,13 +353,18 @@ impl Recorder {
             let lost = since.min(end) - previous.max(0.0);
             self.gaps.miss_pod_end(lost, self.max_instances);
         }
-        // A series that has disappeared is no longer part of the total.
+        let is_missing = |quantity: &_| reading.values.iter().all(|(other, _)| other != quantity);
+        let expected = record.last_seen.keys().copied();
+        let expected = expected.chain([Quantity::Cpu, Quantity::Memory]);
+        self.gaps.missing.extend(expected.filter(is_missing));
         for (quantity, samples) in &mut record.samples {
-            samples
-                .latest
-                .take_if(|_| reading.values.iter().all(|(other, _)| other != quantity));
+            samples.latest.take_if(|_| is_missing(quantity));
         }
         for (quantity, value) in &reading.values {
+            // The increase of a series that returns covers its absence.
+            let last_seen = record.last_seen.insert(*quantity, at);
+            let absent_since = last_seen.filter(|_| self.gaps.missing.contains(quantity));
+            let since = absent_since.unwrap_or(since);
             let total = self.totals.entry(*quantity).or_default();
             let sample = match *value {
                 Value::Gauge(value) => Some((at.min(end), value)),
@@ -415,6 +474,11 @@ impl Recorder {
             }
             false
         });
+    }
+
+    pub(super) fn memory_growth(&self) -> Option<f64> {
+        let total = self.totals.get(&Quantity::Memory)?;
+        Some(total.samples.peak? - total.baseline?)
     }
 
     /// Returns the increase of a counter over all instances.

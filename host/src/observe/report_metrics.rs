@@ -7,7 +7,7 @@ use kperf_cluster::{
     server_metrics::Buckets,
 };
 use kperf_report::{Finding, Labels, Metric, Report};
-use kperf_results::lower_bound::{AT_LEAST, BOUND_LABEL};
+use kperf_results::lower_bound::{AT_LEAST, AT_MOST, BOUND_LABEL};
 use run_result::{
     names::metric,
     time_series::{Event, EventKind, Timeline},
@@ -15,6 +15,7 @@ use run_result::{
 
 use super::{
     accumulator::Samples,
+    gaps::Bounds,
     instance_record,
     recorder::{Recorder, Total},
 };
@@ -65,7 +66,7 @@ type Statistic = (
 impl Recorder {
     pub(super) fn add_results(&self, work: Work, observed: &mut Observed) {
         observed.metrics.extend(self.metrics(work));
-        observed.findings.extend(self.findings());
+        observed.findings.extend(self.findings(work));
         let origin = UNIX_EPOCH.elapsed().unwrap_or_default().as_secs_f64()
             - self.start.elapsed().as_secs_f64();
         for row in self.rows() {
@@ -110,8 +111,7 @@ impl Recorder {
         }
         for (name, record) in &self.instances {
             let (value, labels) = (record.was_leader.map(f64::from), self.labels(Some(name)));
-            let bound =
-                (self.missed_leader && record.was_leader == Some(true)).then_some("at-most");
+            let bound = (self.missed_leader && record.was_leader == Some(true)).then_some(AT_MOST);
             let leader = new_metric(metric::COMPONENT_LEADER, value, "count", labels, bound);
             metrics.extend(leader);
         }
@@ -123,10 +123,6 @@ impl Recorder {
 
     fn usage_metrics(&self, work: Work) -> impl Iterator<Item = Metric> {
         let cpu = self.increase(Quantity::Cpu).map(|increase| increase.value);
-        let growth = self
-            .totals
-            .get(&Quantity::Memory)
-            .and_then(|total| Some(total.samples.peak? - total.baseline?));
         let per = |value: Option<f64>, count: u64| Some(value? / count as f64);
         let limit = |quantity| self.totals.get(&quantity)?.samples.series.limit;
         let has_data = !self.totals.is_empty() || !self.events.is_empty();
@@ -137,11 +133,12 @@ impl Recorder {
             (Some(0.0), Some(AT_LEAST))
         };
         let oom_kills = (has_data && self.reads_kubelets()).then_some(self.oom_kills as f64);
-        let (sum, peak) = (self.sum_bound(), self.peak_bound());
+        let sum = self.bounds(Quantity::Cpu).count;
+        let peak = self.bounds(Quantity::Memory).peak;
         let events = self.gaps.is_at_boundary.then_some(AT_LEAST);
         let (per_request, per_object) = (per(cpu, work.requests), per(cpu, work.objects));
         let (cores, bytes) = (limit(Quantity::Cpu), limit(Quantity::Memory));
-        let growth = per(growth, work.objects);
+        let growth = per(self.memory_growth(), work.objects);
         [
             (metric::COMPONENT_CPU_TIME, cpu, "seconds", sum),
             (
@@ -201,7 +198,7 @@ impl Recorder {
                 labels: self.labels(instance),
                 unit,
                 samples,
-                statistics: self.statistics(total, "mean", values, unit),
+                statistics: self.statistics(quantity, "mean", values, unit, instance),
             };
             let values = total.samples.mean_and_peak(self.increase(quantity));
             rows.push(row(name, None, &total.samples, values));
@@ -239,15 +236,16 @@ impl Recorder {
         let (unit, rate_unit) = units(&selector.name);
         let increase = self.increase(quantity);
         let values = total.samples.mean_and_peak(increase);
+        let bounds = self.bounds(quantity);
         let (unit, statistics) = match &total.histogram {
-            Some(histogram) => (unit, self.histogram_statistics(histogram, unit)),
+            Some(histogram) => (unit, Self::histogram_statistics(histogram, unit, &bounds)),
             None if total.is_counter => {
                 let count = increase.map(|increase| increase.value);
-                let mut statistics = vec![("count", count, unit, self.sum_bound())];
-                statistics.extend(self.statistics(total, "rate", values, rate_unit));
+                let mut statistics = vec![("count", count, unit, bounds.count)];
+                statistics.extend(self.statistics(quantity, "rate", values, rate_unit, None));
                 (rate_unit, statistics)
             }
-            None => (unit, self.statistics(total, "mean", values, unit)),
+            None => (unit, self.statistics(quantity, "mean", values, unit, None)),
         };
         Row {
             name: metric::COMPONENT_METRIC,
@@ -260,26 +258,31 @@ impl Recorder {
 
     fn statistics(
         &self,
-        total: &Total,
+        quantity: Quantity,
         mean_name: &'static str,
         [mean, peak]: [Option<f64>; 2],
         unit: &'static str,
+        instance: Option<&String>,
     ) -> Vec<Statistic> {
-        let mean_bound = if total.is_counter {
-            self.sum_bound()
-        } else {
-            self.gauge_mean_bound()
-        };
+        let bounds = self.bounds(quantity);
+        let mean_bound = self
+            .increase(quantity)
+            .map_or(bounds.gauge_mean, |_| bounds.rate);
+        let peak_bound = instance.map_or(bounds.peak, |_| bounds.instance_peak);
         vec![
             (mean_name, mean, unit, mean_bound),
-            ("max", peak, unit, self.peak_bound()),
+            ("max", peak, unit, peak_bound),
         ]
     }
 
-    fn histogram_statistics(&self, histogram: &Buckets, unit: &'static str) -> Vec<Statistic> {
-        let bound = self.sum_bound();
+    fn histogram_statistics(
+        histogram: &Buckets,
+        unit: &'static str,
+        bounds: &Bounds,
+    ) -> Vec<Statistic> {
+        let bound = bounds.distribution;
         let mut statistics = vec![
-            ("count", Some(histogram.count()), "count", bound),
+            ("count", Some(histogram.count()), "count", bounds.count),
             ("mean", histogram.mean(), unit, bound),
         ];
         // A summary has only the bucket `+Inf`.

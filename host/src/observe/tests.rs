@@ -120,7 +120,7 @@ fn idle_time_around_the_period_does_not_lower_the_mean() {
         for (at, cores) in [(95, 9.0), (105, edge_cores), (115, 0.4), (125, 0.4)] {
             pods.add(at + 5, vec![pods.pod("a", at, cores, 1.0)]);
         }
-        pods.recorder = pods.recorder.until(pods.instant(130));
+        pods.recorder.stop(pods.instant(130));
         pods.add(131, vec![Instance::new("a".to_owned(), Ok(None))]);
         assert!(!pods.recorder.is_finished());
         pods.add(136, vec![pods.pod("a", 135, edge_cores, 1.0)]);
@@ -326,7 +326,7 @@ fn total_does_not_dip_while_a_recovered_kubelet_repeats_its_values() {
 #[test]
 fn period_that_ends_before_its_baseline_has_a_warning() {
     let mut pods = Pods::new();
-    pods.recorder = pods.recorder.until(pods.instant(START + 1));
+    pods.recorder.stop(pods.instant(START + 1));
     pods.add(START + 2, vec![pods.pod("a", START + 2, 0.1, 50.0)]);
     let message = &pods.results().findings[0].message;
     assert!(message.contains("the first scrape was late"), "{message}");

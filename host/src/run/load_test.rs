@@ -161,7 +161,7 @@ pub fn run_load_with(
         observation
             .observer
             .runtime()
-            .block_on(observation.begin(&thresholds));
+            .block_on(observation.begin(&thresholds, None));
     }
     let mut listener = ProgressListener {
         live: &mut live,

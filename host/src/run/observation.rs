@@ -12,7 +12,7 @@ use tokio::task::JoinSet;
 
 use super::{LiveThresholds, Run};
 use crate::{
-    observe::{Observer, Period, Snapshot, Work},
+    observe::{Observer, Period, Work},
     output::{run_exporters::ExportTarget, sink::Destination},
     server_metrics::request_labels::SeriesClasses,
     terminal,
@@ -21,12 +21,15 @@ use crate::{
 pub struct Observation {
     pub observer: Observer,
     period: Mutex<Option<Period>>,
-    snapshot: Mutex<Option<Snapshot>>,
+    /// The period of the current part of a benchmark.
+    pub part: Mutex<Option<Period>>,
     pprof_directory: PathBuf,
     profilers: Mutex<JoinSet<Vec<Finding>>>,
     end: StopSignal,
     /// The number of objects that a benchmark has stated. By default, the successful creates count.
     pub objects: Mutex<Option<u64>>,
+    /// The work of the warm-ups within the period, which the report omits. `None` if it is unknown.
+    pub warm_ups: Mutex<Option<Work>>,
 }
 
 impl Observation {
@@ -39,21 +42,24 @@ impl Observation {
         Self {
             observer,
             period: Mutex::default(),
-            snapshot: Mutex::default(),
+            part: Mutex::default(),
             pprof_directory: directory
                 .unwrap_or(Path::new(""))
                 .join(format!("pprof-{run_id}")),
             profilers: Mutex::default(),
             end: StopSignal::new(),
             objects: Mutex::default(),
+            warm_ups: Mutex::new(Some(Work::default())),
         }
     }
 
-    /// Starts the measured period.
-    pub async fn begin(&self, thresholds: &LiveThresholds) {
+    /// Starts the measured period. Work with a `scheduled` start does not wait for this call, and may even end first.
+    pub async fn begin(&self, thresholds: &LiveThresholds, scheduled: Option<Instant>) {
         *self.profilers.lock() = self.observer.profile(&self.pprof_directory, &self.end);
-        let period = self.observer.start_period();
-        // Runners do not wait for the baseline, so their run may end first.
+        let period = match scheduled {
+            Some(at) => self.observer.start_period(at),
+            None => self.observer.open().await,
+        };
         *self.period.lock() = Some(period.clone());
         period.wait_for_baseline().await;
         // The user may prefer to stop a long run now.
@@ -64,7 +70,14 @@ impl Observation {
             ));
         }
         let (thresholds, start) = (thresholds.clone(), Instant::now());
+        let mut unchecked = thresholds.run_specs();
         period.on_round(move |metrics| {
+            unchecked.retain(|spec| {
+                let problem = spec.type_problem(metrics);
+                problem
+                    .inspect(|problem| tracing::warn!("a threshold cannot be evaluated: {problem}"))
+                    .is_none()
+            });
             let _ = thresholds.observe_components(metrics, None, start.elapsed());
         });
     }
@@ -75,11 +88,7 @@ impl Run {
     pub fn end_observation(&self) {
         if let Some(observation) = &self.observation {
             observation.end.stop();
-            *observation.snapshot.lock() = observation
-                .period
-                .lock()
-                .take()
-                .map(|period| period.snapshot());
+            observation.period.lock().iter().for_each(Period::stop);
         }
     }
 
@@ -88,19 +97,17 @@ impl Run {
         let Some(observation) = &self.observation else {
             return;
         };
-        let Some(snapshot) = observation.snapshot.lock().take() else {
+        let Some(period) = observation.period.lock().take() else {
             return;
         };
         self.checkpoint(report, "the last values of the observed components");
-        let work = Work {
-            requests: report.overall.succeeded,
-            objects: observation
-                .objects
-                .lock()
-                .unwrap_or_else(|| count_creates(report.series.iter(), classes)),
-        };
+        let warm_ups = *observation.warm_ups.lock();
+        let mut work = warm_ups.map_or_else(Work::default, |work| {
+            add_work(work, &report.series, classes)
+        });
+        work.objects = observation.objects.lock().unwrap_or(work.objects);
         let runtime = observation.observer.runtime();
-        runtime.block_on(snapshot.results(work)).add_to(report);
+        runtime.block_on(period.results(work)).add_to(report);
         let profilers = std::mem::take(&mut *observation.profilers.lock());
         report
             .findings
@@ -108,11 +115,14 @@ impl Run {
     }
 }
 
-pub fn count_creates<'a>(series: impl Iterator<Item = &'a Series>, classes: &SeriesClasses) -> u64 {
-    let creates = series.filter(|series| {
-        classes
-            .key(&series.name)
-            .is_some_and(|key| key.verb == "POST" && key.subresource.is_empty())
-    });
-    creates.map(|series| series.succeeded).sum()
+/// Adds the successful requests, and the creates among them.
+pub fn add_work(mut work: Work, all_series: &[Series], classes: &SeriesClasses) -> Work {
+    for series in all_series {
+        work.requests += series.succeeded;
+        let key = classes.key(&series.name);
+        if key.is_some_and(|key| key.verb == "POST" && key.subresource.is_empty()) {
+            work.objects += series.succeeded;
+        }
+    }
+    work
 }

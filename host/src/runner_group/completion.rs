@@ -35,7 +35,7 @@ use crate::{
 /// Interval between polls of the observer for new server metrics.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// The time for the baseline of the observed components.
-const BASELINE_LEAD: Duration = Duration::from_millis(500);
+const BASELINE_LEAD: Duration = Duration::from_millis(250);
 
 /// How a command is tied to its runner groups.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -305,12 +305,11 @@ async fn observe_from(
     thresholds: LiveThresholds,
 ) {
     if let Some(observation) = observation {
-        let delay = start
-            .await
-            .duration_since(SystemTime::now())
-            .unwrap_or_default();
+        let start = start.await;
+        let delay = start.duration_since(SystemTime::now()).unwrap_or_default();
+        let scheduled = (Instant::now() + delay).checked_sub(start.elapsed().unwrap_or_default());
         tokio::time::sleep(delay.saturating_sub(BASELINE_LEAD)).await;
-        observation.begin(&thresholds).await;
+        observation.begin(&thresholds, scheduled).await;
     }
 }
 

@@ -45,6 +45,7 @@ pub fn format_with_bound(metric: &Metric, format: fn(f64, &str) -> String) -> St
         Some("at-least") => "≥ ",
         Some("at-most") => "≤ ",
         Some("above") => "> ",
+        Some("partial") => "~ ",
         _ => "",
     };
     format!("{sign}{}", format(metric.value, &metric.unit))
@@ -129,6 +130,14 @@ impl RunResult {
             Self::Error => "ERROR",
             Self::Completed => "COMPLETED",
         }
+    }
+}
+
+/// Stands for the value of a threshold that has none. A reason may quote a value that decides nothing.
+pub fn missing_value(threshold: &Threshold) -> &'static str {
+    match &*threshold.reason {
+        "" => "no samples",
+        _ => "unknown",
     }
 }
 

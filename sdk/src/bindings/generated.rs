@@ -5171,6 +5171,8 @@ pub mod kperf {
         /// Polls the baseline of a new period. The thresholds of `run.monitor` for `part` are evaluated during the period. Fails with
         /// `unreachable` if no instance of the benchmark's own component responds. Does nothing in a dry run.
         ///
+        /// For the user's components and a `part`, the call waits only briefly, and the next `checkpoint` ends the latest such period.
+        ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
         /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {

@@ -18,7 +18,6 @@ const PER_REQUEST: Column = ("CPU/request", metric::COMPONENT_CPU_PER_REQUEST, N
 
 pub(super) fn write(report: &Report, out: &mut Layout) {
     let mut components = Component::from_report(report);
-    components.retain(|component| component.part.is_none() || out.is_verbose());
     let has_objects = run_result::named(report, PER_OBJECT.1).next().is_some();
     let columns = [
         ("CPU cores", metric::COMPONENT_CPU, Some("mean")),
@@ -41,6 +40,7 @@ pub(super) fn write(report: &Report, out: &mut Layout) {
     });
     let headers = columns.map(|(header, ..)| header);
     out.limited_table(Table::new("Components", &headers, rows), MAX_ROWS);
+    components.retain(|component| component.part.is_none() || out.is_verbose());
     let rows = components.iter().flat_map(metric_rows);
     out.limited_table(Table::new("Component metrics", &[], rows), MAX_ROWS);
 }

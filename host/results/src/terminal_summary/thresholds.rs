@@ -42,7 +42,7 @@ fn row(threshold: &Threshold, status: ThresholdStatus) -> Row {
     Row {
         status: Some((status.label(), tone)),
         name: threshold.expression.clone(),
-        remark: measured.unwrap_or_else(|| "no samples".to_owned()),
+        remark: measured.unwrap_or_else(|| run_result::missing_value(threshold).to_owned()),
         detail: threshold.reason.clone(),
         ..Row::default()
     }

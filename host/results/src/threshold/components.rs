@@ -6,7 +6,7 @@ use run_result::names::metric;
 use super::{Failures, Measurement, Statistic, Subject, ThresholdSpec, selector::names_match};
 use crate::{
     component_metrics::{DEFINITIONS, Definition, component_of, components},
-    lower_bound::{AT_LEAST, BOUND_LABEL},
+    lower_bound::{AT_MOST, BOUND_LABEL, PARTIAL, describe_bound},
     terminal_summary::format_value,
 };
 
@@ -67,6 +67,21 @@ impl ThresholdSpec {
         Some(format!("`{name}` {problem}"))
     }
 
+    /// Returns a problem if the scrapes show that the type of a metric lacks the statistic of an abort.
+    pub fn type_problem(&self, metrics: &[Metric]) -> Option<String> {
+        let (name, statistic) = (self.label("metric")?, self.statistic_label());
+        let has_statistic = metrics
+            .iter()
+            .filter(|metric| self.selector().matches_metric(metric))
+            .map(|metric| metric.label("statistic") == Some(&statistic))
+            .max()?;
+        match (&*statistic, has_statistic) {
+            ("max", false) => Some(format!("{name} is a histogram, which has no `max`")),
+            ("count", false) => Some(format!("{name} is a gauge, which has no `count`")),
+            _ => None,
+        }
+    }
+
     /// Only a value that cannot fall again shows a failure before the end of the run.
     pub(super) fn component_options_problem(&self) -> Option<&'static str> {
         let only_grows = matches!(&*self.statistic_label(), "max" | "count")
@@ -125,10 +140,19 @@ impl ThresholdSpec {
                         .iter()
                         .all(|metric| metric.label("component") != Some(name))
             });
-        let reason = match (self.component_problem(), uncertain.first(), unmeasured) {
+        let distance = |metric: &&Metric| (metric.value - self.limit).abs();
+        let closest = uncertain
+            .into_iter()
+            .min_by(|a, b| distance(a).total_cmp(&distance(b)));
+        let problem = self.component_problem().or(self.type_problem(metrics));
+        let reason = match (problem, closest, unmeasured) {
             (Some(problem), ..) => problem,
             _ if result.measured.is_some() && !result.passed => return result,
-            (_, Some(metric), _) => describe_bound(metric),
+            (_, Some(metric), _) => {
+                let value = format_value(metric.value, &metric.unit);
+                let component = metric.label("component").unwrap_or_default();
+                format!("{value} for {component} is {}", describe_bound(metric))
+            }
             (.., Some(name)) => format!("the value was not measured for component {name}"),
             _ => return result,
         };
@@ -144,21 +168,12 @@ impl ThresholdSpec {
     fn is_decided_by(&self, metric: &Metric) -> bool {
         let extreme = match metric.label(BOUND_LABEL) {
             None => return true,
-            Some("at-most") => 0.0,
+            Some(PARTIAL) => return false,
+            Some(AT_MOST) => 0.0,
             Some(_) => f64::MAX,
         };
         self.operator.holds(extreme, self.limit) == self.operator.holds(metric.value, self.limit)
     }
-}
-
-fn describe_bound(metric: &Metric) -> String {
-    let value = format_value(metric.value, &metric.unit);
-    let component = metric.label("component").unwrap_or_default();
-    let cause = match metric.label(BOUND_LABEL) {
-        Some(AT_LEAST) => "a lower bound: the component was not sampled throughout the run",
-        _ => "the bound of a histogram bucket",
-    };
-    format!("{value} for {component} is only {cause}")
 }
 
 #[cfg(test)]

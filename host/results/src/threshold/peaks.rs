@@ -4,7 +4,9 @@ use kperf_report::{Report, Threshold};
 
 use super::{Statistic, ThresholdSpec};
 use crate::{
-    component_metrics::component_of, lower_bound::is_lower_bound, names::metric,
+    component_metrics::component_of,
+    lower_bound::{BOUND_LABEL, PARTIAL, describe_bound, is_lower_bound},
+    names::metric,
     terminal_summary::format_value,
 };
 
@@ -24,22 +26,24 @@ impl ThresholdSpec {
 
     /// Marks a result as not evaluated if it is based on a lower bound, and a higher value would change it.
     pub(super) fn check_lower_bound(&self, result: Threshold, report: &Report) -> Threshold {
-        let may_change = self.statistic == Statistic::Value
-            && self.operator.holds(f64::MAX, self.limit) != result.passed;
-        let Some(value) = result.measured.filter(|_| may_change) else {
+        let Some(value) = result
+            .measured
+            .filter(|_| self.statistic == Statistic::Value)
+        else {
             return result;
         };
-        let metrics = report.metrics.iter();
-        if !metrics
+        let may_change = self.operator.holds(f64::MAX, self.limit) != result.passed;
+        let uncertain = report
+            .metrics
+            .iter()
+            .filter(|metric| self.selector().matches_metric(metric))
             .filter(|metric| component_of(metric, &report.metrics).is_none())
-            .any(|metric| self.selector().matches_metric(metric) && is_lower_bound(metric, report))
-        {
+            .filter(|metric| may_change || metric.label(BOUND_LABEL) == Some(PARTIAL))
+            .find(|metric| is_lower_bound(metric, report));
+        let Some(bound) = uncertain.map(describe_bound) else {
             return result;
-        }
-        let reason = format!(
-            "{} is only a lower bound: the peak was not sampled throughout the run",
-            format_value(value, &result.unit)
-        );
+        };
+        let reason = format!("{} is {bound}", format_value(value, &result.unit));
         Threshold {
             measured: None,
             passed: false,

@@ -102,7 +102,8 @@ pub(crate) fn run(
         findings::warning(code::LATE_END, message);
     }
 
-    wait_until("after the incident", end_ns, periods.after)?;
+    let after_ns = run_start_ns + (periods.before + periods.during) * SECOND_NS;
+    wait_until("after the incident", after_ns, periods.after)?;
     for load in loads {
         let outcome = load.wait()?;
         if !outcome.is_completed() {

@@ -87,7 +87,7 @@ pub(crate) fn thresholds(report: &Report) -> Markup {
                             }
                             @match threshold.measured {
                                 Some(value) => b { (format_against_threshold(value, threshold.limit, &threshold.unit)) },
-                                None => b { "no samples" },
+                                None => b { (run_result::missing_value(threshold)) },
                             }
                         }
                     }

@@ -69,9 +69,7 @@ pub(crate) fn tiles(report: &Report) -> Option<Vec<Tile>> {
         })?;
         // "objects/s" does not fit a tile.
         let unit = metric.unit.trim_start_matches("objects-");
-        let detail = metric
-            .label("bound")
-            .map_or(detail, |_| "lower bound of the peak");
+        let detail = metric.label("bound").map_or(detail, |_| "only a bound");
         Some(Tile::new(title, format_value(metric.value, unit), detail))
     }));
     Some(tiles)

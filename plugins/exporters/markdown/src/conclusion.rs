@@ -125,7 +125,7 @@ pub(crate) fn write_thresholds(report: &Report, document: &mut Document) {
 
 fn threshold_row(threshold: &Threshold, status: ThresholdStatus) -> Row {
     let measured = threshold.measured.map_or_else(
-        || "no samples".to_owned(),
+        || run_result::missing_value(threshold).to_owned(),
         |value| {
             inline::amount(&Amount::distinct_from(
                 value,

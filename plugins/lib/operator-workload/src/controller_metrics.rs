@@ -39,7 +39,6 @@ pub(crate) struct Controller {
     /// Without the query, which may contain a credential.
     pub(crate) address: String,
     interval_ns: u64,
-    reads_kubelets: bool,
 }
 
 impl Controller {
@@ -58,7 +57,6 @@ impl Controller {
             observer,
             address: address.unwrap_or("its pods").to_owned(),
             interval_ns,
-            reads_kubelets: metrics.pods.is_some(),
         })
     }
 
@@ -99,7 +97,7 @@ impl Controller {
                     .to_owned(),
             );
         } else {
-            self.report(measures, objects, lacks_samples, labels);
+            Self::report(measures, objects, lacks_samples, labels);
         }
         for measure in measures {
             measure.labels.extend_from_slice(labels);
@@ -111,13 +109,7 @@ impl Controller {
         settled
     }
 
-    fn report(
-        &self,
-        measures: &[Measure],
-        objects: Option<u64>,
-        lacks_samples: bool,
-        labels: &[Label],
-    ) {
+    fn report(measures: &[Measure], objects: Option<u64>, lacks_samples: bool, labels: &[Label]) {
         let scraped = |source, statistic| {
             measures.iter().find(|measure| {
                 label_value(measure, "metric") == Some(source)
@@ -148,14 +140,11 @@ impl Controller {
             let (Some(measure), Some(divisor @ 1..)) = (measure, divisor) else {
                 continue;
             };
-            // The counters of an endpoint bridge its gaps.
-            let is_lower_bound = if name.starts_with("controller_peak_") {
-                is_bound(measure) || lacks_samples || objects.is_none()
-            } else {
-                is_bound(measure) && self.reads_kubelets
-            };
+            let may_miss_peak =
+                name.starts_with("controller_peak_") && (lacks_samples || objects.is_none());
+            let bound = label_value(measure, "bound").or(may_miss_peak.then_some("at-least"));
             let mut labels = labels.to_vec();
-            labels.extend(is_lower_bound.then(|| label("bound", "at-least")));
+            labels.extend(bound.map(|bound| label("bound", bound)));
             run::report_metric(name, measure.value / divisor as f64, unit, &labels);
         }
     }

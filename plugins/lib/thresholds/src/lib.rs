@@ -11,6 +11,8 @@ use crate::names::metric;
 const API_SLOS_PRESET: &str = "kubernetes-api-slos";
 /// The strictest threshold of [`API_SLOS_PRESET`].
 const SINGLE_OBJECT_SLO: &str = "api_call_latency p99 <= 1s";
+/// Reported for each observed period. `component_instances` lists the components, including those without data.
+const SUMMARY_METRICS: [&str; 3] = ["component_instances", "component_cpu", "component_memory"];
 
 /// Returns the position of the window or the abort that follows the comparison.
 fn options_start(threshold: &str) -> Option<usize> {
@@ -94,6 +96,7 @@ pub fn is_on_components(threshold: &str) -> bool {
 }
 
 /// Measures the API servers and the observed components during a part of the run, if its thresholds need them.
+/// For the components, the period ends at the next checkpoint.
 pub struct Period<'a> {
     part: &'a str,
     thresholds: &'a [String],
@@ -134,8 +137,7 @@ impl<'a> Period<'a> {
         let observed = self.observer.finish(None);
         let thresholds = self.thresholds.join(" ").replace('-', "_");
         for mut measure in observed.measures {
-            // `component_instances` lists the components, including those without data.
-            if measure.name == "component_instances" || thresholds.contains(&measure.name) {
+            if SUMMARY_METRICS.contains(&&*measure.name) || thresholds.contains(&measure.name) {
                 measure.labels.push(Label::from(("part", self.part)));
                 run::report_metric(&measure.name, measure.value, &measure.unit, &measure.labels);
             }
