@@ -1,16 +1,45 @@
-//! Reads the changes from the report of a comparison.
+//! Reads the changes from the report of a comparison, and formats changes and row names for all outputs.
 
-use kperf_report::{Outcome, Report};
+use kperf_report::{Outcome, Report, Threshold};
 
 use crate::{
     named,
     names::{code, metric},
 };
 
+/// Larger factors are not shown exactly.
+const MAX_FACTOR: f64 = 10_000.0;
+/// The measure whose changes are absolute differences.
+const ERROR_RATIO: &str = "failed";
+/// The endings of released row names, and their replacements for display. The first match applies.
+const TITLE_ENDINGS: [(&str, &str); 20] = [
+    ("all times together", "overall latency"),
+    ("4xx/5xx failed", "4xx/5xx ratio"),
+    (": reconciles failed", ": reconcile error ratio"),
+    (" failed", " error ratio"),
+    (": iterations rate", ": iteration rate"),
+    (" rate", " throughput"),
+    ("a request cpu", "CPU per request"),
+    ("per-request cpu", "CPU per request"),
+    ("per-request etcd-cpu", "etcd CPU per request"),
+    ("an object cpu", "CPU per object"),
+    ("per-object cpu", "CPU per object"),
+    ("an object requests", "requests per object"),
+    ("per-object memory size", "memory per object"),
+    ("all instances memory", "peak memory"),
+    ("process memory", "peak memory"),
+    (": all throughput", ": throughput"),
+    ("queue wait mean", "mean queue wait"),
+    (" mean", " mean latency"),
+    (" cores", " CPU"),
+    (" value", ""),
+];
+
 /// The change of one metric. `change` and its confidence interval from `low` to `high` are relative to `before`.
 #[derive(Clone, Debug)]
 pub struct Change<'a> {
     pub name: String,
+    pub measure: &'a str,
     /// The label `verdict`.
     pub verdict: &'a str,
     pub unit: &'a str,
@@ -30,8 +59,10 @@ impl<'a> Change<'a> {
             let value = |name| find(name).map(|metric| metric.value);
             let first = find(metric::BEFORE).or(find(metric::AFTER))?;
             let suffix = first.label("bound").map_or("", |_| " (lower bound)");
+            let measure = first.label("measure")?;
             Some(Self {
-                name: [first.label("number")?, first.label("measure")?].join(" ") + suffix,
+                name: row_title(first.label("number")?, measure) + suffix,
+                measure,
                 verdict: first.label("verdict").unwrap_or_default(),
                 unit: &first.unit,
                 before: value(metric::BEFORE),
@@ -57,3 +88,80 @@ pub fn is_inconclusive_comparison(report: &Report) -> bool {
         && is_comparison(report)
         && !findings.any(|finding| finding.code == code::COMPARE_INCONCLUSIVE)
 }
+
+/// Returns the display name of a row, from its labels `number` and `measure`.
+pub fn row_title(number: &str, measure: &str) -> String {
+    if let (Some(queue), "mean") = (number.strip_prefix("server: queue of "), measure) {
+        let level = queue.replace(" true", "").replace(" false", ", rejected");
+        return format!("server: mean APF wait ({level})");
+    }
+    let name = format!("{number} {measure}");
+    TITLE_ENDINGS
+        .iter()
+        .find_map(|(ending, title)| Some(format!("{}{title}", name.strip_suffix(ending)?)))
+        .unwrap_or(name)
+}
+
+/// Returns the expression of a threshold or, in a comparison, the display name of its row.
+pub fn threshold_title(threshold: &Threshold, report: &Report) -> String {
+    match threshold.expression.rsplit_once(' ') {
+        Some((number, measure)) if is_comparison(report) => row_title(number, measure),
+        _ => threshold.expression.clone(),
+    }
+}
+
+/// Formats a relative change: `+12%`, `-3.1%` and, from a factor of two, `2.5× higher` or `32× lower`. NaN is `-`.
+pub fn format_change(change: f64) -> String {
+    match as_factor(change) {
+        Some((factor, direction)) => format!("{factor} {direction}"),
+        None => format_hundredths(change, "%"),
+    }
+}
+
+/// Formats the change of a row. The error ratio changes by percentage points.
+pub fn format_row_change(change: f64, measure: &str) -> String {
+    match measure {
+        ERROR_RATIO => format_hundredths(change, " pp"),
+        _ => format_change(change),
+    }
+}
+
+/// Formats the confidence interval of a row's change: `-1.6% to +0.8%`, or `30× to 34× lower`.
+pub fn format_interval((low, high): (f64, f64), measure: &str) -> String {
+    let (from, to) = match (as_factor(low), as_factor(high)) {
+        _ if measure == ERROR_RATIO => (format_hundredths(low, ""), high),
+        (Some((factor, _)), _) if low > 0.0 => (factor, high),
+        (Some(_), Some((factor, _))) if high < 0.0 => (factor, low),
+        _ => (format_hundredths(low, "%"), high),
+    };
+    format!("{from} to {}", format_row_change(to, measure))
+}
+
+/// Returns the factor and the direction of a change by a factor of at least two.
+fn as_factor(change: f64) -> Option<(String, &'static str)> {
+    let (factor, direction) = match 1.0 + change {
+        ratio if ratio >= 2.0 => (ratio, "higher"),
+        ratio if ratio > 0.0 && ratio <= 0.5 => (ratio.recip(), "lower"),
+        _ => return None,
+    };
+    let text = match factor > MAX_FACTOR {
+        true => format!(">{MAX_FACTOR}×"),
+        false => format!("{factor:.*}×", decimals(factor)),
+    };
+    Some((text, direction))
+}
+
+fn format_hundredths(fraction: f64, unit: &str) -> String {
+    match fraction * 100.0 {
+        value if value.is_nan() => "-".to_owned(),
+        value => format!("{value:+.*}{unit}", decimals(value)),
+    }
+}
+
+/// One decimal place for values that round to less than 10.
+fn decimals(value: f64) -> usize {
+    usize::from(value.abs() < 9.95)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,7 +1,7 @@
 //! Typed readers of a report, which the terminal summary and the exporters share.
 
 mod breakdown;
-mod comparison;
+pub mod comparison;
 pub mod component;
 pub mod experiment;
 mod generator_state;

@@ -2,14 +2,14 @@
 
 use kperf_sdk::report::Report;
 use maud::Markup;
-use run_result::Change;
+use run_result::comparison::{Change, format_interval, format_row_change};
 
 use crate::{
     chart::{Estimate, IntervalPlot, Line, Point},
     status::{Status, Verdict},
     table::{Cell, table},
     tiles::Tile,
-    units::{MISSING, format_count, format_percent, format_value},
+    units::{MISSING, format_count, format_value},
 };
 
 const REGRESSION: Verdict = ("regression", Status::Fail);
@@ -20,8 +20,6 @@ const EQUIVALENT: Verdict = ("equivalent", Status::Neutral);
 const INCONCLUSIVE: Verdict = ("inconclusive", Status::Warning);
 /// Maximum number of rows in the plot.
 const MAX_PLOTTED: usize = 30;
-/// Larger relative changes are not shown exactly.
-const MAX_EXACT_CHANGE: f64 = 100.0;
 
 pub(crate) struct Comparison<'a> {
     /// Regressions come first.
@@ -104,7 +102,7 @@ impl<'a> Comparison<'a> {
             let values = [change.before, change.after];
             let values = values.map(|value| Cell::value(value, change.unit));
             let changes = [change.change, change.low, change.high]
-                .map(|value| Cell::new(value.unwrap_or(0.0), format_change(value)));
+                .map(|value| Cell::new(value.unwrap_or(0.0), format_change(value, change)));
             let cells = values.into_iter().chain(changes);
             let cells = cells.chain([Cell::verdict(*verdict)]);
             (change.name.clone(), cells.collect())
@@ -138,28 +136,22 @@ fn estimate(((word, status), change): &(Verdict, Change<'_>)) -> Estimate {
     let [before, after] = [change.before, change.after]
         .map(|value| value.map_or(MISSING.to_owned(), |value| format_value(value, change.unit)));
     let interval = change.low.zip(change.high);
-    let bounds = interval.map_or_else(String::new, |_| {
-        let (low, high) = (format_change(change.low), format_change(change.high));
-        format!("\nconfidence interval {low} to {high}")
+    let bounds = interval.map_or_else(String::new, |interval| {
+        let interval = format_interval(interval, change.measure);
+        format!("\nconfidence interval {interval}")
     });
     Estimate {
         name: change.name.clone(),
         value: change.change,
         interval,
         status: *status,
-        text: format!("{} {word}", format_change(change.change)),
+        text: format!("{} {word}", format_change(change.change, change)),
         details: format!("{before} before, {after} after{bounds}"),
     }
 }
 
-/// Formats a relative change with its sign.
-fn format_change(change: Option<f64>) -> String {
-    match change {
-        None => MISSING.to_owned(),
-        Some(change) if change >= MAX_EXACT_CHANGE => {
-            format!("over +{}", format_percent(MAX_EXACT_CHANGE))
-        }
-        Some(change) if change > 0.0 => format!("+{}", format_percent(change)),
-        Some(change) => format_percent(change),
-    }
+fn format_change(value: Option<f64>, change: &Change<'_>) -> String {
+    value.map_or(MISSING.to_owned(), |value| {
+        format_row_change(value, change.measure)
+    })
 }

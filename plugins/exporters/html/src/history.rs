@@ -1,7 +1,7 @@
 //! Plots the metrics of a history across its runs, with markers at regressions and improvements.
 
 use kperf_sdk::report::{Metric, Report};
-use run_result::names::metric;
+use run_result::{comparison::row_title, names::metric};
 
 use crate::chart::{Chart, Line, SECONDS, XAxis};
 
@@ -15,7 +15,7 @@ pub(crate) fn chart(report: &Report) -> Chart {
     let metrics = report.metrics.iter();
     for metric in metrics.filter(|metric| metric.name == metric::HISTORY && metric.unit == SECONDS)
     {
-        let name = format!("{} {}", label(metric, "number"), label(metric, "measure"));
+        let name = row_title(label(metric, "number"), label(metric, "measure"));
         if lines.len() < MAX_LINES && lines.iter().all(|line| line.name != name) {
             lines.push(Line::new(&*name, lines.len(), Vec::new()));
         }

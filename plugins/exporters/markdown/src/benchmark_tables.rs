@@ -3,7 +3,10 @@
 
 use kperf_sdk::report::{Metric, Report, Series};
 use run_result::{
-    Breakdown, Change, Impact, LoadImpact, Step, ThresholdStatus, names::metric, user, workflow,
+    Breakdown, Change, Impact, LoadImpact, Step, ThresholdStatus,
+    comparison::{format_interval, format_row_change},
+    names::metric,
+    user, workflow,
 };
 
 use crate::{
@@ -93,19 +96,15 @@ pub(crate) fn write_incident_impact(report: &Report, document: &mut Document) {
 }
 
 pub(crate) fn write_comparison(report: &Report, document: &mut Document) {
-    let percent = |change: Option<f64>| match change? * 100.0 {
-        percent if percent.is_finite() => Some(format!("{percent:+.1}%")),
-        _ => Some("∞".to_owned()),
-    };
     let rows: Vec<Row> = Change::from_report(report)
         .map(|change| {
-            let interval = percent(change.low).zip(percent(change.high));
+            let (measure, interval) = (change.measure, change.low.zip(change.high));
             vec![
                 inline::code(&change.name),
                 value(change.before, change.unit),
                 value(change.after, change.unit),
-                percent(change.change).unwrap_or_default(),
-                interval.map_or_else(String::new, |(low, high)| format!("{low} to {high}")),
+                format_row_change(change.change.unwrap_or(f64::NAN), measure),
+                interval.map_or_else(String::new, |interval| format_interval(interval, measure)),
             ]
         })
         .collect();
