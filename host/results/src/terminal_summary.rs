@@ -5,6 +5,7 @@
 
 mod breakdown;
 mod components;
+mod experiment;
 mod findings;
 mod layout;
 mod loads;
@@ -54,6 +55,10 @@ pub fn render_report(report: &Report, style: Style) -> String {
     }
     setup.extend(loads::setup_fields(report, style.verbose));
     out.fields(&setup);
+    if let Some(table) = run_result::experiment::Table::from_report(report) {
+        experiment::write(report, &table, &mut out);
+        return out.into_text();
+    }
     phase_tables::write_loads(report, &mut out);
     loads::write_totals(report, &mut out);
     workflows::write(report, &mut out);

@@ -78,6 +78,21 @@ impl ExportTarget {
     }
 }
 
+/// Rejects the exporters that would present the table of an experiment as a run without requests.
+pub fn check_table_support(outputs: &[ExportTarget]) -> Result<(), ExitError> {
+    for output in outputs {
+        let declarations = &output.plugin.manifest().declarations;
+        if !declarations.exports_experiments && !output.writes_whole_report() {
+            return Err(Exit::Usage.with_error(anyhow!(
+                "{}: this exporter cannot write the table of an experiment; use a file that ends in .md, .csv, .json, \
+                 .xml or .html, or export a single run with `kperf-host report FILE --output …`",
+                kperf_text::flag("--output", &output.name)
+            )));
+        }
+    }
+    Ok(())
+}
+
 /// The result of writing all outputs.
 #[derive(Default)]
 #[must_use]

@@ -10,7 +10,7 @@ use crate::{
 /// Larger factors are not shown exactly.
 const MAX_FACTOR: f64 = 10_000.0;
 /// The measure whose changes are absolute differences.
-const ERROR_RATIO: &str = "failed";
+pub(crate) const ERROR_RATIO: &str = "failed";
 /// The endings of released row names, and their replacements for display. The first match applies.
 const TITLE_ENDINGS: [(&str, &str); 20] = [
     ("all times together", "overall latency"),

@@ -1,5 +1,7 @@
 //! The table of an experiment, which a report holds as the document `experiment`.
 
+pub mod formatting;
+
 use std::collections::BTreeMap;
 
 use kperf_report::Report;
@@ -103,7 +105,7 @@ pub struct Run {
     pub report: String,
     pub repetition: Option<usize>,
     pub status: RunStatus,
-    /// Explains any status other than `Ok`.
+    /// Explains a status other than `Ok`, or the inconclusive result of a valid run.
     pub reason: Option<String>,
 }
 
@@ -131,7 +133,7 @@ pub struct Cell {
     pub bound: Option<Bound>,
     /// One entry for each of the row's runs.
     pub values: Vec<Option<f64>>,
-    /// Why a valid run has no value.
+    /// Explains a missing value of a valid run, a bound, or a distortion by send lag.
     pub reason: Option<String>,
     pub change: Option<Change>,
 }

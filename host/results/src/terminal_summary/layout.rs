@@ -3,6 +3,9 @@
 //! Labels and headings are this program's own text, and only they start in the first column. All other text is treated
 //! as untrusted: see [`super::sanitise_and_wrap`].
 
+mod grid;
+
+pub(super) use self::grid::GridColumn;
 use super::sanitise_and_wrap::{clean, width, wrap};
 
 /// Maximum width of a line in display columns. Only a single word that does not fit, such as a URL, exceeds it.

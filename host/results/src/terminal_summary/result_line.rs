@@ -32,6 +32,9 @@ impl ResultLine {
             (matching > 0).then(|| format!("{matching} of {total} {verb}"))
         };
         let kind = RunResult::of(report);
+        if let Some(table) = run_result::experiment::Table::from_report(report) {
+            return Self::new(kind, super::experiment::result_reason(&table, kind));
+        }
         let reason = match kind {
             RunResult::Pass => thresholds(ThresholdStatus::Passed, "passed"),
             RunResult::Inconclusive => thresholds(ThresholdStatus::NotEvaluated, "not evaluated"),

@@ -85,6 +85,21 @@ pub(super) fn wrap(text: &str, first: usize, rest: usize) -> Vec<String> {
     lines
 }
 
+/// Sanitises text, and inserts spaces into the words that are wider than `limit`.
+pub(super) fn break_words(text: &str, limit: usize) -> String {
+    let (mut broken, mut word_width) = (String::new(), 0);
+    for c in clean(text).chars() {
+        let width = c.width().unwrap_or(0);
+        word_width = if c == ' ' { 0 } else { word_width + width };
+        if word_width > limit {
+            broken.push(' ');
+            word_width = width;
+        }
+        broken.push(c);
+    }
+    broken
+}
+
 /// Splits text where a line may break: between words, but not after a number, whose unit may follow, and not within a
 /// command in backticks. A phrase that is wider than `limit` is split all the same.
 fn phrases(text: &str, limit: usize) -> Vec<String> {

@@ -25,6 +25,8 @@ pub struct Declarations {
     pub live_results: Vec<String>,
     /// `x-shares-schedule`: each instance of a generator returns only its own part of the arrival times.
     pub shares_schedule: bool,
+    /// `x-experiments`: an exporter writes the table of an experiment.
+    pub exports_experiments: bool,
     /// `x-common-keys`. Without it, the host reads only `thresholds` and `grants` from a benchmark's file.
     pub common_keys: Option<CommonKeysOptIn>,
     /// `x-setup`. It has no effect without `x-common-keys`.
@@ -141,6 +143,7 @@ impl Declarations {
             results: strings(&schema["x-results"]).unwrap_or_default(),
             live_results: strings(&schema["x-live-results"]).unwrap_or_default(),
             shares_schedule: schema["x-shares-schedule"] == true,
+            exports_experiments: schema["x-experiments"] == true,
             common_keys: CommonKeysOptIn::parse(&schema["x-common-keys"]),
             setup: SetupOptions::parse(&schema["x-setup"]),
             query_files: QueryFiles {

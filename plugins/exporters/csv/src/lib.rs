@@ -1,6 +1,8 @@
 //! Exporter `csv`: writes one table of the report as CSV (RFC 4180). Durations are in seconds. A value that was not
 //! measured is an empty cell.
 
+mod experiment;
+
 use kperf_sdk::{
     exporter::prelude::*,
     report::{self, Labels, Metric},
@@ -10,10 +12,11 @@ use run_result::expected_statuses;
 /// Writes one table as CSV. If the output is a directory, the file is named after the table.
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
+#[schemars(extend("x-experiments" = true))]
 struct Config {
     /// The table to write. `requests` has a row per request type and phase, `seconds` a row per request type and
     /// second, `times` a row per other latency distribution (such as pod startup), and `metrics` a row per other
-    /// metric.
+    /// metric. An experiment has only one table, with a row per variant and column.
     table: Table,
 }
 
@@ -56,11 +59,13 @@ impl Exporter for Csv {
     }
 
     fn finish(self, report: Report) -> Result<(), Failure> {
-        let (file, rows) = match self.table {
-            Table::Requests => ("requests.csv", phase_rows(&report)),
-            Table::Seconds => ("seconds.csv", interval_rows(&report)),
-            Table::Times => ("times.csv", distribution_rows(&report)),
-            Table::Metrics => ("metrics.csv", metric_rows(&report)),
+        let experiment = run_result::experiment::Table::from_report(&report);
+        let (file, rows) = match (&experiment, self.table) {
+            (Some(table), _) => ("experiment.csv", experiment::rows(table)),
+            (None, Table::Requests) => ("requests.csv", phase_rows(&report)),
+            (None, Table::Seconds) => ("seconds.csv", interval_rows(&report)),
+            (None, Table::Times) => ("times.csv", distribution_rows(&report)),
+            (None, Table::Metrics) => ("metrics.csv", metric_rows(&report)),
         };
         let mut output = match &*self.context.sink_kind {
             "directory" => Output::open_in(&self.context.sink, file)?,

@@ -22,14 +22,16 @@ pub(crate) struct Chart {
     pub(crate) title: String,
     pub(crate) x: XAxis,
     /// Unit of the y axis, as in a report.
-    pub(crate) unit: &'static str,
+    pub(crate) unit: String,
     pub(crate) lines: Vec<Line>,
+    /// Further values that the y axis covers, so that related charts have the same axis.
+    pub(crate) y_extent: Vec<f64>,
     /// Horizontal lines, with their legend entries.
     pub(crate) thresholds: Vec<(f64, String)>,
     /// Vertical lines, with their labels.
     pub(crate) markers: Vec<(f64, String)>,
     pub(crate) bands: Vec<Band>,
-    /// Points that are marked as passed or failed.
+    /// Points that are marked as passed, failed or incomplete.
     pub(crate) results: Vec<(Point, Status)>,
     /// Explanations below the chart.
     pub(crate) notes: Vec<String>,
@@ -44,6 +46,11 @@ pub(crate) enum XAxis {
     },
     Linear {
         title: &'static str,
+    },
+    /// The values of a varied name, ascending and with their labels. Both axes may be logarithmic.
+    Levels {
+        title: String,
+        levels: Vec<(f64, String)>,
     },
     /// Each value is an index into the labels.
     Categories {
@@ -63,6 +70,8 @@ pub(crate) struct Line {
     pub(crate) points: Vec<Point>,
     /// Tooltip heading of each point. Empty on a time axis, where the heading is the time.
     pub(crate) headings: Vec<String>,
+    /// The lower and the upper end of each error bar.
+    pub(crate) error_bars: Vec<[Point; 2]>,
 }
 
 /// A labelled range of the x axis.
@@ -87,12 +96,13 @@ pub(crate) enum BandKind {
 }
 
 impl Chart {
-    pub(crate) fn new(title: &str, x: XAxis, unit: &'static str, lines: Vec<Line>) -> Self {
+    pub(crate) fn new(title: &str, x: XAxis, unit: &str, lines: Vec<Line>) -> Self {
         let has_values = |line: &Line| line.values().next().is_some();
         Self {
             title: title.to_owned(),
             x,
-            unit,
+            unit: unit.to_owned(),
+            y_extent: Vec::new(),
             lines: lines.into_iter().filter(has_values).collect(),
             thresholds: Vec::new(),
             markers: Vec::new(),

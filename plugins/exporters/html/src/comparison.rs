@@ -92,6 +92,7 @@ impl<'a> Comparison<'a> {
             title: "Change from before to after".to_owned(),
             unit: "ratio".to_owned(),
             min_reach: 0.5,
+            has_bars: false,
             estimates: changes.map(estimate).collect(),
             note,
         })

@@ -114,7 +114,7 @@ pub(crate) fn warnings(report: &Report) -> Markup {
 }
 
 /// Renders text between backticks as code, if all backticks are paired.
-fn with_code_spans(text: &str) -> Markup {
+pub(crate) fn with_code_spans(text: &str) -> Markup {
     if text.matches('`').count() % 2 == 1 {
         return html! { (text) };
     }

@@ -7,6 +7,7 @@
 //!        → rate_plan → ramp_charts ─────────┤                       │
 //!        → percentile_charts, breakdown ────┘                       │
 //!        → search, incident, comparison, history, network ──────────┼→ page (HTML, inline CSS and script)
+//!        → experiment, experiment_charts ───────────────────────────┤
 //!        → component_tables ────────────────────────────────────────┤
 //!        → report_tables, user_table, workflow_tables ──────────────┘
 //! ```
@@ -20,6 +21,8 @@ mod chart;
 mod comparison;
 mod component_tables;
 mod conclusion;
+mod experiment;
+mod experiment_charts;
 mod history;
 mod incident;
 mod intervals_by_load;
@@ -51,6 +54,7 @@ const FILE_NAME: &str = "report.html";
 /// Writes a self-contained HTML report. If the output is a directory, the file is named `report.html`.
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
+#[schemars(extend("x-experiments" = true))]
 struct Config {
     /// Title of the report. If empty, the title is derived from the run.
     title: String,

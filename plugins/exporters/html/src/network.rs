@@ -197,6 +197,7 @@ impl<'a> NetworkResults<'a> {
             title: format!("{metric} of the slowest pairs"),
             unit: self.unit.to_owned(),
             min_reach: 0.0,
+            has_bars: false,
             estimates,
             note: "Dots are means, and bars are 95% confidence intervals.".to_owned(),
         })

@@ -3,13 +3,13 @@
 use kperf_sdk::report::Report;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use run_result::rates::is_concurrent;
-use run_result::{Breakdown, workflow::Workflow};
+use run_result::{Breakdown, experiment::Table, workflow::Workflow};
 
 use crate::{
     breakdown,
     chart::Chart,
     comparison::{self, Comparison},
-    component_tables, conclusion, history, incident,
+    component_tables, conclusion, experiment, history, incident,
     network::NetworkResults,
     operator, percentile_charts, ramp_charts, report_tables,
     search::Search,
@@ -29,10 +29,13 @@ pub(crate) fn render(report: &Report, runs: &[Report], title: &str) -> Markup {
     let is_comparison = !runs.is_empty() || run_result::is_comparison(report);
     let network = NetworkResults::from_report(report);
     let title = page_title(report, runs, network.as_ref(), title);
-    let content = match &network {
+    let table = Table::from_report(report);
+    let is_single_run = !is_comparison && table.is_none();
+    let content = match (&table, &network) {
+        (Some(table), _) => experiment::render(report, table),
         _ if is_comparison => comparison_content(report, runs),
-        Some(network) => network_content(report, network),
-        None => run_content(report),
+        (_, Some(network)) => network_content(report, network),
+        _ => run_content(report),
     };
     html! {
         (DOCTYPE)
@@ -52,10 +55,10 @@ pub(crate) fn render(report: &Report, runs: &[Report], title: &str) -> Markup {
                 main {
                     header {
                         h1 { (title) }
-                        @if !is_comparison { (run_metadata(report)) }
+                        @if is_single_run { (run_metadata(report)) }
                     }
                     (content)
-                    @if !is_comparison { (reproduction_details(report)) }
+                    @if is_single_run { (reproduction_details(report)) }
                     @for run in first_of_each_side(runs) { (reproduction_details(run)) }
                 }
                 script { (PreEscaped(SCRIPT)) }

@@ -3,12 +3,12 @@
 use maud::{Markup, html};
 
 use crate::{
-    status::Verdict,
+    status::{Status, Verdict},
     units::{MISSING, format_count, format_value},
 };
 
 /// Maximum number of rows in a table, to keep it readable.
-const MAX_ROWS: usize = 200;
+pub(crate) const MAX_ROWS: usize = 200;
 
 pub(crate) struct Cell {
     /// The number by which the column is sorted. Without it, the column is sorted by its text.
@@ -45,10 +45,12 @@ impl Cell {
     }
 
     pub(crate) fn verdict((word, status): Verdict) -> Self {
-        Self {
-            class: Some(status.css_class()),
-            ..Self::text(word)
-        }
+        Self::text(word).with_status(status)
+    }
+
+    pub(crate) fn with_status(mut self, status: Status) -> Self {
+        self.class = Some(status.css_class());
+        self
     }
 }
 

@@ -1,6 +1,7 @@
 //! Exporter `json`: writes the report as a single JSON document to a file or standard output. The types and the schema
 //! are in `sdk/report`.
 
+mod experiment;
 mod pretty_print;
 
 use std::io::Write;
@@ -67,6 +68,7 @@ impl Exporter for Json {
     fn finish(self, mut report: Report) -> Result<(), Failure> {
         samples::load(0, &mut report);
         self.config.strip_excluded(&mut report);
+        let report = experiment::ReportWithTable::new(report);
         let mut output = Output::open(&self.sink)?;
         // Stream the document, because a report with raw data is large.
         if self.config.compact {

@@ -4,6 +4,7 @@
 //! for the whole run, for each phase or step, and for each threshold. Runs with ClusterLoader2 measurements use
 //! ClusterLoader2's names.
 
+mod experiment;
 mod report_to_testcases;
 mod xml;
 
@@ -16,6 +17,7 @@ const FILE_NAME: &str = "junit.xml";
 /// is named `junit.xml`.
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
+#[schemars(extend("x-experiments" = true))]
 struct Config {
     /// Name of the test suite and class name of its test cases. Defaults to `kperf-host`, or to `ClusterLoaderV2` for a
     /// run with ClusterLoader2 measurements.

@@ -17,6 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use kperf_formats::finding_subjects::{self, Subjects};
 use kperf_sdk::report::{self, EndState, Outcome};
 use run_result::{
+    experiment::Table,
     legacy_messages,
     names::{code, metric},
 };
@@ -133,7 +134,10 @@ pub(crate) fn suite(report: &report::Report, suite: &str, test: &str) -> Suite {
         });
     let mut cases = vec![overall_case(report, test)];
     cases.extend(steps.into_iter().map(|(_, case)| case));
-    cases.extend(thresholds.chain(not_measured));
+    match Table::from_report(report) {
+        Some(table) => cases.extend(crate::experiment::cases(&table, test, is_success(report))),
+        None => cases.extend(thresholds.chain(not_measured)),
+    }
     deduplicate_names(&mut cases);
     Suite {
         name: name.to_owned(),

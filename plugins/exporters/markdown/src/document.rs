@@ -9,6 +9,7 @@ use crate::inline;
 const MAX_DOCUMENT_BYTES: usize = 58_000;
 /// Keeps one long section from displacing all later sections.
 const MAX_SECTION_BYTES: usize = 16_000;
+const MAX_MAIN_TABLE_BYTES: usize = 45_000;
 /// Further rows are folded.
 const MAX_VISIBLE_ROWS: usize = 15;
 
@@ -16,10 +17,10 @@ const MAX_VISIBLE_ROWS: usize = 15;
 pub(crate) type Row = Vec<String>;
 
 #[derive(Clone, Copy)]
-pub(crate) enum Column {
-    Text(&'static str),
+pub(crate) enum Column<'a> {
+    Text(&'a str),
     /// Aligned to the right.
-    Number(&'static str),
+    Number(&'a str),
 }
 
 #[derive(Default)]
@@ -45,6 +46,11 @@ impl Document {
     /// Like [`Self::table`], but folds all rows.
     pub(crate) fn folded_table(&mut self, title: &str, columns: &[Column], rows: &[Row]) {
         self.table_with_visible_rows(title, columns, rows, 0);
+    }
+
+    /// Like [`Self::table`], but folds no rows, and may take most of the document.
+    pub(crate) fn main_table(&mut self, title: &str, columns: &[Column], rows: &[Row]) {
+        self.table_with_visible_rows(title, columns, rows, usize::MAX);
     }
 
     pub(crate) fn into_text(self) -> String {
@@ -97,7 +103,10 @@ impl Document {
         self.block(&format!("### {title}"));
         let budget = MAX_DOCUMENT_BYTES
             .saturating_sub(self.0.len())
-            .min(MAX_SECTION_BYTES);
+            .min(match visible {
+                usize::MAX => MAX_MAIN_TABLE_BYTES,
+                _ => MAX_SECTION_BYTES,
+            });
         let mut bytes = 0;
         let lines: Vec<String> = lines
             .take_while(|line| {

@@ -85,7 +85,7 @@ fn write_distributions(report: &Report, document: &mut Document) {
     document.table("Latency by measurement", &columns, &rows);
 }
 
-fn series_columns(name: &'static str) -> Vec<Column> {
+fn series_columns(name: &'static str) -> Vec<Column<'static>> {
     with_percentile_columns(&[Text(name), Number("Sent"), Number("Failed")])
 }
 
@@ -98,7 +98,7 @@ fn series_row(name: &str, series: &Series) -> Row {
     with_percentiles(cells, &series.response_time)
 }
 
-pub(crate) fn with_percentile_columns(columns: &[Column]) -> Vec<Column> {
+pub(crate) fn with_percentile_columns(columns: &[Column<'static>]) -> Vec<Column<'static>> {
     [columns, &["p50", "p90", "p99", "max"].map(Number)].concat()
 }
 

@@ -8,6 +8,7 @@ mod component_tables;
 mod conclusion;
 mod diagnosis_tables;
 mod document;
+mod experiment;
 mod inline;
 mod latency_tables;
 mod network_table;
@@ -15,7 +16,7 @@ mod user_table;
 mod workflow_tables;
 
 use kperf_sdk::exporter::prelude::*;
-use run_result::Breakdown;
+use run_result::{Breakdown, experiment::Table};
 
 use document::Document;
 
@@ -25,6 +26,7 @@ const FILE_NAME: &str = "summary.md";
 /// Writes a Markdown summary. If the output is a directory, the file is named `summary.md`.
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
+#[schemars(extend("x-experiments" = true))]
 struct Config {
     /// Title that follows the result in the heading. If empty, the title is derived from the run.
     title: String,
@@ -80,6 +82,10 @@ fn render(report: &Report, title: &str, is_simulated: bool) -> String {
         .partition(Breakdown::is_plain);
     let mut document = Document::default();
     conclusion::write_result(report, title, is_simulated, &mut document);
+    if let Some(table) = Table::from_report(report) {
+        experiment::write(report, &table, &mut document);
+        return document.into_text();
+    }
     conclusion::write_thresholds(report, &mut document);
     conclusion::write_warnings(report, &mut document);
     benchmark_tables::write_search_steps(report, &mut document);

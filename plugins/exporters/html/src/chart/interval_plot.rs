@@ -15,6 +15,8 @@ pub(crate) struct IntervalPlot {
     pub(crate) unit: String,
     /// Intervals within this distance from 0 are never cut off.
     pub(crate) min_reach: f64,
+    /// Draws each estimate as a bar from 0, instead of a dot.
+    pub(crate) has_bars: bool,
     pub(crate) estimates: Vec<Estimate>,
     pub(crate) note: String,
 }
@@ -42,10 +44,10 @@ impl Render for IntervalPlot {
             .iter()
             .filter_map(|estimate| estimate.interval);
         let bounds = intervals.flat_map(|(low, high)| [low.max(-reach), high.min(reach)]);
-        let scale = Scale::linear(values().chain(bounds), STEPS);
+        let scale = Scale::linear_in(values().chain(bounds).collect(), &self.unit, STEPS);
         let left = |value: f64| format!("left:{:.1}%", scale.percent(value));
         html! {
-            figure.intervals {
+            figure.intervals.bars[self.has_bars] {
                 figcaption { strong { (self.title) } }
                 @for estimate in &self.estimates {
                     div.estimate.(estimate.status.css_class()) data-details=(estimate.details) {
@@ -57,7 +59,11 @@ impl Render for IntervalPlot {
                                 i.interval.open-low[low < scale.min()].open-high[high > scale.max()]
                                     style=(format!("{};width:{width:.1}%", left(low))) {}
                             }
-                            @if let Some(value) = estimate.value { i.mean style=(left(value)) {} }
+                            @if let Some(value) = estimate.value {
+                                @let width = (scale.percent(value) - scale.percent(0.0)).abs();
+                                @if self.has_bars { i.bar style=(format!("{};width:{width:.1}%", left(value.min(0.0)))) {} }
+                                @else { i.mean style=(left(value)) {} }
+                            }
                         }
                         span.value { (estimate.text) }
                     }

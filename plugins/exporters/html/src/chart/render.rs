@@ -53,7 +53,7 @@ impl Render for Chart {
                 div.plot.labelled[has_top_labels] tabindex="0" {
                     @for band in &self.bands { (plot.band(band)) }
                     @for tick in &plot.y.ticks {
-                        div.y-tick style=(plot.bottom(*tick)) { span { (format_tick(*tick, self.unit)) } }
+                        div.y-tick style=(plot.bottom(*tick)) { span { (format_tick(*tick, &self.unit)) } }
                     }
                     @for (limit, _) in &thresholds { div.threshold style=(plot.bottom(*limit)) {} }
                     @for (x, label) in &self.markers {
@@ -63,7 +63,7 @@ impl Render for Chart {
                     }
                     svg viewBox="0 0 1000 1000" preserveAspectRatio="none" role="img" aria-label=(self.title) {
                         // The first line is the most important, so it is drawn on top.
-                        @for line in self.lines.iter().rev() { (plot.line(line, self.unit)) }
+                        @for line in self.lines.iter().rev() { (plot.line(line, &self.unit)) }
                     }
                     @for ((x, y), status) in &self.results {
                         i.point.(status.css_class()) style={ (plot.left(*x)) ";" (plot.bottom(*y)) } {}
@@ -96,19 +96,19 @@ impl Chart {
         match &self.x {
             XAxis::Time { seconds, .. } => Scale::time(*seconds),
             XAxis::Linear { .. } => Scale::linear(self.points().map(|(x, _)| x), STEPS + 2.0),
+            XAxis::Levels { levels, .. } => Scale::levels(levels.iter().map(|(x, _)| *x).collect()),
             XAxis::Categories { labels, .. } => Scale::categories(labels.len()),
         }
     }
 
     fn y_scale(&self, thresholds: &[&(f64, String)]) -> Scale {
         let limits = thresholds.iter().map(|(limit, _)| *limit);
-        let values: Vec<f64> = self.points().map(|(_, y)| y).chain(limits).collect();
-        if self.unit == SECONDS {
-            Scale::latency(&values, STEPS)
-        } else if self.unit.starts_with("bytes") {
-            Scale::binary(values, STEPS)
-        } else {
-            Scale::linear(values, STEPS)
+        let mut values: Vec<f64> = self.points().map(|(_, y)| y).chain(limits).collect();
+        values.extend(&self.y_extent);
+        match self.x {
+            XAxis::Levels { .. } => Scale::adaptive(values, &self.unit, STEPS),
+            _ if self.unit == SECONDS => Scale::latency(&values, STEPS),
+            _ => Scale::linear_in(values, &self.unit, STEPS),
         }
     }
 
@@ -122,7 +122,9 @@ impl Chart {
                 span.key { i.swatch.(colour_class(lines[0])).dashed[lines[0].is_dashed] {} (entry) }
             }
             @for ((status, label), _) in instants { span.key { i.instant.(status.css_class()) {} (label) } }
-            @if !self.results.is_empty() {
+            @if self.results.iter().any(|(_, status)| *status == Status::Warning) {
+                span.key { i.point.warn {} "bound or footnote: see the table" }
+            } @else if !self.results.is_empty() {
                 @for (status, name) in [(Status::Pass, "passed"), (Status::Fail, "failed")] {
                     span.key { i.point.(status.css_class()) {} (name) }
                 }
@@ -140,6 +142,9 @@ impl Chart {
             },
             XAxis::Time { .. } => html! { (format_elapsed(tick)) },
             XAxis::Linear { .. } => html! { (format_tick(tick, "")) },
+            XAxis::Levels { levels, .. } => html! {
+                @if let Some((_, label)) = levels.iter().find(|(x, _)| *x == tick) { (label) }
+            },
             XAxis::Categories { labels, .. } => {
                 html! { (labels.get(tick as usize).copied().unwrap_or_default()) }
             }
@@ -150,13 +155,14 @@ impl Chart {
                 ..
             } => None,
             XAxis::Time { .. } => Some("elapsed time"),
+            XAxis::Levels { title, .. } => Some(title.as_str()),
             XAxis::Linear { title } | XAxis::Categories { title, .. } => Some(*title),
         };
         html! {
             div.x-axis.clock[title.is_none()] {
                 @for tick in &plot.x.ticks { span style=(plot.left(*tick)) { (label(*tick)) } }
             }
-            @if let Some(title) = title { p.axis-title { (title) } }
+            @if let Some(title) = title { p.axis-title { (title) @if plot.x.is_log { " (log scale)" } } }
         }
     }
 }
@@ -213,7 +219,17 @@ impl Plot {
             path.(colour_class(line)).dashed[line.is_dashed] d=(path)
                 data-name=(line.name) data-values=(values) data-headings=[headings] {}
             @if !dots.is_empty() { path.dots.(colour_class(line)) d=(dots) {} }
+            @for ends in &line.error_bars { path.error-bar.(colour_class(line)) d=(self.error_bar(*ends)) {} }
         }
+    }
+
+    /// An end outside the plot has no cap.
+    fn error_bar(&self, ends: [Point; 2]) -> String {
+        let [low, high] = ends.map(|end| {
+            let is_inside = (self.y.min()..=self.y.max()).contains(&end.1);
+            self.coordinates(end) + if is_inside { "m-7,0h14m-7,0" } else { "" }
+        });
+        format!("M{low}L{high}")
     }
 }
 

@@ -1,6 +1,6 @@
 //! Maps values to positions on an axis, and chooses round tick values.
 
-/// Latencies get a logarithmic axis if the largest exceeds the smallest by this factor.
+/// Values get a logarithmic axis if the largest exceeds the smallest by this factor.
 const MIN_LOG_RATIO: f64 = 20.0;
 const MIN_LOG_TICKS: usize = 3;
 const MAX_LOG_TICKS: usize = 7;
@@ -8,6 +8,8 @@ const MAX_LOG_TICKS: usize = 7;
 const ROUND_FACTORS: [f64; 3] = [1.0, 2.0, 5.0];
 /// Keeps a floating-point error from adding or removing a tick.
 const EPSILON: f64 = 1e-9;
+/// The minimum distance between the labelled levels of a factor, in percent of the axis.
+const MIN_LEVEL_DISTANCE: f64 = 9.0;
 const MAX_TIME_STEPS: f64 = 8.0;
 /// Distances between the ticks of a time axis, in seconds.
 const TIME_STEPS: [u32; 17] = [
@@ -29,9 +31,41 @@ impl Scale {
         Self::stepped(values, steps, round_up)
     }
 
-    /// Like [`Self::linear`], but the step is a power of two, so that the ticks are round in KiB, MiB and GiB.
-    pub(super) fn binary(values: Vec<f64>, steps: f64) -> Self {
+    /// Like [`Self::linear`], but a step of bytes is a power of two, so that the ticks are round in KiB, MiB and GiB.
+    pub(super) fn linear_in(values: Vec<f64>, unit: &str, steps: f64) -> Self {
+        if !unit.starts_with("bytes") {
+            return Self::linear(values, steps);
+        }
         Self::stepped(values, steps, |step| step.log2().ceil().exp2().max(1.0))
+    }
+
+    /// Returns a logarithmic scale if the values are positive and span a wide range, and otherwise a linear scale.
+    pub(super) fn adaptive(values: Vec<f64>, unit: &str, steps: f64) -> Self {
+        let (min, max) = bounds(values.iter().copied()).unwrap_or_default();
+        if !is_wide_range(min, max) {
+            return Self::linear_in(values, unit, steps);
+        }
+        let mut scale = Self::logarithmic(min, max);
+        if unit.starts_with("bytes") {
+            let exponents = scale.min.log2().ceil() as i32..scale.max.log2().ceil() as i32;
+            let stride = exponents.len().div_ceil(MAX_LOG_TICKS).max(1);
+            scale.ticks = exponents.step_by(stride).map(|n| 2_f64.powi(n)).collect();
+        }
+        scale
+    }
+
+    /// Returns a scale with a tick at each of the ascending values, except where labels would overlap.
+    pub(super) fn levels(mut values: Vec<f64>) -> Self {
+        let (min, max) = bounds(values.iter().copied()).unwrap_or_default();
+        let mut scale = Self {
+            min,
+            max,
+            is_log: is_wide_range(min, max),
+            ticks: Vec::new(),
+        };
+        values.dedup_by(|a, b| scale.percent(*a) - scale.percent(*b) < MIN_LEVEL_DISTANCE);
+        scale.ticks = values;
+        scale
     }
 
     fn stepped(values: impl IntoIterator<Item = f64>, steps: f64, round: fn(f64) -> f64) -> Self {
@@ -51,7 +85,7 @@ impl Scale {
     /// Returns a logarithmic scale if the latencies span a wide range, and otherwise a linear scale.
     pub(super) fn latency(seconds: &[f64], steps: f64) -> Self {
         match bounds(seconds.iter().copied().filter(|value| *value > 0.0)) {
-            Some((min, max)) if max >= min * MIN_LOG_RATIO => Self::logarithmic(min, max),
+            Some((min, max)) if is_wide_range(min, max) => Self::logarithmic(min, max),
             _ => Self::linear(seconds.iter().copied(), steps),
         }
     }
@@ -130,6 +164,10 @@ impl Scale {
         };
         fraction * 100.0
     }
+}
+
+fn is_wide_range(min: f64, max: f64) -> bool {
+    min > 0.0 && max >= min * MIN_LOG_RATIO
 }
 
 /// Returns the minimum and maximum of the finite values.

@@ -1,0 +1,130 @@
+//! Renders the table of an experiment. Columns that do not fit continue in further tables.
+
+use kperf_report::Report;
+use run_result::{
+    RunResult,
+    experiment::{
+        RunStatus, Table, Verdict,
+        formatting::{FormattedCell, FormattedTable},
+    },
+};
+
+use super::{
+    layout::{GridColumn, Layout, Tone, WIDTH},
+    number_format,
+    sanitise_and_wrap::break_words,
+    write_findings,
+};
+
+/// Of an estimate or a change. Together with an interval, they leave space for the name of the variant.
+const MAX_VALUE_WIDTH: usize = 16;
+const MAX_INTERVAL_WIDTH: usize = 22;
+/// The space for the column `n`, the gaps, and the quotes around a keyword in a name.
+const RESERVED_WIDTH: usize = 11;
+/// Leaves space for a hanging indent, and for the quotes around a keyword.
+const MAX_WORD_WIDTH: usize = WIDTH - 6;
+const MAX_CONCLUSIONS: usize = 12;
+
+pub(super) fn write(report: &Report, table: &Table, out: &mut Layout) {
+    let formatted = FormattedTable::new(table, number_format::value);
+    let groups: Vec<_> = (table.columns.iter().zip(&formatted.columns))
+        .map(|(column, cells)| value_columns(&column.title, cells))
+        .collect();
+    let widest = groups
+        .iter()
+        .map(|group| GridColumn::total_width(group))
+        .max();
+    let mut columns = variant_columns(table, WIDTH.saturating_sub(widest.unwrap_or(0)));
+    let repeated = columns.len();
+    for group in groups {
+        if GridColumn::total_width(&columns) + GridColumn::total_width(&group) > WIDTH {
+            out.grid(&columns);
+            columns.truncate(repeated);
+        }
+        columns.extend(group);
+    }
+    out.grid(&columns);
+
+    let fit = |text: &str| break_words(text, MAX_WORD_WIDTH);
+    for footnote in &formatted.footnotes {
+        out.item(&fit(footnote), Tone::Caution);
+    }
+    out.paragraph(&fit(&table.legend().join(" ")), Tone::Faint);
+    out.end_block();
+    let mut findings = report.findings.clone();
+    for finding in &mut findings {
+        finding.message = fit(&finding.message);
+    }
+    write_findings(&findings, out);
+
+    out.heading("Conclusion");
+    out.item(&fit(&report.answer.message), Tone::Plain);
+    let conclusions = table.further_conclusions(report);
+    let shown = out.limit(MAX_CONCLUSIONS);
+    for conclusion in conclusions.iter().take(shown) {
+        out.item(&fit(conclusion), Tone::Plain);
+    }
+    out.omitted(conclusions.len(), shown);
+    out.end_block();
+}
+
+/// Returns a column for each factor or, if those exceed `max_width`, one column for all factors.
+fn variant_columns(table: &Table, max_width: usize) -> Vec<GridColumn> {
+    let rows = || table.rows.iter();
+    let plain = |text: String| (text, Tone::Plain);
+    let mut columns = Vec::new();
+    for (index, factor) in table.factors.iter().enumerate() {
+        let levels = rows().map(|row| plain(row.levels.get(index).cloned().unwrap_or_default()));
+        columns.extend(GridColumn::new(&factor.name, WIDTH, levels).map(GridColumn::align_left));
+    }
+    let counts = rows().map(|row| plain(row.valid_runs().to_string()));
+    columns.extend(GridColumn::new("n", WIDTH, counts));
+    if GridColumn::total_width(&columns) > max_width {
+        let names = rows().map(|row| plain(table.variant_name(row)));
+        let names = GridColumn::new("variant", max_width.saturating_sub(RESERVED_WIDTH), names);
+        columns.splice(..columns.len() - 1, names.map(GridColumn::align_left));
+    }
+    columns
+}
+
+fn value_columns(title: &str, cells: &[FormattedCell<'_>]) -> Vec<GridColumn> {
+    let estimates = cells
+        .iter()
+        .map(|cell| (cell.estimate.clone(), Tone::Plain));
+    let intervals = cells.iter().map(|cell| match cell.markers.as_str() {
+        "" => (cell.interval.clone(), Tone::Faint),
+        markers => (format!("{} {markers}", cell.interval), Tone::Caution),
+    });
+    let changes = cells.iter().map(|cell| {
+        let tone = match cell.verdict() {
+            Verdict::Regression => Tone::Bad,
+            Verdict::Improvement => Tone::Good,
+            Verdict::Changed => Tone::Plain,
+            _ => Tone::Faint,
+        };
+        (cell.change.clone(), tone)
+    });
+    let columns = [
+        GridColumn::new(title, MAX_VALUE_WIDTH, estimates),
+        GridColumn::new("", MAX_INTERVAL_WIDTH, intervals),
+        GridColumn::new("change", MAX_VALUE_WIDTH, changes).map(GridColumn::align_left),
+    ];
+    columns.into_iter().flatten().collect()
+}
+
+pub(super) fn result_reason(table: &Table, result: RunResult) -> String {
+    let rows = || table.rows.iter();
+    let total: usize = rows().map(|row| row.runs.len()).sum();
+    let failed: usize = rows().map(|row| row.count(RunStatus::Failed)).sum();
+    let valid: usize = rows().map(|row| row.valid_runs()).sum();
+    let changes = table.cells().filter_map(|cell| cell.change);
+    let regressions = changes.filter(|change| change.exceeds_tolerance).count();
+    let runs = kperf_text::count(total, "run");
+    match result {
+        _ if regressions > 0 => kperf_text::count(regressions, "regression"),
+        _ if failed > 0 => format!("{failed} of {runs} failed"),
+        _ if valid < total => format!("{valid} of {runs} valid"),
+        RunResult::Inconclusive => "too little evidence".to_owned(),
+        _ => format!("{}, {runs}", kperf_text::count(rows().len(), "variant")),
+    }
+}

@@ -1,0 +1,225 @@
+//! The text of an experiment's table, which all outputs share. Each output escapes the text for its own format.
+
+use kperf_report::Report;
+
+use super::{Bound, Cell, Change, Provenance, Row, Run, RunStatus, Table, Verdict};
+use crate::{
+    comparison::{ERROR_RATIO, format_change, format_row_change},
+    group_by,
+};
+
+/// Formats a value in one of the report's units, in the typography of an output.
+pub type FormatValue = fn(f64, &str) -> String;
+
+#[derive(Debug)]
+pub struct FormattedTable<'a> {
+    pub table: &'a Table,
+    /// The cells of each column, in the order of the rows.
+    pub columns: Vec<Vec<FormattedCell<'a>>>,
+    /// Each footnote starts with its marker.
+    pub footnotes: Vec<String>,
+}
+
+/// A text that does not apply is empty.
+#[derive(Debug)]
+pub struct FormattedCell<'a> {
+    pub row: &'a Row,
+    pub cell: &'a Cell,
+    /// `12.3 ms`, `≥ 5.00 s`, or the reason why there is no estimate, such as `invalid`.
+    pub estimate: String,
+    /// `±3%`, or the ends of an interval that a percentage would not describe.
+    pub interval: String,
+    /// The markers of footnotes: `[1,2]`.
+    pub markers: String,
+    /// `+12%`, `32× lower` or `+1% n.s.`.
+    pub change: String,
+}
+
+impl<'a> FormattedTable<'a> {
+    pub fn new(table: &'a Table, format: FormatValue) -> Self {
+        let mut footnotes: Vec<String> = Vec::new();
+        let mut number_footnote = |text| {
+            let index = footnotes.iter().position(|known| *known == text);
+            footnotes.extend(index.is_none().then_some(text));
+            index.map_or(footnotes.len(), |index| index + 1).to_string()
+        };
+        let mut columns: Vec<Vec<_>> = table.columns.iter().map(|_| Vec::new()).collect();
+        for row in &table.rows {
+            for ((cell, column), cells) in row.cells.iter().zip(&table.columns).zip(&mut columns) {
+                let problems = row.problems().into_iter().chain(cell.reason.clone());
+                let numbers: Vec<String> = problems.map(&mut number_footnote).collect();
+                let markers = (!numbers.is_empty()).then(|| format!("[{}]", numbers.join(",")));
+                let unit = &column.unit;
+                let change = cell.change.map(|change| change_text(change, unit, format));
+                cells.push(FormattedCell {
+                    row,
+                    cell,
+                    estimate: estimate_text(row, cell, unit, format),
+                    interval: interval_text(cell, unit, format).unwrap_or_default(),
+                    markers: markers.unwrap_or_default(),
+                    change: change.unwrap_or_default(),
+                });
+            }
+        }
+        for (number, text) in (1..).zip(&mut footnotes) {
+            *text = format!("[{number}] {text}");
+        }
+        Self {
+            table,
+            columns,
+            footnotes,
+        }
+    }
+}
+
+impl FormattedCell<'_> {
+    /// Returns all texts except the change.
+    pub fn value(&self) -> String {
+        let parts = [&*self.estimate, &self.interval, &self.markers];
+        Vec::from_iter(parts.into_iter().filter(|part| !part.is_empty())).join(" ")
+    }
+
+    pub fn verdict(&self) -> Verdict {
+        self.cell.change.unwrap_or_default().verdict
+    }
+}
+
+fn estimate_text(row: &Row, cell: &Cell, unit: &str, format: FormatValue) -> String {
+    let sign = match cell.bound {
+        Some(Bound::AtLeast) => "≥ ",
+        Some(Bound::AtMost) => "≤ ",
+        Some(Bound::Partial) => "~ ",
+        None => "",
+    };
+    match (cell.estimate, row.runs.first()) {
+        (Some(estimate), _) => format!("{sign}{}", format(estimate, unit)),
+        (None, Some(run)) if row.valid_runs() == 0 => run.status.label().to_owned(),
+        (None, _) => "no data".to_owned(),
+    }
+}
+
+fn interval_text(cell: &Cell, unit: &str, format: FormatValue) -> Option<String> {
+    let (estimate, interval) = (cell.estimate?, cell.interval?);
+    // The interval of a geometric mean is asymmetric. Like benchstat, show its wider side.
+    let margin = (interval.high - estimate).max(estimate - interval.low);
+    let percent = 100.0 * margin / estimate.abs();
+    Some(if margin == 0.0 {
+        "±0%".to_owned()
+    } else if percent >= 100.0 || matches!(unit, "ratio" | "percent") {
+        let [low, high] = [interval.low, interval.high].map(|end| format(end, unit));
+        format!("({low} to {high})")
+    } else {
+        format!(
+            "±{percent:.*}%",
+            usize::from((0.05..0.95).contains(&percent))
+        )
+    })
+}
+
+fn change_text(change: Change, unit: &str, format: FormatValue) -> String {
+    let size = match change.relative {
+        Some(relative) => format_change(relative),
+        None if unit == "ratio" => format_row_change(change.absolute, ERROR_RATIO),
+        None if change.absolute > 0.0 => format!("+{}", format(change.absolute, unit)),
+        None => format(change.absolute, unit),
+    };
+    match change.verdict {
+        _ if change.exceeds_tolerance => size + " FAIL",
+        Verdict::NotSignificant => size + " n.s.",
+        Verdict::NotTested => size + " ?",
+        _ => size,
+    }
+}
+
+impl RunStatus {
+    /// Names the problem of a run that has a reason.
+    fn label(self) -> &'static str {
+        match self {
+            Self::Ok => "inconclusive",
+            Self::Failed => "failed",
+            Self::Invalid => "invalid",
+            Self::Error => "error",
+            Self::Missing => "missing",
+        }
+    }
+}
+
+impl Row {
+    pub fn valid_runs(&self) -> usize {
+        self.count(RunStatus::Ok) + self.count(RunStatus::Failed)
+    }
+
+    /// Describes the runs with a problem by status, with the reason of the first run.
+    pub fn problems(&self) -> Vec<String> {
+        let total = self.runs.len();
+        let noun = if total == 1 { "run" } else { "runs" };
+        let is_notable = |run: &Run| run.status != RunStatus::Ok || run.reason.is_some();
+        group_by(&self.runs, |run| is_notable(run).then_some(run.status))
+            .into_iter()
+            .map(|(status, runs)| {
+                let text = format!("{} ({} of {total} {noun})", status.label(), runs.len());
+                match runs.iter().find_map(|run| run.reason.as_ref()) {
+                    Some(reason) => format!("{text}: {reason}"),
+                    None => text,
+                }
+            })
+            .collect()
+    }
+}
+
+impl Table {
+    pub fn cells(&self) -> impl Iterator<Item = &Cell> {
+        self.rows.iter().flat_map(|row| &row.cells)
+    }
+
+    /// Returns the conclusions and slopes that the message of the result does not contain.
+    pub fn further_conclusions(&self, report: &Report) -> Vec<&str> {
+        let slopes = self.slopes.iter().map(|slope| &slope.description);
+        let slopes = slopes.filter(|slope| !self.conclusions.contains(slope));
+        let all = self.conclusions.iter().chain(slopes).map(String::as_str);
+        all.filter(|text| !report.answer.message.contains(text))
+            .collect()
+    }
+
+    /// Explains the notation that the cells use. The table's notes follow.
+    pub fn legend(&self) -> Vec<String> {
+        let has_interval = self.cells().any(|cell| cell.interval.is_some());
+        let has_single_run = self
+            .cells()
+            .any(|cell| cell.values.iter().flatten().count() == 1);
+        let has_bound = |bound| self.cells().any(|cell| cell.bound == Some(bound));
+        let changes = || self.cells().filter_map(|cell| cell.change);
+        let has = |verdict| changes().any(|change| change.verdict == verdict);
+        let has_failure = changes().any(|change| change.exceeds_tolerance);
+        let baseline = self.baseline.clone().unwrap_or_default();
+        let baseline = format!(
+            "Changes are against {}={}.",
+            baseline.factor, baseline.level
+        );
+        let sentences = [
+            (has_interval, "Values have 95% confidence intervals."),
+            (has_single_run, "A single run has no confidence interval."),
+            (has_bound(Bound::AtLeast), "≥ marks a lower bound."),
+            (has_bound(Bound::AtMost), "≤ marks an upper bound."),
+            (has_bound(Bound::Partial), "~ marks an incomplete value."),
+            (changes().next().is_some(), &baseline),
+            (has(Verdict::NotSignificant), "n.s. means not significant."),
+            (has(Verdict::NotTested), "? means significance not tested."),
+            (has_failure, "A regression beyond the tolerance is a FAIL."),
+        ];
+        let mut legend = "n counts valid runs.".to_owned();
+        for (_, sentence) in sentences.iter().filter(|(applies, _)| *applies) {
+            legend.extend([" ", sentence]);
+        }
+        [legend].into_iter().chain(self.notes.clone()).collect()
+    }
+}
+
+impl Provenance {
+    /// Returns the seed and the versions, with their names.
+    pub fn facts(&self) -> impl Iterator<Item = (&str, String)> {
+        let seed = self.seed.iter().map(|seed| ("seed", seed.clone()));
+        let versions = self.versions.iter();
+        seed.chain(versions.map(|(name, all)| (name.as_str(), all.join(", "))))
+    }
+}

@@ -1,0 +1,68 @@
+//! Renders an experiment: its conclusions, its table, its charts, and the details needed to repeat it.
+
+use kperf_sdk::report::Report;
+use maud::{Markup, html};
+use run_result::experiment::{Table, formatting::FormattedTable};
+
+use crate::{
+    conclusion::{self, with_code_spans},
+    experiment_charts::{self, change_status},
+    status::Status,
+    table::{self, Cell},
+    units::format_value,
+};
+
+pub(crate) fn render(report: &Report, table: &Table) -> Markup {
+    let formatted = FormattedTable::new(table, format_value);
+    let findings = table.further_conclusions(report);
+    let provenance = &table.provenance;
+    html! {
+        (conclusion::result(report, &conclusion::validity_notes(report)))
+        @if !findings.is_empty() {
+            section.card { h2 { "Findings" } ul.findings { @for text in findings { li { (with_code_spans(text)) } } } }
+        }
+        (conclusion::warnings(report))
+        div.card.experiment-table {
+            (results(&formatted))
+            @for note in formatted.footnotes.iter().chain(&table.legend()) { p.note { (with_code_spans(note)) } }
+        }
+        (experiment_charts::render(&formatted))
+        details.card open {
+            summary { "How to repeat this experiment" }
+            dl { @for (name, text) in provenance.facts() { dt { (name) } dd { (text) } } }
+            @if let Some(command) = &provenance.command { h3 { "command" } pre { code { (command) } } }
+            @if let Some(name) = &provenance.file_name { h3 { (name) } }
+            @if let Some(text) = &provenance.file_text { pre { code { (text) } } }
+        }
+    }
+}
+
+fn results(formatted: &FormattedTable<'_>) -> Markup {
+    let table = formatted.table;
+    let mut headers: Vec<&str> = table.factors.iter().map(|factor| &*factor.name).collect();
+    headers.push("n");
+    let mut rows = Vec::new();
+    for row in &table.rows {
+        let count = row.valid_runs().to_string();
+        let mut texts = row.levels.iter().chain([&count]);
+        let name = texts.next().cloned().unwrap_or_default();
+        let cells = texts.map(|text| Cell::text(text).with_status(Status::Neutral));
+        rows.push((name, Vec::from_iter(cells)));
+    }
+    for (column, texts) in table.columns.iter().zip(&formatted.columns) {
+        let has_changes = texts.iter().any(|text| text.cell.change.is_some());
+        headers.push(&column.title);
+        headers.extend(has_changes.then_some("change"));
+        for ((_, cells), text) in rows.iter_mut().zip(texts) {
+            let value = Cell::new(text.cell.estimate.unwrap_or(0.0), text.value());
+            cells.push(match text.markers.as_str() {
+                "" => value,
+                _ => value.with_status(Status::Warning),
+            });
+            let relative = text.cell.change.and_then(|change| change.relative);
+            let change = Cell::new(relative.unwrap_or(0.0), text.change.clone());
+            cells.extend(has_changes.then(|| change.with_status(change_status(text))));
+        }
+    }
+    table::table("Results", &headers, &rows)
+}

@@ -1,0 +1,40 @@
+//! The test cases of an experiment: one for the runs of each variant, and one for each cell with a tolerance.
+
+use kperf_text::Amount;
+use run_result::experiment::{RunStatus, Table, Verdict, formatting::FormattedTable};
+
+use crate::report_to_testcases::Case;
+
+pub(crate) fn cases(table: &Table, test: &str, is_success: bool) -> Vec<Case> {
+    // A problem that does not fail the case skips it.
+    let case = |name: String, problem: Option<String>, fails: bool| Case {
+        name: format!("{test}: {}", name.trim_end()),
+        duration_ns: 0,
+        failures: Vec::from_iter(problem.clone().filter(|_| fails && !is_success)),
+        skipped: problem.filter(|_| !fails || is_success),
+    };
+    let mut cases = Vec::new();
+    for row in &table.rows {
+        let fails = row.count(RunStatus::Ok) + row.count(RunStatus::Invalid) < row.runs.len();
+        let problem = (fails || row.valid_runs() == 0).then(|| row.problems().join("; "));
+        let name = format!("[variant] {}", table.variant_name(row));
+        cases.push(case(name, problem, fails));
+    }
+    let formatted = FormattedTable::new(table, |value, unit| Amount::new(value, unit).to_string());
+    let columns = table.columns.iter().zip(&formatted.columns);
+    for (column, cells) in columns.filter(|(column, _)| column.tolerance.is_some()) {
+        let tolerance = Amount::new(column.tolerance.unwrap_or_default(), "ratio");
+        for text in cells.iter().filter(|text| text.row.baseline_row.is_some()) {
+            let fails = text.cell.change.unwrap_or_default().exceeds_tolerance;
+            let problem = match text.verdict() {
+                _ if fails => Some(format!("{} (tolerance {tolerance})", text.change)),
+                Verdict::NotTested => Some("not evaluated: too few exact values".to_owned()),
+                _ => None,
+            };
+            let variant = table.variant_name(text.row);
+            let name = format!("[tolerance] {} ({variant})", column.expression);
+            cases.push(case(name, problem, fails));
+        }
+    }
+    cases
+}

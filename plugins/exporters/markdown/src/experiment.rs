@@ -1,0 +1,62 @@
+//! Writes the table of an experiment, and the details needed to repeat the experiment.
+
+use kperf_sdk::report::Report;
+use run_result::experiment::{Table, formatting::FormattedTable};
+
+use crate::{
+    conclusion,
+    document::{
+        Column::{Number, Text},
+        Document,
+    },
+    inline,
+};
+
+const MAX_COMMAND_BYTES: usize = 2_000;
+
+pub(crate) fn write(report: &Report, table: &Table, document: &mut Document) {
+    let formatted = FormattedTable::new(table, inline::value);
+    write_table(&formatted, document);
+    let notes = [formatted.footnotes, table.legend()].concat();
+    document.list("Notes", &messages(&notes));
+    document.list("Findings", &messages(&table.further_conclusions(report)));
+    conclusion::write_warnings(report, document);
+    if let Some(command) = &table.provenance.command {
+        let command = kperf_text::one_line(command, MAX_COMMAND_BYTES);
+        // Unlike a fenced block, an indented block cannot be ended by its content.
+        document.block(&format!("### Command\n\n    {command}"));
+    }
+    let facts = table.provenance.facts();
+    let facts = Vec::from_iter(facts.map(|(name, text)| format!("{name} {text}")));
+    document.block(&format!(
+        "<sub>{}</sub>",
+        inline::message(&facts.join("; "))
+    ));
+}
+
+fn messages(texts: &[impl AsRef<str>]) -> Vec<String> {
+    Vec::from_iter(texts.iter().map(|text| inline::message(text.as_ref())))
+}
+
+fn write_table(formatted: &FormattedTable<'_>, document: &mut Document) {
+    let Table {
+        factors, columns, ..
+    } = formatted.table;
+    let names = Vec::from_iter(factors.iter().map(|factor| inline::code(&factor.name)));
+    let titles = Vec::from_iter(columns.iter().map(|column| inline::message(&column.title)));
+    let mut headers = Vec::from_iter(names.iter().map(|name| Text(name)).chain([Number("n")]));
+    let mut rows = Vec::new();
+    for row in &formatted.table.rows {
+        let levels = row.levels.iter().map(|level| inline::code(level));
+        rows.push(Vec::from_iter(levels.chain([row.valid_runs().to_string()])));
+    }
+    for (title, cells) in titles.iter().zip(&formatted.columns) {
+        headers.extend([Number(title), Number("change")]);
+        for (row, cell) in rows.iter_mut().zip(cells) {
+            let is_significant = cell.verdict().is_significant();
+            let bold = if is_significant { "**" } else { "" };
+            row.extend([cell.value(), format!("{bold}{}{bold}", cell.change)]);
+        }
+    }
+    document.main_table("Results", &headers, &rows);
+}
