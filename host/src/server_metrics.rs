@@ -37,7 +37,8 @@ pub use scraper::{Observations, Observer, Point};
 
 const MIN_INTERVAL: Duration = Duration::from_millis(100);
 const THRESHOLD_INTERVAL: Duration = Duration::from_secs(1);
-const COMPONENT_INTERVAL: Duration = Duration::from_secs(5);
+/// A scrape costs an API server as much CPU time as many requests, and counts towards its CPU per request.
+const COMPONENT_INTERVAL: Duration = Duration::from_secs(30);
 
 /// When to scrape the metrics of the API servers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -81,7 +82,7 @@ impl ServerMetrics {
             Self::Off | Self::BeforeAndAfter { .. } => None,
             Self::Periodic(interval) => Some(interval.max(MIN_INTERVAL)),
             Self::ForThresholds => Some(elapsed.clamp(MIN_INTERVAL, THRESHOLD_INTERVAL)),
-            Self::WithComponents => Some(elapsed.clamp(THRESHOLD_INTERVAL, COMPONENT_INTERVAL)),
+            Self::WithComponents => Some(elapsed.clamp(COMPONENT_INTERVAL / 2, COMPONENT_INTERVAL)),
         }
     }
 

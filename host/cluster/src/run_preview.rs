@@ -61,6 +61,12 @@ impl Inspector {
             .is_ok()
     }
 
+    /// Returns whether the server confirms that no object has this path.
+    pub async fn is_missing(&self, path: &str) -> bool {
+        let response = self.query(self.cluster.get_json(path)).await;
+        response.is_err_and(|failure| failure.code == Code::NotFound)
+    }
+
     async fn resource(&mut self, intent: &Intent) -> Result<Option<Arc<Resource>>, ApiFailure> {
         self.resolve_kind(&intent.api_version, &intent.kind).await
     }

@@ -221,11 +221,12 @@ impl DryRun {
             add_grants(&mut intents, &self.grants);
         }
         host.setup.add_intents(&mut intents);
-        dry_run_preview::print_components(&[components, &own_components].concat(), &mut intents);
+        let components = [components, &own_components].concat();
+        dry_run_preview::print_components(&components, &mut intents);
         let preview = self
             .cluster
             .as_ref()
-            .map(|cluster| Preview::query(cluster, &intents, &host.setup, stop));
+            .map(|cluster| Preview::query(cluster, &intents, &host.setup, &components, stop));
         dry_run_preview::print_dry_run(preview.transpose()?.as_ref(), &intents);
         Ok(())
     }

@@ -27,6 +27,7 @@ use anyhow::{Context as _, anyhow};
 pub use components::print_components;
 use kperf_cluster::{
     api::{Code, json_accessors::full_name},
+    observe::ComponentSpec,
     run_preview::{AffectedObject, Effect, Evidence, Inspector, Intents},
 };
 use kperf_engine::StopSignal;
@@ -142,12 +143,14 @@ impl Preview {
         target: &RunTarget,
         intents: &Intents,
         setup: &Setup,
+        components: &[ComponentSpec],
         stop: &StopSignal,
     ) -> Result<Self, ExitError> {
         let objects = inspect(target, stop, async |inspector| {
             inspector.affected_objects(intents).await
         })?;
         let conflicts = inspect(target, stop, async |inspector| {
+            components::check_accounts(components, setup, inspector).await;
             setup.find_conflicts(inspector).await
         })?;
         let missing = inspect(target, stop, async |inspector| {

@@ -45,8 +45,15 @@ pub fn preview_load(job: &Job, phases: &[PreparedPhase]) -> Result<(), ExitError
     let (mut components, run) = (job.observe.clone(), job.setup.run_id().unwrap_or_default());
     substitute_run_scope(&mut components, job.setup.namespace(), run)?;
     dry_run_preview::print_components(&components, &mut intents);
-    let preview =
-        cluster.map(|cluster| Preview::query(&cluster, &intents, &job.setup, &StopSignal::new()));
+    let preview = cluster.map(|cluster| {
+        Preview::query(
+            &cluster,
+            &intents,
+            &job.setup,
+            &components,
+            &StopSignal::new(),
+        )
+    });
     dry_run_preview::print_dry_run(preview.transpose()?.as_ref(), &intents);
     Ok(())
 }

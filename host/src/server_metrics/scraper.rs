@@ -113,8 +113,8 @@ impl Observations {
         }
     }
 
-    /// Returns whether every instance was scraped on schedule from the start to the end. Otherwise the peak of a gauge is
-    /// only a lower bound.
+    /// Returns whether every instance was scraped often and on schedule from the start to the end. Otherwise the peak of a
+    /// gauge is only a lower bound.
     pub(super) fn is_sampled_throughout(&self) -> bool {
         // The scrapes of a large cluster are slow even without load.
         let scrape_durations = self
@@ -129,6 +129,7 @@ impl Observations {
                 .is_some_and(|interval| change.longest_gap.saturating_sub(interval) <= max_delay)
         };
         !self.points.is_empty()
+            && self.mode != ServerMetrics::WithComponents
             && !self.after.samples.is_empty()
             && self.changes.is_complete()
             && self.changes.instances.iter().all(is_on_schedule)

@@ -67,11 +67,17 @@ async fn receive(
             continue;
         }
         if channel != usize::from(DATA_CHANNEL) {
-            return Some(String::from_utf8_lossy(&data).into_owned());
+            return Some(root_cause(&String::from_utf8_lossy(&data)).to_owned());
         }
         client.write_all(&data).await.ok()?;
     }
     None
+}
+
+/// Shortens a chain of Go errors. containerd appends a second chain, for its attempt with IPv6.
+fn root_cause(error: &str) -> &str {
+    let chain = error.split(" IPv6 ").next().unwrap_or(error);
+    chain.rsplit(": ").next().unwrap_or(chain).trim()
 }
 
 #[cfg(test)]

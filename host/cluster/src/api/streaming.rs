@@ -71,7 +71,10 @@ pub(crate) async fn check_status(
     }
     let (head, body) = response.into_parts();
     let body = Limited::new(body, MAX_ERROR_BYTES).collect().await;
-    let body = body.map(|body| body.to_bytes()).unwrap_or_default();
+    let mut body = body.map(|body| body.to_bytes()).unwrap_or_default();
+    if body.trim_ascii_start().starts_with(b"<") {
+        body = Bytes::from(head.status.canonical_reason().unwrap_or("an HTML page"));
+    }
     let failure = ApiFailure::from_response(&request_line(uri), status, &head.headers, &body);
     Err(failure)
 }

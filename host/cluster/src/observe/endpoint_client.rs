@@ -4,17 +4,20 @@
 //! certificate, so these settings need a port forward.
 
 use std::{
+    collections::HashMap,
     fmt::Display,
     io,
     sync::{
         Arc,
-        atomic::{AtomicBool, Ordering::Relaxed},
+        atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed},
     },
     time::{Duration, Instant},
 };
 
+use bytes::Bytes;
 use http::{Request, header, request::Builder};
 use http_body_util::{BodyExt as _, Empty};
+use hyper::client::conn::http1::SendRequest;
 use kperf_text::with_causes;
 use rustls_pki_types::{CertificateDer, ServerName, pem::PemObject as _};
 use serde_json::json;
@@ -45,6 +48,10 @@ const USER_AGENT: &str = concat!("kperf-host/", env!("CARGO_PKG_VERSION"));
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// The shortest lifetime that the API server accepts.
 const TOKEN_LIFETIME: Duration = Duration::from_secs(600);
+/// The first requests to a URL use new connections, which reveal several processes behind a load balancer.
+const LOAD_BALANCER_PROBES: usize = 8;
+
+type Sender = SendRequest<Empty<Bytes>>;
 
 #[derive(Clone)]
 pub struct EndpointClient {
@@ -55,6 +62,9 @@ pub struct EndpointClient {
     /// Set once the address as written has replaced the list of pods.
     skips_pods: Arc<AtomicBool>,
     token: Arc<Mutex<Option<(String, Instant)>>>,
+    /// By replica. A port forward and a TLS handshake cost the API server and the component CPU time.
+    connections: Arc<parking_lot::Mutex<HashMap<String, Sender>>>,
+    successes: Arc<AtomicUsize>,
 }
 
 impl EndpointClient {
@@ -70,6 +80,8 @@ impl EndpointClient {
             replicas: Arc::default(),
             skips_pods: Arc::new(matches!(spec.address, Address::Host(_)).into()),
             token: Arc::default(),
+            connections: Arc::default(),
+            successes: Arc::default(),
         }
     }
 
@@ -86,9 +98,6 @@ impl EndpointClient {
         let first_list = async {
             let mut replicas = Replicas::resolve(&self.cluster, address).await?;
             let list = replicas.list().await?;
-            if list.is_empty() && matches!(address, Address::Pod { .. }) {
-                return Err("the pod is not running".to_owned());
-            }
             *resolved = Some(replicas);
             Ok(list)
         };
@@ -123,28 +132,58 @@ impl EndpointClient {
             let token = self.token(account).await?;
             request = request.header(header::AUTHORIZATION, format!("Bearer {token}"));
         }
-        let response = if let Address::Host(authority) = &self.spec.address {
+        let response = if self.can_use_proxy() && !matches!(self.spec.address, Address::Host(_)) {
+            let response = self.send_via_proxy(replica, path, request).await;
+            response.map_err(|failure| self.with_hint(failure))?
+        } else {
+            self.send_directly(replica, path, request).await?
+        };
+        self.successes.fetch_add(1, Relaxed);
+        Ok(response)
+    }
+
+    async fn send_directly(
+        &self,
+        replica: &Replica,
+        path: &str,
+        request: Builder,
+    ) -> Result<StreamedResponse, ApiFailure> {
+        let (host, probes) = match &self.spec.address {
+            Address::Host(authority) => (authority.to_string(), LOAD_BALANCER_PROBES),
+            _ => (format!("localhost:{}", replica.port), 0),
+        };
+        let request = request.header(header::HOST, &host);
+        let request = request.header(header::USER_AGENT, USER_AGENT);
+        let request = request.uri(path).body(Empty::new()).map_err(failed)?;
+        let may_reuse = self.successes.load(Relaxed) >= probes;
+        let idle = self.connections.lock().remove(&replica.name);
+        if let Some(sender) = idle.filter(|sender| may_reuse && sender.is_ready()) {
+            match self.exchange(replica, sender, request.clone()).await {
+                // The replica has closed the idle connection.
+                Err(failure) if failure.status == 0 => {}
+                response => return response,
+            }
+        }
+        if let Address::Host(_) = self.spec.address {
             let scheme = if self.tls.is_some() { "https" } else { "http" };
-            let url = format!("{scheme}://{authority}").parse().map_err(failed)?;
+            let url = format!("{scheme}://{host}").parse().map_err(failed)?;
             let stream = Dialer::from_env(CONNECT_TIMEOUT).call(url).await;
             let stream = stream.map_err(|error| failed(with_causes(&*error)))?;
-            let request = request.header(header::HOST, authority.as_str());
-            self.exchange(stream.into_inner(), path, request).await
-        } else if self.can_use_proxy() {
-            self.send_via_proxy(replica, path, request).await
-        } else {
-            let pod = core_object_path("pods", &replica.namespace, &replica.name)?;
-            let (stream, relay) = self.cluster.port_forward(&pod, &replica.port).await?;
-            let request = request.header(header::HOST, format!("localhost:{}", replica.port));
-            let response = self.exchange(stream, path, request).await;
-            if response.as_ref().is_err_and(|failure| failure.status == 0)
-                && let Ok(Some(reason)) = relay.await
-            {
-                return Err(failed(reason));
-            }
-            response
+            let sender = self.handshake(stream.into_inner()).await?;
+            return self.exchange(replica, sender, request).await;
+        }
+        let pod = core_object_path("pods", &replica.namespace, &replica.name)?;
+        let (stream, relay) = self.cluster.port_forward(&pod, &replica.port).await?;
+        let response = match self.handshake(stream).await {
+            Ok(sender) => self.exchange(replica, sender, request).await,
+            Err(failure) => Err(failure),
         };
-        response.map_err(|failure| self.with_hint(failure))
+        if response.as_ref().is_err_and(|failure| failure.status == 0)
+            && let Ok(Some(reason)) = relay.await
+        {
+            return Err(failed(format!("port {}: {reason}", replica.port)));
+        }
+        response
     }
 
     async fn send_via_proxy(
@@ -174,27 +213,37 @@ impl EndpointClient {
         response
     }
 
-    async fn exchange(
+    async fn handshake(
         &self,
         stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
-        path: &str,
-        request: Builder,
-    ) -> Result<StreamedResponse, ApiFailure> {
+    ) -> Result<Sender, ApiFailure> {
         let sender = match self.tls.clone().transpose().map_err(failed)? {
             Some((tls, name)) => {
-                // Without verification, kube would log a warning for every scrape.
+                // Without verification, kube would log a warning for every connection.
                 let connect = tls.connect(name, stream).with_subscriber(Dispatch::none());
                 handshake(connect.await.map_err(tls_failure)?).await
             }
             None => handshake(stream).await,
         };
-        let request = request.header(header::USER_AGENT, USER_AGENT);
-        let request = request.uri(path).body(Empty::new()).map_err(failed)?;
-        let response = sender.map_err(failed)?.send_request(request).await;
+        sender.map_err(failed)
+    }
+
+    async fn exchange(
+        &self,
+        replica: &Replica,
+        mut sender: Sender,
+        request: Request<Empty<Bytes>>,
+    ) -> Result<StreamedResponse, ApiFailure> {
+        let uri = request.uri().clone();
+        let response = sender.send_request(request).await;
         let response = response
-            .map_err(|error| ApiFailure::from_connection_error("no HTTP response", &error))?;
+            .map_err(|error| ApiFailure::from_connection_error("no HTTP response", &error))
+            .map_err(|failure| self.with_hint(failure))?;
+        self.connections.lock().retain(|_, open| !open.is_closed());
+        self.connections.lock().insert(replica.name.clone(), sender);
         let response = response.map(|body| body.map_err(io::Error::other).boxed_unsync());
-        check_status(path, response).await
+        let response = check_status(uri.path(), response).await;
+        response.map_err(|failure| self.with_hint(failure))
     }
 
     async fn token(&self, account: &ObjectName) -> Result<String, ApiFailure> {
@@ -226,7 +275,7 @@ impl EndpointClient {
                 "; if the endpoint requires a token, set `serviceAccount` to an account whose ClusterRole may `get` the \
                  non-resource URL `/metrics`"
             }
-            0 | 400 if self.tls.is_none() => {
+            0 | 400 if self.tls.is_none() && self.successes.load(Relaxed) == 0 => {
                 "; if the port serves HTTPS, set `tls` or use https://"
             }
             _ => "",

@@ -38,6 +38,7 @@ pub(super) struct Replicas {
     pods: PodCache,
     namespace: String,
     port: String,
+    is_named_pod: bool,
 }
 
 impl Replicas {
@@ -58,6 +59,7 @@ impl Replicas {
             namespace: scope.namespace.clone(),
             pods: PodCache::new(cluster, scope),
             port,
+            is_named_pod: matches!(address, Address::Pod { .. }),
         })
     }
 
@@ -65,6 +67,9 @@ impl Replicas {
     pub(super) async fn list(&mut self) -> Result<Vec<Replica>, String> {
         let mut pods = self.pods.list().await?;
         pods.retain(|pod| pod.is_running || !pod.events.is_empty());
+        if pods.is_empty() && self.is_named_pod {
+            return Err("the pod does not exist or is not running".to_owned());
+        }
         if !pods.is_empty() && pods.iter().all(|pod| self.port_of(pod).is_none()) {
             return Err(format!(
                 "no pod declares the port {:?}; use its number",

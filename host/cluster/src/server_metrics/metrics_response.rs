@@ -1,8 +1,11 @@
 //! Requests the Prometheus text format, and parses the response as a stream. All scrapers share this code.
 
-use std::{error::Error, io::Write as _};
+use std::{
+    error::Error,
+    io::{ErrorKind, Write as _},
+};
 
-use bytes::Bytes;
+use bytes::{Buf as _, Bytes};
 use flate2::write::MultiGzDecoder;
 use http::{Request, Response, header, request::Builder};
 use http_body_util::BodyExt as _;
@@ -17,7 +20,7 @@ use crate::api::{ApiFailure, Cluster, Code};
 
 /// The limit of the decompressed response of any server other than the API server.
 pub(crate) const MAX_COMPONENT_BYTES: usize = 64 << 20;
-/// Other tasks run after each chunk. gzip can expand a chunk a thousandfold.
+/// Other tasks run after each chunk.
 const CHUNK_BYTES: usize = 8 << 10;
 
 pub(crate) fn metrics_request() -> Builder {
@@ -72,15 +75,21 @@ pub(crate) async fn read_metrics(
         }
         Ok(parser.feed(text, &mut wanted, &mut on_sample)?)
     };
-    let corrupt = |error| ScrapeError::Connection(format!("invalid gzip data: {error}"));
+    let corrupt =
+        |error: std::io::Error| ScrapeError::Connection(format!("invalid gzip data: {error}"));
     while let Some(frame) = body.frame().await {
         let frame = frame.map_err(|error| connection_error(&error))?;
-        for chunk in frame.into_data().unwrap_or_default().chunks(CHUNK_BYTES) {
+        let mut data = frame.into_data().unwrap_or_default();
+        while !data.is_empty() {
             if let Some(decoder) = &mut decoder {
-                decoder.write_all(chunk).map_err(corrupt)?;
+                // gzip can expand data a thousandfold, but one write inflates only about 32 KiB.
+                match decoder.write(&data).map_err(corrupt)? {
+                    0 => return Err(corrupt(ErrorKind::InvalidData.into())),
+                    consumed => data.advance(consumed),
+                }
                 parse(decoder.get_mut().drain(..).as_slice())?;
             } else {
-                parse(chunk)?;
+                parse(&data.split_to(CHUNK_BYTES.min(data.len())))?;
             }
             tokio::task::yield_now().await;
         }

@@ -5,10 +5,13 @@ use kperf_cluster::{
     observe::{
         Address, ComponentSpec, EndpointSpec, ObjectName, PodSelector, Source, Verification,
     },
-    run_preview::Intents,
+    run_preview::{Inspector, Intents},
 };
 
-use crate::terminal::print_message;
+use crate::{
+    load_driver::setup::Setup,
+    terminal::{print_message, warn},
+};
 
 /// Prints the observed components, and adds the permissions that they need to `intents`.
 pub fn print_components(specs: &[ComponentSpec], intents: &mut Intents) {
@@ -29,6 +32,27 @@ pub fn print_components(specs: &[ComponentSpec], intents: &mut Intents) {
     }
     if !lines.is_empty() {
         print_message(super::format_list("observe:", lines));
+    }
+}
+
+/// Warns about service accounts that neither exist nor result from the set-up.
+pub(super) async fn check_accounts(specs: &[ComponentSpec], setup: &Setup, inspector: &Inspector) {
+    let creates = |name: &str| {
+        let mut objects = setup.manifests().map(|(_, manifest)| manifest);
+        objects.any(|new| new["kind"] == "ServiceAccount" && new["metadata"]["name"] == name)
+    };
+    for spec in specs {
+        if let Source::Endpoint(endpoint) = &spec.source
+            && let Some(ObjectName { namespace, name }) = &endpoint.service_account
+            && !(creates(name) || (name == "default" && setup.namespace() == Some(namespace)))
+            && let path = format!("/api/v1/namespaces/{namespace}/serviceaccounts/{name}")
+            && inspector.is_missing(&path).await
+        {
+            warn(format_args!(
+                "component {}: service account {namespace}/{name} does not exist",
+                spec.name
+            ));
+        }
     }
 }
 

@@ -18,6 +18,8 @@ use crate::{
 
 /// With more phases, the charts do not mark them.
 const MAX_PHASE_BANDS: usize = 60;
+/// A smaller share of the axis has no space for a label.
+const MIN_SETUP_SHARE: f64 = 0.05;
 /// With more concurrent loads, the latency chart omits their p50.
 const MAX_LOADS_WITH_MEDIAN: usize = 3;
 const LATENCY: &str = "Response time";
@@ -70,7 +72,8 @@ pub(crate) fn of_run(report: &Report) -> Vec<Chart> {
         charts.push(errors);
     }
     charts.extend(timeline_charts::of_run(report, &axis));
-    let bands = bands(report, load_count <= 1);
+    let mut bands = bands(report, load_count <= 1);
+    bands.splice(..0, setup_band(report));
     for chart in &mut charts {
         chart.bands.splice(..0, bands.clone());
     }
@@ -212,6 +215,18 @@ fn request_types<'a>(load: &Load<'a>) -> Vec<&'a str> {
         .map(|(name, count)| (std::cmp::Reverse(count), name))
         .collect();
     by_count.into_iter().map(|(_, name)| name).collect()
+}
+
+/// Labels the time before the first phase, which includes a warm-up.
+fn setup_band(report: &Report) -> Option<Band> {
+    let starts = report.phases.iter().map(|phase| phase.start_unix_us);
+    let end = Span::of(report, starts.min()?, 0).start;
+    (end > MIN_SETUP_SHARE * end_seconds(report)).then(|| Band {
+        span: Span { start: 0.0, end },
+        label: "set-up".to_owned(),
+        name: "set-up".to_owned(),
+        kind: BandKind::Phase(Status::Neutral),
+    })
 }
 
 /// Returns the incident, or else the phases and the stalls of a run without concurrent loads.

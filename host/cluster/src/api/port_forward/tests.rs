@@ -20,3 +20,10 @@ async fn splits_a_request_into_masked_frames() {
     assert!(frames.starts_with(b"\x82\xfd\0\0\0\0\0xx"));
     assert!(frames.ends_with(b"x\x82\x82\0\0\0\0\0x"));
 }
+
+#[test]
+fn shortens_errors_of_containerd() {
+    let error = "error forwarding port 8443 to pod 2c99, uid : failed to connect to localhost:8443 inside namespace \"2c99\", \
+        IPv4: dial tcp4 127.0.0.1:8443: connect: connection refused IPv6 dial tcp6: address localhost: no suitable address found ";
+    assert_eq!(root_cause(error), "connection refused");
+}

@@ -44,3 +44,15 @@ async fn last_newline_is_optional_if_the_length_is_known() {
     assert_eq!(sum(("content-length", "4"), b"a 12").await.unwrap(), 12.0);
     assert!(sum(("connection", "close"), b"a 12").await.is_err());
 }
+
+#[tokio::test]
+async fn highly_compressed_response_yields_to_other_tasks() {
+    let body = compress(&"# comment\n".repeat(100_000));
+    let (mut read, mut polls) = (std::pin::pin!(sum(GZIP, &body)), 0);
+    let counted = std::future::poll_fn(|context| {
+        polls += 1;
+        read.as_mut().poll(context)
+    });
+    counted.await.unwrap();
+    assert!(polls >= 15, "{polls}");
+}
