@@ -123,7 +123,7 @@
       fix: "Fix the error in the message."
     - code: observe/gap
       severity: [warning]
-      meaning: "A scrape failed or was late, so some values are incomplete."
+      meaning: "A scrape failed, was late or lacked a metric, so some values are incomplete."
       fix: "Check whether the component was overloaded. For a slow endpoint, increase `interval`."
     - code: observe/missing-metric
       severity: [warning]
@@ -133,6 +133,12 @@
       severity: [warning]
       meaning: "The measurement contains no two readings of a kubelet."
       fix: "Measure for at least a minute, or scrape the metrics endpoint of the component."
+    - code: observe/leader-change
+      severity: [info]
+      meaning: "More than one instance was the leader during the run."
+    - code: observe/no-growth
+      severity: [info]
+      meaning: "The memory per object is 0. A process can reuse memory from earlier work, so restart it before the run."
     - code: observe/profile
       severity: [info]
       meaning: "A Go profile was saved. The message has the command that opens it."

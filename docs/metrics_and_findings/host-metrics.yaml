@@ -198,8 +198,8 @@
   example: component_memory{component="manager"} max < 512MiB
   by: [host]
   notes: |
-    The statistic of a threshold selects the label `statistic`. The label `bound="at-least"` marks an incomplete value,
-    which cannot pass an upper bound. All values are incomplete if a gap covers the start or the end of the run. A peak is
+    The statistic of a threshold selects the label `statistic`. The label `bound` marks an
+    [incomplete value](../guides/observe.md#incomplete-values). All values are incomplete if a gap covers the start or the end of the run. A peak is
     also incomplete after an OOM kill, or if a sample is more than 1.8 s late. The mean of a gauge is incomplete if gaps
     cover 5% of the run. Counters bridge such gaps, unless an instance ended or the endpoint has no process metrics. They
     are incomplete if a scraped process restarted.
@@ -212,7 +212,7 @@
   metrics:
     - {name: component_cpu, unit: cores, labels: [component, statistic, bound], meaning: "`mean` and `max` of the CPU usage of all instances together."}
     - {name: component_memory, unit: bytes, labels: [component, statistic, bound], meaning: "`mean` and `max` of their memory: the working set of pods, or the resident memory of processes."}
-    - {name: component_instance_cpu, unit: cores, labels: [component, instance, statistic, bound], meaning: "CPU usage of one pod or process. Only the 12 largest instances are reported."}
+    - {name: component_instance_cpu, unit: cores, labels: [component, instance, statistic, bound], meaning: "CPU usage of one pod or process. Only the 12 largest instances are reported, and up to 3 that ran out of memory."}
     - {name: component_instance_memory, unit: bytes, labels: [component, instance, statistic, bound], meaning: "Memory of one of these instances."}
     - {name: component_cpu_time, unit: seconds, labels: [component, bound], meaning: "CPU time during the run, including idle work."}
     - {name: component_cpu_per_request, unit: seconds, labels: [component, bound], meaning: "CPU time per successful request of the run."}

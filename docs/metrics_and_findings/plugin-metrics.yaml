@@ -45,15 +45,15 @@
     - {name: update_to_reconciled, in: [distributions], meaning: "Time from the update request of an object until a watch observes it ready with the new `observedGeneration`."}
     - {name: delete_to_gone, in: [distributions], meaning: "Time from the delete request of an object until a watch observes its removal."}
     - {name: reconcile_throughput, unit: objects-per-second, labels: [operation], meaning: "Reconciled objects, divided by the time from the first request to the last watch event. `operation` is `create`, `update` or `delete`. Absent if objects timed out."}
-    - {name: controller_cpu, unit: seconds, meaning: "CPU time of the controller's process."}
-    - {name: controller_cpu_per_object, unit: seconds, meaning: "`controller_cpu` per created object."}
+    - {name: controller_cpu, unit: seconds, labels: [bound], meaning: "CPU time of the controller's process."}
+    - {name: controller_cpu_per_object, unit: seconds, labels: [bound], meaning: "`controller_cpu` per created object."}
     - {name: controller_peak_memory, unit: bytes, labels: [bound], meaning: "Highest resident memory in any scrape."}
     - {name: controller_peak_queue_depth, unit: count, labels: [bound], meaning: "Highest work queue depth in any scrape."}
-    - {name: controller_queue_wait, unit: seconds, meaning: "Mean time that an item waited in the work queue."}
-    - {name: controller_queue_retries, unit: count, meaning: "Items that were requeued with a delay, for example after an error."}
-    - {name: controller_reconciles, unit: count, meaning: "Reconciles of a controller-runtime controller."}
-    - {name: controller_reconcile_errors, unit: count, meaning: "Reconciles that returned an error."}
-    - {name: controller_requests_per_object, unit: requests, meaning: "API requests of the controller's process per created object."}
+    - {name: controller_queue_wait, unit: seconds, labels: [bound], meaning: "Mean time that an item waited in the work queue."}
+    - {name: controller_queue_retries, unit: count, labels: [bound], meaning: "Items that were requeued with a delay, for example after an error."}
+    - {name: controller_reconciles, unit: count, labels: [bound], meaning: "Reconciles of a controller-runtime controller."}
+    - {name: controller_reconcile_errors, unit: count, labels: [bound], meaning: "Reconciles that returned an error."}
+    - {name: controller_requests_per_object, unit: requests, labels: [bound], meaning: "API requests of the controller's process per created object."}
 
 - title: ClusterLoader2
   reported_in: "`pod_startup_latency`"

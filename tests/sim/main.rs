@@ -69,6 +69,7 @@ mod node_pools;
 mod observe_benchmarks;
 mod observe_endpoints;
 mod observe_input;
+mod observe_periods;
 mod oci_registry_credentials;
 mod operator_benchmark;
 mod operator_conditions;

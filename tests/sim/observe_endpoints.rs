@@ -214,17 +214,19 @@ fn broken_endpoints_leave_warnings_and_no_zeros() {
         {"name": "huge", "url": huge.url(), "interval": "1m"},
         {"name": "protected", "url": protected.url()},
         {"name": "moved", "url": moved.url()},
-        {"name": "dying", "url": dying.url()},
     ]);
     let run = Run::with_sim(&kperf!(), &components);
     run.assert_no_data("dead", "refused");
     run.assert_no_data("huge", "exceeds the limit");
     run.assert_no_data("protected", "`serviceAccount`");
     run.assert_no_data("moved", "redirects are not followed");
+    let run = Run::with_sim(&kperf!(), &json!([{"name": "dying", "url": dying.url()}]));
     run.assert_warning("dying", "no metrics");
     run.assert_memory("dying", MEMORY);
     for memory in metrics(&run.report, "component_memory") {
-        assert_eq!(memory["labels"]["bound"], "at-least");
+        let is_peak = memory["labels"]["statistic"] == "max";
+        let bound = if is_peak { "at-least" } else { "partial" };
+        assert_eq!(memory["labels"]["bound"], bound);
         assert!(memory["value"].as_f64() > Some(0.0), "{memory}");
     }
 }

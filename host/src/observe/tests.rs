@@ -331,3 +331,91 @@ fn period_that_ends_before_its_baseline_has_a_warning() {
     let message = &pods.results().findings[0].message;
     assert!(message.contains("the first scrape was late"), "{message}");
 }
+
+fn has_finding(observed: &Observed, text: &str) -> bool {
+    observed
+        .findings
+        .iter()
+        .any(|finding| finding.message.contains(text))
+}
+
+#[test]
+fn missing_series_affects_only_its_own_values() {
+    let observed = Pods::scraped(&[&[UP][..]; 4], |round, instance| {
+        let values = &mut instance.reading.as_mut().unwrap().as_mut().unwrap().values;
+        match round {
+            2 => _ = values.remove(0),
+            3 => values[0].1 = Value::Increase(2.0),
+            _ => {}
+        }
+    });
+    for (statistic, bound) in [("max", "at-least"), ("mean", "partial")] {
+        let cpu = metric(&observed, "component_cpu", statistic);
+        assert_eq!((cpu.value, cpu.label("bound")), (1.0, Some(bound)));
+    }
+    assert_eq!(exact(&observed, "component_memory", "max"), Some(50.0));
+    assert!(has_finding(&observed, "no valid value of process_cpu"));
+}
+
+#[test]
+fn unsampled_overlap_of_a_rollout_hides_only_the_total_peak() {
+    let mut pods = Pods::new();
+    let unread = Instance::new("new".to_owned(), Ok(None));
+    pods.add(100, vec![pods.pod("old", 100, 0.1, 50.0)]);
+    pods.add(110, vec![pods.pod("old", 110, 0.1, 50.0), unread]);
+    pods.add(120, vec![pods.pod("new", 120, 0.1, 50.0)]);
+    let observed = pods.results();
+    assert_eq!(exact(&observed, "component_memory", "max"), None);
+    assert_eq!(
+        exact(&observed, "component_instance_memory", "max"),
+        Some(50.0)
+    );
+}
+
+#[test]
+fn events_name_their_own_pod_and_end_with_the_period() {
+    let mut pods = Pods::new();
+    pods.add(100, Vec::new());
+    pods.recorder.stop(pods.instant(120));
+    let mut instances =
+        Vec::from_iter((0..20).map(|index| pods.pod(&format!("p{index}"), 130, 1.0, 9.0)));
+    instances[0].events = [105, 130]
+        .map(|at| (pods.instant(at), InstanceEvent::Restart))
+        .into();
+    instances.push(Instance {
+        events: vec![(pods.instant(110), InstanceEvent::OomKill)],
+        memory_limit: Some(5.0),
+        ..pods.pod("small", 130, 0.1, 1.0)
+    });
+    pods.add(130, instances);
+    let observed = pods.results();
+    assert!(has_finding(&observed, "1 restart, the first in p0"));
+    assert!(has_finding(
+        &observed,
+        "1 OOM kill, the first in small (limit 5 B)"
+    ));
+    assert!(
+        observed
+            .metrics
+            .iter()
+            .any(|metric| metric.label("instance") == Some("small"))
+    );
+}
+
+#[test]
+fn constant_gauge_has_an_exact_mean() {
+    let mut samples = super::accumulator::Samples::default();
+    for index in 1..100 {
+        samples.add(0.0, f64::from(index).sqrt(), 7.0);
+        assert_eq!(samples.mean_and_peak(None), [Some(7.0); 2]);
+    }
+}
+
+#[test]
+fn notes_a_change_of_the_leader() {
+    let both = [UP, ("b", Some(1))];
+    let observed = Pods::scraped(&[&both, &both], |round, instance| {
+        instance.is_leader = Some((round == 0) == (instance.name == "a"));
+    });
+    assert!(has_finding(&observed, "the leader changed"));
+}

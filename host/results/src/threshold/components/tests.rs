@@ -155,3 +155,28 @@ fn abort_needs_a_measured_failure_after_its_delay() {
     assert!(!aborts("component_instances 0 count component=a", 5));
     assert!(aborts(HEALTHY, 6));
 }
+
+#[test]
+fn partial_values_decide_nothing() {
+    assert_statuses(
+        "component_memory 5 bytes component=a statistic=mean bound=partial
+        queue_wait 5 seconds bound=partial",
+        &[
+            ("component_memory mean < 1", NotEvaluated),
+            ("component_memory mean > 1", NotEvaluated),
+            ("queue_wait < 1s", NotEvaluated),
+            ("queue_wait < 9s", NotEvaluated),
+        ],
+    );
+}
+
+#[test]
+fn reason_quotes_the_bound_closest_to_the_limit() {
+    let report = report(
+        "component_instances 2 count component=a
+        component_instance_memory 20 bytes component=a statistic=max instance=x bound=at-least
+        component_instance_memory 32 bytes component=a statistic=max instance=y bound=at-least",
+    );
+    let spec = ThresholdSpec::parse("component_instance_memory max < 100").unwrap();
+    assert!(evaluate(&report, &[spec])[0].reason.starts_with("32 B"));
+}
