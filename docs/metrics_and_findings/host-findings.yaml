@@ -391,6 +391,14 @@
       severity: [warning]
       meaning: "The runs differ in their load settings, in a benchmark's configuration or files, in the measured components, or in the sampling of a peak."
       fix: "Use the same settings, unless they are the change under test."
+    - code: table/settings
+      severity: [warning, info]
+      meaning: "The runs in one row of a table differ in another setting, or the reports have only hashes of a variable."
+      fix: "Add the setting to `--by`, or name the values with `--label`."
+    - code: table/unreadable
+      severity: [warning]
+      meaning: "A file is not a readable report. The table lacks that run, so its result is inconclusive."
+      fix: "Repeat the run, or remove the file."
     - code: compare/conditions
       severity: [info]
       meaning: "The runs differ in their environment, such as the server's version or feature gates."

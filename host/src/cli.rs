@@ -52,6 +52,7 @@ pub mod runner_resource_flags;
 pub mod server_metrics_flags;
 pub mod sim;
 pub mod table;
+pub mod table_flags;
 pub mod target_flags;
 pub mod top;
 pub mod usage_errors;
@@ -115,7 +116,7 @@ pub enum Command {
     RunnerGroup(runner_group::RunnerGroupArgs),
     /// Delete leftover objects of an earlier run.
     Cleanup(cleanup::CleanupArgs),
-    /// Render a saved report in any format.
+    /// Render a saved report, or tabulate many reports.
     Report(Box<report::ReportArgs>),
     /// Merge reports from several shards, pods or runs.
     Merge(Box<merge::MergeArgs>),

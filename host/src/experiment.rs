@@ -2,3 +2,4 @@
 
 pub mod journal;
 pub mod schedule;
+pub mod tabulation;

@@ -16,15 +16,17 @@ mod component_rows;
 mod formatting;
 mod history;
 mod inconclusive;
-mod metric_extraction;
+pub(crate) mod metric_extraction;
 pub(crate) mod own_traffic;
-mod run_selection;
-mod significance;
+pub(crate) mod run_selection;
+pub(crate) mod significance;
 
 use kperf_report::{Finding, Metric, Outcome, Report};
 
 pub use self::{
-    comparability::{FEATURE_GATES_KEY, SETTING_PREFIX, VARIABLE_PREFIX, VERSION_KEY},
+    comparability::{
+        FEATURE_GATES_KEY, SETTING_PREFIX, VARIABLE_PREFIX, VERSION_KEY, chosen_settings,
+    },
     formatting::percent,
     history::{Change, History, Run, Trend, history},
     metric_extraction::Measure,
@@ -276,7 +278,7 @@ fn collect_samples(before: &[&Report], after: &[&Report]) -> Vec<MetricSamples> 
 /// Returns the tolerance for a measure. A tolerance for the specific measure takes precedence over the general
 /// tolerance. The general tolerance does not apply to the error ratio: accepting 10 % higher latency does not mean
 /// accepting that 10 % of the requests fail.
-fn tolerance(tolerances: &[Tolerance], measure: Measure) -> Option<f64> {
+pub(crate) fn tolerance(tolerances: &[Tolerance], measure: Measure) -> Option<f64> {
     let last = |key: Option<Measure>| {
         tolerances
             .iter()

@@ -16,6 +16,7 @@
 //! | [`threshold`] | parses thresholds and evaluates them on a report |
 //! | [`overall_result`] | determines the overall result of a run, for the exit code and all outputs |
 //! | [`compare`] | detects regressions between runs before and after a change |
+//! | [`table`] | tabulates the runs of an experiment |
 //! | [`statistics`] | computes confidence intervals for small samples |
 //! | [`terminal_summary`] | renders the terminal summary |
 //!
@@ -34,6 +35,7 @@ pub mod report_builder;
 pub mod response_counts;
 pub mod series_aggregation;
 pub mod statistics;
+pub mod table;
 pub mod terminal_summary;
 pub mod threshold;
 pub mod traffic_summary;

@@ -37,6 +37,7 @@ use crate::{histogram, names::metric};
 
 pub(crate) mod advice;
 mod api_slos;
+mod column;
 mod components;
 mod errors_under_saturation;
 mod load_metric_names;
@@ -53,6 +54,7 @@ mod unit;
 mod workflows;
 
 pub use api_slos::{API_SLOS_PRESET, ApiCall, Scope, SeriesKind, add_api_calls};
+pub(crate) use column::ColumnValue;
 pub use load_metric_names::{
     LOAD_DISTRIBUTIONS, LOAD_METRICS, is_series_counter, is_workflow_result,
 };
@@ -61,6 +63,7 @@ pub(crate) use monitor::evaluate_stored_intervals;
 pub use monitor::{LoadId, Monitor, ObjectProgress, parse_counters};
 pub use options::Options;
 pub use parse::ParseError;
+pub(crate) use parse::quote;
 pub use server_metric_names::{SERVER_LABELS, SERVER_METRICS};
 
 /// A parsed threshold expression.

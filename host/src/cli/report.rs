@@ -1,6 +1,9 @@
-//! `kperf-host report`: prints the summary of a saved report, and exports the report in any format.
+//! `kperf-host report`: prints the summary of a saved report or the table of many reports, and exports it.
 
-use std::{path::PathBuf, slice};
+use std::{
+    path::{Path, PathBuf},
+    slice,
+};
 
 use anyhow::Context as _;
 use clap::Args;
@@ -11,8 +14,10 @@ use crate::{
     cli::{
         net::{measurement_flags::ThresholdArgs, report_command},
         output_flags::{self, OutputArgs},
+        table_flags::TableArgs,
     },
-    input::report_files::{SavedResults, read_saved_results},
+    experiment::tabulation,
+    input::report_files::{SavedResults, expand_paths, read_saved_results},
     output::run_exporters::Exporters,
     plugins::Plugins,
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
@@ -20,20 +25,26 @@ use crate::{
 };
 
 pub fn run(args: &ReportArgs) -> Result<Exit, ExitError> {
-    let path = args.file.display();
-    if args.file.is_dir() {
-        bail_usage!(
-            "{path} is a directory; `kperf-host merge` combines the reports in a directory"
-        );
+    let has_table_flags = !args.by.is_empty() || args.table != TableArgs::default();
+    match args.paths.as_slice() {
+        [file] if !file.is_dir() && !has_table_flags => render_file(file, args),
+        paths => render(
+            tabulation::tabulate(paths, &args.by, &args.table.to_options())?,
+            args,
+        ),
     }
-    let saved = read_saved_results(&args.file)
+}
+
+fn render_file(file: &Path, args: &ReportArgs) -> Result<Exit, ExitError> {
+    let path = file.display();
+    let saved = read_saved_results(file)
         .with_context(|| format!("cannot read a report from {path}"))
         .or_exit(Exit::Usage)?;
     match saved {
         SavedResults::Report(report) => render(*report, args),
-        SavedResults::Network { has_tool: true } if args.file.is_file() => {
+        SavedResults::Network { has_tool: true } if file.is_file() => {
             report_command::run(&report_command::ReportArgs {
-                results: args.file.clone(),
+                results: file.to_owned(),
                 benchmark: None,
                 limits: ThresholdArgs::default(),
                 output: args.output.clone(),
@@ -50,14 +61,23 @@ fn render(mut report: Report, args: &ReportArgs) -> Result<Exit, ExitError> {
         bail_usage!(
             "{}: corrupt or edited report: the outcome is `{}`, but threshold `{}` did not pass; use the original \
              report, or evaluate the thresholds again with `kperf-host merge FILE`",
-            args.file.display(),
+            args.paths[0].display(),
             report.answer.outcome,
             kperf_text::line(&threshold.expression)
         );
     }
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
     let outputs = output_flags::prepare(&args.output, &mut plugins)?;
-    output_flags::protect_inputs(&outputs, slice::from_ref(&args.file))?;
+    for path in &args.paths {
+        for file in expand_paths(slice::from_ref(path)).unwrap_or_default() {
+            // An earlier table in a directory is not an input.
+            if let Err(error) = output_flags::protect_inputs(&outputs, slice::from_ref(&file))
+                && !(path.is_dir() && matches!(tabulation::read_run(&file), Ok(None)))
+            {
+                return Err(error);
+            }
+        }
+    }
     // Reports of the first release have no result.
     if report.answer.is_empty() {
         overall_result::conclude(&mut report, &ConclusionInputs::default());
@@ -73,21 +93,29 @@ fn render(mut report: Report, args: &ReportArgs) -> Result<Exit, ExitError> {
 #[derive(Debug, Args)]
 #[command(mut_arg("raw_data", |arg| arg.hide(true)))]
 #[command(after_long_help = "\
-The report is not evaluated again, and the exit code is that of the recorded run: for example 3 if a threshold \
+A single report is not evaluated again, and the exit code is that of the recorded run: for example 3 if a threshold \
 failed. The outputs are written in either case. To evaluate other thresholds, use `merge FILE --threshold \
 EXPRESSION`.
 
 Examples:
   kperf-host run examples/profiles/quick-start.yaml --sim --output report.json
   kperf-host report report.json
-  kperf-host report report.json --output report.html --output junit=junit.xml")]
+  kperf-host report report.json --output report.html --output junit=junit.xml
+  kperf-host report report.json --by rate --column 'response p99'")]
 pub struct ReportArgs {
-    /// Report to render.
+    /// Report to render, or reports and directories to tabulate.
     ///
     /// A report written by `--output json=FILE`, optionally gzip-compressed, or the results file of a network
     /// benchmark. With -, the report is read from standard input.
-    #[arg(value_name = "FILE")]
-    pub file: PathBuf,
+    #[arg(value_name = "FILE", required = true)]
+    pub paths: Vec<PathBuf>,
+    /// Tabulate by these variables, labels or settings.
+    ///
+    /// Runs with the same values are repetitions. The results directory of an experiment needs no --by.
+    #[arg(long, value_name = "NAME", num_args = 1.., value_delimiter = ',')]
+    pub by: Vec<String>,
+    #[command(flatten)]
+    pub table: TableArgs,
     #[command(flatten)]
     pub output: OutputArgs,
 }

@@ -138,6 +138,29 @@ pub(super) fn differences(before: &[&Report], after: &[&Report]) -> Vec<Finding>
     findings
 }
 
+/// Returns the variables, the settings and the server version of a run.
+pub fn chosen_settings(report: &Report) -> kperf_report::Labels {
+    let mut settings = kperf_report::labels(benchmark_settings(report));
+    // A search chooses the settings of its later steps itself.
+    let is_search = report
+        .metric(run_result::names::metric::SEARCH_STEP)
+        .is_some();
+    for name in SETTINGS {
+        let loads = loads(report).take(if is_search { 1 } else { usize::MAX });
+        let mut values: Vec<&str> = loads.filter_map(|(_, load)| load.setting(name)).collect();
+        values.dedup();
+        if !values.is_empty() {
+            settings.entry(name.to_owned()).or_insert(values.join("/"));
+        }
+    }
+    for (key, value) in &report.environment {
+        if key.starts_with(VARIABLE_PREFIX) || key == VERSION_KEY {
+            settings.insert(key.replacen(VARIABLE_PREFIX, "", 1), value.clone());
+        }
+    }
+    settings
+}
+
 fn measured_components(report: &Report) -> String {
     let names: BTreeSet<&str> = component_rows::from_report(report)
         .filter_map(|(.., metric)| metric.label("component"))

@@ -19,17 +19,17 @@ use crate::{
 };
 
 /// The value of one metric in one run.
-pub(super) struct Observation {
-    pub(super) name: String,
-    pub(super) measure: Measure,
+pub(crate) struct Observation {
+    pub(crate) name: String,
+    pub(crate) measure: Measure,
     /// In the unit of the measure.
     pub(super) value: f64,
     /// Lower bound of the standard deviation, on the measure's scale.
-    pub(super) min_std_dev: f64,
+    pub(crate) min_std_dev: f64,
     /// Maximum bias caused by send lag: the true value may be better by this much, on the measure's scale.
-    pub(super) lag_bias: f64,
+    pub(crate) lag_bias: f64,
     /// True for the primary metrics of a run, false for breakdowns and other secondary metrics.
-    pub(super) is_primary: bool,
+    pub(crate) is_primary: bool,
     /// True for a peak with too few samples.
     pub(super) is_lower_bound: bool,
 }
@@ -135,7 +135,7 @@ impl Measure {
     }
 
     /// True if the measure neither affects the result nor widens other intervals. A tolerance that names it opts in.
-    pub(super) fn is_informational(self, tolerances: &[Tolerance]) -> bool {
+    pub(crate) fn is_informational(self, tolerances: &[Tolerance]) -> bool {
         let is_named = |tolerance: &Tolerance| tolerance.measure == Some(self);
         matches!(self, Self::Cores | Self::EtcdCpu | Self::Size | Self::Value)
             && !tolerances.iter().any(is_named)
@@ -146,7 +146,7 @@ impl Measure {
     }
 
     /// The factor that makes a regression positive: -1 if higher is better, otherwise 1.
-    pub(super) fn sign(self) -> f64 {
+    pub(crate) fn sign(self) -> f64 {
         if self.is_higher_better() { -1.0 } else { 1.0 }
     }
 
@@ -175,7 +175,7 @@ impl Measure {
     }
 
     /// The difference on the scale that corresponds to a regression by `fraction`.
-    pub(super) fn scaled_regression(self, fraction: f64) -> f64 {
+    pub(crate) fn scaled_regression(self, fraction: f64) -> f64 {
         match self {
             Self::ErrorRatio => fraction,
             // On a logarithmic scale, a decrease of 10 % is larger than an increase of 10 %.
@@ -185,7 +185,7 @@ impl Measure {
     }
 
     /// The difference on the scale that is as important as a latency increase by `fraction`.
-    pub(super) fn scaled_margin(self, fraction: f64) -> f64 {
+    pub(crate) fn scaled_margin(self, fraction: f64) -> f64 {
         match self {
             Self::ErrorRatio => fraction * ERROR_RATIO_SCALE,
             _ => fraction.ln_1p(),
@@ -214,7 +214,7 @@ impl FromStr for Measure {
 }
 
 /// Returns all observations of a report. A name occurs at most once per measure.
-pub(super) fn observations(report: &Report) -> Vec<Observation> {
+pub(crate) fn observations(report: &Report) -> Vec<Observation> {
     let mut collector = Collector(Vec::new());
     let is_busy =
         |finding: &Finding| finding.is_error() && finding.code == code::SELF_CHECK_SHARD_CPU;
@@ -287,7 +287,7 @@ pub(super) fn has_success(report: &Report) -> bool {
 }
 
 /// The load phases with their names, excluding bulk operations. A repeated name gets a number as its suffix.
-pub(super) fn loads(report: &Report) -> impl Iterator<Item = (String, &Phase)> {
+pub(crate) fn loads(report: &Report) -> impl Iterator<Item = (String, &Phase)> {
     let mut occurrences: BTreeMap<&str, u32> = BTreeMap::new();
     let loads = report.phases.iter().filter(|phase| !phase.is_bulk());
     loads.map(move |phase| {

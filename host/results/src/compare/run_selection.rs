@@ -14,7 +14,7 @@ use crate::names::code;
 /// Returns the runs that completed, had a successful request, and were not limited by the load generator. Runs with an
 /// overloaded server are valid, because a comparison should detect the overload. Runs with send lag are valid, because
 /// its bias is bounded.
-pub(super) fn valid(reports: &[Report]) -> Vec<&Report> {
+pub(crate) fn valid(reports: &[Report]) -> Vec<&Report> {
     let is_valid = |report: &&Report| is_representative(report) && has_success(report);
     reports.iter().filter(is_valid).collect()
 }
@@ -100,7 +100,7 @@ pub(super) fn exclusion_findings(
 }
 
 /// The reason for excluding a run, as a code and as text.
-fn exclusion_reason(report: &Report) -> (&str, &str) {
+pub(crate) fn exclusion_reason(report: &Report) -> (&str, &str) {
     if !report.is_completed() {
         return ("ended", "the run did not complete");
     }

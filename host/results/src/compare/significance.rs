@@ -4,14 +4,14 @@ use super::{Measure, Verdict};
 use crate::statistics::{t_critical, t_survival, welch_satterthwaite};
 
 /// Without a tolerance, a metric counts as equivalent if its confidence interval lies within this relative change.
-const EQUIVALENCE_MARGIN: f64 = 0.05;
+pub(crate) const EQUIVALENCE_MARGIN: f64 = 0.05;
 /// Smaller relative changes are ignored, even if they are significant.
-const MIN_EFFECT: f64 = 0.01;
+pub(crate) const MIN_EFFECT: f64 = 0.01;
 /// An inconclusive error ratio may hide a regression only if its mean rose by more than this absolute difference, or
 /// by more than a smaller tolerance. In short runs, a single failure widens the interval beyond the equivalence margin.
-const MATERIAL_ERROR_INCREASE: f64 = 0.01;
+pub(crate) const MATERIAL_ERROR_INCREASE: f64 = 0.01;
 /// Probability in each tail outside the 95 % confidence interval.
-pub(super) const ALPHA_PER_TAIL: f64 = 0.025;
+pub(crate) const ALPHA_PER_TAIL: f64 = 0.025;
 /// Number of runs per side to recommend if there is only one.
 const RECOMMENDED_RUNS: usize = 5;
 /// Maximum number of runs per side to recommend; more would take too long.

@@ -93,7 +93,7 @@ impl ThresholdSpec {
         )
     }
 
-    fn statistic_label(&self) -> String {
+    pub(super) fn statistic_label(&self) -> String {
         let word = match self.statistic {
             Statistic::Quantile(q) => return format!("p{}", q * 100.0),
             Statistic::Max => "max",

@@ -33,6 +33,8 @@ pub(super) enum Limit {
     Required,
     /// The operator and the limit may be omitted; every value then passes.
     Optional,
+    /// The expression is a column of a table.
+    Absent,
 }
 
 pub(super) fn parse_expression(
@@ -49,7 +51,7 @@ pub(super) fn parse_expression(
             format!("the expression exceeds the limit of {MAX_BYTES} bytes"),
         ));
     }
-    let mut spec = if parser.keyword(API_SLOS_PRESET) {
+    let mut spec = if limit != Limit::Absent && parser.keyword(API_SLOS_PRESET) {
         ThresholdSpec::api_slos(expression)
     } else {
         parser.comparison(limit).map_err(suggest_preset)?
@@ -58,6 +60,10 @@ pub(super) fn parse_expression(
     let options_start = parser.position;
     // The keys of a file append their options to an expression, so the load may precede or follow the options.
     spec.load = parser.load()?;
+    if limit == Limit::Absent && !parser.rest().trim().is_empty() {
+        let expected = "a column has no limit and no options, as in `response p99`";
+        return Err(parser.unexpected(parser.position, expected));
+    }
     spec.options = parser.options()?;
     if spec.load.is_none() {
         spec.load = parser.load()?;
@@ -161,7 +167,8 @@ impl<'a> Parser<'a> {
     fn comparison(&mut self, limit: Limit) -> Result<ThresholdSpec, ParseError> {
         let subject = self.subject()?;
         let statistic = self.statistic(&subject)?;
-        let has_no_limit = limit == Limit::Optional && self.rest().trim().is_empty();
+        let has_no_limit =
+            limit == Limit::Absent || limit == Limit::Optional && self.rest().trim().is_empty();
         let (operator, (limit, unit)) = if has_no_limit {
             (Operator::AtMost, (f64::INFINITY, Unit::Plain))
         } else {
@@ -323,7 +330,8 @@ impl<'a> Parser<'a> {
     fn statistic(&mut self, subject: &Subject) -> Result<Statistic, ParseError> {
         self.skip_spaces();
         let start = self.position;
-        let word = self.word();
+        let is_load = self.rest().starts_with("in ");
+        let word = if is_load { "" } else { self.word() };
         let statistic = match word {
             "" => Some(Statistic::Value),
             "min" => Some(Statistic::Min),
@@ -440,7 +448,7 @@ impl<'a> Parser<'a> {
 }
 
 /// Writes `text` as a quoted string of an expression.
-pub(super) fn quote(text: &str) -> String {
+pub(crate) fn quote(text: &str) -> String {
     format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""))
 }
 

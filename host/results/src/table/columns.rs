@@ -1,0 +1,237 @@
+//! Parses columns, chooses the default columns of a run, and measures a column in a report.
+
+use anyhow::anyhow;
+use kperf_report::{Metric, Report};
+use run_result::{RunResult, experiment::Bound, named, names::metric};
+
+use crate::{
+    compare::{
+        Measure,
+        metric_extraction::{Observation, loads},
+    },
+    component_metrics::components,
+    threshold::{ColumnValue, ThresholdSpec, quote},
+    user_results::is_user_result,
+};
+
+const RUN_DURATION: &str = "run_duration";
+/// The highest passing and the lowest failing step of a search.
+const CAPACITIES: [[&str; 2]; 2] = [
+    [
+        metric::HIGHEST_RATE.as_str(),
+        metric::LOWEST_RATE_MISSED.as_str(),
+    ],
+    [
+        metric::HIGHEST_COUNT.as_str(),
+        metric::LOWEST_COUNT_MISSED.as_str(),
+    ],
+];
+/// Limits the default columns for loads, for components, and for the metrics of a benchmark.
+const MAX_SUBJECTS: usize = 4;
+
+#[derive(Clone, Debug)]
+pub struct ColumnSpec {
+    pub(super) spec: ThresholdSpec,
+    pub(super) title: String,
+}
+
+/// The value of a column in one run, and its uncertainty on the column's scale.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Sample {
+    pub(super) measured: ColumnValue,
+    pub(super) min_std_dev: f64,
+    pub(super) lag_bias: f64,
+}
+
+impl ColumnSpec {
+    /// Parses `EXPRESSION [as TITLE]`.
+    pub fn parse(text: &str) -> anyhow::Result<Self> {
+        let titled = text
+            .rsplit_once(" as ")
+            .filter(|_| ThresholdSpec::parse_column(text).is_err());
+        let expression = titled.map_or(text, |(expression, _)| expression).trim();
+        let spec = ThresholdSpec::parse_column(expression).map_err(|error| {
+            anyhow!(
+                "invalid column `{}` at character {}: {}",
+                error.expression,
+                error.column,
+                error.message
+            )
+        })?;
+        let title = titled.map_or_else(
+            || title(&spec),
+            |(_, title)| title.trim().trim_matches('"').to_owned(),
+        );
+        Ok(Self { spec, title })
+    }
+
+    /// Adds a limit that no value reaches. Returns `None` for the names that only columns can use.
+    pub fn into_threshold(self) -> Option<ThresholdSpec> {
+        let mut names = CAPACITIES.as_flattened().iter().chain(&[RUN_DURATION]);
+        let spec = Some(self.spec).filter(|spec| !names.any(|name| spec.is_on(name)))?;
+        let subject = spec.without_load();
+        let parse = |limit| ThresholdSpec::parse(&format!("{} <= {limit}", subject.expression()));
+        let mut threshold = parse("1000000000000000").or(parse("1000h")).ok()?;
+        if let Some(load) = spec.load() {
+            threshold = threshold.in_load(load).ok()?;
+        }
+        Some(threshold.with_location(format!("column `{}`", spec.expression())))
+    }
+
+    pub(super) fn sample(&self, report: &Report, observations: &[Observation]) -> Option<Sample> {
+        let (spec, mut sample) = (&self.spec, Sample::default());
+        if let Some(names) = CAPACITIES.iter().find(|[name, _]| spec.is_on(name)) {
+            return capacity(report, *names);
+        }
+        if spec.is_on(RUN_DURATION) && report.metric(RUN_DURATION).is_none() {
+            sample.measured.value = report.length_ns as f64 / 1e9;
+            sample.measured.unit = "seconds".to_owned();
+            return Some(sample);
+        }
+        sample.measured = spec.column_value(report)?;
+        let measure = match spec.measure(&sample.measured.unit) {
+            Measure::Mean | Measure::OverallLatency => Measure::P99,
+            measure => measure,
+        };
+        for observation in observations.iter().filter(|_| spec.is_load_threshold()) {
+            let is_selected = spec.load().is_none_or(|load| load == observation.name);
+            if is_selected && observation.is_primary && observation.measure == measure {
+                sample.min_std_dev = sample.min_std_dev.max(observation.min_std_dev);
+                sample.lag_bias = sample.lag_bias.max(observation.lag_bias);
+            }
+        }
+        if sample.lag_bias > 0.0 {
+            let caveat = "the load generator's send lag may have distorted the value";
+            sample.measured.caveat.get_or_insert(caveat.to_owned());
+        }
+        Some(sample)
+    }
+}
+
+fn capacity(report: &Report, names: [&str; 2]) -> Option<Sample> {
+    let [passed, failed] = names.map(|name| named(report, name).next());
+    let (step, mut sample) = (passed.or(failed)?, Sample::default());
+    sample.measured.value = step.value;
+    sample.measured.unit.clone_from(&step.unit);
+    match (passed, failed) {
+        (Some(passed), Some(failed)) if RunResult::of(report) == RunResult::Pass => {
+            // Even if all searches agree, the capacity is uniformly distributed between the two steps.
+            sample.min_std_dev = (failed.value / passed.value).ln() / 12_f64.sqrt();
+        }
+        (Some(_), _) => sample.measured.bound = Some(Bound::AtLeast),
+        (None, _) => sample.measured.bound = Some(Bound::AtMost),
+    }
+    Some(sample)
+}
+
+/// Turns `component_cpu{component="etcd"} mean` into `etcd CPU mean`.
+fn title(spec: &ThresholdSpec) -> String {
+    let mut title = spec.expression().to_owned();
+    if let Some(name) = spec.label("component").filter(|_| spec.is_on_components()) {
+        let selector = format!("{{component={}}}", quote(name));
+        title = title.replacen("component", name, 1).replace(&selector, "");
+    }
+    let title = title.replace("{when=\"max\"}", " max");
+    match spec.metric_name() {
+        Some(_) if !title.contains('{') => title.replace("_cpu", " CPU").replace('_', " "),
+        _ => title.replace("errors ratio", "errors").replace('"', ""),
+    }
+}
+
+/// Returns the columns that show failures. Searches and incidents cause failures on purpose.
+pub(super) fn error_columns(report: &Report) -> Vec<String> {
+    let has = |name| report.metric(name).is_some();
+    let mut columns = Vec::new();
+    if !has(metric::SEARCH_STEP) && !has(metric::INCIDENT_BEGIN) && report.overall.sent > 0 {
+        columns.push("errors ratio".to_owned());
+        if has(metric::WORKFLOW_STARTED) {
+            columns.push("workflow_error_ratio as workflow errors".to_owned());
+        }
+    }
+    columns
+}
+
+/// Returns what the test measures, then its failures, then the resource usage.
+pub(super) fn default_columns(report: &Report) -> Vec<String> {
+    let has = |name: &str| report.metric(name).is_some();
+    if let Some([name, _]) = CAPACITIES
+        .iter()
+        .find(|names| names.iter().copied().any(has))
+    {
+        return vec![format!("{name} as capacity")];
+    }
+    let mut columns = Vec::new();
+    for slowdown in named(report, metric::INCIDENT_SLOWDOWN).take(MAX_SUBJECTS) {
+        let load = slowdown.label("load").unwrap_or_default();
+        let (label, phase) = (quote(load), quote(&format!("{load} during")));
+        columns.extend([
+            format!("incident_slowdown{{load={label}}} as {load} slowdown"),
+            format!("incident_recovery{{load={label}}} as {load} recovery"),
+            format!("errors ratio in {phase} as {load} errors"),
+        ]);
+    }
+    if columns.is_empty() {
+        columns = workload_columns(report);
+    }
+    columns.extend(error_columns(report));
+    let without_usage = columns.len();
+    for name in components(&report.metrics).take(MAX_SUBJECTS).map(quote) {
+        columns.push(format!("component_cpu{{component={name}}} mean"));
+        columns.push(format!("component_memory{{component={name}}} max"));
+    }
+    if columns.len() == without_usage && has(metric::SERVER_CORES_USED) && !report.is_simulated() {
+        columns.push("server_cores_used as API server CPU".to_owned());
+    }
+    if has(metric::SERVER_INTERVAL_MEMORY) {
+        columns.push("server_memory{when=\"max\"} as API server memory max".to_owned());
+    }
+    columns
+}
+
+fn workload_columns(report: &Report) -> Vec<String> {
+    let quantiles = |subject: &str| vec![format!("{subject} p50"), format!("{subject} p99")];
+    let loads: Vec<_> = loads(report).map(|(_, load)| load).collect();
+    if loads.is_empty() {
+        let latencies = report
+            .distributions
+            .iter()
+            .filter(|latency| !is_user_result(&latency.name));
+        // The other distributions of a benchmark are usually stages on the way to readiness.
+        let latency = latencies.min_by_key(|latency| {
+            latency.name != metric::POD_STARTUP && !latency.name.ends_with("ready")
+        });
+        let mut columns = latency.map_or_else(
+            || metric_columns(report),
+            |latency| quantiles(&latency.name),
+        );
+        columns.push(RUN_DURATION.to_owned());
+        return columns;
+    }
+    if (2..=MAX_SUBJECTS).contains(&loads.len()) {
+        let mut columns = Vec::new();
+        for load in loads {
+            let scope = format!("in {} as {}", quote(&load.name), load.name);
+            columns.extend(["p50", "p99"].map(|q| format!("response {q} {scope} {q}")));
+            if load.setting("rate") == Some("0") {
+                columns.push(format!("request_throughput {scope} throughput"));
+            }
+        }
+        return columns;
+    }
+    let (mut columns, rate) = match report.metric(metric::WORKFLOW_STARTED) {
+        Some(_) => (quantiles("workflow"), "iteration_rate"),
+        None => (quantiles("response"), "request_throughput as throughput"),
+    };
+    columns.push(rate.to_owned());
+    columns
+}
+
+/// Returns the first metrics that the benchmark itself reported.
+fn metric_columns(report: &Report) -> Vec<String> {
+    let is_own = |metric: &&Metric| {
+        let spec = ThresholdSpec::parse_column(&metric.name);
+        spec.is_ok_and(|spec| spec.unknown_load_metric().is_some() && !spec.is_on_components())
+    };
+    let metrics = report.metrics.iter().filter(is_own).take(MAX_SUBJECTS);
+    metrics.map(|metric| metric.name.clone()).collect()
+}

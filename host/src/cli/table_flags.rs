@@ -1,0 +1,41 @@
+//! The flags that define the table of an experiment.
+
+use clap::Args;
+
+use crate::experiment::journal::TableOptions;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
+pub struct TableArgs {
+    /// Column of the table, such as 'response p99'.
+    ///
+    /// The left side of a threshold, optionally followed by `as TITLE`. The first column is the main result. Each kind of
+    /// run has default columns. Repeatable.
+    #[arg(long = "column", value_name = "EXPRESSION", hide_short_help = true)]
+    pub columns: Vec<String>,
+    /// Value that the other variants are compared with.
+    #[arg(long, value_name = "NAME=VALUE", hide_short_help = true)]
+    pub baseline: Option<String>,
+    /// Fail if a column regresses by more, such as 5%.
+    ///
+    /// The measures are those of `compare`, as in 'p99 10%'. Repeatable.
+    #[arg(
+        long = "tolerance",
+        value_name = "[MEASURE] PERCENT",
+        hide_short_help = true
+    )]
+    pub tolerances: Vec<String>,
+    /// Exit with code 3 if a regression cannot be ruled out.
+    #[arg(long, hide_short_help = true)]
+    pub fail_on_inconclusive: bool,
+}
+
+impl TableArgs {
+    pub fn to_options(&self) -> TableOptions {
+        TableOptions {
+            columns: self.columns.clone(),
+            baseline: self.baseline.clone(),
+            tolerances: self.tolerances.clone(),
+            fail_on_inconclusive: self.fail_on_inconclusive,
+        }
+    }
+}

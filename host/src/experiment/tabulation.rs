@@ -1,0 +1,306 @@
+//! Builds the table of an experiment from stored reports, which it reads one at a time.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::{Path, PathBuf},
+    slice,
+    time::SystemTime,
+};
+
+use anyhow::{anyhow, bail, ensure};
+use kperf_report::{Answer, Document, Finding, Labels, Outcome, Report, SIMULATOR_KEY};
+use kperf_results::{
+    compare::{Tolerance, VERSION_KEY, chosen_settings},
+    names::code,
+    report_builder::{self, ExtraResults, RunMetadata},
+    table::{ColumnSpec, TableBuilder, factors},
+    threshold::ThresholdSpec,
+};
+use run_result::{
+    experiment::{DOCUMENT, Run, RunStatus, Table},
+    is_comparison,
+};
+
+use super::journal::{Factor, Header, Progress, RunEnd, TableOptions};
+use crate::{
+    input::report_files::{SavedResults, expand_paths, read_saved_results},
+    process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
+    run_id,
+};
+
+/// The level of a run that does not record a factor.
+const UNSET: &str = "(unset)";
+
+/// Checks the options, and returns the columns that need the same validation as thresholds.
+pub fn validate(
+    options: &TableOptions,
+    planned: &[Factor],
+) -> Result<Vec<ThresholdSpec>, ExitError> {
+    let (columns, _) = parse(options).or_exit(Exit::Usage)?;
+    let resolve = |factor: &Factor| factors::factor(&factor.name, &factor.levels, Vec::new());
+    let planned: Vec<_> = planned.iter().map(resolve).collect();
+    factors::baseline(&planned, options.baseline.as_deref()).or_exit(Exit::Usage)?;
+    let columns = columns.into_iter();
+    Ok(columns.filter_map(ColumnSpec::into_threshold).collect())
+}
+
+fn parse(options: &TableOptions) -> anyhow::Result<(Vec<ColumnSpec>, Vec<Tolerance>)> {
+    if options.fail_on_inconclusive && options.tolerances.is_empty() {
+        bail!("--fail-on-inconclusive needs a tolerance, such as --tolerance 5%");
+    }
+    let columns = options.columns.iter().map(|text| ColumnSpec::parse(text));
+    let tolerances: Result<_, String> =
+        options.tolerances.iter().map(|text| text.parse()).collect();
+    let tolerances = tolerances.map_err(|error| anyhow!("invalid tolerance: {error}"))?;
+    Ok((columns.collect::<Result<_, _>>()?, tolerances))
+}
+
+/// Returns a concluded report. The first journal among the directories supplies the defaults of `by` and `options`.
+pub fn tabulate(
+    paths: &[PathBuf],
+    by: &[String],
+    options: &TableOptions,
+) -> Result<Report, ExitError> {
+    let journals: Result<Vec<_>, _> = paths.iter().map(|path| Progress::read(path)).collect();
+    let journals = journals.or_exit(Exit::Usage)?;
+    let header = journals.iter().flatten().next().map(|first| &first.header);
+    let mut defaults = header.map(|first| first.table.clone()).unwrap_or_default();
+    defaults.baseline.take_if(|baseline| {
+        !by.is_empty()
+            && !by
+                .iter()
+                .any(|name| baseline.starts_with(&format!("{name}=")))
+    });
+    let options = options.clone().or(defaults);
+    let by = match (by, header) {
+        ([], Some(header)) => header
+            .factors
+            .iter()
+            .map(|factor| factor.name.clone())
+            .collect(),
+        ([], None) => bail_usage!(
+            "a table needs --by NAME: the variable, label or setting that distinguishes the runs; `kperf-host merge` combines reports into one instead"
+        ),
+        _ => by.to_vec(),
+    };
+    let (columns, tolerances) = parse(&options).or_exit(Exit::Usage)?;
+    let mut reader = Reader {
+        by,
+        builder: TableBuilder::new(columns, tolerances),
+        ..Reader::default()
+    };
+    for (path, journal) in paths.iter().zip(&journals) {
+        match journal {
+            Some(journal) => reader.read_experiment(path, journal),
+            None => reader.read_files(&expand_paths(slice::from_ref(path))?),
+        }
+    }
+    reader.finish(header, &options).or_exit(Exit::Usage)
+}
+
+/// Returns `None` for a saved table or comparison, and for network results.
+pub fn read_run(path: &Path) -> anyhow::Result<Option<Box<Report>>> {
+    let SavedResults::Report(report) = read_saved_results(path)? else {
+        return Ok(None);
+    };
+    Ok(
+        Some(report)
+            .filter(|report| !is_comparison(report) && Table::from_report(report).is_none()),
+    )
+}
+
+#[derive(Default)]
+struct Reader {
+    by: Vec<String>,
+    builder: TableBuilder,
+    runs: BTreeSet<(String, u64)>,
+    /// The settings of the first run of each variant.
+    settings: BTreeMap<Vec<String>, Labels>,
+    mixed_settings: BTreeSet<String>,
+    known_names: BTreeSet<String>,
+    versions: BTreeMap<String, Vec<String>>,
+    is_simulated: bool,
+    unreadable: Vec<Finding>,
+}
+
+impl Reader {
+    fn read_experiment(&mut self, directory: &Path, Progress { header, states, .. }: &Progress) {
+        for (planned, state) in header.runs.iter().zip(states) {
+            let report = match &state.end {
+                None => Err((RunStatus::Missing, "the run has not finished".to_owned())),
+                Some(RunEnd {
+                    error: Some(error), ..
+                }) => Err((RunStatus::Error, error.clone())),
+                Some(_) => read_run(&directory.join(&planned.report))
+                    .and_then(|report| report.ok_or_else(|| anyhow!("not the report of a run")))
+                    .map_err(|error| (RunStatus::Error, format!("{}: {error:#}", planned.report))),
+            };
+            let (status, reason) = report.as_ref().err().cloned().unzip();
+            let run = Run {
+                report: planned.report.clone(),
+                repetition: Some(planned.repetition),
+                status: status.unwrap_or_default(),
+                reason,
+            };
+            let names = header.factors.iter().map(|factor| factor.name.clone());
+            let levels = names.zip(planned.levels.clone()).collect();
+            self.add(run, levels, report.ok().as_deref());
+        }
+    }
+
+    fn read_files(&mut self, paths: &[PathBuf]) {
+        for path in paths {
+            match read_run(path) {
+                Ok(Some(report)) => {
+                    let run = Run {
+                        report: path.display().to_string(),
+                        repetition: report.label("repetition").and_then(|n| n.parse().ok()),
+                        ..Run::default()
+                    };
+                    self.add(run, Labels::new(), Some(&report));
+                }
+                Ok(None) => {}
+                Err(error) => {
+                    let message = format!("{} is not in the table: {error:#}", path.display());
+                    self.unreadable
+                        .push(Finding::warning(code::TABLE_UNREADABLE, message));
+                }
+            }
+        }
+    }
+
+    fn add(&mut self, run: Run, planned: Labels, report: Option<&Report>) {
+        let mut settings = report.map(chosen_settings).unwrap_or_default();
+        settings.extend(planned.clone());
+        let labels = report.iter().flat_map(|report| &report.labels);
+        let entries: Vec<_> = planned.iter().chain(labels).chain(&settings).collect();
+        self.known_names
+            .extend(entries.iter().map(|(name, _)| (*name).clone()));
+        let level = |name: &String| {
+            let similar = entries
+                .iter()
+                .filter(|(key, _)| normalise(key) == normalise(name));
+            let entry = similar.min_by_key(|(key, _)| *key != name);
+            entry.map_or(UNSET, |(_, value)| value).to_owned()
+        };
+        let levels: Vec<String> = self.by.iter().map(level).collect();
+        if let Some(report) = report {
+            if !self
+                .runs
+                .insert((report.run_id.clone(), report.start_unix_us))
+            {
+                return;
+            }
+            self.record_versions(report);
+            self.is_simulated |= report.is_simulated();
+            let first = self
+                .settings
+                .entry(levels.clone())
+                .or_insert_with(|| settings.clone());
+            settings.retain(|name, value| first.get(name).is_some_and(|first| first != value));
+            self.mixed_settings.extend(settings.into_keys());
+        }
+        self.builder.add(levels, run, report);
+    }
+
+    fn record_versions(&mut self, report: &Report) {
+        let mut versions = vec![("kperf-host".to_owned(), report.host_version.clone())];
+        let server = report.environment.get(VERSION_KEY);
+        versions.extend(server.map(|version| ("server".to_owned(), version.clone())));
+        for plugin in report
+            .plugins
+            .iter()
+            .filter(|plugin| plugin.world != "exporter")
+        {
+            let version = format!("{} ({:.12})", plugin.version, plugin.sha256);
+            versions.push((format!("plugin {}", plugin.name), version));
+        }
+        for (name, version) in versions {
+            let known = self.versions.entry(name).or_default();
+            if !known.contains(&version) {
+                known.push(version);
+            }
+        }
+    }
+
+    fn finish(self, header: Option<&Header>, options: &TableOptions) -> anyhow::Result<Report> {
+        let cause = self.unreadable.first().map_or("", |first| &first.message);
+        ensure!(
+            header.is_some() || !self.runs.is_empty(),
+            "no file is the report of a run. {cause}"
+        );
+        let mut findings = self.unreadable.clone();
+        let mut resolved = Vec::new();
+        for (index, name) in self.by.iter().enumerate() {
+            let found = self.builder.levels(index);
+            if found.iter().all(|level| level == UNSET) {
+                let known = Vec::from_iter(self.known_names).join(", ");
+                bail!("no report has a variable, label or setting `{name}`; they have: {known}");
+            }
+            if found.iter().any(|level| level.starts_with("hash ")) {
+                let message = format!(
+                    "the reports have only hashes of `{name}`, because it may be secret; name the values with --label {name}=VALUE in each run"
+                );
+                findings.push(Finding::info(code::TABLE_SETTINGS, message));
+            }
+            let planned =
+                header.and_then(|header| header.factors.iter().find(|factor| factor.name == *name));
+            let planned = planned.map_or(&[][..], |factor| &factor.levels);
+            resolved.push(factors::factor(name, planned, found));
+        }
+        if !self.mixed_settings.is_empty() {
+            let names = Vec::from_iter(self.mixed_settings).join(", ");
+            let message = format!("the runs of one row differ in {names}; --by separates them");
+            findings.push(Finding::warning(code::TABLE_SETTINGS, message));
+        }
+        let baseline = factors::baseline(&resolved, options.baseline.as_deref())?;
+        let (mut table, mut answer) =
+            self.builder
+                .finish(resolved, baseline, options.fail_on_inconclusive);
+        if !cause.is_empty() && answer.outcome() != Some(Outcome::Failed) {
+            answer = Answer::new(Outcome::Inconclusive, "not every report is readable");
+        }
+        table.provenance.versions = self.versions;
+        if let Some(header) = header {
+            table.provenance.command = Some(header.command.clone());
+            table.provenance.file_name.clone_from(&header.file_name);
+            table.provenance.file_text.clone_from(&header.file_text);
+            table.provenance.seed = Some(header.seed.to_string());
+        } else {
+            let note = "Unless the runs were interleaved, the changes include any drift.";
+            table.notes.push(note.to_owned());
+        }
+        Ok(Report {
+            answer,
+            findings,
+            ..to_report(&table, self.is_simulated)?
+        })
+    }
+}
+
+/// Makes `contentType`, `content-type` and `content_type` equal, and `client` and `clients`.
+fn normalise(name: &str) -> String {
+    let name = name.trim_end_matches("_ns").trim_end_matches('s');
+    name.replace(['-', '_'], "").to_lowercase()
+}
+
+fn to_report(table: &Table, is_simulated: bool) -> anyhow::Result<Report> {
+    let start = SystemTime::now();
+    let simulator = is_simulated.then(|| (SIMULATOR_KEY.to_owned(), true.to_string()));
+    let metadata = RunMetadata {
+        run_id: run_id::new(start, run_id::random_seed()),
+        description: table.provenance.file_name.clone().unwrap_or_default(),
+        labels: Vec::new(),
+        server: String::new(),
+        environment: Vec::from_iter(simulator),
+        plugins: Vec::new(),
+        start,
+    };
+    let mut report = report_builder::build(&metadata, &[], ExtraResults::default());
+    report.documents.push(Document {
+        name: DOCUMENT.to_owned(),
+        labels: Labels::new(),
+        text: serde_json::to_string(table)?,
+    });
+    Ok(report)
+}
