@@ -127,7 +127,7 @@
       fix: "Check whether the component was overloaded. For a slow endpoint, increase `interval`."
     - code: observe/missing-metric
       severity: [warning]
-      meaning: "The endpoint never exposed a metric."
+      meaning: "The endpoint never exposed a valid value of a metric."
       fix: "Check its name and labels. For CPU and memory, observe the `pods` instead."
     - code: observe/too-short
       severity: [warning]

@@ -200,7 +200,7 @@ fn broken_endpoints_leave_warnings_and_no_zeros() {
     let mut oversized = gzip(&format!("# {}\n", "x".repeat(64 << 10)));
     oversized.body = oversized.body.repeat(1025);
     let huge = MetricsEndpoint::start(move |_| oversized.clone());
-    let protected = MetricsEndpoint::start(|_| Response::new(401, "Unauthorized"));
+    let protected = MetricsEndpoint::start(|_| Response::new(401, "<html>Log in</html>"));
     let moved = MetricsEndpoint::start(|request| match &*request.path {
         "/metrics" => Response::new(302, "").with_header("location", "/new"),
         _ => planted(request).into(),
@@ -219,6 +219,12 @@ fn broken_endpoints_leave_warnings_and_no_zeros() {
     run.assert_no_data("dead", "refused");
     run.assert_no_data("huge", "exceeds the limit");
     run.assert_no_data("protected", "`serviceAccount`");
+    run.assert_warning("protected", "HTTP 401: Unauthorized;");
+    assert!(
+        run.log.contains("observe component dead yet"),
+        "{}",
+        run.log
+    );
     run.assert_no_data("moved", "redirects are not followed");
     let run = Run::with_sim(&kperf!(), &json!([{"name": "dying", "url": dying.url()}]));
     run.assert_warning("dying", "no metrics");
@@ -350,4 +356,56 @@ fn falls_back_to_the_proxy_of_a_service() {
         "{}",
         run.log
     );
+}
+
+#[test]
+fn reuses_connections_after_probing_for_a_load_balancer() {
+    let endpoint = MetricsEndpoint::start(|request| {
+        gzip(&planted(request)).with_header("connection", "keep-alive")
+    });
+    let components = json!([{"name": "app", "url": endpoint.url(), "interval": "100ms"}]);
+    Run::with_sim(&kperf!(), &components).assert_memory("app", MEMORY);
+    for request in endpoint.requests() {
+        assert_eq!(request.reuses_connection, request.index >= 8, "{request:?}");
+    }
+}
+
+#[test]
+fn unreliable_series_leave_bounds_and_warnings() {
+    let endpoint = MetricsEndpoint::start(|request| {
+        process(1000, 1)
+            + match request.index {
+                0 => "gone_total 1\nnan_total 1\n",
+                1 => "gone_total 4\nnan_total 4\nlate_total 1000000\n",
+                _ => "nan_total NaN\nlate_total 1000003\n",
+            }
+    });
+    let selectors = ["gone_total", "nan_total", "late_total", "up{typo=\"a\"}"];
+    let run = Run::with_sim(
+        &kperf!(),
+        &json!([{"name": "app", "url": endpoint.url(), "metrics": selectors}]),
+    );
+    for name in &selectors[..3] {
+        let labels = [("metric", *name), ("statistic", "count")];
+        assert_eq!(run.value("app", "component_metric", &labels), 3.0, "{name}");
+    }
+    for metric in metrics(&run.report, "component_metric") {
+        assert!(metric["labels"]["bound"].is_string(), "{metric}");
+    }
+    for selector in selectors {
+        run.assert_warning("app", selector);
+    }
+}
+
+#[test]
+fn deleted_pod_leaves_a_warning() {
+    let scraped = OnceLock::new();
+    let components = json!([{"name": "app", "pod": "shop/front:8080"}]);
+    let run = Run::with_mock(&components, move |path, _| match path {
+        "pods" if scraped.get().is_some() => (200, pod_list(&[])),
+        "pods" => (200, pod_list(&["front"])),
+        _ => (200, scraped.get_or_init(|| process(1000, 1)).clone()),
+    });
+    run.assert_warning("app", "the pod does not exist");
+    run.value("app", "component_memory", &[MAX, ("bound", "at-least")]);
 }

@@ -201,3 +201,29 @@ fn interrupted_run_saves_profiles_next_to_the_report() {
         assert!(findings.contains(expected), "{findings}");
     }
 }
+
+#[test]
+fn dry_run_warns_about_a_missing_service_account() {
+    let kperf = kperf!();
+    let server = kperf.start_sim(&["--objects", "namespaces=1"]);
+    let client = kperf_control_plane::Client::from_kubeconfig(&server.kubeconfig).unwrap();
+    let account = serde_json::json!({"metadata": {"name": "reader"}});
+    client
+        .post("/api/v1/namespaces/ns-0/serviceaccounts", &account)
+        .unwrap();
+    write_profile(
+        &kperf,
+        "observe: [{name: a, pod: a/b, serviceAccount: ns-0/reader}, {name: b, pod: a/b, serviceAccount: ns-0/typo}]",
+    );
+    let log = kperf
+        .run(&[
+            "run",
+            "load.yaml",
+            "--dry-run",
+            "--kubeconfig",
+            server.kubeconfig(),
+        ])
+        .text();
+    assert!(log.contains("ns-0/typo does not exist"), "{log}");
+    assert!(!log.contains("ns-0/reader does not exist"), "{log}");
+}

@@ -14,6 +14,7 @@ use crate::fault_injection::tcp_server::TcpServer;
 pub struct Request {
     /// The number of earlier requests.
     pub index: usize,
+    pub reuses_connection: bool,
     /// The time since the first request.
     pub elapsed: Duration,
     /// Includes the query.
@@ -60,7 +61,7 @@ impl From<String> for Response {
     }
 }
 
-/// Serves one request per connection, until it is dropped.
+/// Serves until it is dropped. Only a response with the header `connection` keeps its connection open.
 #[derive(Debug)]
 pub struct MetricsEndpoint {
     server: TcpServer,
@@ -112,9 +113,9 @@ impl MetricsEndpoint {
         let server = TcpServer::start(move |stream, _| match &tls {
             Some(tls) => {
                 let connection = ServerConnection::new(Arc::clone(tls)).unwrap();
-                serve(StreamOwned::new(connection, stream), &log, &respond)
+                serve(StreamOwned::new(connection, stream), false, &log, &respond)
             }
-            None => serve(stream, &log, &respond),
+            None => serve(stream, false, &log, &respond),
         });
         Self {
             server: server.unwrap(),
@@ -167,15 +168,17 @@ job_seconds_count {jobs}
 
 fn serve<R: Into<Response>>(
     mut stream: impl Read + Write,
-    log: &Mutex<Vec<Request>>,
+    reuses_connection: bool,
+    requests: &Mutex<Vec<Request>>,
     respond: impl Fn(&Request) -> R,
 ) -> io::Result<()> {
     let mut lines = BufReader::new(&mut stream).lines().map_while(Result::ok);
     let request_line = lines.next().ok_or(io::ErrorKind::UnexpectedEof)?;
     let headers = lines.take_while(|line| !line.is_empty()).collect();
-    let mut log = log.lock().unwrap();
+    let mut log = requests.lock().unwrap();
     let request = Request {
         index: log.len(),
+        reuses_connection,
         elapsed: log
             .first()
             .map_or(Duration::ZERO, |first| first.received_at.elapsed()),
@@ -194,12 +197,20 @@ fn serve<R: Into<Response>>(
         headers,
         body,
     } = respond(&request).into();
-    let mut head = format!("HTTP/1.1 {status} \r\nconnection: close\r\n");
+    let mut head = format!("HTTP/1.1 {status} \r\n");
+    let stays_open = headers.iter().any(|(name, _)| *name == "connection");
+    if !stays_open {
+        head += "connection: close\r\n";
+    }
     for (name, value) in headers {
         head += &format!("{name}: {value}\r\n");
     }
     head += &format!("content-length: {}\r\n\r\n", body.len());
     stream.write_all(head.as_bytes())?;
     stream.write_all(&body)?;
-    stream.flush()
+    stream.flush()?;
+    if stays_open {
+        serve(stream, true, requests, respond)?;
+    }
+    Ok(())
 }

@@ -2,6 +2,9 @@
 
 use run_result::time_series::{MIN_RATE_SECONDS, Point, TimeSeries};
 
+/// A rate covers further scrapes until a delayed response can distort it by no more than this share.
+const MAX_RATE_ERROR: f64 = 0.2;
+
 /// The samples of a gauge, or the rates of a counter.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Samples {
@@ -80,19 +83,24 @@ pub(super) struct Counter {
     crossing: Vec<Increase>,
     /// The increases that are too short for a rate.
     pending: Option<Increase>,
+    /// The latency of the scrape at the start of `pending`.
+    start_latency: f64,
+    /// The highest rate that a pending increase had, however its responses were delayed.
+    pub(super) min_peak: f64,
 }
 
 impl Counter {
     /// Returns a counter that did not increase between `since` and `at`.
     pub(super) fn idle(since: f64, at: f64, end: f64) -> Self {
         let (mut counter, value) = (Self::default(), 0.0);
-        counter.add(Increase { since, at, value }, end);
+        counter.add(Increase { since, at, value }, 0.0, end);
         counter
     }
 
     /// Returns the increase since the previous rate, once it is long enough for the next.
-    pub(super) fn add(&mut self, increase: Increase, end: f64) -> Option<Increase> {
+    pub(super) fn add(&mut self, increase: Increase, latency: f64, end: f64) -> Option<Increase> {
         if increase.at.min(end) <= increase.since.max(0.0) {
+            self.start_latency = latency;
             return None;
         }
         if increase.since < 0.0 || increase.at > end {
@@ -101,8 +109,17 @@ impl Counter {
             increase.add_to(&mut self.inside);
         }
         increase.add_to(&mut self.pending);
-        self.pending
-            .take_if(|pending| pending.at - pending.since >= MIN_RATE_SECONDS)
+        let Increase { since, at, value } = self.pending?;
+        let (seconds, delay) = (at - since, latency - self.start_latency);
+        if seconds < MIN_RATE_SECONDS {
+            return None;
+        }
+        if delay.abs() > seconds * MAX_RATE_ERROR {
+            self.min_peak = self.min_peak.max(value / (seconds - delay.min(0.0)));
+            return None;
+        }
+        self.start_latency = latency;
+        self.pending.take()
     }
 
     /// Returns the increase within the period.

@@ -1,6 +1,6 @@
 //! The warnings and notes about an observed component.
 
-use kperf_cluster::observe::{InstanceEvent, Quantity};
+use kperf_cluster::observe::{InstanceEvent, Quantity, Source};
 use kperf_report::Finding;
 use kperf_results::{names::code, terminal_summary::format_value};
 
@@ -19,6 +19,10 @@ impl Recorder {
             .instances
             .values()
             .any(|record| record.last_reading.is_some());
+        let source = match self.spec.source {
+            Source::Kubelets(_) => "kubelets",
+            Source::Endpoint(_) => "endpoint",
+        };
         match &self.gaps.reason {
             Some(reason) if has_readings => warn(
                 code::OBSERVE_GAP,
@@ -26,7 +30,7 @@ impl Recorder {
             ),
             Some(reason) => warn(
                 code::OBSERVE_NO_DATA,
-                &format!("nothing was measured: {reason}"),
+                &format!("no scrape of its {source} succeeded: {reason}"),
             ),
             None if has_readings
                 && (self.gaps.are_long(self.elapsed) || self.gaps.may_hide_overlap) =>
@@ -62,7 +66,7 @@ impl Recorder {
         if has_readings && !missing.is_empty() {
             warn(
                 code::OBSERVE_MISSING_METRIC,
-                &format!("the endpoint has no matching series of {missing}"),
+                &format!("the endpoint has no valid series that matches {missing}"),
             );
         }
         if self.is_too_short() {
@@ -125,8 +129,9 @@ impl Recorder {
             .metrics()
             .iter()
             .enumerate()
-            .map(|(index, selector)| (Quantity::Metric(index), selector.name.as_str()));
+            .map(|(index, selector)| (Quantity::Metric(index), selector.to_string()));
         process
+            .map(|(quantity, name)| (quantity, name.to_owned()))
             .chain(named)
             .filter(|(quantity, _)| is_selected(quantity))
             .map(|(_, name)| name)

@@ -150,11 +150,14 @@ impl Period {
             .await;
     }
 
-    /// Returns the latest error of each component that had one.
-    pub fn failures(&self) -> Vec<String> {
+    /// Returns the name and the latest error of each component that had one.
+    pub fn failures(&self) -> Vec<(String, String)> {
         self.recorders
             .iter()
-            .filter_map(|recorder| recorder.lock().gaps.reason.clone())
+            .map(|recorder| recorder.lock())
+            .filter_map(|recorder| {
+                Some((recorder.spec.name.clone(), recorder.gaps.reason.clone()?))
+            })
             .collect()
     }
 

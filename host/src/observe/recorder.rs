@@ -357,6 +357,7 @@ impl Recorder {
         let expected = record.last_seen.keys().copied();
         let expected = expected.chain([Quantity::Cpu, Quantity::Memory]);
         self.gaps.missing.extend(expected.filter(is_missing));
+        self.gaps.missing.extend(&reading.incomplete);
         for (quantity, samples) in &mut record.samples {
             samples.latest.take_if(|_| is_missing(quantity));
         }
@@ -373,9 +374,13 @@ impl Recorder {
                     // Many counters are exposed only from their first increase.
                     let idle = || Counter::idle(first_reading, since, end);
                     let counter = record.counters.entry(*quantity).or_insert_with(idle);
-                    counter
-                        .add(Increase { since, at, value }, end)
-                        .map(|increase| (increase.since, increase.rate()))
+                    let increase = counter.add(Increase { since, at, value }, reading.latency, end);
+                    if counter.min_peak > 0.0 {
+                        let samples = record.samples.entry(*quantity).or_default();
+                        samples.raise_peak(counter.min_peak);
+                        total.samples.raise_peak(counter.min_peak);
+                    }
+                    increase.map(|increase| (increase.since, increase.rate()))
                 }
                 Value::Histogram(ref buckets) => {
                     if (0.0..at).contains(&since) {

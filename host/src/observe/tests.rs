@@ -55,6 +55,8 @@ impl Pods {
                 let reading = seconds.map(|seconds| Reading {
                     since: pods.instant(at - seconds),
                     at: pods.instant(at),
+                    latency: 0.0,
+                    incomplete: [].into(),
                     values: vec![
                         (Quantity::Cpu, Value::Increase(seconds as f64)),
                         (Quantity::Memory, Value::Gauge(50.0)),
@@ -88,6 +90,8 @@ impl Pods {
             Ok(Some(Reading {
                 since: self.instant(at - 10),
                 at: self.instant(at),
+                latency: 0.0,
+                incomplete: [].into(),
                 values,
             })),
         )
@@ -418,4 +422,20 @@ fn notes_a_change_of_the_leader() {
         instance.is_leader = Some((round == 0) == (instance.name == "a"));
     });
     assert!(has_finding(&observed, "the leader changed"));
+}
+
+#[test]
+fn delayed_response_neither_causes_nor_hides_a_peak() {
+    let rounds = [&[("a", Some(1))][..]; 6];
+    for (delayed_round, cpu_seconds, peak) in [
+        (2, [0.0, 1.0, 0.25, 1.75, 1.0, 1.0], 1.0),
+        (5, [0.0, 1.0, 1.0, 1.0, 1.0, 3.0], 3.0),
+    ] {
+        let observed = Pods::scraped(&rounds, |round, instance| {
+            let reading = instance.reading.as_mut().unwrap().as_mut().unwrap();
+            reading.values[0].1 = Value::Increase(cpu_seconds[round as usize]);
+            reading.latency = if round == delayed_round { 0.75 } else { 0.0 };
+        });
+        assert_eq!(metric(&observed, "component_cpu", "max").value, peak);
+    }
 }

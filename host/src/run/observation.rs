@@ -63,9 +63,9 @@ impl Observation {
         *self.period.lock() = Some(period.clone());
         period.wait_for_baseline().await;
         // The user may prefer to stop a long run now.
-        for failure in period.failures() {
+        for (name, failure) in period.failures() {
             terminal::print_message(format!(
-                "cannot observe a component yet: {}",
+                "cannot observe component {name} yet: {}",
                 kperf_text::line(&failure)
             ));
         }

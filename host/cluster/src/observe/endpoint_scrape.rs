@@ -1,7 +1,7 @@
 //! One scrape of a replica, reduced to the selected series.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher},
     time::{Duration, Instant, UNIX_EPOCH},
 };
@@ -26,6 +26,7 @@ const RETRY_DURATION: Duration = Duration::from_secs(1);
 
 pub(super) struct Scrape {
     pub(super) at: Instant,
+    pub(super) latency: f64,
     /// The time of the scrape on the clock of the process, in Unix seconds.
     pub(super) time: f64,
     pub(super) start_time: Option<f64>,
@@ -33,6 +34,8 @@ pub(super) struct Scrape {
     pub(super) is_leader: Option<bool>,
     /// The values since the start of the process, by the hash of their labels.
     pub(super) series: BTreeMap<(Quantity, u64), Value>,
+    /// The quantities with a sample that is not finite, or is negative although it cannot be.
+    pub(super) invalid: BTreeSet<Quantity>,
     selected_samples: usize,
 }
 
@@ -40,11 +43,13 @@ impl Scrape {
     pub(super) fn new(at: Instant, time: f64) -> Self {
         Self {
             at,
+            latency: 0.0,
             time,
             start_time: None,
             cpu_seconds: None,
             is_leader: None,
             series: BTreeMap::new(),
+            invalid: BTreeSet::new(),
             selected_samples: 0,
         }
     }
@@ -53,13 +58,14 @@ impl Scrape {
         let (path, selectors) = (&client.spec.path, &client.spec.metrics);
         let send = || client.send(replica, path, metrics_request());
         let attempts = retry_transient(Idempotent::Yes, send, |sent| sent.as_ref().err().cloned());
-        let deadline = tokio::time::Instant::now() + RETRY_DURATION;
-        let response = default_retry::until(deadline, attempts).await;
+        let started = tokio::time::Instant::now();
+        let response = default_retry::until(started + RETRY_DURATION, attempts).await;
         let response = response.map_err(|failure| failure.message)?;
         // The `Date` header has whole seconds, so the local clock is more precise unless it is skewed.
         let now = UNIX_EPOCH.elapsed().unwrap_or_default().as_secs_f64();
         let time = server_time(&response).map_or(now, |date| now.clamp(date, date + 1.0));
         let (mut scrape, mut is_empty) = (Self::new(Instant::now(), time), true);
+        scrape.latency = started.elapsed().as_secs_f64();
         let wanted = |name: &str| {
             is_empty = false;
             [CPU, MEMORY, START_TIME].contains(&name)
@@ -84,17 +90,24 @@ impl Scrape {
         Some(self.time - self.start_time?)
     }
 
+    pub(super) fn has(&self, quantity: Quantity) -> bool {
+        let keys = (quantity, 0)..=(quantity, u64::MAX);
+        self.series.range(keys).next().is_some()
+    }
+
     pub(super) fn record(&mut self, selectors: &[MetricSelector], sample: &Sample<'_>) {
         let Sample { name, value, .. } = *sample;
         match name {
-            _ if !value.is_finite() => return,
-            START_TIME => self.start_time = self.start_time.or(Some(value)),
+            START_TIME if value.is_finite() => self.start_time = self.start_time.or(Some(value)),
             CPU => {
-                *self.cpu_seconds.get_or_insert(0.0) += value;
                 self.insert(Quantity::Cpu, sample, Value::Increase(value));
+                let is_valid = !self.invalid.contains(&Quantity::Cpu);
+                self.cpu_seconds = is_valid.then_some(self.cpu_seconds.unwrap_or(0.0) + value);
             }
             MEMORY => _ = self.insert(Quantity::Memory, sample, Value::Gauge(value)),
-            _ if LEADER.contains(&name) => self.is_leader = self.is_leader.max(Some(value > 0.0)),
+            _ if LEADER.contains(&name) && !value.is_nan() => {
+                self.is_leader = self.is_leader.max(Some(value > 0.0))
+            }
             _ => {}
         }
         for (index, selector) in selectors.iter().enumerate() {
@@ -140,6 +153,12 @@ impl Scrape {
         sample: &Sample<'_>,
         new: Value,
     ) -> Option<&mut Value> {
+        let is_signed = sample.name.ends_with("_sum")
+            || (matches!(new, Value::Gauge(_)) && sample.name != MEMORY);
+        if !sample.value.is_finite() || (sample.value < 0.0 && !is_signed) {
+            self.invalid.insert(quantity);
+            return None;
+        }
         self.selected_samples += 1;
         let is_histogram = matches!(new, Value::Histogram(_));
         // The hash does not depend on the order of the labels.

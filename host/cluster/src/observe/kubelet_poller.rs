@@ -4,7 +4,7 @@
 //! own timer, every 10 to 20 s, and the kubelet repeats the last sample with its original timestamp.
 
 use std::{
-    collections::{HashMap, HashSet},
+    collections::{BTreeSet, HashMap, HashSet},
     sync::Arc,
     time::{Duration, Instant, UNIX_EPOCH},
 };
@@ -124,7 +124,9 @@ impl Scrape {
         let unix_now = || UNIX_EPOCH.elapsed().unwrap_or_default().as_secs_f64();
         let mut by_pod: HashMap<String, Usage> = HashMap::new();
         let on_sample = |sample: &Sample<'_>| {
-            if sample.label("namespace") != namespace || !sample.value.is_finite() {
+            if sample.label("namespace") != namespace
+                || !(0.0..f64::INFINITY).contains(&sample.value)
+            {
                 return;
             }
             let usage = by_pod.entry(sample.label("pod").to_owned()).or_default();
@@ -194,7 +196,13 @@ impl History {
             (Quantity::Cpu, Value::Increase(cpu)),
             (Quantity::Memory, Value::Gauge(usage.working_set)),
         ];
-        Some(Reading { since, at, values })
+        Some(Reading {
+            since,
+            at,
+            latency: 0.0,
+            values,
+            incomplete: BTreeSet::new(),
+        })
     }
 }
 

@@ -6,7 +6,7 @@ use std::{
 };
 
 use super::{
-    InstanceEvent, Reading, Value,
+    InstanceEvent, Quantity, Reading, Value,
     endpoint_scrape::{MAX_SAMPLES, Scrape},
 };
 use crate::server_metrics::is_same_start_time;
@@ -16,12 +16,17 @@ const MAX_CLOCK_SKEW_SECONDS: f64 = 5.0;
 const MIN_AGE_SECONDS: f64 = 1.0;
 /// A process with more CPU time than this many cores have provided since the previous scrape is not new.
 const MAX_STARTUP_CORES: f64 = 16.0;
+/// The second scrape follows the first at once, so a counter that appears with a higher value is probably not new.
+const MAX_INITIAL_COUNT: f64 = 1000.0;
 const SEVERAL_PROCESSES: &str = "the scrapes reached several processes, as behind a load balancer; use the address of one \
     process, or `service` with the permissions to list and proxy its pods";
 
 #[derive(Default)]
 pub(super) struct ProcessHistory {
     previous: Option<Scrape>,
+    /// The latest value of each series. A counter that is missing from a scrape may return with its old value.
+    counters: BTreeMap<(Quantity, u64), Value>,
+    follows_baseline: bool,
     has_several_processes: bool,
 }
 
@@ -38,35 +43,38 @@ impl ProcessHistory {
         let started = age
             .filter(|age| *age < observed_seconds)
             .map(|age| at - Duration::from_secs_f64(age));
-        let (since, mut earlier) = match self.previous.take() {
-            // Only a process that started during the observation counts from 0.
-            None => started.map_or_else(|| (at, scrape.series.clone()), |at| (at, BTreeMap::new())),
-            Some(previous) => match compare(&previous, &scrape, observed_seconds) {
-                Process::Same => (previous.at, previous.series),
+        let mut incomplete = scrape.invalid.clone();
+        scrape.series.retain(|key, _| !incomplete.contains(&key.0));
+        // Only a process that started during the observation counts from 0.
+        let is_baseline = self.previous.is_none() && started.is_none();
+        let mut since = started.unwrap_or(at);
+        if let Some(previous) = &self.previous {
+            since = previous.at;
+            match compare(previous, &scrape, observed_seconds) {
+                Process::Same => {
+                    let has_changed = |key: &&_| {
+                        previous.series.contains_key(*key) != scrape.series.contains_key(*key)
+                    };
+                    incomplete.extend(self.counters.keys().filter(has_changed).map(|key| key.0));
+                }
                 Process::Restarted => {
-                    let restarted = started.unwrap_or(at).max(previous.at);
-                    events.push((restarted, InstanceEvent::Restart));
-                    (previous.at, BTreeMap::new())
+                    events.push((started.unwrap_or(at).max(since), InstanceEvent::Restart));
+                    (self.previous, self.counters) = (None, BTreeMap::new());
                 }
-                Process::Other => {
-                    self.has_several_processes = true;
-                    (at, BTreeMap::new())
-                }
-            },
-        };
+                Process::Other => self.has_several_processes = true,
+            }
+        }
         if self.has_several_processes {
             return Err(SEVERAL_PROCESSES.to_owned());
         }
-        // A counter that is missing from a scrape may return with its old value.
-        earlier.retain(|_, value| !matches!(value, Value::Gauge(_)));
-        for (key, value) in &earlier {
-            if scrape.series.len() < MAX_SAMPLES {
-                scrape.series.entry(*key).or_insert_with(|| value.clone());
-            }
-        }
         let mut sums = BTreeMap::new();
         for (key, value) in &scrape.series {
-            let value = increase(earlier.get(key), value).unwrap_or_else(|| value.clone());
+            let mut before = self.counters.get(key).or(is_baseline.then_some(value));
+            if self.lacks_baseline(&scrape, key, value) {
+                incomplete.insert(key.0);
+                before = Some(value);
+            }
+            let value = increase(before, value).unwrap_or_else(|| value.clone());
             match (sums.get_mut(&key.0), value) {
                 (Some(Value::Gauge(sum)), Value::Gauge(value))
                 | (Some(Value::Increase(sum)), Value::Increase(value)) => *sum += value,
@@ -76,9 +84,39 @@ impl ProcessHistory {
                 (_, value) => _ = sums.insert(key.0, value),
             }
         }
-        self.previous = Some(scrape);
-        let values = sums.into_iter().collect();
-        Ok(Reading { since, at, values })
+        if self.counters.len() > MAX_SAMPLES {
+            self.counters.clear();
+        }
+        self.counters.extend(scrape.series.clone());
+        self.counters
+            .retain(|_, value| !matches!(value, Value::Gauge(_)));
+        let (latency, values) = (scrape.latency, sums.into_iter().collect());
+        (self.previous, self.follows_baseline) = (Some(scrape), is_baseline);
+        Ok(Reading {
+            since,
+            at,
+            latency,
+            values,
+            incomplete,
+        })
+    }
+
+    /// Many counters are exposed only from their first increase. Detects an older counter that the previous scrape lacked.
+    fn lacks_baseline(&self, scrape: &Scrape, key: &(Quantity, u64), value: &Value) -> bool {
+        let (previous, count) = match (&self.previous, value) {
+            (Some(previous), Value::Increase(count)) => (previous, *count),
+            (Some(previous), Value::Histogram(buckets)) => (previous, buckets.count()),
+            _ => return false,
+        };
+        if self.counters.contains_key(key) {
+            // Its increase would cover a longer time than those of the other series, and cause a false peak.
+            return !previous.series.contains_key(key) && previous.has(key.0);
+        }
+        let was_missing = |quantity| scrape.has(quantity) && !previous.has(quantity);
+        was_missing(Quantity::Cpu)
+            || was_missing(Quantity::Memory)
+            || previous.invalid.contains(&key.0)
+            || (self.follows_baseline && count > MAX_INITIAL_COUNT)
     }
 }
 

@@ -1,6 +1,6 @@
 //! The result of polling all instances of a component once.
 
-use std::time::Instant;
+use std::{collections::BTreeSet, time::Instant};
 
 use crate::server_metrics::Buckets;
 
@@ -38,7 +38,12 @@ pub struct Reading {
     pub since: Instant,
     /// When the source took the values, on the local clock.
     pub at: Instant,
+    /// The duration of the request in seconds, by which `at` may be too late.
+    pub latency: f64,
+    /// A quantity without a valid value is omitted. Its next increase covers its absence.
     pub values: Vec<(Quantity, Value)>,
+    /// The quantities with a series that is invalid, disappeared, returned or has no baseline.
+    pub incomplete: BTreeSet<Quantity>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

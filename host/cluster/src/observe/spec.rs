@@ -1,6 +1,6 @@
 //! The resolved settings of an observed component.
 
-use std::time::Duration;
+use std::{fmt, time::Duration};
 
 /// One source of a component's values. A component with both `pods` and a port has two specs with the same name.
 #[derive(Clone, Debug)]
@@ -77,6 +77,16 @@ pub enum Verification {
 pub struct MetricSelector {
     pub name: String,
     pub labels: Vec<(String, String)>,
+}
+
+impl fmt::Display for MetricSelector {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let labels = self.labels.iter();
+        match Vec::from_iter(labels.map(|(key, value)| format!("{key}={value:?}"))).as_slice() {
+            [] => f.write_str(&self.name),
+            labels => write!(f, "{}{{{}}}", self.name, labels.join(",")),
+        }
+    }
 }
 
 impl ComponentSpec {

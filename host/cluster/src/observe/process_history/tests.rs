@@ -9,8 +9,8 @@ use crate::{
 /// The time of the first poll, on the clock of the process.
 const FIRST_POLL: f64 = 150.0;
 
-/// Polls `metric` every 20 s; an empty text is a failed scrape. Returns the last value and the number of restarts.
-async fn poll(metric: &str, texts: &[&str]) -> Result<(Value, usize), String> {
+/// Polls `metric` every 20 s; an empty text is a failed scrape. Returns the last reading and the number of restarts.
+async fn read(metric: &str, texts: &[&str]) -> Result<(Reading, usize), String> {
     let selectors = [MetricSelector {
         name: metric.to_owned(),
         labels: Vec::new(),
@@ -31,7 +31,12 @@ async fn poll(metric: &str, texts: &[&str]) -> Result<(Value, usize), String> {
             .unwrap();
         reading = Some(history.add(scrape, first_poll, &mut events));
     }
-    Ok((reading.unwrap()?.values.remove(0).1, events.len()))
+    Ok((reading.unwrap()?, events.len()))
+}
+
+async fn poll(metric: &str, texts: &[&str]) -> Result<(Value, usize), String> {
+    let (mut reading, restarts) = read(metric, texts).await?;
+    Ok((reading.values.remove(0).1, restarts))
 }
 
 fn process(start_time: f64, cpu: f64) -> String {
@@ -43,11 +48,11 @@ async fn sums_series_that_appear_reset_and_return() {
     let texts = [
         "a_total{b=\"1\",c=\"1\"} 10",
         "a_total{c=\"1\",b=\"1\"} 15\na_total{b=\"2\"} 2",
-        "a_total{b=\"1\",c=\"1\"} 3\na_total{b=\"3\"} NaN",
+        "a_total{b=\"1\",c=\"1\"} 3",
         "other 1",
         "a_total{b=\"2\"} 6",
     ];
-    for (index, increase) in [0.0, 7.0, 3.0, 0.0, 4.0].into_iter().enumerate() {
+    for (index, increase) in [(0, 0.0), (1, 7.0), (2, 3.0), (4, 4.0)] {
         assert_eq!(
             poll("a_total", &texts[..=index]).await,
             Ok((Value::Increase(increase), 0)),
@@ -109,4 +114,48 @@ async fn only_a_new_process_counts_from_zero() {
         let result = poll("a", &["", &process(start_time, 4.0)]).await;
         assert_eq!(result, Ok((Value::Increase(increase), 0)));
     }
+}
+
+#[tokio::test]
+async fn invalid_and_missing_counters_are_incomplete() {
+    for (texts, increase, is_incomplete) in [
+        (&["a_total 5", "b 1"][..], None, true),
+        (&["a_total 5", "a_total -1"], None, true),
+        (
+            &["a_total 5", "a_total 6\na_total{b=\"c\"} NaN"],
+            None,
+            true,
+        ),
+        (&["a_total 5", "a_total +Inf", "a_total 8"], Some(3.0), true),
+        (&["a_total NaN", "a_total 8"], Some(0.0), true),
+        (&["b 1", "a_total 1e6"], Some(0.0), true),
+        (
+            &["b 1", "a_total 8\nprocess_resident_memory_bytes 1"],
+            Some(0.0),
+            true,
+        ),
+        (&["b 1", "a_total 8"], Some(8.0), false),
+        (&["b 1", "b 1", "a_total 1e6"], Some(1e6), false),
+        (
+            &[
+                "a_total 1\na_total{b=\"c\"} 10",
+                "a_total 2",
+                "a_total 3\na_total{b=\"c\"} 30",
+            ],
+            Some(1.0),
+            true,
+        ),
+    ] {
+        let (reading, _) = read("a_total", texts).await.unwrap();
+        let value = BTreeMap::from_iter(reading.values).remove(&Quantity::Metric(0));
+        assert_eq!(value, increase.map(Value::Increase), "{texts:?}");
+        assert_eq!(!reading.incomplete.is_empty(), is_incomplete, "{texts:?}");
+    }
+}
+
+#[tokio::test]
+async fn only_a_named_gauge_may_be_negative() {
+    let text = process(100.0, -1.0) + "\nprocess_resident_memory_bytes -5\na -2";
+    let result = poll("a", &[&process(100.0, 9.0), &text]).await;
+    assert_eq!(result, Ok((Value::Gauge(-2.0), 0)));
 }
