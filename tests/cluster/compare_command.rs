@@ -29,6 +29,6 @@ fn detects_latency_regression_from_larger_list() {
     let output = kperf
         .run(&["compare", "before", "--", "after"])
         .assert_exit_code(3);
-    let reports_regression = output.text().contains("regression: all times together +");
+    let reports_regression = output.text().contains("regression: overall latency ");
     assert!(reports_regression, "{}", output.stdout);
 }

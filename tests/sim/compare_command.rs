@@ -34,7 +34,7 @@ fn detects_latency_regression_and_improvement() {
     ];
     let compared = kperf.run(&args).assert_exit_code(3);
     for line in [
-        "**regression: all times together +",
+        "**regression: overall latency ",
         "(3 runs before, 3 after); mean latency (overall) +",
         "| API server",
         "| metric | before | after | change | confidence interval (corrected) | result |",
@@ -112,7 +112,7 @@ fn history_flag_finds_first_regressed_run() {
     let output = kperf.run(&args).assert_exit_code(3);
     for expected in [
         "regression since x/0 (2",
-        "all times together +",
+        "overall latency ",
         "│",
         "9 runs)",
     ] {
@@ -138,7 +138,7 @@ fn history_flag_finds_first_regressed_run() {
     let args: Vec<&str> = args.split(' ').collect();
     let stable = kperf.run(&args).assert_exit_code(0);
     assert!(
-        stable.stdout.contains("| all times together | "),
+        stable.stdout.contains("| overall latency | "),
         "{}",
         stable.stdout
     );

@@ -94,7 +94,7 @@ fn background_traffic_does_not_hide_a_regression() {
         add_priority_level(report, "leader-election", 4.0);
     });
     let output = compare(&kperf, &[]).assert_exit_code(3);
-    let expected = "regression: load p50 +52.0 % (5 runs";
+    let expected = "regression: load p50 +52% (5 runs";
     assert!(output.text().contains(expected), "{}", output.stdout);
     let report = kperf.json("out.json");
     let metrics = report["metrics"].as_array().unwrap().iter();
@@ -110,6 +110,103 @@ fn background_traffic_does_not_hide_a_regression() {
         "server: queue of global-default true",
     ];
     assert_eq!(server_rows, expected);
+}
+
+/// Writes runs in which the load's latency and the time of an etcd operation change by these factors.
+fn write_changes(latency: f64, etcd: f64) -> Kperf {
+    write_runs(|report, is_after, deviation| {
+        let factor =
+            |change: f64| (if is_after { change } else { 1.0 }) * (1.0 + deviation / 1000.0);
+        set_latency(report, factor(latency), factor(latency));
+        let mut labels = json!({"operation": "get", "type": "namespaces"});
+        add_metric(report, "server_etcd_requests", 500.0, &labels);
+        labels["quantile"] = json!("mean");
+        add_metric(report, "server_etcd_latency", 0.002 * factor(etcd), &labels);
+    })
+}
+
+#[test]
+fn conclusion_and_rows_lead_with_the_measured_latency() {
+    for (latency, etcd, code, conclusion, result) in [
+        (
+            1.0 / 32.0,
+            1.0,
+            0,
+            "overall latency 32× lower and 2 more; no regression",
+            "PASS (overall latency 32× lower)",
+        ),
+        (
+            1.0 / 32.0,
+            1.4,
+            3,
+            "overall latency 32× lower and 2 more; regression",
+            "FAIL (overall latency 32× lower, but 1 regression, exit code 3)",
+        ),
+        (
+            1.002,
+            1.4,
+            3,
+            "overall latency +0.2% (equivalent); regression",
+            "FAIL (an internal latency +40%; 1 regression, exit code 3)",
+        ),
+        (
+            1.002,
+            0.6,
+            0,
+            "overall latency +0.2% (equivalent); improvement",
+            "PASS (no significant regression)",
+        ),
+    ] {
+        let kperf = write_changes(latency, etcd);
+        for mode in [&[][..], &["--history"]] {
+            let output = compare(&kperf, mode).assert_exit_code(code);
+            let text = output.text();
+            assert!(
+                text.contains(conclusion) && text.contains(result),
+                "{}",
+                output.stdout
+            );
+            let before_etcd = text.split("server: etcd").next().unwrap();
+            assert!(before_etcd.contains("overall latency"), "{}", output.stdout);
+        }
+    }
+}
+
+#[test]
+fn only_machine_readable_outputs_have_the_released_row_names() {
+    // The second comparison is inconclusive, so its rows are skipped test cases.
+    for noise in [0.001, 0.3] {
+        let kperf =
+            write_runs(|report, _, deviation| set_latency(report, 1.0 + noise * deviation, 1.0));
+        let outputs = ["-o", "out.md", "-o", "out.html", "-o", "junit=out.xml"];
+        let terminal = compare(&kperf, &outputs).assert_exit_code(0).stdout;
+        let read = |name| std::fs::read_to_string(kperf.path(name)).unwrap();
+        for text in [terminal, read("out.md"), read("out.html")] {
+            assert!(
+                text.contains("overall latency") && !text.contains("all times together"),
+                "{text}"
+            );
+        }
+        assert!(read("out.xml").contains("all times together\""));
+        let labels = [("number", "all times"), ("measure", "together")];
+        assert!(metric(&kperf.json("out.json"), "change", &labels).is_some());
+    }
+}
+
+#[test]
+fn rate_of_a_component_metric_has_its_unit() {
+    let kperf = write_runs(|report, is_after, _| {
+        let labels =
+            json!({"component": "etcd", "metric": "sent_bytes_total", "statistic": "rate"});
+        let value = if is_after { 6144 } else { 2048 };
+        let rate = json!({"name": "component_metric", "value": value, "unit": "bytes-per-second", "labels": labels});
+        report["metrics"].as_array_mut().unwrap().push(rate);
+    });
+    for mode in [&[][..], &["--history"]] {
+        let output = compare(&kperf, mode).assert_exit_code(0);
+        let expected = "etcd: sent_bytes_total rate 2.00 KiB/s 6.00 KiB/s 3.0× higher";
+        assert!(output.text().contains(expected), "{}", output.stdout);
+    }
 }
 
 /// Writes runs whose latency doubles. `breakdown` returns the milliseconds in each component.
@@ -210,7 +307,7 @@ fn fail_on_inconclusive_requires_ruling_out_a_regression() {
         let strict = [mode, &["--fail-on-inconclusive"]].concat();
         let output = compare(&slower, &strict).assert_exit_code(3);
         for expected in [
-            "a regression cannot be ruled out in `all times together`, `load p50`, `load p99`;",
+            "a regression cannot be ruled out in `overall latency`, `load p50`, `load p99`;",
             "inconclusive: the runs vary too much to rule out a regression",
             "RESULT: INCONCLUSIVE (a regression cannot be ruled out, exit code 3)",
         ] {
@@ -223,7 +320,10 @@ fn fail_on_inconclusive_requires_ruling_out_a_regression() {
         }
         // The metrics that are not in doubt keep their result.
         let rendered = kperf!().run(&["report", slower.path("out.json").to_str().unwrap()]);
-        assert!(rendered.text().contains("PASS load failed"), "{rendered:?}");
+        assert!(
+            rendered.text().contains("PASS load error ratio"),
+            "{rendered:?}"
+        );
         let tolerant = [&strict[..], &["--tolerance", "200%"]].concat();
         let _ = compare(&slower, &tolerant).assert_exit_code(0);
         // It is unclear whether these runs are faster, but they are not slower.
@@ -251,7 +351,7 @@ fn error_ratio_is_inconclusive_only_after_a_material_increase() {
     }
     let kperf = write_failures(0, 16);
     let output = compare(&kperf, &strict).assert_exit_code(3);
-    let expected = "in `load failed`; add runs, make them longer, or raise the tolerance with `--tolerance 'failed N%'`";
+    let expected = "in `load error ratio`; add runs, make them longer, or raise the tolerance with `--tolerance 'failed N%'`";
     assert!(output.text().contains(expected), "{}", output.stdout);
     let tolerant = ["--fail-on-inconclusive", "--tolerance", "failed 20%"];
     let _ = compare(&kperf, &tolerant).assert_exit_code(0);

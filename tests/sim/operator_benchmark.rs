@@ -395,14 +395,15 @@ fn compare_knows_the_direction_of_each_metric() {
     }
     let output = testbed.kperf.run(&["compare", "before", "--", "after"]);
     let output = output.assert_exit_code(3);
-    // The table has the regressions first, then the improvements.
-    let (regressions, improvements) = output.stdout.split_once("  improvement\n").unwrap();
+    let (main, other) = output.stdout.split_once("Other metrics").unwrap();
+    let (regressions, _) = other.split_once("  equivalent\n").unwrap();
+    let (_, improvements) = main.split_once("  improvement\n").unwrap();
     let (improvements, _) = improvements.split_once("  equivalent\n").unwrap();
     for row in [
-        "an object cpu",
-        "an object requests",
-        "process memory",
-        "queue wait mean",
+        "CPU per object",
+        "requests per object",
+        "peak memory",
+        "mean queue wait",
     ] {
         assert!(regressions.contains(row), "{row}: {}", output.stdout);
     }

@@ -2,7 +2,7 @@
 //! equivalent or inconclusive.
 //!
 //! ```text
-//! reports → observations (one per metric and run) → significance test → rows, regressions first
+//! reports → observations (one per metric and run) → significance test → rows
 //! ```
 //!
 //! Measurements within a run are correlated: they vary less than separate runs do. Each run therefore contributes a
@@ -13,6 +13,7 @@ mod breakdown;
 mod change_points;
 mod comparability;
 mod component_rows;
+mod conclusion;
 mod formatting;
 mod history;
 mod inconclusive;
@@ -27,7 +28,7 @@ pub use self::{
     comparability::{
         FEATURE_GATES_KEY, SETTING_PREFIX, VARIABLE_PREFIX, VERSION_KEY, chosen_settings,
     },
-    formatting::percent,
+    conclusion::Conclusion,
     history::{Change, History, Run, Trend, history},
     metric_extraction::Measure,
 };
@@ -104,7 +105,10 @@ pub struct Row {
     /// The load and the request type, such as `load` or `load: LIST pods`.
     pub name: String,
     pub measure: Measure,
-    /// Mean of the runs before the change, in the measure's unit. The geometric mean for latencies and other positive
+    pub unit: String,
+    /// True for the overall metrics of a load or a distribution.
+    pub is_primary: bool,
+    /// Mean of the runs before the change, in `unit`. The geometric mean for latencies and other positive
     /// values.
     pub before: f64,
     /// Mean of the runs after the change; NaN if none of them has the metric.
@@ -132,7 +136,7 @@ pub struct Comparison {
     pub input_runs: (usize, usize),
     /// Number of runs that were compared, before and after the change. If either is 0, there are no rows.
     pub runs: (usize, usize),
-    /// Sorted from worst to best.
+    /// The main metrics and then the others, each from worst to best.
     pub rows: Vec<Row>,
     /// The latency breakdown as report metrics. Empty unless a latency regressed.
     pub breakdown: Vec<Metric>,
@@ -197,7 +201,10 @@ fn compare_runs(before: &[&Report], after: &[&Report], tolerances: &[Tolerance])
     let (existing, new): (Vec<MetricSamples>, Vec<MetricSamples>) = metrics
         .into_iter()
         .partition(|metric| !metric.before.is_empty());
-    let new: Vec<String> = new.iter().map(|metric| metric.name.clone()).collect();
+    let new: Vec<String> = new
+        .iter()
+        .map(|metric| metric.measure.title(&metric.name))
+        .collect();
     findings.extend(new_metrics_finding(new));
 
     let overall = overall_latency(&existing, runs);
@@ -211,10 +218,7 @@ fn compare_runs(before: &[&Report], after: &[&Report], tolerances: &[Tolerance])
         .chain(individual)
         .map(|(metric, alpha)| metric.row(Sampling::Independent, alpha, tolerances))
         .collect();
-    rows.sort_by_key(|row| match row.verdict {
-        Verdict::Inconclusive(_) => Verdict::Inconclusive(None),
-        verdict => verdict,
-    });
+    rows.sort_by_key(|row| (!row.is_main(), row.verdict, row.relevance()));
     Comparison {
         input_runs: runs,
         runs,
@@ -234,8 +238,7 @@ fn alpha_per_row(
     alpha / deciding.count().max(1) as f64
 }
 
-fn new_metrics_finding(mut names: Vec<String>) -> Option<Finding> {
-    names.dedup();
+fn new_metrics_finding(names: Vec<String>) -> Option<Finding> {
     (!names.is_empty()).then(|| {
         let message = format!(
             "metrics without a baseline were not compared: {}",
@@ -294,6 +297,7 @@ pub(crate) fn tolerance(tolerances: &[Tolerance], measure: Measure) -> Option<f6
 struct MetricSamples {
     name: String,
     measure: Measure,
+    unit: String,
     is_primary: bool,
     has_lower_bound: bool,
     /// Whether only some of the values are lower bounds.
@@ -307,6 +311,7 @@ impl MetricSamples {
         Self {
             name: observation.name.clone(),
             measure: observation.measure,
+            unit: observation.unit.clone(),
             is_primary: observation.is_primary,
             has_lower_bound: observation.is_lower_bound,
             is_mixed: false,
@@ -342,6 +347,8 @@ impl MetricSamples {
         Row {
             name: self.name.clone(),
             measure,
+            unit: self.unit.clone(),
+            is_primary: self.is_primary,
             before: measure.unscaled(before),
             after: measure.unscaled(self.after.mean()),
             change: measure.relative_change(self.after.mean() - before),
@@ -373,6 +380,7 @@ fn overall_latency(metrics: &[MetricSamples], runs: (usize, usize)) -> Option<Me
     (!latencies.is_empty()).then(|| MetricSamples {
         name: OVERALL_LATENCY_NAME.to_owned(),
         measure: Measure::OverallLatency,
+        unit: Measure::OverallLatency.unit().to_owned(),
         is_primary: true,
         has_lower_bound: false,
         is_mixed: false,

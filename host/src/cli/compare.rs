@@ -7,7 +7,7 @@ use anyhow::{anyhow, bail};
 use clap::Args;
 use kperf_report::{Finding, Outcome, Report, SIMULATOR_KEY};
 use kperf_results::{
-    compare::{Row, Tolerance, compare, history},
+    compare::{Conclusion, Tolerance, compare, history},
     terminal_summary::{Field, Layout, ResultLine, SIMULATOR_NOTICE, Tone, write_findings},
 };
 
@@ -57,7 +57,7 @@ pub fn run(args: &CompareArgs, live: &LiveView) -> Result<Exit, ExitError> {
         findings: &comparison.findings,
         outcome: comparison.outcome(),
         has_enough_runs: comparison.has_enough_runs(),
-        rows: comparison.rows.iter().collect(),
+        changes: Conclusion::from_rows(&comparison.rows),
         is_simulated: runs.iter().all(Report::is_simulated),
     };
     let report = |run_id, now| (comparison.report(run_id, now), runs);
@@ -86,7 +86,7 @@ fn run_history(args: &CompareArgs, live: &LiveView) -> Result<Exit, ExitError> {
         findings: &history.findings,
         outcome,
         has_enough_runs: history.has_enough_runs(),
-        rows: history.trends.iter().map(|trend| &trend.last).collect(),
+        changes: history.changes(),
         is_simulated,
     };
     let report = |run_id, now| {
@@ -126,23 +126,15 @@ struct View<'a> {
     findings: &'a [Finding],
     outcome: Outcome,
     has_enough_runs: bool,
-    /// The last comparison of each metric.
-    rows: Vec<&'a Row>,
+    changes: Conclusion<'a>,
     is_simulated: bool,
 }
 
 impl View<'_> {
     /// Returns false if the output cannot be written.
     fn print(&self, on_stderr: bool, live: &LiveView) -> bool {
-        let regressions = self.rows.iter().filter(|row| row.is_regression()).count();
-        let inconclusive = self.rows.iter().filter(|row| row.is_inconclusive()).count();
-        let total = kperf_text::count(self.rows.len(), "metric");
         let reason = match self.outcome {
-            Outcome::Failed => format!("{regressions} of {total} regressed"),
-            Outcome::Passed if inconclusive > 0 => {
-                format!("no significant regression; {inconclusive} of {total} inconclusive")
-            }
-            Outcome::Passed => "no significant regression".to_owned(),
+            Outcome::Failed | Outcome::Passed => self.changes.result_reason(),
             _ if self.has_enough_runs => "a regression cannot be ruled out".to_owned(),
             _ => "too few valid runs".to_owned(),
         };

@@ -84,7 +84,7 @@ pub(super) fn differences(before: &[&Report], after: &[&Report]) -> Vec<Finding>
                 } else {
                     "a sampled peak"
                 };
-                record(&mut settings, format!("{} memory", peak.name), side, value);
+                record(&mut settings, peak.measure.title(&peak.name), side, value);
             }
             let components = measured_components(report);
             record(

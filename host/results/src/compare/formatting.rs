@@ -4,10 +4,10 @@ use std::{fmt, time::SystemTime};
 
 use kperf_report::{Answer, Finding, Metric, Outcome, Report, Threshold, labels};
 use kperf_text::Amount;
-use run_result::Breakdown;
+use run_result::{Breakdown, comparison::format_row_change};
 
 use super::{
-    Comparison, Row, Verdict, breakdown,
+    Comparison, Conclusion, Row, Verdict, breakdown,
     inconclusive::{UNRESOLVED_SUMMARY, has_unresolved_metrics},
 };
 use crate::{
@@ -30,7 +30,7 @@ impl Comparison {
         }
     }
 
-    /// A one-line summary: `regression: load p99 +12.0 % and 2 more (5 runs before, 5 after)`. If runs were excluded,
+    /// A one-line summary: `regression: load p99 +12% and 2 more (5 runs before, 5 after)`. If runs were excluded,
     /// the run counts come first.
     pub fn summary(&self) -> String {
         let ((before, after), (total_before, total_after)) = (self.runs, self.input_runs);
@@ -60,18 +60,7 @@ impl Comparison {
         if has_unresolved_metrics(&self.findings) {
             return UNRESOLVED_SUMMARY.to_owned();
         }
-        let regressions: Vec<&Row> = self.rows.iter().filter(|row| row.is_regression()).collect();
-        let inconclusive = self.rows.iter().filter(|row| row.is_inconclusive()).count();
-        match regressions.as_slice() {
-            [] => no_regression_message(inconclusive, self.rows.len()),
-            [first, more @ ..] => {
-                format!(
-                    "regression: {}{}",
-                    first.describe_change(),
-                    and_more(more.len())
-                )
-            }
-        }
+        Conclusion::from_rows(&self.rows).describe(|_| None)
     }
 
     /// The summary, followed by the breakdown of the load whose mean latency grew most.
@@ -139,13 +128,13 @@ pub(super) fn report_from_rows(
         expression: format!("{} {}", row.name, row.measure),
         measured: Some(row.after).filter(|after| after.is_finite()),
         limit: row.critical_value,
-        unit: row.measure.unit().to_owned(),
+        unit: row.unit.clone(),
         passed: !row.is_regression(),
         reason: row.describe_regression().unwrap_or_default(),
     });
     let not_measured = inconclusive.iter().map(|row| {
         let subject = format!("{} {}", row.name, row.measure);
-        let message = format!("{subject} is not evaluated ({})", row.verdict);
+        let message = format!("{} is not evaluated ({})", row.title(), row.verdict);
         (subject, Finding::info(code::NOT_MEASURED, message))
     });
     let facts = RunMetadata {
@@ -177,20 +166,15 @@ impl Row {
         } else {
             ""
         };
-        format!("{} {}{suffix}", self.name, self.measure)
+        self.measure.title(&self.name) + suffix
     }
 
     pub fn is_regression(&self) -> bool {
         matches!(self.verdict, Verdict::Regression | Verdict::Missing)
     }
 
-    /// Describes the change, for example `load p99 +12.0 %`.
-    pub(super) fn describe_change(&self) -> String {
-        let change = match self.verdict {
-            Verdict::Missing => "is missing".to_owned(),
-            _ => percent(self.change),
-        };
-        format!("{} {change}", self.title())
+    pub fn change_text(&self) -> String {
+        format_row_change(self.change, self.measure.name())
     }
 
     pub fn is_inconclusive(&self) -> bool {
@@ -203,16 +187,16 @@ impl Row {
         )
     }
 
-    /// Describes a regression, for example `22.5ms before, 748ms after (+3224 %)`; `None` for other verdicts.
+    /// Describes a regression, for example `22.5ms before, 748ms after (33× higher)`; `None` for other verdicts.
     fn describe_regression(&self) -> Option<String> {
-        let value = |value| Amount::new(value, self.measure.unit()).to_string();
+        let value = |value| Amount::new(value, &self.unit).to_string();
         let before = value(self.before);
         match self.verdict {
             Verdict::Missing => Some(format!("{before} before, missing after")),
             Verdict::Regression => Some(format!(
                 "{before} before, {} after ({})",
                 value(self.after),
-                percent(self.change)
+                self.change_text()
             )),
             _ => None,
         }
@@ -228,7 +212,7 @@ impl Row {
             ]),
             ..Metric::new(name, value, unit)
         };
-        let unit = self.measure.unit();
+        let unit = &self.unit;
         let (low, high) = self.interval.unwrap_or((f64::NAN, f64::NAN));
         // JSON cannot represent infinity.
         let high = high.clamp(f64::MIN, f64::MAX);
@@ -249,32 +233,6 @@ impl Row {
             .into_iter()
             .filter(|metric| metric.value.is_finite())
             .collect()
-    }
-}
-
-pub(super) fn no_regression_message(inconclusive: usize, total: usize) -> String {
-    match inconclusive {
-        0 => "no regression".to_owned(),
-        inconclusive => {
-            format!("no significant regression; {inconclusive} of {total} metrics inconclusive")
-        }
-    }
-}
-
-pub(super) fn and_more(more: usize) -> String {
-    match more {
-        0 => String::new(),
-        more => format!(" and {more} more"),
-    }
-}
-
-/// Formats a relative change as a percentage. The exact value is omitted above +10000 %.
-pub fn percent(change: f64) -> String {
-    match change {
-        change if change.is_nan() => "-".to_owned(),
-        change if change >= 100.0 => "over +10000 %".to_owned(),
-        change if change >= 10.0 => format!("{:+.0} %", change * 100.0),
-        change => format!("{:+.1} %", change * 100.0),
     }
 }
 

@@ -34,8 +34,8 @@ pub struct History {
     pub runs: Vec<Run>,
     /// False if the most recent runs were excluded, so that the current state is unknown.
     pub is_current: bool,
-    /// Metrics whose last change is a regression come first. Within each group the overall latency comes first,
-    /// followed by the other metrics, most recent change first.
+    /// The main metrics and then the others, each with the regressions first. Equally relevant metrics start with the
+    /// overall latency, followed by the most recent change.
     pub trends: Vec<Trend>,
     /// Excluded runs, and run conditions that changed.
     pub findings: Vec<Finding>,
@@ -83,7 +83,13 @@ pub fn history(reports: &[Report], tolerances: &[Tolerance]) -> History {
     trends.sort_by_key(|trend| {
         let last = trend.changes.last().map(|change| change.run);
         let is_individual = trend.last.measure != Measure::OverallLatency;
-        (!trend.is_regression(), is_individual, Reverse(last))
+        (
+            !trend.last.is_main(),
+            !trend.is_regression(),
+            trend.last.relevance(),
+            is_individual,
+            Reverse(last),
+        )
     });
     let mut findings = run_selection::exclusion_findings(reports, &included, "in the history");
     findings.extend(condition_changes(&included, &trends));
@@ -191,6 +197,7 @@ fn collect_series(runs: &[&Report]) -> Vec<MetricSeries> {
                 None => series.push(MetricSeries {
                     name: observation.name,
                     measure: observation.measure,
+                    unit: observation.unit,
                     is_primary: observation.is_primary,
                     values: vec![value],
                 }),
@@ -230,6 +237,7 @@ fn trends(series: &[MetricSeries], runs: usize, tolerances: &[Tolerance]) -> (Ve
 struct MetricSeries {
     name: String,
     measure: Measure,
+    unit: String,
     is_primary: bool,
     values: Vec<DataPoint>,
 }
@@ -278,6 +286,7 @@ fn overall_latency(series: &[&MetricSeries]) -> Option<MetricSeries> {
     Some(MetricSeries {
         name: OVERALL_LATENCY_NAME.to_owned(),
         measure: Measure::OverallLatency,
+        unit: Measure::OverallLatency.unit().to_owned(),
         is_primary: true,
         values: values.collect(),
     })
@@ -314,6 +323,7 @@ impl MetricSeries {
             let samples = MetricSamples {
                 name: self.name.clone(),
                 measure: self.measure,
+                unit: self.unit.clone(),
                 is_primary: self.is_primary,
                 has_lower_bound: self.values.iter().any(|value| value.is_lower_bound),
                 // One such run must not disable a long history. A finding reports a change of the sampling.

@@ -32,7 +32,7 @@ pub(super) fn unresolved_finding<'a>(rows: impl Iterator<Item = &'a Row>) -> Opt
     };
     let names: Vec<String> = rows
         .iter()
-        .map(|row| format!("`{} {}`", row.name, row.measure))
+        .map(|row| format!("`{}`", row.title()))
         .collect();
     (!names.is_empty()).then(|| {
         let message = format!(

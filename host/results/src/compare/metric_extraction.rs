@@ -22,7 +22,7 @@ use crate::{
 pub(crate) struct Observation {
     pub(crate) name: String,
     pub(crate) measure: Measure,
-    /// In the unit of the measure.
+    pub(super) unit: String,
     pub(super) value: f64,
     /// Lower bound of the standard deviation, on the measure's scale.
     pub(crate) min_std_dev: f64,
@@ -94,7 +94,12 @@ impl Measure {
         Self::Value,
     ];
 
-    fn name(self) -> &'static str {
+    /// The display name of the row that has this measure and `name`.
+    pub(super) fn title(self, name: &str) -> String {
+        run_result::comparison::row_title(name, self.name())
+    }
+
+    pub fn name(self) -> &'static str {
         match self {
             Self::OverallLatency => "together",
             Self::P50 => "p50",
@@ -267,6 +272,7 @@ pub(crate) fn observations(report: &Report) -> Vec<Observation> {
     collector.add_controller_metrics(report);
     for (name, measure, metric) in component_rows::from_report(report) {
         if let Some(observation) = collector.add(&name, measure, metric.value, false) {
+            observation.unit.clone_from(&metric.unit);
             observation.is_lower_bound = is_lower_bound(metric, report);
         }
     }
@@ -320,6 +326,7 @@ impl Collector {
         self.0.push(Observation {
             name: name.to_owned(),
             measure,
+            unit: measure.unit().to_owned(),
             value,
             min_std_dev: 0.0,
             lag_bias: 0.0,

@@ -271,8 +271,6 @@ fn confidence_interval_is_consistent_with_verdict() {
             assert!(is_consistent, "{row:?}");
         }
     }
-    assert_eq!(percent(1.0e13), "over +10000 %");
-    assert_eq!(percent(32.24), "+3224 %");
 }
 
 #[test]
@@ -436,7 +434,7 @@ fn history_locates_change_point_with_few_false_positives() {
             // Runs are ordered by start time, not by input order.
             changed.reverse();
             let result = history(&changed, &[]);
-            let expected = format!("regression since night-{}: all times together +", count - 4);
+            let expected = format!("regression since night-{}: overall latency +", count - 4);
             detected += u32::from(result.summary().starts_with(&expected));
         }
         assert!(
@@ -469,7 +467,7 @@ fn history_reports_regression_and_recovery() {
         [(20, Verdict::Regression), (26, Verdict::Improvement)]
     );
     assert_eq!(result.outcome(), Outcome::Passed);
-    let expected = "no regression; improvement since night-26: all times together -";
+    let expected = "improvement since night-26: overall latency -";
     assert!(
         result.summary().starts_with(expected),
         "{}",
@@ -483,7 +481,7 @@ fn partial_recovery_is_still_a_regression() {
     let levels = [(0.020, 20), (0.030, 10), (0.0285, 10)];
     let levels = levels.map(|(seconds, count)| vec![seconds; count]).concat();
     let result = history(&nightly_runs(&levels, &mut rng), &[]);
-    let expected = "regression since night-20: all times together +4";
+    let expected = "regression since night-20: overall latency +4";
     assert!(
         result.summary().starts_with(expected),
         "{}",

@@ -2,7 +2,7 @@
 
 use kperf_report::{Report, Threshold};
 use kperf_text::Amount;
-use run_result::ThresholdStatus;
+use run_result::{ThresholdStatus, comparison::threshold_title};
 
 use super::{
     layout::{Layout, Row, Table, Tone},
@@ -21,12 +21,12 @@ pub(super) fn write(report: &Report, out: &mut Layout) {
     thresholds.sort_by_key(|(_, status)| *status);
     let rows = thresholds
         .into_iter()
-        .map(|(threshold, status)| row(threshold, status));
+        .map(|(threshold, status)| row(threshold, status, report));
     let table = Table::new("Thresholds", &[], rows);
     out.limited_table(table, MAX_ROWS);
 }
 
-fn row(threshold: &Threshold, status: ThresholdStatus) -> Row {
+fn row(threshold: &Threshold, status: ThresholdStatus, report: &Report) -> Row {
     let tone = match status {
         ThresholdStatus::Failed => Tone::Bad,
         ThresholdStatus::NotEvaluated => Tone::Caution,
@@ -41,7 +41,7 @@ fn row(threshold: &Threshold, status: ThresholdStatus) -> Row {
     });
     Row {
         status: Some((status.label(), tone)),
-        name: threshold.expression.clone(),
+        name: threshold_title(threshold, report),
         remark: measured.unwrap_or_else(|| run_result::missing_value(threshold).to_owned()),
         detail: threshold.reason.clone(),
         ..Row::default()

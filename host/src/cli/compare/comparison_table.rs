@@ -1,11 +1,11 @@
 //! Renders a comparison as a table for the terminal summary, or as Markdown.
 
 use kperf_results::{
-    compare::{Comparison, Measure, Row, Verdict, percent},
+    compare::{Comparison, Row, Verdict},
     terminal_summary::{self, Layout, Table, Tone, format_value, write_breakdown},
 };
 use kperf_text::TextBuilder;
-use run_result::Breakdown;
+use run_result::{Breakdown, comparison::format_interval};
 
 const COLUMNS: [&str; 6] = [
     "metric",
@@ -15,18 +15,30 @@ const COLUMNS: [&str; 6] = [
     "confidence interval (corrected)",
     "result",
 ];
-/// Number of visible rows in a Markdown table. The remaining rows are collapsed.
+/// Number of visible rows in a Markdown table, counted from the first regression. The remaining rows are collapsed.
 const MAX_VISIBLE_ROWS: usize = 12;
 
-/// Maximum number of rows in the summary, other than regressions.
+/// Maximum number of rows in each table of the summary, other than regressions.
 const MAX_OTHER_ROWS: usize = 16;
 const INTERVAL_NOTE: &str = "Confidence intervals are corrected for multiple comparisons, so their level is above 95%. \
     Equivalent metrics show the uncorrected 95% interval.";
 
-/// Writes the metrics grouped by verdict, from worst to best, and then the breakdown of a latency regression.
+/// Writes the main metrics, the other metrics, and the breakdown of a latency regression.
 pub(super) fn write(comparison: &Comparison, out: &mut Layout) {
-    let mut rows: Vec<&Row> = comparison.rows.iter().collect();
+    let (main, other) = comparison.rows.iter().partition(|row| row.is_main());
+    write_rows("Metrics", main, out);
+    write_rows("Other metrics", other, out);
+    if comparison.rows.iter().any(|row| row.interval.is_some()) {
+        out.paragraph(INTERVAL_NOTE, Tone::Faint);
+        out.end_block();
+    }
+    write_breakdown(&comparison.breakdown_report(), out);
+}
+
+/// Groups the rows by verdict, from worst to best.
+fn write_rows(title: &str, mut rows: Vec<&Row>, out: &mut Layout) {
     rows.sort_by_key(|row| row.verdict);
+    let total = rows.len();
     let regressions = rows.iter().filter(|row| row.is_regression()).count();
     rows.truncate(out.limit(regressions + MAX_OTHER_ROWS));
     let has_intervals = rows.iter().any(|row| row.interval.is_some());
@@ -34,20 +46,12 @@ pub(super) fn write(comparison: &Comparison, out: &mut Layout) {
     headers.extend(has_intervals.then_some("interval"));
     let table_rows = rows.iter().map(|row| {
         let mut table_row = summary_row(row);
-        table_row.cells.push(match row.interval {
-            Some((low, high)) => format!("{} to {}", compact_percent(low), compact_percent(high)),
-            None => "-".to_owned(),
-        });
+        table_row.cells.push(interval_cell(row));
         table_row
     });
-    out.table(&Table::new("Metrics", &headers, table_rows));
-    out.omitted(comparison.rows.len(), rows.len());
+    out.table(&Table::new(title, &headers, table_rows));
+    out.omitted(total, rows.len());
     out.end_block();
-    if has_intervals {
-        out.paragraph(INTERVAL_NOTE, Tone::Faint);
-        out.end_block();
-    }
-    write_breakdown(&comparison.breakdown_report(), out);
 }
 
 /// Returns a row with the values before and after, and the change.
@@ -62,9 +66,9 @@ pub(super) fn summary_row(row: &Row) -> terminal_summary::Row {
         Verdict::Improvement | Verdict::Equivalent => Tone::Good,
     };
     let cells = [
-        format_cell(row.before, row.measure),
-        format_cell(row.after, row.measure),
-        compact_percent(row.change),
+        format_cell(row.before, &row.unit),
+        format_cell(row.after, &row.unit),
+        row.change_text(),
     ];
     terminal_summary::Row {
         group: Some((row.verdict.to_string(), tone)),
@@ -72,8 +76,9 @@ pub(super) fn summary_row(row: &Row) -> terminal_summary::Row {
     }
 }
 
-fn compact_percent(change: f64) -> String {
-    percent(change).replace(" %", "%")
+fn interval_cell(row: &Row) -> String {
+    let format = |interval| format_interval(interval, row.measure.name());
+    row.interval.map_or_else(|| "-".to_owned(), format)
 }
 
 pub(super) fn render_markdown(comparison: &Comparison) -> String {
@@ -84,16 +89,14 @@ pub(super) fn render_markdown(comparison: &Comparison) -> String {
         kperf_text::markdown(&comparison.conclusion())
     );
     let count = comparison.rows.len();
+    let first_regression = comparison.rows.iter().position(Row::is_regression);
+    let visible = first_regression.unwrap_or(0) + MAX_VISIBLE_ROWS;
     for (index, row) in comparison.rows.iter().enumerate() {
-        if index == MAX_VISIBLE_ROWS {
+        if index == visible {
             writeln!(text);
-            writeln!(
-                text,
-                "<details><summary>{} more</summary>",
-                count - MAX_VISIBLE_ROWS
-            );
+            writeln!(text, "<details><summary>{} more</summary>", count - visible);
         }
-        if index == 0 || index == MAX_VISIBLE_ROWS {
+        if index == 0 || index == visible {
             writeln!(text);
             writeln!(text, "| {} |", COLUMNS.join(" | "));
             writeln!(text, "| --- | ---: | ---: | ---: | ---: | --- |");
@@ -102,7 +105,7 @@ pub(super) fn render_markdown(comparison: &Comparison) -> String {
         let name = kperf_text::markdown(&name);
         writeln!(text, "| {name} | {} |", values.join(" | "));
     }
-    if count > MAX_VISIBLE_ROWS {
+    if count > visible {
         writeln!(text);
         writeln!(text, "</details>");
     }
@@ -128,7 +131,7 @@ fn write_markdown_breakdown(breakdown: &Breakdown<'_>, text: &mut TextBuilder) {
         let name = part.component.title();
         let cause = if part.is_cause { " (cause)" } else { "" };
         let [before, added] = [part.baseline.unwrap_or(f64::NAN), part.added]
-            .map(|seconds| format_cell(seconds, Measure::Mean));
+            .map(|seconds| format_cell(seconds, "seconds"));
         let sign = if part.added > 0.0 { "+" } else { "" };
         let share = part.share_text();
         writeln!(
@@ -139,25 +142,21 @@ fn write_markdown_breakdown(breakdown: &Breakdown<'_>, text: &mut TextBuilder) {
 }
 
 /// Formats a value, or `-` if the metric is missing.
-pub(super) fn format_cell(value: f64, measure: Measure) -> String {
+pub(super) fn format_cell(value: f64, unit: &str) -> String {
     if value.is_nan() {
         "-".to_owned()
     } else {
-        format_value(value, measure.unit())
+        format_value(value, unit)
     }
 }
 
 fn cells(row: &Row) -> [String; 6] {
-    let interval = row.interval.map_or_else(
-        || "-".to_owned(),
-        |(low, high)| format!("{} … {}", percent(low), percent(high)),
-    );
     [
         row.title(),
-        format_cell(row.before, row.measure),
-        format_cell(row.after, row.measure),
-        percent(row.change),
-        interval,
+        format_cell(row.before, &row.unit),
+        format_cell(row.after, &row.unit),
+        row.change_text(),
+        interval_cell(row),
         row.verdict.to_string(),
     ]
 }

@@ -1,7 +1,7 @@
 //! Renders the result of `kperf-host compare --history` as a table with a sparkline for each metric.
 
 use kperf_results::{
-    compare::{History, Trend, percent},
+    compare::{History, Trend},
     terminal_summary::{Layout, Table, Tone},
 };
 use kperf_text::TextBuilder;
@@ -11,7 +11,7 @@ use super::comparison_table::{format_cell, summary_row};
 const COLUMNS: [&str; 7] = [
     "metric", "trend", "since", "before", "after", "change", "result",
 ];
-/// Maximum number of metrics in the table.
+/// Maximum number of metrics in the table, counted from the first regression.
 const MAX_ROWS: usize = 12;
 /// Maximum width of a sparkline, excluding change point markers.
 const MAX_SPARKLINE_WIDTH: usize = 40;
@@ -25,7 +25,7 @@ pub(super) fn write(history: &History, out: &mut Layout) {
         true => history.trends.iter().collect(),
         false => visible_trends(history).collect(),
     };
-    trends.sort_by_key(|trend| trend.last.verdict);
+    trends.sort_by_key(|trend| (!trend.last.is_main(), trend.last.verdict));
     let rows = trends.into_iter().map(|trend| {
         let mut row = summary_row(&trend.last);
         row.detail = sparkline(trend);
@@ -77,11 +77,9 @@ pub(super) fn render_markdown(history: &History) -> String {
 
 /// Returns the trends in the table: the metrics that changed, and the overall latency.
 fn visible_trends(history: &History) -> impl Iterator<Item = &Trend> {
-    history
-        .trends
-        .iter()
-        .filter(|trend| trend.is_notable())
-        .take(MAX_ROWS)
+    let notable = history.trends.iter().filter(|trend| trend.is_notable());
+    let first_regression = notable.clone().position(Trend::is_regression);
+    notable.take(first_regression.unwrap_or(0) + MAX_ROWS)
 }
 
 /// Returns the lines that summarise the metrics omitted from the table.
@@ -93,7 +91,7 @@ fn omitted_summary(history: &History) -> Vec<String> {
         .filter(|trend| trend.last.is_inconclusive())
         .count();
     let mut lines = Vec::new();
-    if let Some(more @ 1..) = changed.len().checked_sub(MAX_ROWS) {
+    if let Some(more @ 1..) = changed.len().checked_sub(visible_trends(history).count()) {
         lines.push(format!(
             "{} changed; use --output json=FILE for the full list",
             kperf_text::count(more, "more metric")
@@ -120,9 +118,9 @@ fn cells(history: &History, trend: &Trend) -> [String; 7] {
         row.title(),
         sparkline(trend),
         last_change(history, trend).unwrap_or_else(|| "-".to_owned()),
-        format_cell(row.before, row.measure),
-        format_cell(row.after, row.measure),
-        percent(row.change),
+        format_cell(row.before, &row.unit),
+        format_cell(row.after, &row.unit),
+        row.change_text(),
         row.verdict.to_string(),
     ]
 }

@@ -18,11 +18,11 @@ const INCREASE: Verdict = ("increase (informational)", Status::Warning);
 const IMPROVEMENT: Verdict = ("improvement", Status::Pass);
 const EQUIVALENT: Verdict = ("equivalent", Status::Neutral);
 const INCONCLUSIVE: Verdict = ("inconclusive", Status::Warning);
-/// Maximum number of rows in the plot.
+/// Maximum number of rows in the plot, counted from the first regression.
 const MAX_PLOTTED: usize = 30;
 
 pub(crate) struct Comparison<'a> {
-    /// Regressions come first.
+    /// In the order of the report, which starts with the main metrics.
     changes: Vec<(Verdict, Change<'a>)>,
 }
 
@@ -47,10 +47,9 @@ pub(crate) fn run_line(run: &Report, points: Vec<Point>) -> Line {
 
 impl<'a> Comparison<'a> {
     pub(crate) fn from_report(report: &'a Report) -> Self {
-        let mut changes: Vec<_> = Change::from_report(report)
+        let changes = Change::from_report(report)
             .map(|change| (verdict(&change, report), change))
             .collect();
-        changes.sort_by_key(|((_, status), _)| *status != Status::Fail);
         Self { changes }
     }
 
@@ -84,10 +83,13 @@ impl<'a> Comparison<'a> {
             "Bars are confidence intervals, corrected for multiple comparisons. A change is not \
                         significant if its bar crosses 0%. Equivalent metrics show the uncorrected 95% interval."
                 .to_owned();
-        if self.changes.len() > MAX_PLOTTED {
+        let mut statuses = self.changes.iter().map(|((_, status), _)| *status);
+        let first_regression = statuses.position(|status| status == Status::Fail);
+        let plotted = first_regression.unwrap_or(0) + MAX_PLOTTED;
+        if self.changes.len() > plotted {
             note.push_str(" The table has the remaining metrics.");
         }
-        let changes = self.changes.iter().take(MAX_PLOTTED);
+        let changes = self.changes.iter().take(plotted);
         (!self.changes.is_empty()).then(|| IntervalPlot {
             title: "Change from before to after".to_owned(),
             unit: "ratio".to_owned(),

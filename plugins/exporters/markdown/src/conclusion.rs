@@ -4,6 +4,7 @@ use kperf_sdk::report::{Finding, Report, Severity, Threshold};
 use kperf_text::Amount;
 use run_result::{
     GeneratorState, RunResult, ThresholdStatus,
+    comparison::threshold_title,
     names::{code, metric},
     rates::Rates,
 };
@@ -112,7 +113,7 @@ pub(crate) fn write_thresholds(report: &Report, document: &mut Document) {
             .thresholds
             .iter()
             .filter(|threshold| ThresholdStatus::of(threshold, report) == status);
-        rows.extend(thresholds.map(|threshold| threshold_row(threshold, status)));
+        rows.extend(thresholds.map(|threshold| threshold_row(threshold, status, report)));
     }
     let columns = [
         Text("Result"),
@@ -123,7 +124,7 @@ pub(crate) fn write_thresholds(report: &Report, document: &mut Document) {
     document.table("Thresholds", &columns, &rows);
 }
 
-fn threshold_row(threshold: &Threshold, status: ThresholdStatus) -> Row {
+fn threshold_row(threshold: &Threshold, status: ThresholdStatus, report: &Report) -> Row {
     let measured = threshold.measured.map_or_else(
         || run_result::missing_value(threshold).to_owned(),
         |value| {
@@ -136,7 +137,7 @@ fn threshold_row(threshold: &Threshold, status: ThresholdStatus) -> Row {
     );
     vec![
         status_cell(status),
-        inline::code(&threshold.expression),
+        inline::code(&threshold_title(threshold, report)),
         measured,
         inline::message(&threshold.reason),
     ]

@@ -6,6 +6,8 @@ fn infinite_confidence_bound_is_clamped_for_json() {
     let mut row = Row {
         name: "load".to_owned(),
         measure: Measure::P50,
+        unit: "seconds".to_owned(),
+        is_primary: true,
         before: 1.0,
         after: 1.0,
         change: 0.0,

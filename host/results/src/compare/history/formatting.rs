@@ -1,14 +1,14 @@
 //! Formats a history as text, and converts it to a report for exporters.
 
-use std::time::SystemTime;
+use std::{cmp::Reverse, ptr, time::SystemTime};
 
 use kperf_report::{Answer, Metric, Outcome, Report, labels};
 
 use super::{History, MIN_SEGMENT_LEN, RECENT_RUNS, Run, Trend};
 use crate::{
     compare::{
-        Measure, Row,
-        formatting::{and_more, no_regression_message, report_from_rows, result_message},
+        Conclusion, Measure, Row,
+        formatting::{report_from_rows, result_message},
         inconclusive::{UNRESOLVED_SUMMARY, has_unresolved_metrics, unresolved_finding},
     },
     names::metric,
@@ -40,7 +40,7 @@ impl History {
         }
     }
 
-    /// A one-line summary: `regression since 2026-12-20/1: load p99 +12.0 % and 2 more (45 runs)`.
+    /// A one-line summary: `regression since 2026-12-20/1: load p99 +12% and 2 more (45 runs)`.
     pub fn summary(&self) -> String {
         let (valid, total) = (self.runs.len(), self.input_runs);
         let runs = if valid == total {
@@ -71,47 +71,24 @@ impl History {
     }
 
     fn describe_changes(&self) -> String {
-        let regressed = self.trends.iter().filter(|trend| trend.is_regression());
-        let describe = |label: &str, trends: &[&Trend]| {
-            let first = Self::headline_trend(trends)?;
-            let since = self.runs.get(first.changes.last()?.run)?.name_with_date();
-            let more = and_more(trends.len() - 1);
-            Some(format!(
-                "{label} since {since}: {}{more}",
-                first.last.describe_change()
-            ))
-        };
-        if let Some(text) = describe("regression", &regressed.collect::<Vec<_>>()) {
-            return text;
-        }
-        let improved = self
-            .trends
-            .iter()
-            .filter(|trend| !trend.changes.is_empty() && !trend.last.is_informational);
-        let improvement = describe("improvement", &improved.collect::<Vec<_>>());
-        let inconclusive = self
-            .trends
-            .iter()
-            .filter(|trend| trend.last.is_inconclusive())
-            .count();
-        let no_regression_text = no_regression_message(inconclusive, self.trends.len());
-        improvement.map_or(no_regression_text.clone(), |improvement| {
-            format!("{no_regression_text}; {improvement}")
+        self.changes().describe(|row| {
+            let trend = self
+                .trends
+                .iter()
+                .find(|trend| ptr::eq(&raw const trend.last, row))?;
+            Some(self.runs.get(trend.changes.last()?.run)?.name_with_date())
         })
     }
 
-    /// Returns the trend that changed last. Prefers the overall latency if it changed at about the same time, because
-    /// it locates a change point most reliably.
-    fn headline_trend<'c>(trends: &[&'c Trend]) -> Option<&'c Trend> {
-        let run = |trend: &&Trend| trend.changes.last().map_or(0, |change| change.run);
-        // On a tie, take the first trend.
-        let newest = trends.iter().copied().rev().max_by_key(run)?;
-        let mut candidates = trends.iter().copied();
-        let overall = candidates.find(|trend| {
-            trend.last.measure == Measure::OverallLatency
-                && run(trend) + RECENT_RUNS >= run(&newest)
+    /// Leads with the metric that changed last. Prefers the overall latency if it changed at about the same time,
+    /// because it locates a change point most reliably.
+    pub fn changes(&self) -> Conclusion<'_> {
+        let mut trends: Vec<&Trend> = self.trends.iter().collect();
+        trends.sort_by_key(|trend| {
+            let lead = usize::from(trend.last.measure == Measure::OverallLatency) * RECENT_RUNS;
+            Reverse(trend.changes.last().map(|change| change.run + lead))
         });
-        overall.or(Some(newest))
+        Conclusion::from_rows(trends.into_iter().map(|trend| &trend.last))
     }
 
     /// Converts the history to a report for exporters. The report has the last change of each metric, and the per-run
@@ -138,7 +115,7 @@ impl History {
         let runs = self.runs.iter().zip(&trend.values).enumerate();
         runs.filter_map(|(index, (run, value))| {
             let row = &trend.last;
-            let mut metric = Metric::new(metric::HISTORY, (*value)?, row.measure.unit());
+            let mut metric = Metric::new(metric::HISTORY, (*value)?, &row.unit);
             metric.labels = labels([
                 ("number", row.name.clone()),
                 ("measure", row.measure.to_string()),

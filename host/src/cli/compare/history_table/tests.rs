@@ -7,6 +7,8 @@ fn sparkline_marks_change_points_and_downsamples() {
     let row = Row {
         name: "load".to_owned(),
         measure: Measure::P50,
+        unit: "seconds".to_owned(),
+        is_primary: true,
         before: 1.0,
         after: 2.0,
         change: 1.0,

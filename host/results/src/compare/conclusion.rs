@@ -1,0 +1,140 @@
+//! States what a comparison or a history found. The metrics that the test measures come before its side effects.
+
+use kperf_text::count;
+
+use super::{Measure, Row, Verdict};
+
+/// Ordered from most to least relevant.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Relevance {
+    /// The latency, errors and throughput of a load or a benchmark.
+    Main,
+    /// Single request types, and resource usage.
+    Secondary,
+    /// Latencies within a server or a controller, such as those of etcd operations.
+    SideEffect,
+    Informational,
+}
+
+impl Row {
+    pub(super) fn relevance(&self) -> Relevance {
+        match self.measure {
+            _ if self.is_informational => Relevance::Informational,
+            _ if self.is_main() => Relevance::Main,
+            Measure::Mean => Relevance::SideEffect,
+            _ => Relevance::Secondary,
+        }
+    }
+
+    /// True for the metrics that the test itself measures.
+    pub fn is_main(&self) -> bool {
+        self.is_primary || self.measure == Measure::Throughput
+    }
+
+    /// Names the row in the result line, which must be short and must not quote reports.
+    fn quantity(&self) -> &'static str {
+        match self.measure {
+            Measure::OverallLatency => "overall latency",
+            Measure::P50 | Measure::P99 if !self.is_primary => "a request latency",
+            Measure::P50 => "p50 latency",
+            Measure::P99 => "p99 latency",
+            Measure::Mean => "an internal latency",
+            Measure::ErrorRatio => "error ratio",
+            Measure::Rate | Measure::Throughput => "throughput",
+            Measure::Cpu | Measure::Cores | Measure::EtcdCpu => "CPU usage",
+            Measure::Memory => "memory usage",
+            Measure::Requests => "requests per object",
+            Measure::Size => "size",
+            Measure::Value => "a component metric",
+        }
+    }
+}
+
+/// The rows that decide the result, most relevant first.
+#[derive(Debug)]
+pub struct Conclusion<'a>(Vec<&'a Row>);
+
+impl<'a> Conclusion<'a> {
+    /// Equally relevant rows keep their order.
+    pub fn from_rows(rows: impl IntoIterator<Item = &'a Row>) -> Self {
+        let mut rows = Vec::from_iter(rows.into_iter().filter(|row| !row.is_informational));
+        rows.sort_by_key(|row| (row.relevance(), !row.is_regression()));
+        Self(rows)
+    }
+
+    /// For example `improvement: overall latency 32× lower and 2 more; no regression`. `since` dates a change.
+    pub(super) fn describe(&self, since: impl Fn(&Row) -> Option<String>) -> String {
+        let mut parts = Vec::new();
+        if self.changes().next().is_some_and(|row| !row.is_main()) {
+            let is_overall = |row: &&&Row| row.measure == Measure::OverallLatency;
+            parts.extend(self.0.iter().find(is_overall).map(|row| {
+                let verdict = if row.is_inconclusive() {
+                    "inconclusive"
+                } else {
+                    "equivalent"
+                };
+                format!("{} {} ({verdict})", row.title(), row.change_text())
+            }));
+        }
+        for (is_regression, rows) in
+            run_result::group_by(self.changes(), |row| Some(row.is_regression()))
+        {
+            let [first, others @ ..] = rows.as_slice() else {
+                continue;
+            };
+            let kind = if is_regression {
+                "regression"
+            } else {
+                "improvement"
+            };
+            let since = since(first).map_or_else(String::new, |run| format!(" since {run}"));
+            let more = match others.len() {
+                0 => String::new(),
+                more => format!(" and {more} more"),
+            };
+            let (title, change) = (first.title(), describe_change(first));
+            parts.push(format!("{kind}{since}: {title} {change}{more}"));
+        }
+        if !self.changes().any(Row::is_regression) {
+            parts.push(match self.inconclusive_suffix() {
+                Some(suffix) => format!("no significant regression{suffix}"),
+                None => "no regression".to_owned(),
+            });
+        }
+        parts.join("; ")
+    }
+
+    /// The reason in the result line of a pass or a failure: `overall latency 32× lower, but 1 regression`.
+    pub fn result_reason(&self) -> String {
+        let is_headline =
+            |row: &&Row| row.is_regression() || row.relevance() < Relevance::SideEffect;
+        let suffix = self.inconclusive_suffix().unwrap_or_default();
+        let Some(first) = self.changes().find(is_headline) else {
+            return format!("no significant regression{suffix}");
+        };
+        let headline = format!("{} {}", first.quantity(), describe_change(first));
+        let separator = if first.is_regression() { ";" } else { ", but" };
+        match self.changes().filter(|row| row.is_regression()).count() {
+            0 => headline + &suffix,
+            number => format!("{headline}{separator} {}", count(number, "regression")),
+        }
+    }
+
+    fn changes(&self) -> impl Iterator<Item = &'a Row> {
+        let rows = self.0.iter().copied();
+        rows.filter(|row| row.is_regression() || row.verdict == Verdict::Improvement)
+    }
+
+    fn inconclusive_suffix(&self) -> Option<String> {
+        let inconclusive = self.0.iter().filter(|row| row.is_inconclusive()).count();
+        let total = count(self.0.len(), "metric");
+        (inconclusive > 0).then(|| format!("; {inconclusive} of {total} inconclusive"))
+    }
+}
+
+fn describe_change(row: &Row) -> String {
+    match row.verdict {
+        Verdict::Missing => "is missing".to_owned(),
+        _ => row.change_text(),
+    }
+}
