@@ -328,3 +328,19 @@ fn interrupted_benchmark_reports_or_deletes_the_objects_of_its_loads() {
     let report = fixture.kperf.json("r.json");
     assert_eq!(metric(&report, "objects_remaining")["value"], 1.0);
 }
+
+#[test]
+fn runners_do_not_report_objects_that_the_launcher_deletes() {
+    let fixture = Fixture::start();
+    let manifest =
+        json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a-$unique"}});
+    let entry = json!({"request": {"verb": "create", "manifest": manifest}});
+    let profile = json!({"version": 1, "specs": [{"total": 4, "client": 2, "requests": [entry]}]});
+    fixture.kperf.write("p.yaml", &profile.to_string());
+    let report = fixture
+        .cli()
+        .run_json("run p.yaml --namespace ns-0 --runners 2 --local");
+    assert_eq!(report["overall"]["succeeded"], 4);
+    assert_eq!(fixture.objects(MAPS).len(), 1);
+    assert_eq!(finding(&report, "cleanup/remaining"), "");
+}

@@ -258,8 +258,10 @@ impl Tracker {
         };
         let mut objects = self.gate.load_objects();
         objects.add_labelled(&collection, is_certain);
-        objects.expects_deletions |=
+        let ends_with_setup =
             !state.has_added_label && self.setup_namespace == Some(collection.namespace);
+        objects.expects_deletions |= ends_with_setup;
+        objects.may_outlive_setup |= !ends_with_setup;
         if is_certain {
             state.created_path = Some(path.to_owned());
         }

@@ -58,7 +58,10 @@ impl Run {
     ) {
         if let Some(run) = self.label_value().and(run.parse().ok()) {
             add_untracked(objects, report);
-            if !objects.labelled.is_empty() && !objects.is_deletion_requested {
+            if objects.may_outlive_setup
+                && !objects.labelled.is_empty()
+                && !objects.is_deletion_requested
+            {
                 add_created(&run, objects, report);
             }
         }

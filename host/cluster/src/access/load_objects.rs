@@ -141,6 +141,8 @@ pub struct LoadObjects {
     pub replaced: BTreeSet<String>,
     /// Whether the run itself may delete labelled objects, so that missing objects are no sign of a lost label.
     pub expects_deletions: bool,
+    /// Whether labelled objects may remain after the cleanup of the set-up's namespace.
+    pub may_outlive_setup: bool,
     /// Whether a load can send a patch, which may remove the run label.
     pub may_patch: bool,
     /// Whether a load can create objects, including those in `containers`.
