@@ -42,15 +42,17 @@ use kperf_engine::StopSignal;
 use kperf_results::{
     overall_result::ConclusionInputs,
     report_builder::{self, ExtraResults, MeasuredPhase, RunMetadata},
+    threshold::ThresholdSpec,
 };
 use kperf_runtime::Plugin;
 use serde_json::Value;
 
-use self::{host_state::Host, kperf_bench_output::Cores, result_recorder::RunInfo};
 pub use self::{
+    dry_run_preview::validate_silently,
     kperf_bench_output::KperfResult,
     virtual_nodes::{PoolPlacement, eks},
 };
+use self::{host_state::Host, kperf_bench_output::Cores, result_recorder::RunInfo};
 use crate::{
     input::document::Document,
     load_driver::required_grants,
@@ -127,6 +129,14 @@ impl Benchmark {
     }
 }
 
+pub fn check_thresholds(
+    job: &Job,
+    benchmark: &Benchmark,
+    thresholds: &[ThresholdSpec],
+) -> anyhow::Result<()> {
+    threshold_validation::PlannedBenchmark::new(&benchmark.plugin, job).check_thresholds(thresholds)
+}
+
 /// Runs the benchmark. Returns an error only if nothing was run.
 pub fn run(
     mut job: Job,
@@ -134,9 +144,7 @@ pub fn run(
     plugins: Plugins,
     live: &LiveView,
 ) -> Result<FinishedRun, ExitError> {
-    threshold_validation::PlannedBenchmark::new(&benchmark.plugin, &job)
-        .check_thresholds(&job.thresholds)
-        .or_exit(Exit::Usage)?;
+    check_thresholds(&job, &benchmark, &job.thresholds).or_exit(Exit::Usage)?;
     grant_preflight::check(&job, &benchmark, live)?;
     let stop = StopSignal::new();
     signals::install(&stop);
@@ -199,7 +207,7 @@ pub fn run(
         report.environment.entry(key).or_insert(value);
     }
     run.job.thresholds = thresholds.run_specs();
-    thresholds.add_distributions(&mut report, &phases, &run.job.thresholds);
+    thresholds.add_distributions(&mut report, &phases, &run.job.thresholds_and_measured());
     thresholds.add_results(&mut report);
     run.add_observation(&mut report, &host.loads.classes);
     if benchmark

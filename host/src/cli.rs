@@ -27,6 +27,7 @@ pub mod common_flags;
 pub mod compare;
 pub mod completions_and_man;
 pub mod data_command;
+mod experiment_flags;
 mod flag_hints;
 pub mod grant_flags;
 pub mod help;
@@ -172,7 +173,7 @@ pub fn dispatch(cli: Cli) -> Result<Exit, ExitError> {
     crate::terminal::slow_step::init(cli.plain);
     let live = LiveView::new(cli.plain);
     match cli.command {
-        Command::Run(args) => run::run(*args, live),
+        Command::Run(args) => run::run(&args, live),
         Command::Search(args) => capacity_search::run(&args, live),
         Command::Bench(args) => bench::run(&args, live),
         Command::Runner { command } => kperf_runner_command::run(command, live),

@@ -1,5 +1,252 @@
 //! Experiments: runs every variant of a test repeatedly, and tabulates the reports.
+//!
+//! ```text
+//! file and flags → variants → validation → for each run: before, ready, ordinary run, after → table of the stored reports
+//! ```
+//!
+//! A *factor* is a varied name, a *level* one of its values, and a *variant* one combination of levels.
 
+mod commands;
+mod execution;
+mod inputs;
 pub mod journal;
+mod provenance;
+mod readiness;
+mod results_directory;
 pub mod schedule;
 pub mod tabulation;
+mod time_estimate;
+mod validation;
+mod variants;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use kperf_report::Outcome;
+use kperf_results::threshold::ThresholdSpec;
+
+use self::{
+    execution::Execution,
+    journal::{Factor, TableOptions},
+    provenance::Redactor,
+    variants::Variant,
+};
+use crate::{
+    input::{
+        common_keys::experiment::{self, ExperimentFile, ExperimentSpec},
+        format_detection,
+        overrides::Overrides,
+    },
+    output::{
+        live_progress::LiveView,
+        run_exporters::{ExportTarget, Exporters, check_table_support},
+    },
+    plan::{Mode, Outline, RunRequest},
+    process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
+    run,
+};
+
+const DEFAULT_COMMAND_TIMEOUT: Duration = Duration::from_secs(600);
+
+/// The command that starts an experiment. Flags have their long names, without dashes in front.
+pub trait Invocation {
+    /// Returns the request of the command line, with other values for these flags.
+    fn request(&self, flags: &[(&str, String)]) -> Result<RunRequest, ExitError>;
+
+    /// Returns the flags and arguments on the command line, with their values.
+    fn given_flags(&self) -> BTreeMap<String, Vec<String>>;
+}
+
+/// The experiment flags of a command.
+#[derive(Debug, Default, PartialEq)]
+pub struct ExperimentRequest {
+    /// Overrides the file's experiment.
+    pub spec: ExperimentSpec,
+    pub table: TableOptions,
+    /// A separate file with the key `experiment`.
+    pub file: Option<PathBuf>,
+    pub directory: Option<PathBuf>,
+    pub resumes: bool,
+}
+
+pub struct Experiment<'a> {
+    invocation: &'a dyn Invocation,
+    /// The request without the settings of a variant.
+    base: &'a RunRequest,
+    options: ExperimentRequest,
+    outline: Outline,
+    factors: Vec<Factor>,
+    variants: Vec<Variant>,
+    /// The programs of all commands.
+    programs: BTreeSet<String>,
+    repeat: usize,
+    command_timeout: Duration,
+    table: TableOptions,
+    columns: Vec<ThresholdSpec>,
+    redactor: Redactor,
+}
+
+impl<'a> Experiment<'a> {
+    /// Returns `None` for an ordinary run.
+    pub fn detect(
+        invocation: &'a dyn Invocation,
+        base: &'a RunRequest,
+        options: ExperimentRequest,
+    ) -> Result<Option<Self>, ExitError> {
+        let is_explicit = options != ExperimentRequest::default();
+        let path = base.input.file();
+        let may_have_key =
+            |path: &Path| path.is_file() && format_detection::mentions(path, experiment::KEY);
+        if !is_explicit && !path.is_some_and(may_have_key) {
+            return Ok(None);
+        }
+        if let Some(pipe) = path.filter(|path| path.exists() && !path.is_file()) {
+            bail_usage!(
+                "{} is not a regular file; an experiment reads its file for each run",
+                pipe.display()
+            );
+        }
+        let outline = Outline::new(base)?;
+        let mut file = read_files(base, &outline, &options).or_exit(Exit::Usage)?;
+        let Some(mut spec) = file
+            .spec
+            .take()
+            .or_else(|| is_explicit.then(ExperimentSpec::default))
+        else {
+            return Ok(None);
+        };
+        if outline.is_several_runs {
+            bail_usage!(
+                "an experiment has one input file, and cannot run a suite; start one experiment for each file"
+            );
+        }
+        let given = invocation.given_flags();
+        variants::apply_flags(&mut spec, &options.spec, &given).or_exit(Exit::Usage)?;
+        let redactor = Redactor::new(&file);
+        let (factors, variants) =
+            variants::expand(&spec, &file.variables, &outline, &redactor).or_exit(Exit::Usage)?;
+        let table = options.table.clone().or(TableOptions {
+            columns: spec.columns,
+            baseline: spec.baseline,
+            tolerances: spec.tolerances,
+            fail_on_inconclusive: false,
+        });
+        Ok(Some(Self {
+            columns: tabulation::validate(&table, &factors)?,
+            programs: variants
+                .iter()
+                .flat_map(Variant::commands)
+                .map(|command| command.program().to_owned())
+                .collect(),
+            repeat: spec.repeat.unwrap_or(1),
+            command_timeout: spec.command_timeout.unwrap_or(DEFAULT_COMMAND_TIMEOUT),
+            invocation,
+            base,
+            options,
+            outline,
+            factors,
+            variants,
+            table,
+            redactor,
+        }))
+    }
+
+    /// Such as `6 variants, 5 repetitions, 30 runs`.
+    pub fn describe(&self) -> String {
+        let variants = self.variants.len();
+        let counts = [
+            (variants, "variant"),
+            (self.repeat, "repetition"),
+            (variants * self.repeat, "run"),
+        ];
+        counts
+            .map(|(count, noun)| kperf_text::count(count, noun))
+            .join(", ")
+    }
+
+    /// Validates every variant, and then previews or executes the runs.
+    pub fn run(&self, live: &LiveView) -> Result<Exit, ExitError> {
+        let outputs = self.base.outputs.prepare(&mut self.base.new_plugins()?)?;
+        outputs.iter().try_for_each(ExportTarget::check)?;
+        check_table_support(&outputs)?;
+        let validated = self.validate(&mut |warning| live.warn(warning))?;
+        if self.base.mode == Mode::Preview {
+            return self.preview(&validated, live);
+        }
+        let mut execution = Execution::open(self, validated, live)?;
+        let stopped = execution.run_all().err();
+        let directory = execution.directory();
+        if let Some(error) = &stopped {
+            live.print_message(&format!("error: {error}"));
+        }
+        live.print_message(&format!("the reports are in {}", directory.display()));
+        if execution.is_unfinished() {
+            live.print_message("to finish the experiment, repeat the command with --resume");
+        }
+        self.export_table(directory, stopped, outputs)
+    }
+
+    fn export_table(
+        &self,
+        directory: &Path,
+        stopped: Option<ExitError>,
+        outputs: Vec<ExportTarget>,
+    ) -> Result<Exit, ExitError> {
+        let mut report = match tabulation::tabulate(&[directory.to_owned()], &[], &self.table) {
+            Ok(report) => report,
+            Err(error) => {
+                return Err(stopped
+                    .map_or(Exit::Failure, |stopped| stopped.exit)
+                    .with_error(error.error));
+            }
+        };
+        report.labels.extend(self.base.labels.iter().cloned());
+        let mut exit = report.answer.outcome().map_or(Exit::Failure, Exit::from);
+        if let Some(error) = stopped {
+            let outcome = match error.exit {
+                Exit::Interrupted => Outcome::Interrupted,
+                Exit::Leftovers => Outcome::Leftovers,
+                _ => Outcome::Incomplete,
+            };
+            report.answer.outcome = outcome.to_string();
+            report.answer.message = execution::summarise(&error);
+            exit = outcome.into();
+        }
+        let exporters = Exporters::start(outputs, &report.run_id)?;
+        let on_stderr = exporters.uses_stdout();
+        Ok(run::print_and_export(report, exit, exporters, on_stderr))
+    }
+}
+
+fn read_files(
+    base: &RunRequest,
+    outline: &Outline,
+    options: &ExperimentRequest,
+) -> anyhow::Result<ExperimentFile> {
+    let mut file = match base.input.file().filter(|_| outline.has_common_keys) {
+        Some(path) => {
+            ExperimentFile::read(path, &base.parameters.to_overrides()?, base.load.lenient)?
+        }
+        None => ExperimentFile::default(),
+    };
+    if let Some(path) = &options.file {
+        let separate = ExperimentFile::read(path, &Overrides::default(), false)?;
+        let keys = separate.written.as_mapping().map_or(0, |keys| keys.len());
+        anyhow::ensure!(
+            separate.spec.is_some() && keys == 1,
+            "{}: the file must have only the key `experiment`",
+            kperf_text::flag("--experiment", path.display())
+        );
+        file.spec = separate.spec;
+        let mut keys = file.written.as_mapping().cloned().unwrap_or_default();
+        keys.insert(
+            experiment::KEY.into(),
+            separate.written[experiment::KEY].clone(),
+        );
+        file.written = keys.into();
+    }
+    Ok(file)
+}

@@ -12,6 +12,7 @@ pub mod generator_config;
 mod input_file;
 mod load;
 mod multiple_runs;
+mod outline;
 mod request;
 mod runner_groups;
 mod search;
@@ -22,12 +23,14 @@ use std::sync::Arc;
 
 use anyhow::Context as _;
 use kperf_cluster::{access::authorization_gate::Access, observe::ComponentSpec};
+use kperf_results::threshold::ThresholdSpec;
 use kperf_runtime::{Plugin, World};
 
 use self::input_file::{PluginInput, Source};
 pub use self::{
     benchmark::declared_grants,
     load::Load,
+    outline::Outline,
     request::{Input, LoadOptions, RunRequest, TargetRequest},
     runner_groups::GroupRequest,
     search::SearchOptions,
@@ -59,6 +62,13 @@ pub fn run(request: &RunRequest, live: LiveView) -> Result<Exit, ExitError> {
     }
 }
 
+/// Resolves a request for one run.
+pub fn resolve(request: &RunRequest, warn: &mut dyn FnMut(Warning)) -> Result<RunPlan, ExitError> {
+    let mut resolver = Resolver::new(request, request.new_plugins()?, warn);
+    let kind = resolver.detect_input()?;
+    resolver.resolve(kind)
+}
+
 /// A validated run.
 pub struct RunPlan {
     pub job: Job,
@@ -73,6 +83,25 @@ pub enum Workload {
 }
 
 impl RunPlan {
+    /// Makes the remaining checks that need no cluster, and rejects columns that the run cannot measure. Returns the
+    /// planned duration in seconds, as far as it does not depend on the target.
+    pub fn check(
+        self,
+        columns: &[ThresholdSpec],
+        warn: &mut dyn FnMut(Warning),
+    ) -> Result<f64, ExitError> {
+        match self.workload {
+            Workload::Load(load) => load.check(self.job, columns),
+            Workload::Benchmark(benchmark) => {
+                crate::benchmark::check_thresholds(&self.job, &benchmark, columns)
+                    .or_exit(Exit::Usage)?;
+                crate::benchmark::validate_silently(self.job, &benchmark, &mut |message| {
+                    warn(Warning::General(message))
+                })
+            }
+        }
+    }
+
     /// Goes as far as the [`Mode`] of the request.
     pub fn run(self, live: LiveView) -> Result<Exit, ExitError> {
         match self.workload {
@@ -115,6 +144,9 @@ impl<'a> Resolver<'a> {
 
     /// `kind` is the format of the request's file, if it has [`Input::Files`].
     pub fn resolve(mut self, kind: Option<FileKind>) -> Result<RunPlan, ExitError> {
+        if let Some(options) = &self.request.search {
+            return self.search(options);
+        }
         let input = match self.source(kind)? {
             Source::Profile(path) => {
                 let profile = self.read_profile(&path)?;
@@ -187,6 +219,13 @@ impl<'a> Resolver<'a> {
         mut setup: Setup,
     ) -> Result<Job, ExitError> {
         let request = self.request;
+        if common.has_experiment && !request.is_in_experiment {
+            let problem = common.problem("experiment", "an experiment needs `run`, `search` or `bench` with one regular file; for a distributed load, use a profile and --runners");
+            if !request.load.lenient {
+                bail_usage!("{problem}");
+            }
+            (self.warn)(Warning::AtKey(problem));
+        }
         let mut access = Access::for_user_profile([&common.grants[..], &request.grants].concat());
         access.policy.enforces_baseline = request.enforces_baseline;
         setup.set_seed(request.seed)?;

@@ -22,6 +22,7 @@ pub mod file_access;
 pub mod installed;
 pub mod lockfile;
 pub(crate) mod oci_registry;
+pub mod opened_files;
 mod path_suggestions;
 pub mod plugin_index;
 pub mod shorthands;
@@ -285,6 +286,7 @@ fn resolve_local(name: &str) -> anyhow::Result<ResolvedComponent> {
     let path = Path::new(name);
     let is_path = name.contains('/');
     if (is_path || name.ends_with(".wasm")) && path.is_file() {
+        opened_files::record(path);
         let max_bytes = Limits::default().component_bytes;
         let bytes = path
             .canonicalize()

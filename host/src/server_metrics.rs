@@ -60,7 +60,7 @@ pub enum ServerMetrics {
 
 impl ServerMetrics {
     /// Adds scrapes during the run if a threshold needs them.
-    fn for_thresholds(self, thresholds: &[ThresholdSpec]) -> Self {
+    pub(crate) fn for_thresholds(self, thresholds: &[ThresholdSpec]) -> Self {
         let needs_samples = thresholds.iter().any(ThresholdSpec::needs_server_samples);
         match self {
             // Rates over shorter intervals would be noisy.

@@ -5,7 +5,7 @@
 
 mod run_kind;
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use self::run_kind::{Kind, Outcome, Test};
 
@@ -38,6 +38,45 @@ const SETUP: Feature = Feature {
             && created
                 .iter()
                 .all(|event| event["requestObject"]["data"] == expected)
+    },
+};
+
+/// Detached runner groups have no process that could start the next run.
+const EXPERIMENT: Feature = Feature {
+    name: "experiment",
+    except: &[],
+    configure: |test| {
+        (SETUP.configure)(test);
+        test.flags.retain(|flag| !flag.contains("copies"));
+        test.seconds = 1;
+        test.file["experiment"] = json!({"vary": {"copies": [1, 2]}});
+        match test.kind {
+            Kind::Search => {}
+            Kind::Operator => test.flags.push("--column=create_to_ready p50"),
+            _ => test.flags.push(r#"--column=response{load="reads"} p50"#),
+        }
+    },
+    has_effect: |run| {
+        if run.kind == Kind::RunnerGroup {
+            return run.is_rejected("use a profile and --runners");
+        }
+        let rows = run.report["experiment"]["rows"]
+            .as_array()
+            .cloned()
+            .unwrap_or_default();
+        // A busy machine may invalidate a run.
+        let is_measured = |row: &Value| {
+            row["runs"][0]["status"] == "invalid"
+                || row["cells"]
+                    .as_object()
+                    .unwrap()
+                    .values()
+                    .any(|cell| cell["estimate"].as_f64() > Some(0.02))
+        };
+        (SETUP.has_effect)(run)
+            && run.remaining_config_maps == 0
+            && rows.len() == 2
+            && rows.iter().all(is_measured)
     },
 };
 
@@ -245,6 +284,11 @@ macro_rules! test_kinds {
             #[test]
             fn slow_server_fails_the_slo_preset() {
                 check(Kind::$kind, &[SLO_PRESET]);
+            }
+
+            #[test]
+            fn experiment_runs_each_variant() {
+                check(Kind::$kind, &[EXPERIMENT]);
             }
 
             #[test]

@@ -103,7 +103,7 @@ impl Cluster {
     }
 
     /// Sends a GET request for a raw path, without retries, and accepts any content type.
-    pub(crate) async fn get_path(&self, path: &str, max_bytes: usize) -> Result<Bytes, ApiFailure> {
+    pub async fn get_path(&self, path: &str, max_bytes: usize) -> Result<Bytes, ApiFailure> {
         let request = PreparedRequest::for_path(path).with_accept("application/json, */*");
         Ok(self.transport.send_once(&request, max_bytes).await?.1)
     }

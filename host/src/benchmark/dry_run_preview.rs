@@ -30,14 +30,14 @@ use crate::{
     load_driver::{
         dry_run_preview::{self, Coverage, Preview, countdown},
         kind_discovery::{self, UnknownKind},
-        phases::PreparedPhase,
+        phases::{PreparedPhase, planned_seconds},
         setup::Setup,
     },
     output::live_progress::LiveView,
     plugins::Plugins,
     process::{
         blocking_runtime::BlockingRuntime,
-        exit_code::{Exit, ExitError, OrExit as _},
+        exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     },
     run::{
         Run,
@@ -61,6 +61,8 @@ pub(super) struct Declarations {
     loads: Vec<(String, Vec<PreparedPhase>)>,
     /// Whether the plugin passed a silent dry run.
     has_passed: bool,
+    /// The error of a plugin that rejected its configuration in a silent dry run.
+    config_error: Option<String>,
 }
 
 impl Host {
@@ -137,6 +139,37 @@ pub(super) fn prepare(
         countdown::confirm(&target, &intents, stop)?;
     }
     Ok((target, None))
+}
+
+/// Makes the checks of a dry run on the simulator. Returns the planned seconds of the longest load.
+pub fn validate_silently(
+    mut job: Job,
+    benchmark: &Benchmark,
+    warn: &mut dyn FnMut(String),
+) -> Result<f64, ExitError> {
+    let live = &LiveView::silent();
+    super::check_thresholds(&job, benchmark, &job.thresholds).or_exit(Exit::Usage)?;
+    super::grant_preflight::check(&job, benchmark, live)?;
+    job.target = TargetChoice::Sim(Box::default()).with_simulator_addons();
+    let target = target::resolve(&job.target)?;
+    let declared = silent_dry_run(&job, benchmark, &target, &StopSignal::new(), live)?;
+    if let Some(error) = declared.config_error {
+        bail_usage!("{error}");
+    }
+    // The benchmark may need objects that only the real target has.
+    for caveat in declared
+        .intents
+        .caveats()
+        .iter()
+        .filter(|_| !declared.has_passed)
+    {
+        warn(format!("on the simulator, {caveat}"));
+    }
+    Ok(declared
+        .loads
+        .iter()
+        .map(|(_, phases)| planned_seconds(phases))
+        .fold(0.0, f64::max))
 }
 
 /// The part of a dry run that concerns the cluster.
@@ -277,7 +310,11 @@ fn silent_dry_run(
     };
     let (plugin, config) = (Arc::clone(&benchmark.plugin), benchmark.config.clone());
     let dry_run_benchmark = Benchmark {
-        mode: Mode::Preview,
+        mode: if benchmark.is_dry_run() {
+            benchmark.mode
+        } else {
+            Mode::Preview
+        },
         allowed_programs: benchmark.allowed_programs.clone(),
         allowed_urls: benchmark.allowed_urls.clone(),
         allowed_tokens: benchmark.allowed_tokens.clone(),
@@ -332,6 +369,9 @@ fn silent_dry_run(
     };
     let mut declared = host.take_declared();
     declared.has_passed = outcome.is_pass();
+    if let (PluginOutcome::Failed(error), true) = (&outcome, outcome.is_invalid_config()) {
+        declared.config_error = Some(plugin_execution::describe_error(error, benchmark));
+    }
     if let Some(reason) = reason {
         let reason = format!("the preview is incomplete: {reason}");
         declared.intents.add_failure(reason);

@@ -121,6 +121,13 @@ fn config_location(error: &PluginError, benchmark: &Benchmark) -> Option<String>
     Some(format!("{}:{line}:{column}", problem.file?.display()))
 }
 
+pub(super) fn describe_error(error: &PluginError, benchmark: &Benchmark) -> String {
+    match config_location(error, benchmark) {
+        Some(location) => format!("{location}: {error}"),
+        None => error.to_string(),
+    }
+}
+
 impl PluginOutcome {
     /// Pods that cannot start fail the benchmark, as the timeout of its wait would. They are not a plugin error.
     fn from_error(error: PluginError) -> Self {
@@ -179,10 +186,7 @@ impl PluginOutcome {
                 EndReason::Completed
             }
             Self::Failed(error) => {
-                let message = match config_location(error, &host.benchmark) {
-                    Some(location) => format!("{location}: {error}"),
-                    None => error.to_string(),
-                };
+                let message = describe_error(error, &host.benchmark);
                 let details = error.details();
                 let code = format!("plugin/{}", details.code);
                 add_finding(Severity::Error, &code, message.clone());

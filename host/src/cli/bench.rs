@@ -20,12 +20,15 @@ pub use crate::plugins::catalog::scenarios;
 use crate::{
     benchmark::{KperfResult, PoolPlacement},
     cli::{
-        EngineArgs, LoadArgs, node_affinity_flags,
+        EngineArgs, LoadArgs,
+        experiment_flags::{CommandLine, ExperimentArgs},
+        node_affinity_flags,
         run_flags::{AllowArgs, CommonArgs},
     },
+    experiment::Experiment,
     input::overrides::Override,
     output::{live_progress::LiveView, run_exporters::ExportTarget, sink::Destination},
-    plan::{Input, Resolver, Warning, Workload},
+    plan::{Input, Resolver, RunRequest, Warning, Workload},
     plugins::{Plugins, shorthands, suggest_only},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
 };
@@ -56,19 +59,30 @@ pub fn run(args: &BenchArgs, live: LiveView) -> Result<Exit, ExitError> {
     for flag in schema_flags::ignored_flags(&matches) {
         live.warn(format_args!("--{flag} has no effect on {name}"));
     }
-    let flags = BenchFlags::from_arg_matches(&matches).or_exit(Exit::Usage)?;
+    let mut flags = BenchFlags::from_arg_matches(&matches).or_exit(Exit::Usage)?;
+    flags.common.target.treat_empty_kubeconfig_as_in_cluster();
     let overrides = schema_flags::to_overrides(&manifest.config_schema, &matches);
-    run_scenario(name, flags, overrides, plugins, live)
+    let request = to_request(name, &flags, &overrides)?;
+    let command_line = CommandLine {
+        args: &flags,
+        target: |flags| &flags.common.target,
+        to_request: &|flags| to_request(name, flags, &overrides),
+        matches: Some((&command, &matches)),
+    };
+    match Experiment::detect(&command_line, &request, flags.experiment.to_request())? {
+        Some(_) if flags.result.is_some() => bail_usage!(
+            "--result holds the result of one run; export the table of an experiment with --output"
+        ),
+        Some(experiment) => experiment.run(&live),
+        None => run_scenario(request.clone(), &flags, plugins, live),
+    }
 }
 
-fn run_scenario(
+fn to_request(
     name: &str,
-    mut flags: BenchFlags,
-    overrides: Vec<Override>,
-    plugins: Plugins,
-    live: LiveView,
-) -> Result<Exit, ExitError> {
-    flags.common.target.treat_empty_kubeconfig_as_in_cluster();
+    flags: &BenchFlags,
+    overrides: &[Override],
+) -> Result<RunRequest, ExitError> {
     let input = Input::Plugin {
         name: name.to_owned(),
         config: flags.config.clone(),
@@ -79,21 +93,30 @@ fn run_scenario(
         &EngineArgs::defaults(flags.seed)?,
     )?;
     flags.allow.add_to(&mut request);
-    request.parameters.sets.0.extend(overrides);
+    request.parameters.sets.0.extend_from_slice(overrides);
+    request.pools = PoolPlacement {
+        affinity: node_affinity_flags::to_map(&flags.vc_affinity),
+        kwok_image: flags.kwok_image.clone(),
+        timeout: flags.nodes_timeout,
+        eks: flags.eks,
+    };
+    Ok(request)
+}
+
+fn run_scenario(
+    mut request: RunRequest,
+    flags: &BenchFlags,
+    plugins: Plugins,
+    live: LiveView,
+) -> Result<Exit, ExitError> {
     // kperf's result format lists every error.
     request.engine.failures = true;
     let warn = &mut |warning: Warning| live.warn(warning);
     let mut plan = Resolver::new(&request, plugins, warn).resolve(None)?;
     if let Workload::Benchmark(benchmark) = &mut plan.workload {
-        let result = prepare_kperf_result(&flags, &plan.job.outputs, &mut plan.plugins)?;
+        let result = prepare_kperf_result(flags, &plan.job.outputs, &mut plan.plugins)?;
         plan.job.summary_on_stderr = result.destination.is_stdout();
         benchmark.kperf = Some(result);
-        benchmark.pools = PoolPlacement {
-            affinity: node_affinity_flags::to_map(&flags.vc_affinity),
-            kwok_image: flags.kwok_image,
-            timeout: flags.nodes_timeout,
-            eks: flags.eks,
-        };
     }
     plan.run(live)
 }
@@ -155,6 +178,8 @@ pub struct BenchFlags {
         hide_short_help = true
     )]
     pub seed: Option<u64>,
+    #[command(flatten)]
+    pub experiment: ExperimentArgs,
 }
 
 fn prepare_kperf_result(

@@ -4,39 +4,52 @@ use std::{path::PathBuf, time::Duration};
 
 use clap::{Arg, Args};
 
-use super::{misplaced_arguments, run_flags::LoadRunArgs};
+use super::{
+    experiment_flags::{CommandLine, ExperimentArgs},
+    misplaced_arguments,
+    run_flags::{AllowArgs, LoadRunArgs},
+};
 use crate::{
     input::units::{parse_percent, parse_rate},
     output::live_progress::LiveView,
-    plan::{Resolver, SearchOptions, Warning},
+    plan::{RunRequest, SearchOptions},
     process::exit_code::{Exit, ExitError},
 };
 
 pub fn run(args: &SearchArgs, live: LiveView) -> Result<Exit, ExitError> {
+    let command_line = CommandLine {
+        args,
+        target: |args| &args.run.common.target,
+        to_request: &to_request,
+        matches: None,
+    };
+    command_line.run(&args.experiment, live)
+}
+
+fn to_request(args: &SearchArgs) -> Result<RunRequest, ExitError> {
     let input = misplaced_arguments::to_input(
         "search",
         args.file.as_slice(),
         args.plugin.clone(),
         args.config.clone(),
     )?;
-    let request = args.run.to_request(input)?;
-    let options = SearchOptions {
+    let mut request = args.run.to_request(input)?;
+    args.allow.add_to(&mut request);
+    request.search = Some(SearchOptions {
         from: args.from,
         to: args.to,
         precision_percent: args.precision,
         step: args.step,
         grow: args.grow.clone(),
         condition: args.condition.clone(),
-    };
-    let warn = &mut |warning: Warning| live.warn(warning);
-    let plan = Resolver::new(&request, request.new_plugins()?, warn).search(&options)?;
-    plan.run(live)
+    });
+    Ok(request)
 }
 
 /// Describes the shared flags that have a special meaning in a search, and hides those that a search rejects.
 fn adapt_shared_flag(arg: Arg) -> Arg {
     let (summary, details) = match arg.get_id().as_str() {
-        "total" | "duration" | "live" => return arg.hide(true),
+        "total" | "duration" | "live" | "allow_url" => return arg.hide(true),
         "runners" => return arg.default_value("1"),
         "thresholds" => (
             "Threshold that each step must pass, as for `run`",
@@ -55,7 +68,7 @@ fn adapt_shared_flag(arg: Arg) -> Arg {
         .help_heading("Search")
 }
 
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Args)]
 #[command(mut_args(adapt_shared_flag))]
 #[command(after_long_help = "\
 The rate (with --grow, the number of objects, nodes or watchers) doubles while all thresholds pass, and the search \
@@ -144,4 +157,8 @@ pub struct SearchArgs {
     pub config: Option<PathBuf>,
     #[command(flatten)]
     pub run: LoadRunArgs,
+    #[command(flatten)]
+    pub allow: AllowArgs,
+    #[command(flatten)]
+    pub experiment: ExperimentArgs,
 }

@@ -7,6 +7,7 @@ use kperf_formats::status_pattern::StatusPattern;
 use serde_json::Value;
 
 use super::{
+    experiment_flags::{CommandLine, ExperimentArgs},
     misplaced_arguments,
     run_flags::{AllowArgs, LoadRunArgs},
     user_selection_flags::{UserSelectionArgs, parse_user_factor},
@@ -14,11 +15,22 @@ use super::{
 use crate::{
     input::{overrides::Override, units::parse_factor},
     output::live_progress::LiveView,
-    plan::{self, Input},
+    plan::{Input, RunRequest},
     process::exit_code::{Exit, ExitError},
 };
 
-pub fn run(args: RunArgs, live: LiveView) -> Result<Exit, ExitError> {
+pub fn run(args: &RunArgs, live: LiveView) -> Result<Exit, ExitError> {
+    let command_line = CommandLine {
+        args,
+        target: |args| &args.run.common.target,
+        to_request: &to_request,
+        matches: None,
+    };
+    command_line.run(&args.experiment, live)
+}
+
+fn to_request(args: &RunArgs) -> Result<RunRequest, ExitError> {
+    let args = args.clone();
     let input = match args.profile {
         Some(path) => Input::Profile(path),
         None => misplaced_arguments::to_input("run", &args.inputs, args.plugin, args.config)?,
@@ -39,7 +51,7 @@ pub fn run(args: RunArgs, live: LiveView) -> Result<Exit, ExitError> {
             .0
             .push(Override::addition("scale_users", factors, "--scale-user"));
     }
-    plan::run(&request, live)
+    Ok(request)
 }
 
 #[derive(Clone, Debug, Args)]
@@ -52,6 +64,9 @@ pub fn run(args: RunArgs, live: LiveView) -> Result<Exit, ExitError> {
   # Load the current kubectl context, and write reports
   kperf-host run examples/profiles/quick-start.yaml --output json=report.json \\
     --output html=report.html
+  # Compare two variants in an experiment
+  kperf-host run --plugin stale_get --set name=node-1 --sim --total 100 \\
+    --vary client=1,4 --repeat 3
   # Replay an audit log at twice its speed
   kperf-host run examples/audit-logs/audit.log --speed 2 --sim
   # Replay an audit log with three times the requests of one user
@@ -150,4 +165,6 @@ pub struct RunArgs {
     pub run: LoadRunArgs,
     #[command(flatten)]
     pub allow: AllowArgs,
+    #[command(flatten)]
+    pub experiment: ExperimentArgs,
 }

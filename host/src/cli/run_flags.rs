@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use clap::{Args, Command};
+use clap::{Args, Command, Id, builder::Resettable};
 
 use super::{
     EngineArgs, LoadArgs, TargetArgs,
@@ -15,6 +15,7 @@ use super::{
     server_metrics_flags::ServerArgs,
 };
 use crate::{
+    benchmark::PoolPlacement,
     plan::{Input, LoadOptions, Mode, RunRequest, TargetRequest},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
 };
@@ -74,6 +75,8 @@ impl CommonArgs {
                 choice: self.target.choice().map_err(|error| format!("{error:#}")),
                 is_explicit: self.target.is_explicit(),
             },
+            search: None,
+            is_in_experiment: false,
             namespace: None,
             load: LoadOptions {
                 spec: load.to_spec(),
@@ -87,6 +90,7 @@ impl CommonArgs {
             thresholds: self.thresholds.parse()?,
             placement: self.placement.placement(&self.target)?,
             runners: None,
+            pools: PoolPlacement::default(),
             server: self.server.scrape_schedule()?,
             observe: self.server.observe.clone(),
             allowed_tokens: self.server.allow_token.clone(),
@@ -159,7 +163,7 @@ impl LoadRunArgs {
 
 #[derive(Clone, Debug, Args)]
 pub struct AllowArgs {
-    /// Local program that the benchmark may run (kube-burner hooks), named as in the benchmark's files. Repeatable.
+    /// Local program that a file may run (`before`, `after`, kube-burner hooks), named as in the file. Repeatable.
     #[arg(
         long,
         value_name = "PROGRAM",
@@ -187,6 +191,8 @@ impl AllowArgs {
 /// Returns the defaults of a flag group, for a command that does not have the flags.
 pub(super) fn defaults<T: Args>() -> Result<T, ExitError> {
     T::augment_args(Command::new("defaults"))
+        // A flag may conflict with a flag of another group.
+        .mut_args(|arg| arg.conflicts_with(Resettable::<Id>::Reset))
         .try_get_matches_from(["defaults"])
         .and_then(|matches| T::from_arg_matches(&matches))
         .or_exit(Exit::Failure)

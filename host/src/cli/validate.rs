@@ -1,16 +1,18 @@
 //! `kperf-host validate`: validates files without a cluster. The file format is detected automatically.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 
 use super::{
-    LoadArgs,
     common_flags::ParameterArgs,
+    experiment_flags::CommandLine,
     plugin::{Format, print_json},
-    run_flags::{CommonArgs, defaults},
+    run_flags::{LoadRunArgs, defaults},
 };
 use crate::{
+    experiment::{Experiment, ExperimentRequest},
+    input::format_detection::detect_file_kind,
     output::live_progress::LiveView,
     plan::{
         Input, Mode,
@@ -23,23 +25,11 @@ pub fn run(args: &ValidateArgs, live: &LiveView) -> Result<Exit, ExitError> {
     if args.show && args.output == Format::Json {
         bail_usage!("--show and --output json both write to standard output; use only one of them");
     }
-    let common = CommonArgs {
-        parameters: args.parameters.clone(),
-        ..defaults()?
-    };
-    let input = Input::Files {
-        paths: args.files.clone(),
-        plugin: None,
-    };
-    let mut request = common.to_request(input, &LoadArgs::default(), &defaults()?)?;
-    request.mode = Mode::Validate;
-    request.load.lenient = args.lenient;
-    request.summary_on_stderr = args.output == Format::Json;
     let mut results = Vec::with_capacity(args.files.len());
     let mut exit = Ok(Exit::Success);
     for file in &args.files {
         let mut result = FileResult::new(file);
-        let outcome = validate(file, &request, args.show, &mut result, live);
+        let outcome = validate_file(file, args, &mut result, live);
         results.push(result.finish(&outcome));
         match outcome {
             Ok(description) => {
@@ -57,6 +47,46 @@ pub fn run(args: &ValidateArgs, live: &LiveView) -> Result<Exit, ExitError> {
         print_json(&serde_json::to_value(results).or_exit(Exit::Failure)?)?;
     }
     exit
+}
+
+fn validate_file(
+    file: &Path,
+    args: &ValidateArgs,
+    result: &mut FileResult,
+    live: &LiveView,
+) -> Result<String, ExitError> {
+    let mut flags: LoadRunArgs = defaults()?;
+    flags.common.parameters = args.parameters.clone();
+    let to_request = |flags: &LoadRunArgs| {
+        let input = Input::Files {
+            paths: vec![file.to_owned()],
+            plugin: None,
+        };
+        let mut request = flags.common.to_request(input, &flags.load, &flags.engine)?;
+        request.mode = Mode::Validate;
+        request.load.lenient = args.lenient;
+        request.summary_on_stderr = args.output == Format::Json;
+        Ok(request)
+    };
+    let request = to_request(&flags)?;
+    let command_line = CommandLine {
+        args: &flags,
+        target: |flags| &flags.common.target,
+        to_request: &to_request,
+        matches: None,
+    };
+    let kind = detect_file_kind(file).or_exit(Exit::Usage)?;
+    result.set_kind(&kind);
+    let Some(experiment) =
+        Experiment::detect(&command_line, &request, ExperimentRequest::default())?
+    else {
+        return validate(file, kind, &request, args.show, result, live);
+    };
+    if args.show {
+        live.warn("--show prints the profile of a single run; add --set experiment=null");
+    }
+    experiment.validate(&mut |warning| result.warn(warning, live))?;
+    Ok(format!("an experiment with {}", experiment.describe()))
 }
 
 #[derive(Debug, Args)]

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 pub const SCHEMA: &str = "kperf-host/experiment/v1";
 /// Commands that read all reports of a directory ignore this extension.
-const FILE_NAME: &str = "experiment.jsonl";
+pub const FILE_NAME: &str = "experiment.jsonl";
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Header {
@@ -41,7 +41,7 @@ pub struct Factor {
 }
 
 /// The settings of a table, as written.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct TableOptions {
     pub columns: Vec<String>,
     /// `NAME=VALUE`.
@@ -82,6 +82,14 @@ pub struct RunState {
     pub pending_cleanup: Option<String>,
     /// Whether the `after` commands have yet to succeed.
     pub pending_after: bool,
+    /// The current context at the time of the change, if the runs use it.
+    pub context: Option<String>,
+}
+
+impl RunState {
+    pub fn has_report(&self) -> bool {
+        self.end.as_ref().is_some_and(|end| end.error.is_none())
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -96,6 +104,8 @@ pub struct Progress {
     pub header: Header,
     /// One state for each of the header's runs.
     pub states: Vec<RunState>,
+    /// The context of the last line.
+    pub context: Option<String>,
     /// The length without a partly written last line.
     complete_bytes: usize,
 }
@@ -129,8 +139,10 @@ impl Progress {
             "the list of runs is corrupt"
         );
         let mut states = vec![RunState::default(); header.runs.len()];
+        let mut context = None;
         for line in lines {
             let (index, state): (usize, RunState) = serde_json::from_slice(line)?;
+            context.clone_from(&state.context);
             *states
                 .get_mut(index)
                 .context("a line refers to an unknown run")? = state;
@@ -138,6 +150,7 @@ impl Progress {
         Ok(Some(Self {
             header,
             states,
+            context,
             complete_bytes: end + 1,
         }))
     }

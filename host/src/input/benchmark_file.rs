@@ -110,9 +110,10 @@ pub fn file_schema(manifest: &PluginManifest) -> Value {
     file
 }
 
-/// A plugin may be older than the common key `observe`, and have its own key of that name.
+/// A plugin may be older than the common key `observe` or `experiment`, and have its own key of that name.
 fn is_plugin_key(manifest: &PluginManifest, common_key: &str) -> bool {
-    common_key == "observe" && !manifest.config_schema["properties"][common_key].is_null()
+    matches!(common_key, "observe" | "experiment")
+        && !manifest.config_schema["properties"][common_key].is_null()
 }
 
 /// Describes an optional key as the schemas of plugins do: null is allowed, and there is no default to fill in.

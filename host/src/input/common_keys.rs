@@ -1,6 +1,7 @@
 //! The keys that have the same meaning in profiles, runner group files and benchmark files. The host reads them; a
 //! plugin gets only its own keys.
 
+pub mod experiment;
 mod grants;
 mod observe;
 mod setup_entry;
@@ -33,6 +34,8 @@ pub const COMMON_KEYS: &[Key] = keys! {
     "observe": List(&Mapping(OBSERVE_KEYS));
     /// Pass/fail thresholds: expressions such as `response p99 < 1s`, or mappings with options.
     "thresholds": List(&AnyOf(&[String, Mapping(THRESHOLD_KEYS)]));
+    /// Runs the file repeatedly with different values, and prints a table of the results.
+    "experiment": Mapping(experiment::EXPERIMENT_KEYS);
     /// API requests that third-party plugins may send, as `VERBS:RESOURCE[.GROUP][@NAMESPACE]`, such as `list:pods`.
     "grants": List(&String);
 };
@@ -48,6 +51,8 @@ pub struct CommonKeys {
     /// As written. [`Components`] reads the entries from `document`, once the access to files is known.
     pub observe: Option<serde_yaml::Value>,
     pub thresholds: Vec<ThresholdSpec>,
+    /// [`experiment::ExperimentFile`] reads the key.
+    pub has_experiment: bool,
     /// The API requests that third-party plugins may make.
     pub grants: Vec<Grant>,
     /// The source positions of keys. `None` without a file.
@@ -72,6 +77,8 @@ impl CommonKeys {
             setup: written_name("setup").map_or_else(Vec::new, |key| reader.setup(top, key)),
             observe: written_name("observe").and_then(|key| get_non_null(top, key).cloned()),
             thresholds: reader.thresholds("", top),
+            has_experiment: written_name(experiment::KEY)
+                .is_some_and(|key| get_non_null(top, key).is_some()),
             grants: reader.grants(top),
             document: Some(Arc::new(document.clone())),
         }

@@ -85,6 +85,11 @@ pub fn detect_file_kind(path: &Path) -> anyhow::Result<FileKind> {
     bail!(hints::unknown_format(&types, &head, path))
 }
 
+/// Returns whether the part of a file that detection reads contains a word.
+pub fn mentions(path: &Path, word: &str) -> bool {
+    FileHead::read(path).is_ok_and(|head| head.text().contains(word))
+}
+
 /// Detects the format of a file among the types of one plugin, which need not be installed.
 pub fn detect_plugin_file_kind(
     path: &Path,

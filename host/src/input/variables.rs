@@ -1,6 +1,6 @@
 //! The common key `variables`: applies `--set` to a file, and substitutes the variables before any other key is read.
 
-mod report_facts;
+pub mod report_facts;
 mod substitution;
 
 use serde_json::{Map, Value};
@@ -50,18 +50,21 @@ pub(super) fn resolve_load(
     overrides: &Overrides,
     keys: Vec<&str>,
 ) -> Result<ResolvedVariables, ProfileError> {
-    let format = Format {
-        keys,
-        schema: &Value::Null,
-        setup_key: "setup",
-        templates: &[],
-    };
-    let variables = format.resolve(document, overrides)?;
+    let variables = Format::without_plugin(keys).resolve(document, overrides)?;
     variables.check_undeclared(|_| false)?;
     Ok(variables)
 }
 
-impl Format<'_> {
+impl<'a> Format<'a> {
+    pub(super) fn without_plugin(keys: Vec<&'a str>) -> Self {
+        Self {
+            keys,
+            schema: &Value::Null,
+            setup_key: "setup",
+            templates: &[],
+        }
+    }
+
     /// Applies the overrides to the document, and substitutes its variables.
     pub(super) fn resolve(
         &self,

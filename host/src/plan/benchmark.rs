@@ -86,6 +86,7 @@ impl Resolver<'_> {
             allowed_urls: request.allowed_urls.clone(),
             allowed_tokens: request.allowed_tokens.clone(),
             mode: request.mode,
+            pools: request.pools.clone(),
             runners: request.placement.clone(),
             ..Benchmark::new(
                 plugin,

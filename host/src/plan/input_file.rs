@@ -35,9 +35,10 @@ pub(super) struct PluginInput {
 }
 
 impl Resolver<'_> {
-    /// Returns `None` unless the request has exactly one file whose format is unknown.
+    /// Returns `None` unless the request has exactly one file whose format is unknown. A search detects its own formats.
     pub(super) fn detect_input(&mut self) -> Result<Option<FileKind>, ExitError> {
-        let Input::Files { paths, plugin } = &self.request.input else {
+        let (Input::Files { paths, plugin }, None) = (&self.request.input, &self.request.search)
+        else {
             return Ok(None);
         };
         let kind = match (paths.as_slice(), plugin) {

@@ -3,6 +3,7 @@
 use std::{path::Path, time::Duration};
 
 use anyhow::{anyhow, ensure};
+use kperf_results::threshold::ThresholdSpec;
 use kperf_runtime::Plugin;
 use serde_json::Value;
 
@@ -16,7 +17,10 @@ use crate::{
         profile::{self, ClientCount, Profile},
     },
     load_driver::{
-        phases::PreparedPhase, prepare_phases::prepare_phases, required_grants, setup::Setup,
+        phases::{PreparedPhase, planned_seconds},
+        prepare_phases::prepare_phases,
+        required_grants,
+        setup::Setup,
     },
     output::live_progress::LiveView,
     plugins::Plugins,
@@ -53,6 +57,13 @@ pub(super) enum Schedule {
 }
 
 impl Load {
+    pub(super) fn check(&self, mut job: Job, columns: &[ThresholdSpec]) -> Result<f64, ExitError> {
+        job.thresholds = columns.to_vec();
+        let has_runners = matches!(self.senders, Senders::Runners { .. });
+        check_thresholds(&job, &self.phases, has_runners).or_exit(Exit::Usage)?;
+        Ok(planned_seconds(&self.phases))
+    }
+
     pub(super) fn run(
         self,
         job: Job,
@@ -165,7 +176,7 @@ impl Resolver<'_> {
             (&request.allowed_programs, "--allow"),
             (&request.allowed_urls, "--allow-url"),
         ] {
-            if !values.is_empty() {
+            if !values.is_empty() && !request.is_in_experiment {
                 bail_usage!("{flag} applies only to benchmarks, not to load tests");
             }
         }

@@ -1,13 +1,18 @@
 //! A run as the user wrote it. No file has been read yet.
 
-use std::{path::PathBuf, time::Duration};
+use std::{
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 use kperf_cluster::access::grant::Grant;
 use kperf_engine::config::EngineConfig;
 use kperf_formats::status_pattern::StatusPattern;
 use kperf_results::threshold::ThresholdSpec;
 
+use super::SearchOptions;
 use crate::{
+    benchmark::PoolPlacement,
     input::{
         overrides::{Overrides, Parameters},
         profile::LoadSpec,
@@ -27,6 +32,8 @@ pub struct RunRequest {
     pub input: Input,
     pub parameters: Parameters,
     pub mode: Mode,
+    pub search: Option<SearchOptions>,
+    pub is_in_experiment: bool,
     pub target: TargetRequest,
     pub namespace: Option<String>,
     pub load: LoadOptions,
@@ -37,6 +44,7 @@ pub struct RunRequest {
     pub placement: Option<Placement>,
     /// The number of runners that share each load.
     pub runners: Option<u32>,
+    pub pools: PoolPlacement,
     pub thresholds: Vec<ThresholdSpec>,
     pub server: ServerMetrics,
     pub observe: Vec<String>,
@@ -69,6 +77,17 @@ pub enum Input {
         name: String,
         config: Option<PathBuf>,
     },
+}
+
+impl Input {
+    /// The first file.
+    pub fn file(&self) -> Option<&Path> {
+        match self {
+            Self::Files { paths, .. } => paths.first().map(PathBuf::as_path),
+            Self::Profile(path) => Some(path),
+            Self::Plugin { config, .. } => config.as_deref(),
+        }
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -119,7 +138,7 @@ impl RunRequest {
     }
 
     /// Returns whether `--sim` is set. A dry run that only falls back to the simulator is intended for a real cluster.
-    pub(super) fn selects_simulator(&self) -> bool {
+    pub fn selects_simulator(&self) -> bool {
         matches!(self.target.choice, Ok(TargetChoice::Sim(_)))
     }
 

@@ -60,7 +60,7 @@ enum StepWorkload {
 }
 
 impl Resolver<'_> {
-    pub fn search(mut self, options: &SearchOptions) -> Result<RunPlan, ExitError> {
+    pub(super) fn search(mut self, options: &SearchOptions) -> Result<RunPlan, ExitError> {
         let request = self.request;
         let search = self
             .plugins
@@ -69,11 +69,7 @@ impl Resolver<'_> {
         options
             .check_load_flags(&request.load)
             .or_exit(Exit::Usage)?;
-        let file = match &request.input {
-            Input::Files { paths, .. } => paths.first().map(PathBuf::as_path),
-            Input::Profile(path) => Some(path.as_path()),
-            Input::Plugin { config, .. } => config.as_deref(),
-        };
+        let file = request.input.file();
         let (mut job, workload) = self.step_workload(file, options)?;
         // The thresholds apply to each step, not to the whole run. A step has only one load.
         let thresholds: Vec<_> = job

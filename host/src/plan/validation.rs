@@ -8,10 +8,10 @@ use anyhow::anyhow;
 use kperf_results::threshold::ThresholdSpec;
 
 pub use self::file_result::FileResult;
-use super::{Input, Resolver, RunRequest, Warning, load::Schedule};
+use super::{Resolver, RunRequest, Warning, load::Schedule};
 use crate::{
     input::{
-        format_detection::{FileKind, detect_file_kind, with_article},
+        format_detection::{FileKind, with_article},
         profile::{self, LoadSpec, Profile},
     },
     output::live_progress::LiveView,
@@ -21,30 +21,22 @@ use crate::{
     terminal,
 };
 
-/// Validates a file with the flags of `request`, and returns a short description of it. With `show`, prints the normal form of
+/// Validates the file of `request`, and returns a short description of it. With `show`, prints the normal form of
 /// a profile.
 pub fn validate(
     file: &Path,
+    kind: FileKind,
     request: &RunRequest,
     show: bool,
     result: &mut FileResult,
     live: &LiveView,
 ) -> Result<String, ExitError> {
-    let kind = detect_file_kind(file).or_exit(Exit::Usage)?;
-    result.set_kind(&kind);
     if show && !matches!(kind, FileKind::Profile) {
         live.warn(format_args!(
             "{}: --show applies only to load profiles",
             file.display()
         ));
     }
-    let request = &RunRequest {
-        input: Input::Files {
-            paths: vec![file.to_owned()],
-            plugin: None,
-        },
-        ..request.clone()
-    };
     let warn = &mut |warning: Warning| result.warn(warning, live);
     let resolver = Resolver::new(request, request.new_plugins()?, warn);
     let check = |name: &str, exit| match exit {

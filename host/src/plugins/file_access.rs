@@ -156,6 +156,7 @@ impl FileAccess {
             io::Result::Ok((file, metadata))
         };
         let (file, metadata) = open().map_err(|error| read_failure(&resolved, &error))?;
+        plugins::opened_files::record(&resolved);
         match known_credentials::secret_file_name(&metadata) {
             Some(secret) if !self.is_builtin => {
                 Err(failure("denied", denial_message(path, secret)))

@@ -7,7 +7,7 @@ use kperf_engine::StopSignal;
 use kperf_report::{EndState, Metric, Report};
 use kperf_results::overall_result::{self, ConclusionInputs};
 
-use super::{Run, evaluate_thresholds, server_warnings};
+use super::{Run, evaluate_thresholds, prepared_run::RunOutcome, server_warnings};
 use crate::{
     output::{live_progress::LiveView, run_exporters::Exporters},
     process::{exit_code::Exit, shutdown},
@@ -73,6 +73,17 @@ impl Run {
         let on_stderr = self.job.summary_on_stderr;
         let (exit, report) = if self.job.returns_report {
             (conclude(&mut report, inputs), Some(report))
+        } else if let Some(supervisor) = &self.job.supervisor {
+            server_warnings::move_to(&mut report);
+            let exit = conclude(&mut report, inputs);
+            supervisor.on_finish(RunOutcome {
+                run_id: self.id,
+                message: report.answer.message.clone(),
+                is_interrupted: shutdown::is_requested() && !report.is_completed(),
+                has_leftovers: inputs.has_leftovers,
+                is_saved: self.exporters.finish(report).print_failures(),
+            });
+            (exit, None)
         } else {
             let exit = conclude_and_export(report, inputs, self.exporters, on_stderr);
             (exit, None)

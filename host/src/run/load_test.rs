@@ -151,7 +151,7 @@ pub fn run_load_with(
     if observer.is_some()
         || run.observation.is_some()
         || launcher.is_some()
-        || !run.job.thresholds.is_empty()
+        || !run.job.thresholds_and_measured().is_empty()
     {
         loads
             .runners()
@@ -208,7 +208,11 @@ pub fn run_load_with(
         access_finding,
         timed_out_after,
     );
-    thresholds.add_distributions(&mut report, &measured_phases, &run.job.thresholds);
+    thresholds.add_distributions(
+        &mut report,
+        &measured_phases,
+        &run.job.thresholds_and_measured(),
+    );
     thresholds.add_results(&mut report);
     run.add_observation(&mut report, &classes);
     // A runner only measures for the thresholds of its group.

@@ -1,6 +1,6 @@
 //! A job: the settings of a run, parsed, validated and loaded before the first request.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use kperf_cluster::{
     access::{authorization_gate::Access, load_objects::Containers},
@@ -64,6 +64,28 @@ pub struct Job {
     pub summary_on_stderr: bool,
     /// Whether the caller gets the report, instead of the summary and the outputs.
     pub returns_report: bool,
+    /// Results that the run measures without evaluating them.
+    pub measured: Vec<ThresholdSpec>,
+    /// Gets the outcome, instead of the summary.
+    pub supervisor: Option<Arc<dyn Supervisor>>,
+}
+
+/// Follows a run that is a part of an experiment.
+pub trait Supervisor: Send + Sync {
+    /// Called before the run creates its first object.
+    fn on_run_id(&self, id: &str) -> Result<(), ExitError>;
+
+    fn on_finish(&self, outcome: RunOutcome);
+}
+
+pub struct RunOutcome {
+    pub run_id: String,
+    pub message: String,
+    /// Whether a signal ended the run.
+    pub is_interrupted: bool,
+    pub has_leftovers: bool,
+    /// Whether all outputs were written.
+    pub is_saved: bool,
 }
 
 impl Job {
@@ -95,12 +117,31 @@ impl Job {
             outputs: Vec::new(),
             summary_on_stderr: false,
             returns_report: false,
+            measured: Vec::new(),
+            supervisor: None,
         }
+    }
+
+    /// Makes the run measure the results that such thresholds would need.
+    pub fn measure(&mut self, specs: &[ThresholdSpec]) {
+        self.server = self.server.for_thresholds(specs);
+        self.measured = specs.to_vec();
+    }
+
+    pub fn thresholds_and_measured(&self) -> Vec<ThresholdSpec> {
+        [&self.thresholds[..], &self.measured].concat()
+    }
+
+    pub fn announce_run_id(&self, id: &str) -> Result<(), ExitError> {
+        self.supervisor
+            .iter()
+            .try_for_each(|supervisor| supervisor.on_run_id(id))
     }
 
     /// Gives a run that may create objects its final ID, and returns the ID.
     pub fn assign_run_id(&mut self, target: &RunTarget) -> Result<String, ExitError> {
         let id = run_id::from_server_clock(target);
+        self.announce_run_id(&id)?;
         self.setup.set_run_id(&id)?;
         if self.access.policy.run_namespace.is_some() {
             self.access.policy.run_namespace = self.setup.namespace().map(str::to_owned);

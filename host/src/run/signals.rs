@@ -25,6 +25,7 @@ use crate::{
 /// The stop handle of the current run.
 static CURRENT_RUN: Mutex<Option<StopSignal>> = Mutex::new(None);
 static IS_IN_SETUP: AtomicBool = AtomicBool::new(false);
+static MAY_EXIT_EARLY: AtomicBool = AtomicBool::new(true);
 /// The ID of the run whose objects are being deleted.
 static CLEANUP_RUN_ID: Mutex<Option<String>> = Mutex::new(None);
 
@@ -38,7 +39,7 @@ pub struct SetupGuard(());
 
 impl SetupGuard {
     pub fn start() -> Self {
-        IS_IN_SETUP.store(true, Ordering::Relaxed);
+        IS_IN_SETUP.store(MAY_EXIT_EARLY.load(Ordering::Relaxed), Ordering::Relaxed);
         Self(())
     }
 }
@@ -52,6 +53,11 @@ impl Drop for SetupGuard {
 /// Ends the effect of a [`SetupGuard`] early, because the run is about to create objects.
 pub fn disable_early_exit() {
     IS_IN_SETUP.store(false, Ordering::Relaxed);
+}
+
+/// Disables every later [`SetupGuard`], because the process has work to do after an interrupted run.
+pub fn forbid_early_exit() {
+    MAY_EXIT_EARLY.store(false, Ordering::Relaxed);
 }
 
 /// Held during cleanup. If a signal ends the process meanwhile, a message warns of leftover objects.

@@ -82,6 +82,7 @@ pub fn run_distributed(
         &mut plugins,
     )?;
     live.warn_all(&group.warnings[printed_warnings..]);
+    job.announce_run_id(group.run().as_str())?;
     launcher.launch(vec![group], vec![job], live)
 }
 
@@ -114,7 +115,7 @@ impl Launcher {
                 "--local starts at most {MAX_LOCAL_RUNNERS} runners per group, not {count}; use --runners to start fewer"
             );
         }
-        file.profile.common.thresholds.clone_from(&job.thresholds);
+        file.profile.common.thresholds = job.thresholds_and_measured();
         file.profile.cleanup = job.deletes_load_objects && !job.cleanup.keep;
         let options = GroupOptions {
             grants: job.access.policy.grants.clone(),

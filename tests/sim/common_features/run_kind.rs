@@ -161,7 +161,7 @@ impl Test {
 }
 
 pub(super) struct Outcome {
-    kind: Kind,
+    pub(super) kind: Kind,
     pub(super) output: ProcessOutput,
     pub(super) report: Value,
     pub(super) audit_log: Vec<Value>,

@@ -63,7 +63,7 @@ impl Environment {
     }
 
     /// Returns the paths in `KUBECONFIG`, skipping empty entries.
-    pub(crate) fn kubeconfig_files(&self) -> Vec<PathBuf> {
+    pub fn kubeconfig_files(&self) -> Vec<PathBuf> {
         self.kubeconfig
             .iter()
             .flat_map(|list| env::split_paths(list).collect::<Vec<_>>())
@@ -72,7 +72,7 @@ impl Environment {
     }
 
     /// `~/.kube/config`.
-    pub(crate) fn home_kubeconfig(&self) -> Option<PathBuf> {
+    pub fn home_kubeconfig(&self) -> Option<PathBuf> {
         self.home
             .as_deref()
             .map(|home| home.join(".kube").join("config"))

@@ -19,7 +19,24 @@ use crate::{
 };
 
 /// Released plugins may have keys with the names of these flags. The flag of `bench` then gets the prefix `host-`.
-const YIELDING_FLAGS: [&str; 4] = ["allow-token", "cleanup", "observe", "variables"];
+const YIELDING_FLAGS: [&str; 16] = [
+    "after",
+    "allow-token",
+    "baseline",
+    "before",
+    "cleanup",
+    "column",
+    "command-timeout",
+    "experiment",
+    "fail-on-inconclusive",
+    "observe",
+    "repeat",
+    "results-dir",
+    "resume",
+    "tolerance",
+    "variables",
+    "vary",
+];
 
 /// Builds the `bench NAME` command from the common flags and the scenario's configuration schema.
 pub fn command(name: &str, summary: &str, schema: &Value) -> Command {
@@ -37,9 +54,12 @@ pub fn command(name: &str, summary: &str, schema: &Value) -> Command {
     let command = BenchFlags::augment_args(command)
         .mut_arg("variables", |arg| arg.alias(None))
         .mut_args(|arg| {
-            let id = arg.get_id().as_str().replace('_', "-");
-            if YIELDING_FLAGS.contains(&&*id) && flags.iter().any(|flag| flag.long == id) {
-                arg.long(format!("host-{id}"))
+            let long = arg.get_long().unwrap_or_default().to_owned();
+            let is_taken = flags
+                .iter()
+                .any(|flag| flag.long == long && *arg.get_id() != flag.id());
+            if YIELDING_FLAGS.contains(&&*long) && is_taken {
+                arg.long(format!("host-{long}"))
             } else {
                 arg
             }

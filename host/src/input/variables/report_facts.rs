@@ -19,12 +19,26 @@ const SENSITIVE_KEYS: [&str; 7] = ["args", "body", "command", "env", "headers", 
 
 /// How likely a place in a file is to hold a secret.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Sensitivity {
+pub enum Sensitivity {
     None,
     /// Text may be a credential, but a number is a setting.
     Text,
     /// The data of a Secret, where a number may be a PIN.
     Secret,
+}
+
+impl Sensitivity {
+    /// `may_be_secret` is true if the key may belong to a Secret.
+    pub fn of_key(key: &str, may_be_secret: bool) -> Self {
+        match key {
+            "stringData" => Self::Secret,
+            "data" if may_be_secret => Self::Secret,
+            // The variables of a request pass a value on under another name.
+            "variables" => Self::Text,
+            key if SENSITIVE_KEYS.contains(&key) || names_credential(key) => Self::Text,
+            _ => Self::None,
+        }
+    }
 }
 
 pub fn fingerprint(text: &str) -> String {
@@ -33,8 +47,7 @@ pub fn fingerprint(text: &str) -> String {
 
 /// Returns one entry of the report's `environment` for each variable. `file` is not substituted yet.
 pub(super) fn describe(file: &Value, values: &Map<String, Value>) -> Vec<(String, String)> {
-    let mut uses = BTreeMap::new();
-    find_uses(file, Sensitivity::None, values, &mut uses);
+    let uses = variable_uses(file, values);
     let describe = |(name, value): (&String, &Value)| {
         let is_safe = match (value, uses.get(name.as_str())) {
             (_, Some(Sensitivity::Secret)) => false,
@@ -55,7 +68,16 @@ pub(super) fn describe(file: &Value, values: &Map<String, Value>) -> Vec<(String
     values.iter().map(describe).collect()
 }
 
-/// Records the most sensitive use of each variable in `value`.
+/// Returns the most sensitive use of each variable in a file.
+pub fn variable_uses<'a>(
+    file: &'a Value,
+    values: &Map<String, Value>,
+) -> BTreeMap<&'a str, Sensitivity> {
+    let mut uses = BTreeMap::new();
+    find_uses(file, Sensitivity::None, values, &mut uses);
+    uses
+}
+
 fn find_uses<'a>(
     value: &'a Value,
     sensitivity: Sensitivity,
@@ -63,6 +85,9 @@ fn find_uses<'a>(
     uses: &mut BTreeMap<&'a str, Sensitivity>,
 ) {
     match value {
+        // A size is no secret.
+        Value::String(text)
+            if text.starts_with("$padding(") && text.find(')') == Some(text.len() - 1) => {}
         Value::String(text) => {
             let has_query_or_user = text.contains(['?', '@']);
             let own = if has_query_or_user {
@@ -85,16 +110,7 @@ fn find_uses<'a>(
                 .as_str()
                 .is_some_and(|kind| kind == "Secret" || kind.contains('$'));
             for (key, child) in entries {
-                let own = match key.as_str() {
-                    "stringData" => Sensitivity::Secret,
-                    "data" if may_be_secret => Sensitivity::Secret,
-                    // The variables of a request pass a value on under another name.
-                    "variables" => Sensitivity::Text,
-                    key if SENSITIVE_KEYS.contains(&key) || names_credential(key) => {
-                        Sensitivity::Text
-                    }
-                    _ => Sensitivity::None,
-                };
+                let own = Sensitivity::of_key(key, may_be_secret);
                 find_uses(child, sensitivity.max(own), values, uses);
             }
         }
@@ -102,7 +118,7 @@ fn find_uses<'a>(
     }
 }
 
-fn is_plain(text: &str) -> bool {
+pub fn is_plain(text: &str) -> bool {
     let is_word =
         |word: &str| word.len() <= MAX_WORD_BYTES && word.chars().all(char::is_alphanumeric);
     text.len() <= MAX_TEXT_BYTES && text.split([' ', '-', '_', '.', '/', ':', '%']).all(is_word)

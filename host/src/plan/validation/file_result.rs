@@ -67,7 +67,7 @@ impl FileResult {
         }
     }
 
-    pub(super) fn set_kind(&mut self, kind: &FileKind) {
+    pub fn set_kind(&mut self, kind: &FileKind) {
         self.kind = Some(match kind {
             FileKind::Profile => "profile",
             FileKind::RunnerGroup => "runner-group",
@@ -78,7 +78,7 @@ impl FileResult {
     }
 
     /// Prints and records a warning.
-    pub(super) fn warn(&mut self, warning: Warning, live: &LiveView) {
+    pub fn warn(&mut self, warning: Warning, live: &LiveView) {
         live.warn(&warning);
         self.warnings.push(match warning {
             Warning::AtKey(problem) => Diagnostic::from(&problem),

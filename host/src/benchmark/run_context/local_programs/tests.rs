@@ -1,3 +1,5 @@
+use nix::sys::signal::killpg;
+
 use super::*;
 
 const MINUTE_MS: u64 = 60_000;
@@ -71,7 +73,7 @@ async fn terminates_background_processes_when_run_ends() {
     programs.terminate_all().await;
     for group in groups {
         while killpg(group, None).is_ok() {
-            tokio::time::sleep(POLL_INTERVAL).await;
+            tokio::time::sleep(Duration::from_millis(10)).await;
         }
     }
 }

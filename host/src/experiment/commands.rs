@@ -1,0 +1,204 @@
+//! Runs the `before` and `after` commands of a run.
+
+use std::{
+    ffi::OsString,
+    fs::File,
+    io::Write as _,
+    os::unix::fs::OpenOptionsExt as _,
+    path::{Path, PathBuf, absolute},
+    process::Stdio,
+    time::Duration,
+};
+
+use anyhow::{Context as _, anyhow, ensure};
+use kperf_cluster::{Environment, TargetSource, kube_config, to_kubeconfig};
+use nix::unistd::Pid;
+use serde_json::json;
+use tempfile::NamedTempFile;
+use tokio::process::Command;
+
+use super::{journal::PlannedRun, readiness::context_of, variants::Variant};
+use crate::{
+    input::common_keys::experiment::CommandSpec,
+    plan::RunRequest,
+    process::{blocking_runtime::BlockingRuntime, programs},
+    run::signals,
+    target::TargetChoice,
+};
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Stage {
+    Before,
+    After,
+}
+
+/// Returns the path of a program that is not searched in `PATH`.
+pub(super) fn local_path(command: &CommandSpec) -> Option<PathBuf> {
+    let program = command.program();
+    program
+        .contains('/')
+        .then(|| command.directory.join(program))
+}
+
+pub(super) fn exists(command: &CommandSpec) -> bool {
+    local_path(command).map_or_else(
+        || programs::is_installed(command.program()),
+        |path| path.is_file(),
+    )
+}
+
+pub(super) struct Commands {
+    environment: Vec<(String, OsString)>,
+    /// Receives the output, which may contain secrets. Unlike a pipe, a file lets a server outlive its command.
+    log: PathBuf,
+    timeout: Duration,
+    _kubeconfig: NamedTempFile,
+}
+
+impl Commands {
+    pub(super) fn new(
+        request: &RunRequest,
+        variant: &Variant,
+        run: &PlannedRun,
+        directory: &Path,
+        timeout: Duration,
+    ) -> anyhow::Result<Self> {
+        let mut kubeconfig = NamedTempFile::with_prefix("kperf-host-kubeconfig-")?;
+        let paths = kubeconfig_paths(request, &mut kubeconfig)?
+            .into_iter()
+            .map(absolute);
+        let report = directory.join(&run.report);
+        let mut environment = vec![
+            (
+                "KUBECONFIG".to_owned(),
+                std::env::join_paths(paths.collect::<Result<Vec<_>, _>>()?)?,
+            ),
+            (
+                "KPERF_REPETITION".to_owned(),
+                run.repetition.to_string().into(),
+            ),
+            ("KPERF_RESULTS_DIR".to_owned(), absolute(directory)?.into()),
+            ("KPERF_REPORT".to_owned(), absolute(&report)?.into()),
+        ];
+        // The prefix keeps a file from setting variables such as `PATH` and `LD_PRELOAD`.
+        for (name, value) in &variant.values {
+            let name = name.replace(|c: char| !c.is_ascii_alphanumeric(), "_");
+            environment.push((
+                format!("KPERF_VAR_{name}"),
+                kperf_variables::to_text(value.clone()).into(),
+            ));
+        }
+        Ok(Self {
+            environment,
+            log: report.with_extension("log"),
+            timeout,
+            _kubeconfig: kubeconfig,
+        })
+    }
+
+    /// A failure skips the remaining commands of `before`, but not those of `after`.
+    pub(super) fn run(&self, stage: Stage, commands: &[CommandSpec]) -> anyhow::Result<()> {
+        let runtime = BlockingRuntime::new()?;
+        let key = if stage == Stage::Before {
+            "before"
+        } else {
+            "after"
+        };
+        let mut results = commands.iter().map(|command| {
+            runtime
+                .block_on(self.execute(stage, command))
+                .map_err(|error| {
+                    anyhow!(
+                        "the `{key}` command {} {error:#}; its output is in {}",
+                        command.program(),
+                        self.log.display()
+                    )
+                })
+        });
+        let result = results.by_ref().collect();
+        if stage == Stage::After {
+            results.for_each(drop);
+        }
+        result
+    }
+
+    async fn execute(&self, stage: Stage, command: &CommandSpec) -> anyhow::Result<()> {
+        let stop = signals::new_stop();
+        let spawn = || {
+            let log = File::options()
+                .create(true)
+                .append(true)
+                .mode(0o600)
+                .open(&self.log)?;
+            Command::new(
+                local_path(command).map_or_else(|| Ok(command.program().into()), absolute)?,
+            )
+            .args(command.words.iter().skip(1))
+            .current_dir(&command.directory)
+            .envs(self.environment.iter().cloned())
+            .stdin(Stdio::null())
+            .stdout(log.try_clone()?)
+            .stderr(log)
+            // Ctrl-C must not reach a server that the cleanup still needs.
+            .process_group(0)
+            .spawn()
+        };
+        let mut child = spawn().context("cannot start")?;
+        let group = child.id().map(|id| Pid::from_raw(id.cast_signed()));
+        let error = tokio::select! {
+            biased;
+            status = child.wait() => {
+                let status = status?;
+                ensure!(status.success(), "failed ({status})");
+                return Ok(());
+            }
+            () = stop.stopped(), if stage == Stage::Before => anyhow!("was interrupted"),
+            () = stop.aborted() => anyhow!("was interrupted"),
+            () = tokio::time::sleep(self.timeout) => anyhow!("did not end within {:?} (`commandTimeout`)", self.timeout),
+        };
+        tokio::join!(programs::terminate(group.as_slice()), child.wait())
+            .1
+            .ok();
+        Err(error)
+    }
+}
+
+/// Returns the files with which kubectl and Helm use the run's target instead of the current context. These are the user's
+/// own files where possible, so that a command can add a cluster to them.
+fn kubeconfig_paths(
+    request: &RunRequest,
+    temporary: &mut NamedTempFile,
+) -> anyhow::Result<Vec<PathBuf>> {
+    let mut paths = vec![temporary.path().to_owned()];
+    let source = match &request.target.choice {
+        Ok(TargetChoice::Cluster(cluster)) => &cluster.source,
+        // The simulator exists only during the run, so commands get no cluster.
+        Ok(TargetChoice::Sim(_)) => return Ok(paths),
+        Err(_) => return Ok(Vec::new()),
+    };
+    let TargetSource::Kubeconfig { path, context } = source else {
+        temporary.write_all(to_kubeconfig(&kube_config(source)?)?.as_bytes())?;
+        return Ok(paths);
+    };
+    let environment = Environment::from_process();
+    let mut own = path
+        .clone()
+        .map_or_else(|| environment.kubeconfig_files(), |path| vec![path]);
+    if own.is_empty() {
+        own.extend(environment.home_kubeconfig());
+    }
+    let current = context_of(&TargetSource::Kubeconfig {
+        path: path.clone(),
+        context: None,
+    });
+    if context.is_none() || *context == current {
+        return Ok(own);
+    }
+    // The first file that sets the current context wins.
+    serde_json::to_writer(
+        temporary,
+        &json!({"apiVersion": "v1", "kind": "Config", "current-context": context}),
+    )?;
+    paths.extend(own);
+    Ok(paths)
+}

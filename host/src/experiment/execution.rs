@@ -1,0 +1,371 @@
+//! Executes the runs of an experiment. The journal records each obligation before it arises, so that `--resume` can meet it.
+
+use std::{
+    path::Path,
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use anyhow::anyhow;
+use kperf_engine::request::redaction::redact_output;
+use parking_lot::Mutex;
+
+use super::{
+    Experiment,
+    commands::{Commands, Stage},
+    journal::{PlannedRun, RunEnd, RunState},
+    readiness,
+    results_directory::ResultsDirectory,
+    validation::Validated,
+    variants::{REPETITION_LABEL, Variant},
+};
+use crate::{
+    output::{live_progress::LiveView, selection::OutputSelection},
+    plan::{self, RunRequest},
+    plugins::shorthands,
+    process::{
+        exit_code::{Exit, ExitError, OrExit as _},
+        shutdown,
+    },
+    run::{
+        leftovers,
+        prepared_run::{RunOutcome, Supervisor},
+        server_warnings, signals,
+    },
+    target::TargetChoice,
+};
+
+/// How long a run without `before` waits for a server that the previous run may have brought down.
+const RESTART_TIMEOUT: Duration = Duration::from_secs(60);
+
+pub(super) struct Execution<'a> {
+    experiment: &'a Experiment<'a>,
+    validated: Validated,
+    directory: Arc<ResultsDirectory>,
+    /// The current context after the latest command.
+    context: Option<String>,
+    live: &'a LiveView,
+}
+
+impl<'a> Execution<'a> {
+    pub(super) fn open(
+        experiment: &'a Experiment<'a>,
+        validated: Validated,
+        live: &'a LiveView,
+    ) -> Result<Self, ExitError> {
+        let directory =
+            ResultsDirectory::open(experiment, &validated.inputs).or_exit(Exit::Usage)?;
+        let context = directory
+            .recorded_context
+            .clone()
+            .or_else(|| experiment.current_context());
+        let execution = Self {
+            experiment,
+            validated,
+            directory: Arc::new(directory),
+            context,
+            live,
+        };
+        execution.check_context()?;
+        Ok(execution)
+    }
+
+    pub(super) fn directory(&self) -> &Path {
+        &self.directory.path
+    }
+
+    pub(super) fn is_unfinished(&self) -> bool {
+        let is_unfinished = |state: &RunState| {
+            !state.has_report() || state.pending_after || state.pending_cleanup.is_some()
+        };
+        self.directory.states.lock().iter().any(is_unfinished)
+    }
+
+    /// Executes each run that has no complete report. An error ends the experiment.
+    pub(super) fn run_all(&mut self) -> Result<(), ExitError> {
+        signals::new_stop();
+        signals::forbid_early_exit();
+        let directory = Arc::clone(&self.directory);
+        let total = directory.runs.len();
+        self.live.print_message(&format!(
+            "experiment: {}, seed {}; saving the reports in {}",
+            self.experiment.describe(),
+            directory.seed,
+            directory.path.display()
+        ));
+        (0..total).try_for_each(|index| self.recover(index))?;
+        let pending: Vec<usize> = (0..total)
+            .filter(|&index| !directory.state(index).has_report())
+            .collect();
+        for (done, &index) in pending.iter().enumerate() {
+            check_interrupt()?;
+            if let Some(file) = self.validated.inputs.changed_file() {
+                return Err(anyhow!(
+                    "{file} has changed during the experiment; undo the change"
+                ))
+                .or_exit(Exit::Failure);
+            }
+            let (variant, run) = self.planned(index);
+            let remaining = pending[done..].iter().map(|&index| directory.runs[index].0);
+            let mut parts = vec![
+                variant.name.clone(),
+                format!("repetition {}", run.repetition),
+            ];
+            parts.extend(self.validated.estimate.remaining(remaining));
+            parts.retain(|part| !part.is_empty());
+            self.live.print_message(&format!(
+                "run {} of {total}: {}",
+                index + 1,
+                parts.join(", ")
+            ));
+            let start = Instant::now();
+            self.execute(index)?;
+            if directory.state(index).has_report() {
+                self.validated
+                    .estimate
+                    .record(directory.runs[index].0, start.elapsed());
+            }
+        }
+        check_interrupt()
+    }
+
+    fn planned(&self, index: usize) -> (&'a Variant, &PlannedRun) {
+        let (variant, run) = &self.directory.runs[index];
+        (&self.experiment.variants[*variant], run)
+    }
+
+    /// A failed run is recorded. Only a failure that would affect later runs is an error.
+    fn execute(&mut self, index: usize) -> Result<(), ExitError> {
+        self.check_target(index)?;
+        let prepared = self.prepare_target(index);
+        self.check_target(index)?;
+        let is_prepared = prepared.is_ok();
+        let result = match prepared {
+            Ok(request) => self.measure(index, request),
+            Err(error) => self.record_failure(index, &error),
+        };
+        // `after` may be unable to undo a `before` that failed.
+        let restored = self.restore_target(index, is_prepared);
+        result.and(restored)
+    }
+
+    /// Meets the obligations of a run that was killed, or whose cleanup failed.
+    fn recover(&mut self, index: usize) -> Result<(), ExitError> {
+        let variant = self.planned(index).0;
+        if let Some(id) = self.directory.state(index).pending_cleanup {
+            self.live
+                .print_message(&format!("cleaning up the unfinished run {id}"));
+            let mut request = self.experiment.request(variant);
+            // The server may exist only between `before` and `after`.
+            if !request
+                .as_ref()
+                .is_ok_and(|request| readiness::probe(request, variant).is_ok())
+            {
+                self.restore_target(index, false)?;
+                request = self.prepare_target(index);
+            }
+            let deleted = request.and_then(|request| self.delete_leftovers(index, &request));
+            return deleted.and(self.restore_target(index, false));
+        }
+        self.restore_target(index, false)
+    }
+
+    /// Runs `before`, and waits for the target.
+    fn prepare_target(&mut self, index: usize) -> Result<RunRequest, ExitError> {
+        let variant = self.planned(index).0;
+        self.directory.update(index, |state| {
+            state.pending_after = !variant.after.is_empty();
+            state.context.clone_from(&self.context);
+        })?;
+        let mut timeout = self.experiment.command_timeout;
+        if variant.before.is_empty() {
+            timeout = timeout.min(RESTART_TIMEOUT);
+        } else {
+            self.run_commands(index, Stage::Before)?;
+        }
+        let request = self.experiment.request(variant)?;
+        readiness::wait(&request, variant, timeout)?;
+        check_interrupt()?;
+        Ok(request)
+    }
+
+    /// Runs `after`, if it is pending.
+    fn restore_target(&mut self, index: usize, must_succeed: bool) -> Result<(), ExitError> {
+        if !self.directory.state(index).pending_after {
+            return Ok(());
+        }
+        self.check_target(index)?;
+        match self.run_commands(index, Stage::After) {
+            Err(error) if !must_succeed => self.live.warn(error),
+            result => result?,
+        }
+        self.directory
+            .update(index, |state| state.pending_after = false)
+    }
+
+    fn run_commands(&mut self, index: usize, stage: Stage) -> Result<(), ExitError> {
+        let (variant, run) = self.planned(index);
+        let request = self.experiment.request(variant)?;
+        let specs = if stage == Stage::Before {
+            &variant.before
+        } else {
+            &variant.after
+        };
+        // A command may switch the context, so the context is unknown if this process is killed meanwhile.
+        self.directory.update(index, |state| state.context = None)?;
+        let result = Commands::new(
+            &request,
+            variant,
+            run,
+            self.directory(),
+            self.experiment.command_timeout,
+        )
+        .and_then(|commands| commands.run(stage, specs));
+        self.context = self.experiment.current_context();
+        self.directory
+            .update(index, |state| state.context.clone_from(&self.context))?;
+        result.or_exit(Exit::Failure)
+    }
+
+    fn check_target(&self, index: usize) -> Result<(), ExitError> {
+        if self.experiment.base.selects_simulator() {
+            return Ok(());
+        }
+        self.check_context()?;
+        readiness::check_protection(&self.experiment.request(self.planned(index).0)?)
+    }
+
+    /// An experiment takes hours, in which the user may switch to another cluster in another terminal.
+    fn check_context(&self) -> Result<(), ExitError> {
+        match self.context.as_ref().zip(self.experiment.current_context()) {
+            Some((expected, current)) if *expected != current => Err(anyhow!("the current context has changed from {expected:?} to {current:?}; switch back to continue the experiment")).or_exit(Exit::Usage),
+            _ => Ok(()),
+        }
+    }
+
+    /// Executes the ordinary run, and makes sure that its objects are deleted.
+    fn measure(&self, index: usize, mut request: RunRequest) -> Result<(), ExitError> {
+        let run = self.planned(index).1;
+        let path = self.directory().join(&run.report);
+        request
+            .labels
+            .push((REPETITION_LABEL.to_owned(), run.repetition.to_string()));
+        request.outputs = OutputSelection {
+            outputs: vec![format!("{}={}", shorthands::REPORT, path.display())],
+            settings: Vec::new(),
+        };
+        if let Ok(TargetChoice::Cluster(cluster)) = &mut request.target.choice {
+            cluster.assume_yes |= run.repetition > 1;
+        }
+        let recorder = Arc::new(RunRecorder {
+            directory: Arc::clone(&self.directory),
+            index,
+            needs_cleanup: !request.selects_simulator() && !request.cleanup.keep,
+            result: Mutex::default(),
+        });
+        let exit =
+            plan::resolve(&request, &mut |warning| self.live.warn(warning)).and_then(|mut plan| {
+                plan.job.supervisor = Some(Arc::clone(&recorder) as Arc<dyn Supervisor>);
+                plan.job.measure(&self.experiment.columns);
+                plan.run(LiveView::new(self.live.is_plain()))
+            });
+        server_warnings::print_unreported();
+        let Some(result) = recorder.result.lock().take() else {
+            let error = exit
+                .err()
+                .unwrap_or_else(|| Exit::Failure.with_error(anyhow!("the run has no report")));
+            self.record_failure(index, &error)?;
+            return self.delete_leftovers(index, &request);
+        };
+        self.directory.update(index, |state| {
+            state.end =
+                (result.is_saved && !result.is_interrupted).then_some(RunEnd { error: None });
+            state.pending_cleanup.take_if(|_| !result.has_leftovers);
+        })?;
+        if !matches!(exit, Ok(Exit::Success)) {
+            self.live.print_message(&format!(
+                "run {}: {}; see `kperf-host report {}`",
+                index + 1,
+                result.message,
+                kperf_text::shell_quote(path.display())
+            ));
+        }
+        match (result.has_leftovers, result.is_saved) {
+            (true, _) => Err(cleanup_failed(&result.run_id)),
+            (_, false) => {
+                Err(anyhow!("cannot save the report {}", path.display())).or_exit(Exit::Output)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn record_failure(&self, index: usize, error: &ExitError) -> Result<(), ExitError> {
+        if shutdown::is_requested() {
+            return Ok(());
+        }
+        self.live
+            .print_message(&format!("run {} failed: {error}", index + 1));
+        self.directory.update(index, |state| {
+            state.end = Some(RunEnd {
+                error: Some(summarise(error)),
+            })
+        })
+    }
+
+    fn delete_leftovers(&self, index: usize, request: &RunRequest) -> Result<(), ExitError> {
+        let Some(id) = self.directory.state(index).pending_cleanup else {
+            return Ok(());
+        };
+        let (connection, run) = (
+            readiness::connect(request)?,
+            id.parse().or_exit(Exit::Failure)?,
+        );
+        let deletion = leftovers::delete(
+            &connection.cluster,
+            &run,
+            request.namespace.as_deref(),
+            request.cleanup.timeout,
+            self.live,
+        );
+        if connection.runtime.block_on(deletion).has_leftovers {
+            return Err(cleanup_failed(&id));
+        }
+        self.directory
+            .update(index, |state| state.pending_cleanup = None)
+    }
+}
+
+/// Formats an error for the journal and the table.
+pub(super) fn summarise(error: &ExitError) -> String {
+    kperf_text::one_line(&redact_output(&format!("{:#}", error.error)), 500)
+}
+
+fn check_interrupt() -> Result<(), ExitError> {
+    match shutdown::is_requested() {
+        true => Err(anyhow!("the experiment was interrupted")).or_exit(Exit::Interrupted),
+        false => Ok(()),
+    }
+}
+
+fn cleanup_failed(run_id: &str) -> ExitError {
+    Exit::Leftovers.with_error(anyhow!("the cleanup of run {run_id} failed, and its objects would affect later runs; --resume retries the cleanup"))
+}
+
+struct RunRecorder {
+    directory: Arc<ResultsDirectory>,
+    index: usize,
+    needs_cleanup: bool,
+    result: Mutex<Option<RunOutcome>>,
+}
+
+impl Supervisor for RunRecorder {
+    fn on_run_id(&self, id: &str) -> Result<(), ExitError> {
+        self.directory.update(self.index, |state| {
+            state.pending_cleanup = self.needs_cleanup.then(|| id.to_owned())
+        })
+    }
+
+    fn on_finish(&self, outcome: RunOutcome) {
+        *self.result.lock() = Some(outcome);
+    }
+}

@@ -1,0 +1,140 @@
+//! Detects changes to the files and flags that define an experiment's runs.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    path::{Path, PathBuf},
+};
+
+use kperf_cluster::{TargetSource, api::chunked_payload::sha256};
+
+use super::{Experiment, commands, readiness::context_of, variants::Variant};
+use crate::{
+    input::{format_detection, variables::fingerprint},
+    plugins::opened_files,
+    target::TargetChoice,
+};
+
+/// A larger file, such as an audit log, is identified by its size and modification time.
+const MAX_HASHED_BYTES: u64 = 64 << 20;
+/// The flags that do not affect what a run measures.
+const IGNORED_FLAGS: &str = "resume results-dir output output-set column baseline tolerance fail-on-inconclusive verbose plain live \
+    yes token prometheus-token allow allow-protected-context command-timeout cleanup-timeout";
+
+pub(super) struct Inputs {
+    /// The digests are short, because the journal must not allow guessing a secret.
+    pub(super) digests: BTreeMap<String, String>,
+    files: BTreeSet<PathBuf>,
+    /// The files that must not change between runs.
+    watched: BTreeSet<PathBuf>,
+}
+
+impl Inputs {
+    /// Call this after validation, which opens the files that the runs use.
+    pub(super) fn new(experiment: &Experiment<'_>) -> Self {
+        let base = experiment.base;
+        let mut watched = BTreeSet::from_iter(base.input.file().map(Path::to_owned));
+        watched.extend(
+            base.parameters
+                .variable_files
+                .iter()
+                .chain(&base.queries_file)
+                .chain(&experiment.options.file)
+                .cloned(),
+        );
+        watched.extend(base.observe.iter().map(PathBuf::from));
+        watched.extend(base.search.iter().filter_map(|search| search.grow.clone()));
+        watched.retain(|path| path.is_file());
+        let directory = std::env::current_dir().unwrap_or_default();
+        let mut files = watched.clone();
+        files.extend(
+            opened_files::take()
+                .iter()
+                .map(|path| path.strip_prefix(&directory).unwrap_or(path).to_owned()),
+        );
+        files.extend(
+            experiment
+                .variants
+                .iter()
+                .flat_map(Variant::commands)
+                .filter_map(commands::local_path),
+        );
+        // Commands may generate the other files.
+        if experiment.programs.is_empty() {
+            watched.clone_from(&files);
+        }
+        let mut digests: BTreeMap<_, _> = files.iter().map(|path| digest(path)).collect();
+        for (flag, values) in experiment.invocation.given_flags() {
+            if !IGNORED_FLAGS.split(' ').any(|ignored| ignored == flag) {
+                digests.insert(format!("--{flag}"), fingerprint(&values.join("\n")));
+            }
+        }
+        digests.insert(
+            "the version of kperf-host".to_owned(),
+            env!("CARGO_PKG_VERSION").to_owned(),
+        );
+        Self {
+            digests,
+            files,
+            watched,
+        }
+    }
+
+    /// Returns the names of the inputs that differ from those in a journal.
+    pub(super) fn differences(&self, recorded: &BTreeMap<String, String>) -> Vec<String> {
+        let names: BTreeSet<&String> = self.digests.keys().chain(recorded.keys()).collect();
+        names
+            .into_iter()
+            .filter(|name| self.digests.get(*name) != recorded.get(*name))
+            .cloned()
+            .collect()
+    }
+
+    pub(super) fn changed_file(&self) -> Option<String> {
+        let mut current = self.watched.iter().map(|path| digest(path));
+        current
+            .find(|(name, digest)| self.digests.get(name) != Some(digest))
+            .map(|(name, _)| name)
+    }
+
+    pub(super) fn mention(&self, word: &str) -> bool {
+        self.files
+            .iter()
+            .any(|path| format_detection::mentions(path, word))
+    }
+}
+
+/// Returns the name and the digest of a file.
+fn digest(path: &Path) -> (String, String) {
+    let identity = match fs::metadata(path) {
+        Ok(file) if file.len() > MAX_HASHED_BYTES => {
+            format!("{} {:?}", file.len(), file.modified().ok())
+        }
+        _ => sha256(&fs::read(path).unwrap_or_default()),
+    };
+    (path.display().to_string(), fingerprint(&identity))
+}
+
+impl Experiment<'_> {
+    /// Returns the kubeconfig's current context, if the runs use it.
+    pub(super) fn current_context(&self) -> Option<String> {
+        let selects_target = |variant: &Variant| {
+            variant
+                .flags
+                .iter()
+                .any(|(flag, _)| matches!(*flag, "context" | "kubeconfig" | "server" | "sim"))
+        };
+        match &self.base.target.choice {
+            _ if self.variants.iter().all(selects_target) => None,
+            Ok(TargetChoice::Cluster(cluster))
+                if matches!(
+                    cluster.source,
+                    TargetSource::Kubeconfig { context: None, .. }
+                ) =>
+            {
+                context_of(&cluster.source)
+            }
+            _ => None,
+        }
+    }
+}

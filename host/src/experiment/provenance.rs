@@ -1,0 +1,229 @@
+//! The file and the command line of an experiment, for publication: values that may be secrets are removed.
+
+use std::collections::BTreeMap;
+
+use kperf_engine::request::redaction::names_credential;
+use kperf_text::shell_quote;
+use serde_json::{Map, Value};
+use serde_yaml::Value as Yaml;
+
+use crate::{
+    input::{
+        common_keys::experiment::ExperimentFile,
+        variables::{
+            fingerprint,
+            report_facts::{Sensitivity, is_plain, variable_uses},
+        },
+    },
+    output::url_redaction::redact_urls,
+};
+
+const PLACEHOLDER: &str = "[redacted]";
+const MAX_LEVEL_CHARS: usize = 80;
+/// These keys identify an object or an entry, even in a part of the file that may have credentials.
+const IDENTIFYING_KEYS: [&str; 7] = [
+    "apiVersion",
+    "kind",
+    "name",
+    "generateName",
+    "namespace",
+    "image",
+    "labelSelector",
+];
+
+pub(super) struct Redactor {
+    file: Yaml,
+    /// The most sensitive use of each variable that the file itself uses.
+    uses: BTreeMap<String, Sensitivity>,
+}
+
+impl Redactor {
+    pub(super) fn new(file: &ExperimentFile) -> Self {
+        let json = serde_json::to_value(&file.written).unwrap_or_default();
+        let uses = variable_uses(&json, &file.variables).into_iter();
+        Self {
+            uses: uses
+                .map(|(name, sensitivity)| (name.to_owned(), sensitivity))
+                .collect(),
+            file: file.written.clone(),
+        }
+    }
+
+    fn is_secret(&self, name: &str) -> bool {
+        names_credential(name) || self.uses.get(name) == Some(&Sensitivity::Secret)
+    }
+
+    /// A varied value is meant for the table, so it is hidden only if it is known to be a secret.
+    pub(super) fn level(&self, name: &str, text: &str) -> String {
+        if self.is_secret(name) {
+            return fingerprint(text);
+        }
+        match redact_text(text)
+            .chars()
+            .take(MAX_LEVEL_CHARS)
+            .collect::<String>()
+        {
+            shown if shown == text => shown,
+            shown => format!("{shown}… ({})", fingerprint(text)),
+        }
+    }
+
+    /// Formats a command in which `values` have been substituted.
+    pub(super) fn command(&self, words: &[String], values: &Map<String, Value>) -> String {
+        let mut words = redact_words(words);
+        let secrets = values
+            .iter()
+            .filter(|(name, _)| self.is_secret(name))
+            .filter_map(|(_, value)| value.as_str());
+        for secret in secrets.filter(|secret| !secret.is_empty()) {
+            words
+                .iter_mut()
+                .for_each(|word| *word = word.replace(secret, PLACEHOLDER));
+        }
+        words.iter().map(shell_quote).collect::<Vec<_>>().join(" ")
+    }
+
+    pub(super) fn command_line(&self) -> String {
+        let mut words = vec!["kperf-host".to_owned()];
+        for word in std::env::args_os()
+            .skip(1)
+            .filter(|word| word != "--resume")
+        {
+            let word = word.to_string_lossy();
+            let (flag, setting) = match word.split_once('=') {
+                Some(parts) if word.starts_with("--") => parts,
+                _ => (words.last().map_or("", String::as_str), &*word),
+            };
+            let (name, text) = setting.split_once('=').unwrap_or_default();
+            let is_hidden = match flag {
+                "--set" | "--output-set" => !self.is_public(name, text),
+                _ => flag == "--vary" && self.is_secret(name),
+            };
+            words.push(match is_hidden {
+                true => word[..word.len() - text.len()].to_owned() + PLACEHOLDER,
+                false => word.into_owned(),
+            });
+        }
+        self.command(&words, &Map::new())
+    }
+
+    /// Returns whether the value of a variable or key can be shown.
+    fn is_public(&self, name: &str, text: &str) -> bool {
+        let name = name.strip_prefix("variables.").unwrap_or(name);
+        let by_key = name.split('.').map(|key| Sensitivity::of_key(key, true));
+        // A variable that only other files use may end up in a Secret.
+        let unknown_use = self.file["variables"].get(name).map(|_| Sensitivity::Text);
+        match by_key
+            .chain(self.uses.get(name).copied().or(unknown_use))
+            .max()
+        {
+            _ if self.is_secret(name) => false,
+            Some(Sensitivity::None) => text.split(['=', ',']).all(is_plain),
+            sensitivity => {
+                sensitivity == Some(Sensitivity::Text)
+                    && matches!(
+                        serde_json::from_str(text),
+                        Ok(Value::Number(_) | Value::Bool(_))
+                    )
+            }
+        }
+    }
+
+    /// Comments are omitted, because they may have secrets too.
+    pub(super) fn file_text(&self) -> Option<String> {
+        let mut file = self.file.as_mapping()?.clone();
+        for (key, value) in &mut file {
+            match value {
+                Yaml::Mapping(variables) if key == "variables" => {
+                    for (name, value) in variables {
+                        let text = kperf_variables::to_text(serde_json::to_value(&*value).ok()?);
+                        if !self.is_public(name.as_str()?, &text) {
+                            *value = PLACEHOLDER.into();
+                        }
+                    }
+                }
+                _ => self.redact(value, Sensitivity::None),
+            }
+        }
+        serde_yaml::to_string(&file).ok()
+    }
+
+    fn redact(&self, value: &mut Yaml, sensitivity: Sensitivity) {
+        match value {
+            Yaml::String(text) if is_reference(text) => {}
+            Yaml::String(text) if sensitivity == Sensitivity::None && !text.contains('\n') => {
+                *text = redact_text(text)
+            }
+            Yaml::Number(_) if sensitivity < Sensitivity::Secret => {}
+            Yaml::Null | Yaml::Bool(_) => {}
+            Yaml::Sequence(items) => {
+                let mut follows_flag = false;
+                for item in items {
+                    self.redact(
+                        item,
+                        if follows_flag {
+                            Sensitivity::Secret
+                        } else {
+                            sensitivity
+                        },
+                    );
+                    follows_flag = item.as_str().is_some_and(is_credential_flag);
+                }
+            }
+            Yaml::Mapping(entries) => {
+                let kind = entries.get("kind").and_then(Yaml::as_str);
+                let may_be_secret = kind.is_none_or(|kind| kind == "Secret" || kind.contains('$'));
+                for (key, child) in entries {
+                    let own = match key.as_str().unwrap_or_default() {
+                        key if self.is_secret(key) || sensitivity == Sensitivity::Secret => {
+                            Sensitivity::Secret
+                        }
+                        key if IDENTIFYING_KEYS.contains(&key) || key == "url" => Sensitivity::None,
+                        key => sensitivity.max(Sensitivity::of_key(key, may_be_secret)),
+                    };
+                    self.redact(child, own);
+                }
+            }
+            _ => *value = PLACEHOLDER.into(),
+        }
+    }
+}
+
+fn is_reference(text: &str) -> bool {
+    matches!(
+        kperf_variables::tokens(text, |_| false)[..],
+        [kperf_variables::Token::Variable(_)]
+    )
+}
+
+fn is_credential_flag(word: &str) -> bool {
+    word.starts_with('-') && !word.contains('=') && names_credential(word)
+}
+
+/// Also hides the value in `--token VALUE`.
+fn redact_words(words: &[impl AsRef<str>]) -> Vec<String> {
+    let words = words.iter().map(AsRef::as_ref);
+    let pairs = std::iter::once("").chain(words.clone()).zip(words);
+    pairs
+        .map(|(previous, word)| {
+            if is_credential_flag(previous) {
+                PLACEHOLDER.to_owned()
+            } else {
+                redact_text(word)
+            }
+        })
+        .collect()
+}
+
+/// Hides the values in `password=VALUE` and `Authorization: VALUE`, and the credentials of URLs.
+fn redact_text(text: &str) -> String {
+    let mut separators = text.match_indices(['=', ':']).map(|(position, _)| position);
+    match separators.find(|&end| names_credential(text[..end].trim_end_matches('"'))) {
+        Some(end) if !is_reference(&text[end + 1..]) => {
+            redact_text(&text[..end]) + &text[end..=end] + PLACEHOLDER
+        }
+        _ if text.contains(' ') => redact_words(&text.split(' ').collect::<Vec<_>>()).join(" "),
+        _ if text.ends_with("/metrics") && !text.contains(['@', '?']) => text.to_owned(),
+        _ => redact_urls(text),
+    }
+}

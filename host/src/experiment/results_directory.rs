@@ -1,0 +1,167 @@
+//! Selects the directory of an experiment's reports, and starts or resumes its journal.
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
+
+use anyhow::{bail, ensure};
+use parking_lot::Mutex;
+
+use super::{
+    Experiment,
+    inputs::Inputs,
+    journal::{self, Header, Journal, PlannedRun, RunState},
+    schedule,
+};
+use crate::{
+    plan::Input,
+    process::exit_code::{Exit, ExitError, OrExit as _},
+    run_id,
+};
+
+const DEFAULT_PARENT: &str = "kperf-results";
+const MAX_NAME_CHARS: usize = 100;
+
+pub(super) struct ResultsDirectory {
+    pub(super) path: PathBuf,
+    journal: Journal,
+    pub(super) seed: u64,
+    /// Each run with the index of its variant.
+    pub(super) runs: Vec<(usize, PlannedRun)>,
+    pub(super) states: Mutex<Vec<RunState>>,
+    /// The current context when a resumed experiment stopped.
+    pub(super) recorded_context: Option<String>,
+}
+
+impl ResultsDirectory {
+    pub(super) fn open(experiment: &Experiment<'_>, inputs: &Inputs) -> anyhow::Result<Self> {
+        let resumes = experiment.options.resumes;
+        let path = experiment
+            .options
+            .directory
+            .clone()
+            .unwrap_or_else(|| default_path(&experiment.base.input, resumes));
+        let name = path.display();
+        let is_empty = fs::read_dir(&path).map_or(true, |mut entries| entries.next().is_none());
+        match (path.join(journal::FILE_NAME).exists(), resumes) {
+            (true, false) => bail!(
+                "{name} already has an experiment; continue it with --resume, or choose another --results-dir"
+            ),
+            (false, _) if !is_empty => bail!("{name} is not empty; choose another --results-dir"),
+            _ => {}
+        }
+        let (journal, progress) = Journal::open(&path)?;
+        let recorded_seed = progress.as_ref().map(|progress| progress.header.seed);
+        let recorded_context = progress
+            .as_ref()
+            .and_then(|progress| progress.context.clone());
+        let seed = recorded_seed
+            .or(experiment.base.seed)
+            .unwrap_or_else(run_id::random_seed);
+        let runs = plan_runs(experiment, seed);
+        let planned: Vec<PlannedRun> = runs.iter().map(|(_, run)| run.clone()).collect();
+        let states = if let Some(progress) = progress {
+            let mut changed = inputs.differences(&progress.header.inputs);
+            if progress.header.runs != planned {
+                changed.push("the variants".to_owned());
+            }
+            ensure!(
+                changed.is_empty(),
+                "cannot resume the experiment in {name}, because its inputs have changed: {}; undo the change, or start a new experiment without --resume",
+                changed.join(", ")
+            );
+            progress.states
+        } else {
+            let file = experiment
+                .options
+                .file
+                .as_deref()
+                .filter(|_| !experiment.outline.has_common_keys);
+            journal.write_header(&Header {
+                schema: journal::SCHEMA.to_owned(),
+                factors: experiment.factors.clone(),
+                seed,
+                table: experiment.table.clone(),
+                command: experiment.redactor.command_line(),
+                file_name: file
+                    .or(experiment.base.input.file())
+                    .map(|path| path.display().to_string()),
+                file_text: experiment.redactor.file_text(),
+                inputs: inputs.digests.clone(),
+                runs: planned,
+            })?;
+            vec![RunState::default(); runs.len()]
+        };
+        Ok(Self {
+            path,
+            journal,
+            seed,
+            runs,
+            states: Mutex::new(states),
+            recorded_context,
+        })
+    }
+
+    pub(super) fn state(&self, index: usize) -> RunState {
+        self.states.lock()[index].clone()
+    }
+
+    /// Changes the state of a run, and saves it.
+    pub(super) fn update(
+        &self,
+        index: usize,
+        change: impl FnOnce(&mut RunState),
+    ) -> Result<(), ExitError> {
+        let state = &mut self.states.lock()[index];
+        change(state);
+        self.journal.write_state(index, state).or_exit(Exit::Output)
+    }
+}
+
+/// Returns `kperf-results/NAME-N` with the highest existing number to resume, or else with the next number.
+fn default_path(input: &Input, resumes: bool) -> PathBuf {
+    let source = match (input.file(), input) {
+        (Some(file), _) => file,
+        (None, Input::Plugin { name, .. }) => Path::new(name),
+        (None, _) => Path::new("experiment"),
+    };
+    let prefix = to_file_name(&source.file_stem().unwrap_or_default().to_string_lossy()) + "-";
+    let entries = fs::read_dir(DEFAULT_PARENT).into_iter().flatten().flatten();
+    let latest = entries
+        .filter_map(|entry| {
+            entry
+                .file_name()
+                .to_str()?
+                .strip_prefix(&prefix)?
+                .parse::<u32>()
+                .ok()
+        })
+        .max();
+    let number = latest.map_or(1, |latest| u64::from(latest) + u64::from(!resumes));
+    Path::new(DEFAULT_PARENT).join(format!("{prefix}{number}"))
+}
+
+fn plan_runs(experiment: &Experiment<'_>, seed: u64) -> Vec<(usize, PlannedRun)> {
+    let variants = &experiment.variants;
+    let order = schedule::order(variants.len(), experiment.repeat, seed);
+    let width = order.len().to_string().len().max(3);
+    let plan = |(position, index): (usize, usize)| {
+        let name = format!("{:0width$} {}", position + 1, variants[index].name);
+        let run = PlannedRun {
+            report: to_file_name(name.trim_end()) + ".json",
+            levels: variants[index].levels.clone(),
+            repetition: position / variants.len() + 1,
+        };
+        (index, run)
+    };
+    order.into_iter().enumerate().map(plan).collect()
+}
+
+fn to_file_name(text: &str) -> String {
+    let is_safe = |c: char| c.is_ascii_alphanumeric() || "=._".contains(c);
+    text.chars()
+        .take(MAX_NAME_CHARS)
+        .map(|c| if is_safe(c) { c } else { '-' })
+        .collect()
+}

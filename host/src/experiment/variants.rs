@@ -1,0 +1,349 @@
+//! Combines the levels of all factors into variants, and applies a variant to the command line's request.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::{Context as _, bail, ensure};
+use kperf_variables::{Variables, used_in};
+use serde_json::{Map, Value};
+
+use super::{Experiment, journal::Factor, provenance::Redactor};
+use crate::{
+    input::{
+        common_keys::experiment::{
+            CommandSpec, ExperimentSpec, FactorSpec, Level, MAX_RUNS, Setting,
+        },
+        overrides::Override,
+    },
+    output::selection::OutputSelection,
+    plan::{Outline, RunRequest},
+    process::exit_code::ExitError,
+    target::TargetChoice,
+};
+
+pub(super) const REPETITION_LABEL: &str = "repetition";
+
+/// The flags that can vary. None of them grants a permission.
+const LOAD_FLAGS: &str = "rate total duration conns client content-type disable-http2 max-retries";
+const OTHER_FLAGS: &str = "user-agent runners shards deadline drain tick pile-up disable-compression max-backlog context sim sim-faults";
+/// A file must not select a kubeconfig, which can run programs, or a server, which receives the user's token.
+const COMMAND_LINE_FLAGS: &str = "kubeconfig server";
+
+#[derive(Debug, Default)]
+pub(super) struct Variant {
+    /// Such as `cache=true objects=1000`. Empty if nothing varies.
+    pub(super) name: String,
+    pub(super) levels: Vec<String>,
+    pub(super) overrides: Vec<Override>,
+    pub(super) flags: Vec<(&'static str, String)>,
+    /// The variables and settings, for commands.
+    pub(super) values: Map<String, Value>,
+    pub(super) before: Vec<CommandSpec>,
+    pub(super) after: Vec<CommandSpec>,
+}
+
+/// Finds a flag by its name, or by the same name in camel case.
+fn find_flag(flags: &'static str, name: &str) -> Option<&'static str> {
+    let is_camel_case =
+        |flag: &str| flag.contains('-') && flag.replace('-', "").eq_ignore_ascii_case(name);
+    flags
+        .split(' ')
+        .find(|flag| *flag == name || is_camel_case(flag))
+}
+
+/// Lets the command line override the file. `--set` or a flag pins a factor to one value.
+pub(super) fn apply_flags(
+    spec: &mut ExperimentSpec,
+    flags: &ExperimentSpec,
+    given: &BTreeMap<String, Vec<String>>,
+) -> anyhow::Result<()> {
+    let given_value = |name: &str| {
+        let flag = find_flag(LOAD_FLAGS, name).or_else(|| find_flag(OTHER_FLAGS, name));
+        let mut sets = given.get("set").into_iter().flatten().rev();
+        sets.find_map(|set| set.strip_prefix(name)?.strip_prefix('='))
+            .or_else(|| given.get(flag?)?.last().map(String::as_str))
+    };
+    let mut added = flags.factors.clone();
+    for factor in &mut spec.factors {
+        let levels = match added.iter().position(|flag| flag.name == factor.name) {
+            Some(index) => Some(added.remove(index).levels),
+            None => given_value(&factor.name)
+                .map(|text| vec![Level::new(&factor.name, text.to_owned(), false)]),
+        };
+        if let Some(levels) = levels {
+            select_levels(factor, levels)?;
+            spec.baseline.take_if(|baseline| {
+                let level = baseline.strip_prefix(&format!("{}=", factor.name));
+                level.is_some_and(|label| factor.levels.iter().all(|level| level.label != label))
+            });
+        }
+        for level in &mut factor.levels {
+            for setting in level
+                .settings
+                .iter_mut()
+                .filter(|setting| setting.name != factor.name)
+            {
+                if let Some(text) = given_value(&setting.name) {
+                    (setting.text, setting.is_string) = (text.to_owned(), false);
+                }
+            }
+        }
+    }
+    spec.factors.extend(added);
+    for (own, flag) in [
+        (&mut spec.before, &flags.before),
+        (&mut spec.after, &flags.after),
+    ] {
+        if !flag.is_empty() {
+            own.clone_from(flag);
+        }
+    }
+    spec.repeat = flags.repeat.or(spec.repeat);
+    spec.command_timeout = flags.command_timeout.or(spec.command_timeout);
+    Ok(())
+}
+
+/// Replaces the levels of a file's factor. Named levels can only be selected.
+fn select_levels(factor: &mut FactorSpec, mut levels: Vec<Level>) -> anyhow::Result<()> {
+    let is_named = factor
+        .levels
+        .iter()
+        .flat_map(|level| &level.settings)
+        .any(|setting| setting.name != factor.name);
+    for level in &mut levels {
+        match factor
+            .levels
+            .iter()
+            .find(|known| known.label == level.label)
+        {
+            Some(known) => level.clone_from(known),
+            None => ensure!(
+                !is_named,
+                "{} has no value `{}`; select one of its names",
+                origin(factor),
+                level.label
+            ),
+        }
+    }
+    factor.levels = levels;
+    Ok(())
+}
+
+fn origin(factor: &FactorSpec) -> String {
+    factor
+        .location
+        .clone()
+        .unwrap_or_else(|| kperf_text::flag("--vary", &factor.name))
+}
+
+/// Returns the factors as the table shows them, and all variants. The last factor changes fastest.
+pub(super) fn expand(
+    spec: &ExperimentSpec,
+    variables: &Map<String, Value>,
+    outline: &Outline,
+    redactor: &Redactor,
+) -> anyhow::Result<(Vec<Factor>, Vec<Variant>)> {
+    let count = spec
+        .factors
+        .iter()
+        .map(|factor| factor.levels.len())
+        .fold(1, usize::saturating_mul);
+    let runs = count.saturating_mul(spec.repeat.unwrap_or(1));
+    ensure!(
+        runs <= MAX_RUNS,
+        "the experiment has {runs} runs, but at most {MAX_RUNS} are supported; use fewer values or repetitions"
+    );
+    let mut names = BTreeSet::new();
+    let factors = spec
+        .factors
+        .iter()
+        .map(|factor| check_factor(factor, &mut names, redactor).with_context(|| origin(factor)));
+    let factors: Vec<Factor> = factors.collect::<Result<_, _>>()?;
+    let words = spec
+        .before
+        .iter()
+        .chain(&spec.after)
+        .flat_map(|command| &command.words);
+    let scope = Scope {
+        variables,
+        outline,
+        used_by_commands: words.flat_map(|word| used_in(word, variables)).collect(),
+    };
+    let mut variants = Vec::with_capacity(count);
+    for index in 0..count {
+        let mut variant = Variant {
+            values: variables.clone(),
+            ..Variant::default()
+        };
+        let (mut stride, mut parts) = (count, Vec::new());
+        for (factor, shown) in spec.factors.iter().zip(&factors) {
+            stride /= factor.levels.len();
+            let level = index / stride % factor.levels.len();
+            scope.add_level(factor, &factor.levels[level], &mut variant)?;
+            parts.push(format!("{}={}", shown.name, shown.levels[level]));
+            variant.levels.push(shown.levels[level].clone());
+        }
+        variant.name = parts.join(" ");
+        variant.before = substitute(&spec.before, &variant.values)?;
+        variant.after = substitute(&spec.after, &variant.values)?;
+        variants.push(variant);
+    }
+    Ok((factors, variants))
+}
+
+/// `taken` has the names that earlier factors set.
+fn check_factor<'a>(
+    factor: &'a FactorSpec,
+    taken: &mut BTreeSet<&'a str>,
+    redactor: &Redactor,
+) -> anyhow::Result<Factor> {
+    let settings = factor.levels.iter().flat_map(|level| &level.settings);
+    for name in settings
+        .map(|setting| &setting.name)
+        .chain([&factor.name])
+        .collect::<BTreeSet<_>>()
+    {
+        let is_valid =
+            |part: &str| !part.is_empty() && !part.contains(|c: char| c == '=' || c.is_control());
+        ensure!(
+            name.split('.').all(is_valid) && name != REPETITION_LABEL,
+            "`{name}` cannot vary; use another name"
+        );
+        ensure!(
+            taken.insert(name),
+            "`{name}` varies twice; list all its values in one place"
+        );
+    }
+    let levels: Vec<String> = factor
+        .levels
+        .iter()
+        .map(|level| redactor.level(&factor.name, &level.label))
+        .collect();
+    let mut seen = BTreeSet::new();
+    if let Some(duplicate) = levels.iter().find(|level| !seen.insert(*level)) {
+        bail!("the value `{duplicate}` is listed twice; use `repeat` to run a variant again");
+    }
+    Ok(Factor {
+        name: factor.name.clone(),
+        levels,
+    })
+}
+
+fn substitute(
+    commands: &[CommandSpec],
+    values: &Map<String, Value>,
+) -> anyhow::Result<Vec<CommandSpec>> {
+    let variables = Variables::declared(values.clone());
+    let mut commands = commands.to_vec();
+    for command in &mut commands {
+        for word in &mut command.words {
+            let value = variables
+                .substitute(&word.as_str().into(), None)
+                .map_err(anyhow::Error::msg);
+            *word = kperf_variables::to_text(value.with_context(|| {
+                command
+                    .location
+                    .clone()
+                    .unwrap_or_else(|| "--before or --after".to_owned())
+            })?);
+        }
+    }
+    Ok(commands)
+}
+
+/// Decides whether a name is a variable or key, a flag, or only an argument of commands.
+struct Scope<'a> {
+    variables: &'a Map<String, Value>,
+    outline: &'a Outline,
+    used_by_commands: BTreeSet<&'a str>,
+}
+
+impl Scope<'_> {
+    fn add_level(
+        &self,
+        factor: &FactorSpec,
+        level: &Level,
+        variant: &mut Variant,
+    ) -> anyhow::Result<()> {
+        let origin = origin(factor);
+        variant
+            .values
+            .insert(factor.name.clone(), level.label.as_str().into());
+        for Setting {
+            name,
+            text,
+            is_string,
+        } in &level.settings
+        {
+            variant.values.insert(name.clone(), text.as_str().into());
+            if !self.variables.contains_key(name) && !self.outline.plugin_keys.contains(name) {
+                let restricted = find_flag(COMMAND_LINE_FLAGS, name);
+                ensure!(
+                    restricted.is_none() || factor.location.is_none(),
+                    "{origin}: a file cannot select the {name}; vary `context`, or remove the entry and use --vary {name}=…"
+                );
+                let load_flag = find_flag(LOAD_FLAGS, name).filter(|_| self.outline.is_load);
+                if let Some(flag) = load_flag.or(find_flag(OTHER_FLAGS, name)).or(restricted) {
+                    variant.flags.push((flag, text.clone()));
+                    continue;
+                }
+                if self.used_by_commands.contains(name.as_str()) && !self.outline.is_template {
+                    continue;
+                }
+            }
+            variant.overrides.push(match is_string {
+                true => Override::new(name, text.as_str(), &origin),
+                false => Override::typed(name, text.clone(), &origin),
+            });
+        }
+        Ok(())
+    }
+}
+
+impl Variant {
+    pub(super) fn commands(&self) -> impl Iterator<Item = &CommandSpec> {
+        self.before.iter().chain(&self.after)
+    }
+}
+
+impl Experiment<'_> {
+    /// Returns the request for a run of the variant, without outputs. The target is detected anew.
+    pub(super) fn request(&self, variant: &Variant) -> Result<RunRequest, ExitError> {
+        let mut request = self.invocation.request(&variant.flags)?;
+        request.is_in_experiment = true;
+        request.outputs = OutputSelection::default();
+        // The objects of one run would affect the next.
+        request.deletes_load_objects = !request.cleanup.keep;
+        let sets = &mut request.parameters.sets.0;
+        sets.retain(|item| {
+            self.factors
+                .iter()
+                .all(|factor| item.path.join(".") != factor.name)
+        });
+        sets.extend(variant.overrides.iter().cloned());
+        let names = self.factors.iter().map(|factor| factor.name.clone());
+        request
+            .labels
+            .extend(names.zip(variant.levels.iter().cloned()));
+        // A third-party plugin must not get the programs that the user allowed for the commands.
+        if !self.outline.runs_user_hooks {
+            request
+                .allowed_programs
+                .retain(|program| !self.programs.contains(program));
+        }
+        // A context that only the file selects gets the countdown, like the current context.
+        let is_selected_by_flag = |flag: &str| {
+            self.options
+                .spec
+                .factors
+                .iter()
+                .any(|factor| factor.name == flag)
+        };
+        if let Ok(TargetChoice::Cluster(cluster)) = &mut request.target.choice {
+            cluster.is_implicit = !self.base.target.is_explicit
+                && !["context", "kubeconfig", "server"]
+                    .into_iter()
+                    .any(is_selected_by_flag);
+        }
+        Ok(request)
+    }
+}

@@ -1,0 +1,19 @@
+//! Records the manifests, templates and plugin files that runs open, so that an experiment can detect changes to them.
+
+use std::{
+    collections::BTreeSet,
+    path::{Path, PathBuf},
+};
+
+use parking_lot::Mutex;
+
+static PATHS: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
+
+pub(super) fn record(path: &Path) {
+    PATHS.lock().insert(path.to_owned());
+}
+
+/// Returns the files that were opened since the last call.
+pub fn take() -> BTreeSet<PathBuf> {
+    std::mem::take(&mut PATHS.lock())
+}
