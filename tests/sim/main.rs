@@ -91,6 +91,7 @@ mod rates_and_clients;
 mod rbac_page;
 mod reference;
 mod report_command;
+mod report_tables;
 mod request_entries;
 mod result_consistency;
 mod runner_groups;

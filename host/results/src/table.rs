@@ -12,6 +12,7 @@ use kperf_report::{Answer, Outcome, Report};
 use run_result::{
     RunResult,
     experiment::{Baseline, Column, Factor, Row, Run, RunStatus, Table, Verdict},
+    names::metric::REQUEST_THROUGHPUT,
 };
 
 pub use self::columns::ColumnSpec;
@@ -157,13 +158,16 @@ impl TableBuilder {
                 .flatten()
                 .map(|sample| &sample.measured)
                 .collect();
-            // The user's columns are followed by an error column only if there are errors.
             let is_chosen = index < self.chosen;
-            if !is_chosen
-                && values
-                    .iter()
-                    .all(|measured| self.chosen > 0 && measured.value == 0.0)
-            {
+            let is_needless = match self.chosen {
+                // Not every component has usage metrics, and reports of earlier releases lack the throughput.
+                0 => {
+                    values.is_empty() && (spec.is_on_components() || spec.is_on(REQUEST_THROUGHPUT))
+                }
+                // The user's columns are followed by an error column only if there are errors.
+                _ => !is_chosen && values.iter().all(|measured| measured.value == 0.0),
+            };
+            if is_needless {
                 continue;
             }
             let unit = values.first().map_or("", |measured| &measured.unit);

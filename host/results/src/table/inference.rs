@@ -90,7 +90,8 @@ impl ColumnTest {
             cell.values.push(sample.map(|sample| sample.measured.value));
             let Some(sample) = sample else {
                 if matches!(run.status, RunStatus::Ok | RunStatus::Failed) {
-                    cell.reason = Some("not measured in every run".to_owned());
+                    let runs = if count > 0.0 { "not every" } else { "no" };
+                    cell.reason = Some(format!("{runs} run has a matching value"));
                 }
                 continue;
             };

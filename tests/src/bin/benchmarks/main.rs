@@ -35,6 +35,7 @@ mod scalability;
 mod scrape_overhead;
 mod search_accuracy;
 mod startup_and_latency;
+mod table_accuracy;
 mod tracking_overhead;
 
 use nginx_server::Server;
@@ -164,6 +165,11 @@ enum Benchmark {
         #[arg(long, default_value_t = 2000)]
         comparisons: usize,
     },
+    /// False difference and detection rates of an experiment's table, and the time to tabulate 1,000 reports.
+    Tables {
+        #[arg(long, default_value_t = 1000)]
+        experiments: u32,
+    },
     /// Accuracy of `kperf-host search` against a server with a known capacity.
     Search {
         /// Capacity of the simulator, in requests per second.
@@ -262,6 +268,7 @@ fn main() -> anyhow::Result<()> {
         Benchmark::Verdicts { runs, comparisons } => {
             regression_accuracy::verdicts(&kperf, runs, comparisons)
         }
+        Benchmark::Tables { experiments } => table_accuracy::tables(&kperf, experiments),
         Benchmark::Search {
             capacity,
             noise,
