@@ -106,7 +106,7 @@ fn experiment(
             (0.5, vary(latency) as u64),
             (0.99, vary(5.0 * latency) as u64),
         ];
-        report.overall.response_time.percentiles_ns = kperf_report::Percentiles::new(&quantiles);
+        report.overall.response_time.percentiles_ns = kperf_report::Quantiles::new(&quantiles);
         report.metrics = vec![
             Metric::new("request_throughput", vary(100.0), "requests-per-second"),
             Metric::new("server_cores_used", vary(1.0), "cores"),
