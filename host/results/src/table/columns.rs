@@ -10,6 +10,7 @@ use crate::{
         metric_extraction::{Observation, loads},
     },
     component_metrics::components,
+    lower_bound::is_lower_bound,
     threshold::{ColumnValue, ThresholdSpec, quote},
     user_results::is_user_result,
 };
@@ -182,7 +183,8 @@ pub(super) fn default_columns(report: &Report) -> Vec<String> {
     if columns.len() == without_usage && has(metric::SERVER_CORES_USED) && !report.is_simulated() {
         columns.push("server_cores_used as API server CPU".to_owned());
     }
-    if has(metric::SERVER_INTERVAL_MEMORY) {
+    let is_sampled = named(report, metric::SERVER_MEMORY).all(|peak| !is_lower_bound(peak, report));
+    if has(metric::SERVER_MEMORY) && is_sampled {
         columns.push("server_memory{when=\"max\"} as API server memory max".to_owned());
     }
     columns
