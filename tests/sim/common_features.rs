@@ -41,7 +41,6 @@ const SETUP: Feature = Feature {
     },
 };
 
-/// Detached runner groups have no process that could start the next run.
 const EXPERIMENT: Feature = Feature {
     name: "experiment",
     except: &[],
@@ -51,9 +50,9 @@ const EXPERIMENT: Feature = Feature {
         test.seconds = 1;
         test.file["experiment"] = json!({"vary": {"copies": [1, 2]}});
         match test.kind {
-            Kind::Search => {}
+            Kind::Search | Kind::RunnerGroup => {}
             Kind::Operator => test.flags.push("--column=create_to_ready p50"),
-            _ => test.flags.push(r#"--column=response{load="reads"} p50"#),
+            _ => test.flags.push(r#"--column=response p50 in "reads""#),
         }
     },
     has_effect: |run| {

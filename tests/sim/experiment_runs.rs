@@ -176,7 +176,10 @@ fn invalid_experiments_are_rejected_before_the_first_run() {
         ("vary: {kubeconfig: [a, b]}", "a file cannot select"),
         ("vary: {context: [a, b]}", "conflicts with the target"),
         ("repeats: 2", "did you mean `repeat`"),
-        ("columns: [respnse p99]", "respnse"),
+        (
+            "columns: [respnse p99]",
+            "the column `respnse p99` would be empty",
+        ),
         ("after: [sh, -c, exit]", "--allow sh"),
         ("after: ./hook stop", "no shell"),
         ("after: [./hook, $undefined]", "undefined variable"),

@@ -83,6 +83,8 @@ pub struct ThresholdSpec {
     is_preset: bool,
     /// The file, line and key of the threshold, for error messages.
     location: Option<String>,
+    /// The expression of the table column that this threshold stands for.
+    pub(crate) column: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -175,6 +177,20 @@ impl ThresholdSpec {
     pub fn with_location(mut self, location: String) -> Self {
         self.location = Some(location);
         self
+    }
+
+    /// Formats the error for a threshold that matches no result of a run.
+    pub fn rejection(&self, problem: &str) -> String {
+        let location = self
+            .location()
+            .map_or_else(String::new, |location| format!("{location}: "));
+        kperf_text::line(&match &self.column {
+            Some(column) => format!("the column `{column}` would be empty: {problem}"),
+            None => format!(
+                "{location}the threshold `{}` can never pass: {problem}",
+                self.expression
+            ),
+        })
     }
 
     pub fn location(&self) -> Option<&str> {

@@ -86,10 +86,7 @@ impl PlannedBenchmark {
                 }
             }
             if let Some(problem) = problem {
-                bail!(
-                    "{location}the threshold `{expression}` can never pass: {}",
-                    kperf_text::line(&problem)
-                );
+                bail!(threshold.rejection(&problem));
             }
             if let Some(problem) = self.options_problem(threshold, &name) {
                 bail!(

@@ -24,7 +24,7 @@ const IGNORED_FLAGS: &str = "resume results-dir output output-set column baselin
 pub(super) struct Inputs {
     /// The digests are short, because the journal must not allow guessing a secret.
     pub(super) digests: BTreeMap<String, String>,
-    files: BTreeSet<PathBuf>,
+    opened: BTreeSet<PathBuf>,
     /// The files that must not change between runs.
     watched: BTreeSet<PathBuf>,
 }
@@ -46,9 +46,9 @@ impl Inputs {
         watched.extend(base.search.iter().filter_map(|search| search.grow.clone()));
         watched.retain(|path| path.is_file());
         let directory = std::env::current_dir().unwrap_or_default();
-        let mut files = watched.clone();
+        let (mut files, opened) = (watched.clone(), opened_files::take());
         files.extend(
-            opened_files::take()
+            opened
                 .iter()
                 .map(|path| path.strip_prefix(&directory).unwrap_or(path).to_owned()),
         );
@@ -75,7 +75,7 @@ impl Inputs {
         );
         Self {
             digests,
-            files,
+            opened,
             watched,
         }
     }
@@ -97,8 +97,9 @@ impl Inputs {
             .map(|(name, _)| name)
     }
 
+    /// Returns whether a file of the workload contains the word.
     pub(super) fn mention(&self, word: &str) -> bool {
-        self.files
+        self.opened
             .iter()
             .any(|path| format_detection::mentions(path, word))
     }

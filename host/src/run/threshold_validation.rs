@@ -146,7 +146,7 @@ impl<'a> PlannedLoad<'a> {
                     load => self.names(load)?.problem(threshold),
                 });
             if let Some(problem) = problem {
-                bail!("{location}the threshold `{expression}` can never pass: {problem}");
+                bail!(threshold.rejection(&problem));
             }
         }
         Ok(())

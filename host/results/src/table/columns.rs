@@ -76,7 +76,8 @@ impl ColumnSpec {
         if let Some(load) = spec.load() {
             threshold = threshold.in_load(load).ok()?;
         }
-        Some(threshold.with_location(format!("column `{}`", spec.expression())))
+        threshold.column = Some(spec.expression().to_owned());
+        Some(threshold)
     }
 
     pub(super) fn sample(&self, report: &Report, observations: &[Observation]) -> Option<Sample> {

@@ -173,6 +173,7 @@ impl ThresholdSpec {
             load: None,
             is_preset: true,
             location: None,
+            column: None,
         }
     }
 

@@ -185,6 +185,7 @@ impl<'a> Parser<'a> {
             load: None,
             is_preset: false,
             location: None,
+            column: None,
         })
     }
 
