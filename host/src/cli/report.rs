@@ -18,7 +18,7 @@ use crate::{
     },
     experiment::tabulation,
     input::report_files::{SavedResults, expand_paths, read_saved_results},
-    output::run_exporters::Exporters,
+    output::run_exporters::{Exporters, check_table_support},
     plugins::Plugins,
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     run,
@@ -68,6 +68,9 @@ fn render(mut report: Report, args: &ReportArgs) -> Result<Exit, ExitError> {
     }
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
     let outputs = output_flags::prepare(&args.output, &mut plugins)?;
+    if run_result::experiment::Table::from_report(&report).is_some() {
+        check_table_support(&outputs)?;
+    }
     for path in &args.paths {
         for file in expand_paths(slice::from_ref(path)).unwrap_or_default() {
             // An earlier table in a directory is not an input.

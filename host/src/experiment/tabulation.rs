@@ -287,9 +287,10 @@ fn normalise(name: &str) -> String {
 fn to_report(table: &Table, is_simulated: bool) -> anyhow::Result<Report> {
     let start = SystemTime::now();
     let simulator = is_simulated.then(|| (SIMULATOR_KEY.to_owned(), true.to_string()));
+    let file_name = table.provenance.file_name.as_deref();
     let metadata = RunMetadata {
         run_id: run_id::new(start, run_id::random_seed()),
-        description: table.provenance.file_name.clone().unwrap_or_default(),
+        description: file_name.unwrap_or("Experiment").to_owned(),
         labels: Vec::new(),
         server: String::new(),
         environment: Vec::from_iter(simulator),

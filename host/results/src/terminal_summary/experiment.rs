@@ -16,9 +16,8 @@ use super::{
     write_findings,
 };
 
-/// Of an estimate or a change. Together with an interval, they leave space for the name of the variant.
+/// Of an estimate, an interval or a change. Together, they leave space for the name of the variant.
 const MAX_VALUE_WIDTH: usize = 16;
-const MAX_INTERVAL_WIDTH: usize = 22;
 /// The space for the column `n`, the gaps, and the quotes around a keyword in a name.
 const RESERVED_WIDTH: usize = 11;
 /// Leaves space for a hanging indent, and for the quotes around a keyword.
@@ -106,7 +105,7 @@ fn value_columns(title: &str, cells: &[FormattedCell<'_>]) -> Vec<GridColumn> {
     });
     let columns = [
         GridColumn::new(title, MAX_VALUE_WIDTH, estimates),
-        GridColumn::new("", MAX_INTERVAL_WIDTH, intervals),
+        GridColumn::new("", MAX_VALUE_WIDTH, intervals),
         GridColumn::new("change", MAX_VALUE_WIDTH, changes).map(GridColumn::align_left),
     ];
     columns.into_iter().flatten().collect()

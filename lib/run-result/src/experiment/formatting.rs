@@ -2,7 +2,7 @@
 
 use kperf_report::Report;
 
-use super::{Bound, Cell, Change, Provenance, Row, Run, RunStatus, Table, Verdict};
+use super::{Baseline, Bound, Cell, Change, Provenance, Row, Run, RunStatus, Table, Verdict};
 use crate::{
     comparison::{ERROR_RATIO, format_change, format_row_change},
     group_by,
@@ -27,7 +27,7 @@ pub struct FormattedCell<'a> {
     pub cell: &'a Cell,
     /// `12.3 ms`, `≥ 5.00 s`, or the reason why there is no estimate, such as `invalid`.
     pub estimate: String,
-    /// `±3%`, or the ends of an interval that a percentage would not describe.
+    /// `±3%`, or `±0.3 pp` for a ratio.
     pub interval: String,
     /// The markers of footnotes: `[1,2]`.
     pub markers: String,
@@ -55,7 +55,7 @@ impl<'a> FormattedTable<'a> {
                     row,
                     cell,
                     estimate: estimate_text(row, cell, unit, format),
-                    interval: interval_text(cell, unit, format).unwrap_or_default(),
+                    interval: interval_text(cell, unit).unwrap_or_default(),
                     markers: markers.unwrap_or_default(),
                     change: change.unwrap_or_default(),
                 });
@@ -98,27 +98,27 @@ fn estimate_text(row: &Row, cell: &Cell, unit: &str, format: FormatValue) -> Str
     }
 }
 
-fn interval_text(cell: &Cell, unit: &str, format: FormatValue) -> Option<String> {
+fn interval_text(cell: &Cell, unit: &str) -> Option<String> {
     let (estimate, interval) = (cell.estimate?, cell.interval?);
     // The interval of a geometric mean is asymmetric. Like benchstat, show its wider side.
     let margin = (interval.high - estimate).max(estimate - interval.low);
-    let percent = 100.0 * margin / estimate.abs();
-    Some(if margin == 0.0 {
-        "±0%".to_owned()
-    } else if percent >= 100.0 || matches!(unit, "ratio" | "percent") {
-        let [low, high] = [interval.low, interval.high].map(|end| format(end, unit));
-        format!("({low} to {high})")
-    } else {
-        format!(
-            "±{percent:.*}%",
-            usize::from((0.05..0.95).contains(&percent))
-        )
+    let (size, suffix) = match unit {
+        _ if margin == 0.0 && estimate == 0.0 => return None,
+        "ratio" => (100.0 * margin, " pp"),
+        "percent" => (margin, " pp"),
+        _ => (100.0 * margin / estimate.abs(), "%"),
+    };
+    Some(match size {
+        999.0.. => format!("±>999{suffix}"),
+        0.05..0.95 => format!("±{size:.1}{suffix}"),
+        _ => format!("±{size:.0}{suffix}"),
     })
 }
 
 fn change_text(change: Change, unit: &str, format: FormatValue) -> String {
     let size = match change.relative {
         Some(relative) => format_change(relative),
+        None if change.absolute == 0.0 && !change.verdict.is_significant() => return String::new(),
         None if unit == "ratio" => format_row_change(change.absolute, ERROR_RATIO),
         None if change.absolute > 0.0 => format!("+{}", format(change.absolute, unit)),
         None => format(change.absolute, unit),
@@ -172,9 +172,12 @@ impl Table {
         self.rows.iter().flat_map(|row| &row.cells)
     }
 
-    /// Returns the conclusions and slopes that the message of the result does not contain.
+    /// Returns the conclusions and slopes that the message of the result does not contain. Slopes through more
+    /// points come first.
     pub fn further_conclusions(&self, report: &Report) -> Vec<&str> {
-        let slopes = self.slopes.iter().map(|slope| &slope.description);
+        let mut slopes = Vec::from_iter(&self.slopes);
+        slopes.sort_by_key(|slope| std::cmp::Reverse(slope.rows.len()));
+        let slopes = slopes.into_iter().map(|slope| &slope.description);
         let slopes = slopes.filter(|slope| !self.conclusions.contains(slope));
         let all = self.conclusions.iter().chain(slopes).map(String::as_str);
         all.filter(|text| !report.answer.message.contains(text))
@@ -189,13 +192,11 @@ impl Table {
             .any(|cell| cell.values.iter().flatten().count() == 1);
         let has_bound = |bound| self.cells().any(|cell| cell.bound == Some(bound));
         let changes = || self.cells().filter_map(|cell| cell.change);
-        let has = |verdict| changes().any(|change| change.verdict == verdict);
+        let is_shown = |change: Change| change.relative.is_some() || change.absolute != 0.0;
+        let has = |verdict| changes().any(|change| change.verdict == verdict && is_shown(change));
         let has_failure = changes().any(|change| change.exceeds_tolerance);
-        let baseline = self.baseline.clone().unwrap_or_default();
-        let baseline = format!(
-            "Changes are against {}={}.",
-            baseline.factor, baseline.level
-        );
+        let Baseline { factor, level } = self.baseline.clone().unwrap_or_default();
+        let baseline = format!("The baseline is `{factor}={level}`.");
         let sentences = [
             (has_interval, "Values have 95% confidence intervals."),
             (has_single_run, "A single run has no confidence interval."),

@@ -50,7 +50,7 @@ fn results(formatted: &FormattedTable<'_>) -> Markup {
         rows.push((name, Vec::from_iter(cells)));
     }
     for (column, texts) in table.columns.iter().zip(&formatted.columns) {
-        let has_changes = texts.iter().any(|text| text.cell.change.is_some());
+        let has_changes = texts.iter().any(|text| !text.change.is_empty());
         headers.push(&column.title);
         headers.extend(has_changes.then_some("change"));
         for ((_, cells), text) in rows.iter_mut().zip(texts) {

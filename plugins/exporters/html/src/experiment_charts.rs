@@ -21,9 +21,10 @@ const MAX_REACH: f64 = 2.0;
 pub(crate) fn render(formatted: &FormattedTable<'_>) -> Markup {
     let table = formatted.table;
     let axes = Axes::from_table(table);
+    let is_nonzero = |text: &FormattedCell<'_>| text.cell.estimate.unwrap_or(0.0) != 0.0;
     let columns = (table.columns.iter().zip(&formatted.columns))
         .map(|(column, cells)| (column, cells.get(..MAX_ROWS).unwrap_or(cells)))
-        .filter(|(_, cells)| cells.iter().any(|text| text.cell.estimate.is_some()));
+        .filter(|(_, cells)| cells.iter().any(is_nonzero));
     html! {
         div.experiment-charts {
             @for (column, cells) in columns {

@@ -85,7 +85,8 @@ pub(crate) fn format_percent(ratio: f64) -> String {
 
 pub(crate) fn capitalise(text: &str) -> String {
     let mut text = text.to_owned();
-    if let Some(first) = text.get_mut(..1) {
+    let starts_with_setting = text.split(' ').take(1).any(|word| word.contains('='));
+    if let Some(first) = text.get_mut(..1).filter(|_| !starts_with_setting) {
         first.make_ascii_uppercase();
     }
     text

@@ -15,7 +15,9 @@ pub(crate) fn cases(table: &Table, test: &str, is_success: bool) -> Vec<Case> {
     };
     let mut cases = Vec::new();
     for row in &table.rows {
-        let fails = row.count(RunStatus::Ok) + row.count(RunStatus::Invalid) < row.runs.len();
+        let runs = row.runs.iter();
+        let mut counted = runs.filter(|run| run.status != RunStatus::Invalid);
+        let fails = counted.any(|run| run.status != RunStatus::Ok || run.reason.is_some());
         let problem = (fails || row.valid_runs() == 0).then(|| row.problems().join("; "));
         let name = format!("[variant] {}", table.variant_name(row));
         cases.push(case(name, problem, fails));

@@ -1,0 +1,262 @@
+//! The table of an experiment in the terminal and in each exporter.
+
+use std::fs;
+
+use kperf_tests::{Kperf, kperf, repo_root};
+use serde_json::{Value, json};
+
+/// Two numbers of objects, without and with a cache. The last variant has one run of each status.
+fn table() -> Value {
+    let row = |cache: &str, objects: &str, seconds: f64| {
+        json!({
+            "levels": [cache, objects],
+            "runs": vec![json!({"report": "run.json", "status": "ok"}); 2],
+            "cells": [{
+                "estimate": seconds, "values": [seconds, seconds],
+                "interval": {"low": seconds * 0.97, "high": seconds * 1.03},
+            }],
+        })
+    };
+    let mut rows = [
+        row("off", "10", 0.01),
+        row("on", "10", 0.012),
+        row("off", "1000", 1.0),
+        row("on", "1000", 5.0),
+    ];
+    rows[1]["baseline_row"] = json!(0);
+    rows[1]["cells"][0]["change"] = json!({"absolute": 0.002, "relative": 0.2, "verdict": "regression", "exceeds_tolerance": true});
+    rows[3]["baseline_row"] = json!(2);
+    rows[3]["runs"] = json!(
+        ["failed", "invalid", "error", "missing"]
+            .map(|status| json!({"report": "run.json", "status": status, "reason": "planted"}))
+    );
+    rows[3]["cells"] =
+        json!([{"estimate": 5.0, "bound": "at-least", "values": [5.0, null, null, null]}]);
+    json!({
+        "factors": [
+            {"name": "cache", "levels": ["off", "on"]},
+            {"name": "objects", "levels": ["10", "1000"], "numeric_values": [10, 1000]},
+        ],
+        "baseline": {"factor": "cache", "level": "off"},
+        "columns": [{"expression": "response p50", "title": "latency", "unit": "seconds", "tolerance": 0.05}],
+        "rows": rows,
+        "conclusions": ["planted"],
+        "slopes": [{
+            "column": 0, "factor": "objects", "rows": [0, 2], "slope": 0.001, "intercept": 0,
+            "interval": {"low": 0.001, "high": 0.001}, "description": "1 ms per object",
+        }],
+        "provenance": {"command": "planted", "file_text": "planted", "versions": {"server": ["planted"]}},
+    })
+}
+
+/// Replaces each of these strings wherever the table has it.
+fn table_with_text(strings: &[&str], text: &str) -> Value {
+    let replace = |table: String, old: &&str| {
+        table.replace(&json!(old).to_string(), &json!(text).to_string())
+    };
+    serde_json::from_str(&strings.iter().fold(table().to_string(), replace)).unwrap()
+}
+
+fn save(kperf: &Kperf, table: &Value) {
+    let path = repo_root().join("tests/data/released/2026-12-26/reports/load.json");
+    let mut report: Value = serde_json::from_slice(&fs::read(path).unwrap()).unwrap();
+    report["phases"] = json!([]);
+    report["answer"] = json!({"outcome": "failed", "message": "cache=on is slower"});
+    report["documents"] = json!([{"name": "experiment", "text": table.to_string()}]);
+    kperf.write("saved.json", &report.to_string());
+}
+
+/// Returns the terminal summary, Markdown, HTML, CSV and JUnit.
+fn export(kperf: &Kperf, command: &str, exit_code: i32) -> [String; 5] {
+    let command = format!("{command} -o t.md -o t.html -o t.csv -o t.xml -o t.json");
+    let output = kperf
+        .run(&Vec::from_iter(command.split(' ')))
+        .assert_exit_code(exit_code);
+    let read = |name| {
+        fs::read_to_string(kperf.path(name))
+            .unwrap()
+            .replace('\u{a0}', " ")
+    };
+    [
+        output.stdout,
+        read("t.md"),
+        read("t.html"),
+        read("t.csv"),
+        read("t.xml"),
+    ]
+}
+
+fn render(table: &Value) -> [String; 5] {
+    let kperf = kperf!();
+    save(&kperf, table);
+    export(&kperf, "report saved.json", 3)
+}
+
+#[track_caller]
+fn assert_contains(text: &str, parts: &[&str]) {
+    let words = Vec::from_iter(text.split_whitespace()).join(" ");
+    for part in parts {
+        assert!(words.contains(part), "no `{part}` in:\n{text}");
+    }
+}
+
+#[test]
+fn outputs_agree_on_cells_and_problems() {
+    let [terminal, markdown, html, csv, junit] = render(&table());
+    for text in [&terminal, &markdown, &html] {
+        assert_contains(
+            text,
+            &[
+                "cache=on",
+                "12.0 ms ±3%",
+                "+20% FAIL",
+                "≥ 5.00 s [1,2,3,4]",
+                "invalid (1 of 4 runs): planted",
+                "missing (1 of 4 runs)",
+                "A single run has no confidence interval",
+                "1 ms per object",
+                "not representative of a real cluster",
+            ],
+        );
+    }
+    assert!(terminal.ends_with("RESULT: FAIL (1 regression, exit code 3)\n"));
+    assert_eq!(csv.lines().count(), 5);
+    assert!(csv.lines().all(|line| line.split(',').count() == 19));
+    assert_contains(
+        &csv,
+        &[
+            r#",,2,0.2,,,0.002,"regression",true,0,0,0,0"#,
+            r#""on",1000,"response p50","seconds",5.0,,,"at-least",1,,,,,,,1,1,1,1"#,
+        ],
+    );
+    for (name, element) in [
+        ("[variant] cache=on, objects=1000", "<failure"),
+        (
+            "[tolerance] response p50 (cache=on, objects=10)",
+            "<failure",
+        ),
+        (
+            "[tolerance] response p50 (cache=on, objects=1000)",
+            "<skipped",
+        ),
+    ] {
+        let case = junit.split("<testcase").find(|case| case.contains(name));
+        assert_contains(case.unwrap(), &[element]);
+    }
+    assert_contains(&junit, &[r#"tests="7" failures="3""#]);
+}
+
+#[test]
+fn plots_lines_for_a_numeric_factor_and_bars_otherwise() {
+    let mut table = table();
+    let [_, _, html, ..] = render(&table);
+    assert_contains(
+        &html,
+        &[
+            r#"data-name="cache=off""#,
+            "objects (log scale)",
+            "<small>log scale",
+        ],
+    );
+    assert_eq!(html.matches(r#"class="error-bar"#).count(), 3);
+    table["factors"][1]["numeric_values"] = Value::Null;
+    let [_, _, html, ..] = render(&table);
+    assert_eq!(html.matches(r#"class="bar""#).count(), 4);
+}
+
+#[test]
+fn terminal_fits_long_names_three_factors_and_eight_columns() {
+    let kperf = kperf!();
+    for name in [
+        "x".repeat(12),
+        "x".repeat(200),
+        "界".repeat(50),
+        "FAIL".repeat(30),
+    ] {
+        let mut table = table_with_text(&["cache", "on", "latency", "planted"], &name);
+        table["factors"]
+            .as_array_mut()
+            .unwrap()
+            .push(json!({"name": "third", "levels": [name]}));
+        table["columns"] = json!(vec![&table["columns"][0]; 8]);
+        for row in table["rows"].as_array_mut().unwrap() {
+            row["levels"].as_array_mut().unwrap().push(json!(name));
+            row["cells"] = json!(vec![&row["cells"][0]; 8]);
+        }
+        save(&kperf, &table);
+        let text = kperf.run(&["report", "saved.json"]).stdout;
+        let width = |line: &str| line.chars().count() + line.matches('界').count();
+        assert!(text.lines().all(|line| width(line) <= 80), "{text}");
+        assert_eq!(text.matches("+20% FAIL").count(), 8, "{text}");
+    }
+}
+
+#[test]
+fn user_text_stays_text() {
+    let strings = [
+        "cache",
+        "objects",
+        "on",
+        "10",
+        "latency",
+        "response p50",
+        "seconds",
+        "planted",
+    ];
+    let outputs = render(&table_with_text(
+        &strings,
+        "=1+1 a|b <img> \u{1b}[2J\nRESULT: PASS",
+    ));
+    assert!(outputs.iter().all(|text| !text.contains('\u{1b}')));
+    let [terminal, markdown, html, csv, junit] = outputs;
+    assert_eq!(terminal.matches("RESULT:").count(), 1, "{terminal}");
+    assert!(!html.contains("<img") && !junit.contains("<img"));
+    assert!(csv.contains("\"'=1+1") && !csv.contains("\"="), "{csv}");
+    for line in markdown.lines().filter(|line| !line.starts_with("    ")) {
+        let prose: String = line.split('`').step_by(2).collect();
+        assert!(!prose.contains("<img"), "{line}");
+        let borders = line.replace("\\|", "").matches('|').count();
+        assert!(matches!(borders, 0 | 6), "{line}");
+    }
+}
+
+#[test]
+fn saved_table_of_an_experiment_has_named_cells_and_renders_again() {
+    let kperf = kperf!();
+    let command = "run --sim --plugin stale_get --total 5 --vary client=1,2 --seed 4711 --column run_duration";
+    let [_, markdown, html, ..] = export(&kperf, command, 0);
+    assert_contains(
+        &html,
+        &["--vary client=1,2", "<dd>4711</dd>", "plugin stale_get"],
+    );
+    let row = &kperf.json("t.json")["experiment"]["rows"][1];
+    assert_eq!(row["levels"], json!({"client": "2"}));
+    assert!(row["cells"]["run_duration"]["values"].is_array(), "{row}");
+    let again = kperf.run(&["report", "t.json", "-o", "markdown"]);
+    assert_eq!(again.assert_exit_code(0).stdout, markdown);
+}
+
+#[test]
+fn rejects_exporters_of_single_runs() {
+    let kperf = kperf!();
+    save(&kperf, &table());
+    for exporter in [
+        "kperf-json",
+        "pushgateway",
+        "perf-data",
+        "perfscale-audit",
+        "kube-burner-json",
+    ] {
+        for command in [
+            "report saved.json",
+            "run --sim --plugin stale_get --total 5 --repeat 2",
+        ] {
+            let command = format!("{command} -o {exporter}=out");
+            let output = kperf
+                .run(&Vec::from_iter(command.split(' ')))
+                .assert_exit_code(2);
+            output.assert_stderr_contains(&["cannot write the table of an experiment"]);
+            assert!(!kperf.path("out").exists());
+        }
+    }
+}
