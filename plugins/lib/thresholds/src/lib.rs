@@ -11,8 +11,8 @@ use crate::names::metric;
 const API_SLOS_PRESET: &str = "kubernetes-api-slos";
 /// The strictest threshold of [`API_SLOS_PRESET`].
 const SINGLE_OBJECT_SLO: &str = "api_call_latency p99 <= 1s";
-/// Reported for each observed period. `component_instances` lists the components, including those without data.
-const SUMMARY_METRICS: [&str; 3] = ["component_instances", "component_cpu", "component_memory"];
+/// The metrics that each observed period reports. `component_instances` also lists the components without data.
+const SUMMARY_PREFIXES: [&str; 3] = ["component_instances", "component_cpu", "component_memory"];
 
 /// Returns the position of the window or the abort that follows the comparison.
 fn options_start(threshold: &str) -> Option<usize> {
@@ -137,7 +137,8 @@ impl<'a> Period<'a> {
         let observed = self.observer.finish(None);
         let thresholds = self.thresholds.join(" ").replace('-', "_");
         for mut measure in observed.measures {
-            if SUMMARY_METRICS.contains(&&*measure.name) || thresholds.contains(&measure.name) {
+            let has_prefix = |prefix| measure.name.starts_with(prefix);
+            if SUMMARY_PREFIXES.iter().any(has_prefix) || thresholds.contains(&measure.name) {
                 measure.labels.push(Label::from(("part", self.part)));
                 run::report_metric(&measure.name, measure.value, &measure.unit, &measure.labels);
             }
