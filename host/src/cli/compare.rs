@@ -207,19 +207,15 @@ code only with --fail-on-inconclusive.
 
 Examples:
   # Record five runs per side; the change lowers the latency from 30 to 20 ms
-  mkdir -p before after
-  for i in 1 2 3 4 5; do
-    kperf-host run --plugin stale_get --sim --sim-faults latency=30ms \\
-      --rate 40 --duration 2s --client auto --output json=before/$i.json
-    kperf-host run --plugin stale_get --sim --sim-faults latency=20ms \\
-      --rate 40 --duration 2s --client auto --output json=after/$i.json
-  done
-  kperf-host compare before/ -- after/
+  kperf-host run --plugin stale_get --sim --rate 40 --duration 2s \\
+    --client auto --vary sim-faults=latency=30ms,latency=20ms --repeat 5 \\
+    --results-dir runs/
+  kperf-host compare runs/*30ms.json -- runs/*20ms.json
   # Tolerate a small regression, and write the results for a pull request
-  kperf-host compare before/ --tolerance 'p99 10%' --markdown \\
-    --output junit=compare.xml -- after/
+  kperf-host compare runs/*30ms.json --tolerance 'p99 10%' --markdown \\
+    --output junit=compare.xml -- runs/*20ms.json
   # Find change points in a series of runs, such as nightly runs
-  kperf-host compare --history after/"
+  kperf-host compare --history runs/*20ms.json"
 )]
 pub struct CompareArgs {
     /// Reports of the runs before the change: files or directories.

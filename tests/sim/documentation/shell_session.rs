@@ -247,13 +247,16 @@ impl Session {
         }
     }
 
-    /// Reads the reports in the directories among `args`. The reports of each directory are sorted by name.
+    /// Reads the reports that `DIRECTORY` and `DIRECTORY/*SUFFIX` among `args` select, each sorted by name.
     fn read_runs(&self, args: &[&str]) -> Vec<Value> {
         args.iter()
-            .filter_map(|arg| fs::read_dir(self.kperf.path(arg)).ok())
-            .flat_map(|entries| {
-                entries
+            .flat_map(|arg| {
+                let (directory, suffix) = arg.split_once('*').unwrap_or((arg, ".json"));
+                fs::read_dir(self.kperf.path(directory))
+                    .into_iter()
+                    .flatten()
                     .map(|entry| entry.unwrap().path())
+                    .filter(|path| path.to_str().unwrap().ends_with(suffix))
                     .collect::<BTreeSet<_>>()
             })
             .map(|path| self.kperf.json(path.to_str().unwrap()))

@@ -9,7 +9,15 @@ use kperf_tests::{Kperf, kperf};
 use super::{commands_and_scenarios, scenario};
 
 /// Flags and shell operators that are followed by a file that the command writes.
-const WRITERS: [&str; 6] = [">", "2>", "-o", "--output", "--result", "--results"];
+const WRITERS: [&str; 7] = [
+    ">",
+    "2>",
+    "-o",
+    "--output",
+    "--result",
+    "--results",
+    "--results-dir",
+];
 
 const FILE_SUFFIXES: [&str; 8] = [
     ".json", ".yaml", ".yml", ".wasm", ".log", ".txt", ".gz", "/",
@@ -56,6 +64,8 @@ fn missing_files(script: &[Vec<String>]) -> Vec<&str> {
         let is_sim = words.get(1).is_some_and(|command| command == "sim");
         for (previous, word) in words.iter().zip(words.iter().skip(1)) {
             let path = word.rsplit('=').next().unwrap();
+            // A glob stands for its directory.
+            let path = path.split('*').next().unwrap();
             if WRITERS.contains(&previous.as_str()) || (is_sim && previous == "--kubeconfig") {
                 written.push(path);
                 continue;
