@@ -233,7 +233,9 @@ fn workload_columns(report: &Report) -> Vec<String> {
 fn metric_columns(report: &Report) -> Vec<String> {
     let is_own = |metric: &&Metric| {
         let spec = ThresholdSpec::parse_column(&metric.name);
-        spec.is_ok_and(|spec| spec.unknown_load_metric().is_some() && !spec.is_on_components())
+        !metric.name.ends_with("_ci95")
+            && spec
+                .is_ok_and(|spec| spec.unknown_load_metric().is_some() && !spec.is_on_components())
     };
     let metrics = report.metrics.iter().filter(is_own).take(MAX_SUBJECTS);
     metrics.map(|metric| metric.name.clone()).collect()

@@ -37,10 +37,11 @@ pub(super) fn statements(table: &Table, factor: usize) -> Vec<String> {
             statements.push(format!("{name}={level} {verb} {title} {size}{scope}"));
         }
         let total = changes.clone().count();
-        if index == 0 && effects.is_empty() && total > 0 {
+        if index == 0 && effects.is_empty() {
             let title = &column.title;
             let untested = changes.filter(|(_, change)| change.verdict == Verdict::NotTested);
             statements.push(match untested.count() {
+                _ if total == 0 => "no variants were compared".to_owned(),
                 0 => format!("no significant difference in {title}"),
                 all if all == total => format!("the differences in {title} could not be tested"),
                 some => {
