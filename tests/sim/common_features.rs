@@ -50,7 +50,11 @@ const EXPERIMENT: Feature = Feature {
         test.seconds = 1;
         test.file["experiment"] = json!({"vary": {"copies": [1, 2]}});
         match test.kind {
-            Kind::Search | Kind::RunnerGroup => {}
+            Kind::Search | Kind::RunnerGroup | Kind::ThirdPartyBenchmark => {}
+            Kind::Incident | Kind::DistributedIncident => test.flags.extend([
+                r#"--column=response p50 in "reads during""#,
+                r#"--column=response p50 in "reads""#,
+            ]),
             Kind::Operator => test.flags.push("--column=create_to_ready p50"),
             _ => test.flags.push(r#"--column=response p50 in "reads""#),
         }
@@ -72,7 +76,9 @@ const EXPERIMENT: Feature = Feature {
                     .values()
                     .any(|cell| cell["estimate"].as_f64() > Some(0.02))
         };
+        let has_empty_column = matches!(run.kind, Kind::Incident | Kind::DistributedIncident);
         (SETUP.has_effect)(run)
+            && run.output.stderr.contains("no such phase") == has_empty_column
             && run.remaining_config_maps == 0
             && rows.len() == 2
             && rows.iter().all(is_measured)

@@ -193,6 +193,20 @@ impl ThresholdSpec {
         })
     }
 
+    /// Returns a warning if the threshold stands for a column that has no value in a completed run.
+    pub fn empty_column_warning(&self, report: &Report) -> Option<String> {
+        let column = self
+            .column
+            .as_ref()
+            .filter(|_| report.is_completed() && self.column_value(report).is_none())?;
+        let reason = self
+            .missing_load_reason(report)
+            .unwrap_or_else(|| "no result matches it".to_owned());
+        Some(format!(
+            "the column `{column}` has no value in this run: {reason}; `report DIR --column` selects other columns afterwards"
+        ))
+    }
+
     pub fn location(&self) -> Option<&str> {
         self.location.as_deref()
     }

@@ -76,6 +76,14 @@ impl Run {
         } else if let Some(supervisor) = &self.job.supervisor {
             server_warnings::move_to(&mut report);
             let exit = conclude(&mut report, inputs);
+            for warning in self
+                .job
+                .measured
+                .iter()
+                .filter_map(|column| column.empty_column_warning(&report))
+            {
+                live.warn(warning);
+            }
             supervisor.on_finish(RunOutcome {
                 run_id: self.id,
                 message: report.answer.message.clone(),
