@@ -200,7 +200,11 @@ fn rate_of_a_component_metric_has_its_unit() {
             json!({"component": "etcd", "metric": "sent_bytes_total", "statistic": "rate"});
         let value = if is_after { 6144 } else { 2048 };
         let rate = json!({"name": "component_metric", "value": value, "unit": "bytes-per-second", "labels": labels});
-        report["metrics"].as_array_mut().unwrap().push(rate);
+        let instances = json!({"name": "component_instances", "value": 1, "unit": "count", "labels": {"component": "etcd"}});
+        report["metrics"]
+            .as_array_mut()
+            .unwrap()
+            .extend([instances, rate]);
     });
     for mode in [&[][..], &["--history"]] {
         let output = compare(&kperf, mode).assert_exit_code(0);
