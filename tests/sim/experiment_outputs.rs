@@ -61,7 +61,7 @@ fn save(kperf: &Kperf, table: &Value) {
     let path = repo_root().join("tests/data/released/2026-12-26/reports/load.json");
     let mut report: Value = serde_json::from_slice(&fs::read(path).unwrap()).unwrap();
     report["phases"] = json!([]);
-    report["answer"] = json!({"outcome": "failed", "message": "cache=on is slower"});
+    report["answer"] = json!({"outcome": "missed", "message": "cache=on is slower"});
     report["documents"] = json!([{"name": "experiment", "text": table.to_string()}]);
     kperf.write("saved.json", &report.to_string());
 }
@@ -137,13 +137,13 @@ fn outputs_agree_on_cells_and_problems() {
         ),
         (
             "[tolerance] response p50 (cache=on, objects=1000)",
-            "<skipped",
+            "not evaluated",
         ),
     ] {
         let case = junit.split("<testcase").find(|case| case.contains(name));
         assert_contains(case.unwrap(), &[element]);
     }
-    assert_contains(&junit, &[r#"tests="7" failures="3""#]);
+    assert_contains(&junit, &[r#"tests="7" failures="4""#]);
 }
 
 #[test]

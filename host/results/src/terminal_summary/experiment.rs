@@ -56,7 +56,9 @@ pub(super) fn write(report: &Report, table: &Table, out: &mut Layout) {
     }
     write_findings(&findings, out);
 
-    out.heading("Conclusion");
+    if !report.answer.message.is_empty() {
+        out.heading("Conclusion");
+    }
     out.item(&fit(&report.answer.message), Tone::Plain);
     let conclusions = table.further_conclusions(report);
     let shown = out.limit(MAX_CONCLUSIONS);

@@ -5,13 +5,12 @@ use run_result::experiment::{RunStatus, Table, Verdict, formatting::FormattedTab
 
 use crate::report_to_testcases::Case;
 
-pub(crate) fn cases(table: &Table, test: &str, is_success: bool) -> Vec<Case> {
-    // A problem that does not fail the case skips it.
-    let case = |name: String, problem: Option<String>, fails: bool| Case {
+pub(crate) fn cases(table: &Table, test: &str) -> Vec<Case> {
+    let case = |name: String, problem: Option<String>| Case {
         name: format!("{test}: {}", name.trim_end()),
         duration_ns: 0,
-        failures: Vec::from_iter(problem.clone().filter(|_| fails && !is_success)),
-        skipped: problem.filter(|_| !fails || is_success),
+        failures: Vec::from_iter(problem),
+        skipped: None,
     };
     let mut cases = Vec::new();
     for row in &table.rows {
@@ -20,7 +19,7 @@ pub(crate) fn cases(table: &Table, test: &str, is_success: bool) -> Vec<Case> {
         let fails = counted.any(|run| run.status != RunStatus::Ok || run.reason.is_some());
         let problem = (fails || row.valid_runs() == 0).then(|| row.problems().join("; "));
         let name = format!("[variant] {}", table.variant_name(row));
-        cases.push(case(name, problem, fails));
+        cases.push(case(name, problem));
     }
     let formatted = FormattedTable::new(table, |value, unit| Amount::new(value, unit).to_string());
     let columns = table.columns.iter().zip(&formatted.columns);
@@ -35,7 +34,7 @@ pub(crate) fn cases(table: &Table, test: &str, is_success: bool) -> Vec<Case> {
             };
             let variant = table.variant_name(text.row);
             let name = format!("[tolerance] {} ({variant})", column.expression);
-            cases.push(case(name, problem, fails));
+            cases.push(case(name, problem));
         }
     }
     cases
