@@ -55,9 +55,10 @@ pub(crate) fn measure(binary: &Path, repeat: usize) -> anyhow::Result<()> {
         "resident memory: {early:.1} MiB early, {halfway:.1} MiB halfway, {late:.1} MiB at the end, {:.1} MiB peak",
         peak_kib as f64 / 1024.0
     );
+    // The first half includes the warm-up.
     ensure!(
-        late - early <= MAX_GROWTH_MIB,
-        "memory grew by more than {MAX_GROWTH_MIB} MiB"
+        late - halfway <= MAX_GROWTH_MIB,
+        "memory grew by more than {MAX_GROWTH_MIB} MiB in the second half"
     );
     Ok(())
 }
