@@ -31,6 +31,8 @@ const HOMONYMS: &[(&str, &[&str])] = &[
     // The pacing of a phase in the report.
     ("src/load_driver/phases.rs", &["replay"]),
     ("results/src/terminal_summary/loads.rs", &["replay"]),
+    // A source of observed metrics.
+    ("src/observe/findings.rs", &["kubelets"]),
     // Commands.
     ("src/cli/capacity_search.rs", &["search"]),
     ("src/cli/help/overview.rs", &["search", "warmup"]),

@@ -65,12 +65,6 @@ impl ServersHost for Host {
     }
 
     async fn checkpoint(&self, timeout_ms: u64) -> Result<(), Failure> {
-        // The components are idle during the scrape, which would lower their rates.
-        if let Some(observation) = &self.observation
-            && let Some(period) = observation.part.lock().take()
-        {
-            period.stop();
-        }
         let servers = Arc::clone(&self.servers);
         if servers.checkpoint_count.fetch_add(1, Ordering::Relaxed) >= MAX_CHECKPOINTS {
             let message = format!("too many checkpoints: the limit is {MAX_CHECKPOINTS}");

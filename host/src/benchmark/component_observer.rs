@@ -81,7 +81,6 @@ impl Components {
             Self::None => return Ok(None),
             Self::User(observation) if is_part => {
                 let period = observation.observer.start_period(Instant::now());
-                *observation.part.lock() = Some(period.clone());
                 let baseline = period.wait_for_baseline();
                 timeout(PART_BASELINE_WAIT, baseline).await.ok();
                 return Ok(Some(period));
@@ -126,6 +125,12 @@ impl ObserverHandle for PluginObserver {
             self.period = Some((period, self.thresholds.recorder.with_phases(<[_]>::len)));
         }
         Ok(())
+    }
+
+    fn stop(&mut self) {
+        if let Some((period, _)) = &self.period {
+            period.stop();
+        }
     }
 
     async fn finish(&mut self, objects: Option<u64>) -> Observation {

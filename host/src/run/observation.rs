@@ -21,8 +21,6 @@ use crate::{
 pub struct Observation {
     pub observer: Observer,
     period: Mutex<Option<Period>>,
-    /// The period of the current part of a benchmark.
-    pub part: Mutex<Option<Period>>,
     pprof_directory: PathBuf,
     profilers: Mutex<JoinSet<Vec<Finding>>>,
     end: StopSignal,
@@ -42,7 +40,6 @@ impl Observation {
         Self {
             observer,
             period: Mutex::default(),
-            part: Mutex::default(),
             pprof_directory: directory
                 .unwrap_or(Path::new(""))
                 .join(format!("pprof-{run_id}")),

@@ -13,6 +13,7 @@ TEXT ·wasm_import_method_reading_measures(SB), NOSPLIT, $0; JMP ·hostUnavailab
 TEXT ·wasm_import_checkpoint(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)
 TEXT ·wasm_import_static_observer_create(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)
 TEXT ·wasm_import_method_observer_start(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)
+TEXT ·wasm_import_method_observer_stop(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)
 TEXT ·wasm_import_method_observer_finish(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)
 TEXT ·wasm_import_static_probe_start(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)
 TEXT ·wasm_import_method_probe_pause(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)

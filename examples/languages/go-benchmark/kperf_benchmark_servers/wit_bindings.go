@@ -492,6 +492,15 @@ func (self *Observer) Start(part witTypes.Option[string]) witTypes.Result[witTyp
 
 }
 
+//go:wasmimport kperf:benchmark/servers@0.1.7 [method]observer.stop
+func wasm_import_method_observer_stop(arg0 int32)
+
+func (self *Observer) Stop() {
+
+	wasm_import_method_observer_stop((self).Handle())
+
+}
+
 //go:wasmimport kperf:benchmark/servers@0.1.7 [method]observer.finish
 func wasm_import_method_observer_finish(arg0 int32, arg1 int32, arg2 int64, arg3 uintptr)
 

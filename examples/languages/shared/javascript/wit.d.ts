@@ -100,7 +100,7 @@ declare namespace kperf.servers {
   type Measure = { name: string; labels: Array<vocabulary.Label>; value: number; unit: string };
   type Reading = { answered(): Array<Answered>; measures(): Array<Measure> };
   type Observation = { measures: Array<Measure>; warnings: Array<string> };
-  type Observer = { start(part: string | null): void; finish(objects: bigint | null): Observation };
+  type Observer = { start(part: string | null): void; stop(): void; finish(objects: bigint | null): Observation };
   type Readiness = { ready: bigint; notReady: bigint; longestNotReadyNs: bigint };
   type Probe = { pause(paused: boolean): void; found(): Readiness };
   interface Api {

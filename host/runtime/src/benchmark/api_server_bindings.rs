@@ -61,6 +61,7 @@ impl servers::HostReading for Guest {
 #[async_trait]
 pub trait ObserverHandle: Send {
     async fn start(&mut self, part: Option<String>) -> Result<(), Failure>;
+    fn stop(&mut self);
     async fn finish(&mut self, objects: Option<u64>) -> Observation;
 }
 
@@ -81,6 +82,11 @@ impl servers::HostObserver for Guest {
         part: Option<String>,
     ) -> wasmtime::Result<Result<(), Failure>> {
         Ok(self.resource_mut(&observer)?.start(part).await)
+    }
+
+    async fn stop(&mut self, observer: Resource<OpenObserver>) -> wasmtime::Result<()> {
+        self.resource_mut(&observer)?.stop();
+        Ok(())
     }
 
     async fn finish(

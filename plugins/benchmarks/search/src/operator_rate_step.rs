@@ -80,6 +80,7 @@ impl OperatorSteps {
         let measurement = self
             .workload
             .measure(self.object_count(rate), rate, Some(name))?;
+        period.stop();
         checkpoint()?;
         let evaluation = period.evaluate(&["response p50"])?;
         let is_complete = measurement.problems.is_empty();

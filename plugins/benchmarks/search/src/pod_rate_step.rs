@@ -133,6 +133,7 @@ impl PodWorkload {
             "ready",
             clock::RECEIVED,
         )?;
+        period.stop();
         checkpoint()?;
         let evaluation = period.evaluate(&["response p50"])?;
         evaluation.ensure_measured(startup.count > 0 && !is_aborted)?;

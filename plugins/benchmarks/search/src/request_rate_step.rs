@@ -174,6 +174,7 @@ impl RequestWorkload {
         }
         let period = Period::start(name, &self.thresholds)?;
         let outcome = load.wait()?;
+        period.stop();
         checkpoint()?;
         let evaluation = period.evaluate(&STEP_EXPRESSIONS)?;
         let failed = &evaluation.failed_thresholds;

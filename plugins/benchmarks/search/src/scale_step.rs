@@ -194,6 +194,7 @@ impl<'c> GrowthWorkload<'c> {
         {
             return load.run_step(load.profile_rate(), name);
         }
+        period.stop();
         checkpoint()?;
         let evaluation = period.evaluate(&["reached mean"])?;
         evaluation.ensure_measured(failures.is_empty())?;

@@ -125,6 +125,11 @@ impl<'a> Period<'a> {
         })
     }
 
+    /// Must directly follow the work, because idle time lowers the rates of the components.
+    pub fn stop(&self) {
+        self.observer.stop();
+    }
+
     /// Evaluates the thresholds and the additional metric `expressions`.
     pub fn evaluate(self, expressions: &[&str]) -> Result<Evaluation, Failure> {
         // The last values of a component can take seconds, which must not count for the API servers.
