@@ -56,7 +56,7 @@ pub trait Invocation {
     /// Returns the request of the command line, with other values for these flags.
     fn request(&self, flags: &[(&str, String)]) -> Result<RunRequest, ExitError>;
 
-    /// Returns the flags and arguments on the command line, with their values.
+    /// Returns the host's flags on the command line, with their values.
     fn given_flags(&self) -> BTreeMap<String, Vec<String>>;
 }
 
@@ -98,9 +98,12 @@ impl<'a> Experiment<'a> {
     ) -> Result<Option<Self>, ExitError> {
         let is_explicit = options != ExperimentRequest::default();
         let path = base.input.file();
-        let may_have_key =
-            |path: &Path| path.is_file() && format_detection::mentions(path, experiment::KEY);
-        if !is_explicit && !path.is_some_and(may_have_key) {
+        let sets = &base.parameters.sets;
+        let has_key = |path: &Path| {
+            sets.0.iter().any(|item| item.key() == experiment::KEY)
+                || format_detection::has_top_level_key(path, experiment::KEY)
+        };
+        if !is_explicit && !path.is_some_and(|path| path.is_file() && has_key(path)) {
             return Ok(None);
         }
         if let Some(pipe) = path.filter(|path| path.exists() && !path.is_file()) {
@@ -111,20 +114,17 @@ impl<'a> Experiment<'a> {
         }
         let outline = Outline::new(base)?;
         let mut file = read_files(base, &outline, &options).or_exit(Exit::Usage)?;
-        let Some(mut spec) = file
-            .spec
-            .take()
-            .or_else(|| is_explicit.then(ExperimentSpec::default))
-        else {
+        if file.spec.is_none() && !is_explicit {
             return Ok(None);
-        };
+        }
+        let mut spec = file.spec.take().unwrap_or_default();
         if outline.is_several_runs {
             bail_usage!(
                 "an experiment has one input file, and cannot run a suite; start one experiment for each file"
             );
         }
         let given = invocation.given_flags();
-        variants::apply_flags(&mut spec, &options.spec, &given).or_exit(Exit::Usage)?;
+        variants::apply_flags(&mut spec, &options.spec, sets, &given).or_exit(Exit::Usage)?;
         let redactor = Redactor::new(&file);
         let (factors, variants) =
             variants::expand(&spec, &file.variables, &outline, &redactor).or_exit(Exit::Usage)?;
@@ -234,18 +234,15 @@ fn read_files(
     };
     if let Some(path) = &options.file {
         let separate = ExperimentFile::read(path, &Overrides::default(), false)?;
-        let keys = separate.written.as_mapping().map_or(0, |keys| keys.len());
+        let separate_keys = separate.written.as_mapping().cloned().unwrap_or_default();
         anyhow::ensure!(
-            separate.spec.is_some() && keys == 1,
+            separate.spec.is_some() && separate_keys.len() == 1,
             "{}: the file must have only the key `experiment`",
             kperf_text::flag("--experiment", path.display())
         );
         file.spec = separate.spec;
         let mut keys = file.written.as_mapping().cloned().unwrap_or_default();
-        keys.insert(
-            experiment::KEY.into(),
-            separate.written[experiment::KEY].clone(),
-        );
+        keys.extend(separate_keys);
         file.written = keys.into();
     }
     Ok(file)

@@ -171,6 +171,11 @@ fn invalid_experiments_are_rejected_before_the_first_run() {
         ("vary: {rate: [10, fast]}", "variant rate=fast"),
         ("vary: {object: [1, 2]}", "did you mean `objects`"),
         ("vary: {objects: [1, 1]}", "listed twice"),
+        ("vary: {max-retries: [1], maxRetries: [2]}", "varies twice"),
+        (
+            "vary: {objects: [1], variables.objects: [2]}",
+            "varies twice",
+        ),
         ("vary: {objects: []}", "load.yaml:4:"),
         ("vary: {objects: [1, 2]}, repeat: 5001", "at most 10000"),
         ("vary: {kubeconfig: [a, b]}", "a file cannot select"),
@@ -402,6 +407,8 @@ experiment: {vary: {pin: [hidden4, hidden5]}, before: [./hook, --token, hidden6,
         SIM,
         "--set",
         "code=hidden8",
+        "--vary=variables.code=hidden10",
+        "--vary=setup.0.manifest.stringData.c=hidden11",
         "--after=./hook --token hidden9 https://me:hidden@127.0.0.1/",
     ];
     let preview = run(&kperf, &[&flags[..], &["--dry-run"]].concat()).assert_exit_code(0);
@@ -465,4 +472,67 @@ fn files_of_other_tools_and_scenarios_vary() {
         .run(&command)
         .assert_exit_code(2)
         .assert_stderr_contains(&["variant size=x"]);
+}
+
+#[test]
+fn columns_do_not_excuse_failed_requests() {
+    for placement in [&[][..], &["--runners=2", "--local"]] {
+        let kperf = kperf!();
+        kperf.write("load.yaml", "version: 1
+thresholds: [response p99 < 1h]
+experiment: {columns: [errors ratio]}
+specs: [{total: 60, requests: [{request: {path: /api/v1/nodes/node-1}}, {request: {path: /api/v1/nodes/missing}}]}]");
+        let _ = run(&kperf, &[&[SIM], placement].concat()).assert_exit_code(3);
+        let thresholds = &kperf.json("out/001.json")["thresholds"];
+        assert_eq!(thresholds.as_array().unwrap().len(), 1);
+        assert_eq!(thresholds[0]["passed"], false);
+    }
+}
+
+#[test]
+fn overrides_pin_factors_and_define_experiments() {
+    let kperf = kperf!();
+    let preview = |command: &str| {
+        let arguments: Vec<_> = command.split(' ').chain([SIM, "--dry-run"]).collect();
+        kperf.run(&arguments).assert_exit_code(0)
+    };
+    write_profile(&kperf, "variables: {size: 1}");
+    kperf.write("sizes.yaml", "experiment: {vary: {size: [1, 2]}}");
+    preview("run load.yaml --experiment=sizes.yaml --set=variables.size=7")
+        .assert_stderr_contains(&["1 variant,", "size=7"]);
+    preview("bench list_configmaps --experiment=sizes.yaml --size=7")
+        .assert_stderr_contains(&["1 variant,", "size=7"]);
+    preview("run load.yaml --vary=variables.size=7 --before=./hook-$size")
+        .assert_stderr_contains(&["before: ./hook-7"]);
+    preview("run load.yaml --set=experiment.repeat=3").assert_stderr_contains(&["3 repetitions"]);
+}
+
+#[test]
+fn undeclared_variable_can_be_named_experiment() {
+    let kperf = kperf!();
+    kperf.write(
+        "operator.yaml",
+        "operator: test
+manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: $experiment-$index}}
+ready: {field: /data}",
+    );
+    let _ = kperf
+        .run(&["validate", "operator.yaml", "--set=experiment=blue"])
+        .assert_exit_code(0);
+}
+
+#[test]
+fn resume_rejects_another_scenario_or_scenario_flag() {
+    let kperf = kperf!();
+    let bench = |arguments: &[&str]| {
+        let flags = [SIM, "--results-dir=out", "--resume", "--before=false"];
+        kperf.run(&[&["bench"], arguments, &flags].concat())
+    };
+    bench(&["list_configmaps"]).assert_stderr_contains(&["run 1 failed"]);
+    bench(&["list_configmaps", "--size=7"])
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["have changed: --set size;"]);
+    bench(&["node10_job1_pod100"])
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["have changed: the plugin;"]);
 }

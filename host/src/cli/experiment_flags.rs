@@ -12,7 +12,10 @@ use serde_json::Value;
 use super::{Cli, TargetArgs, rewrite_args::normalise_args, table_flags::TableArgs};
 use crate::{
     experiment::{Experiment, ExperimentRequest, Invocation},
-    input::common_keys::experiment::{CommandSpec, ExperimentSpec, FactorSpec, Level, MAX_RUNS},
+    input::{
+        common_keys::experiment::{CommandSpec, ExperimentSpec, FactorSpec, Level, MAX_RUNS},
+        overrides::Override,
+    },
     output::live_progress::LiveView,
     plan::{self, Mode, RunRequest},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
@@ -83,24 +86,19 @@ impl ExperimentArgs {
 
 fn parse_factor(text: &str) -> Result<FactorSpec, String> {
     let (name, values) = text.split_once('=').unwrap_or_default();
+    let typed = |text: &str| Level::from(Override::typed(name, text.trim().to_owned(), ""));
     let levels: Vec<Level> = match serde_json::from_str::<Vec<Value>>(values) {
         Ok(values) => values
-            .iter()
-            .map(|value| {
-                Level::new(
-                    name,
-                    kperf_variables::to_text(value.clone()),
-                    value.is_string(),
-                )
+            .into_iter()
+            .map(|value| match value {
+                Value::String(text) => Override::new(name, text, "").into(),
+                value => typed(&value.to_string()),
             })
             .collect(),
         Err(_) if values.starts_with('[') => {
             return Err(r#"expected a JSON list, such as ["a,b", "c"]"#.to_owned());
         }
-        Err(_) => values
-            .split_terminator(',')
-            .map(|text| Level::new(name, text.trim().to_owned(), false))
-            .collect(),
+        Err(_) => values.split_terminator(',').map(typed).collect(),
     };
     if levels.is_empty() {
         return Err("expected a name and its values, such as objects=100,1000".to_owned());
@@ -190,8 +188,10 @@ fn given_flags(command: &Command, matches: &ArgMatches) -> BTreeMap<String, Vec<
             .try_get_raw(id)
             .ok()??
             .map(|value| value.to_string_lossy().into_owned());
-        (matches.value_source(id)? == ValueSource::CommandLine)
-            .then_some((arg.get_long()?.to_owned(), values.collect()))
+        // The flags of a scenario have IDs with a slash. They can displace a flag of the host, which then has a prefix.
+        let name = arg.get_long()?.trim_start_matches("host-");
+        (!id.contains('/') && matches.value_source(id)? == ValueSource::CommandLine)
+            .then_some((name.to_owned(), values.collect()))
     });
     given.collect()
 }
@@ -216,14 +216,8 @@ fn set_flag<A: Args>(args: &mut A, flag: &str, value: &str) -> Result<(), ExitEr
         .and_then(|matches| args.update_from_arg_matches(&matches))
         .map_err(|error| {
             let message = error.to_string();
-            anyhow!(
-                "{}",
-                message
-                    .trim_start_matches("error: ")
-                    .split("\n\n")
-                    .next()
-                    .unwrap_or_default()
-            )
+            let summary = message.split("\n\n").next().unwrap_or_default();
+            anyhow!("{}", summary.trim_start_matches("error: "))
         })
         .or_exit(Exit::Usage)
 }

@@ -32,6 +32,22 @@ pub(super) enum Stage {
     After,
 }
 
+impl Stage {
+    pub(super) fn key(self) -> &'static str {
+        match self {
+            Self::Before => "before",
+            Self::After => "after",
+        }
+    }
+
+    pub(super) fn commands(self, variant: &Variant) -> &[CommandSpec] {
+        match self {
+            Self::Before => &variant.before,
+            Self::After => &variant.after,
+        }
+    }
+}
+
 /// Returns the path of a program that is not searched in `PATH`.
 pub(super) fn local_path(command: &CommandSpec) -> Option<PathBuf> {
     let program = command.program();
@@ -64,29 +80,20 @@ impl Commands {
         timeout: Duration,
     ) -> anyhow::Result<Self> {
         let mut kubeconfig = NamedTempFile::with_prefix("kperf-host-kubeconfig-")?;
-        let paths = kubeconfig_paths(request, &mut kubeconfig)?
-            .into_iter()
-            .map(absolute);
+        let paths = kubeconfig_paths(request, &mut kubeconfig)?;
+        let paths: Vec<_> = paths.iter().map(absolute).collect::<Result<_, _>>()?;
         let report = directory.join(&run.report);
-        let mut environment = vec![
-            (
-                "KUBECONFIG".to_owned(),
-                std::env::join_paths(paths.collect::<Result<Vec<_>, _>>()?)?,
-            ),
-            (
-                "KPERF_REPETITION".to_owned(),
-                run.repetition.to_string().into(),
-            ),
-            ("KPERF_RESULTS_DIR".to_owned(), absolute(directory)?.into()),
-            ("KPERF_REPORT".to_owned(), absolute(&report)?.into()),
-        ];
+        let mut environment = Vec::new();
+        let mut set = |name: &str, value: OsString| environment.push((name.to_owned(), value));
+        set("KUBECONFIG", std::env::join_paths(paths)?);
+        set("KPERF_REPETITION", run.repetition.to_string().into());
+        set("KPERF_RESULTS_DIR", absolute(directory)?.into());
+        set("KPERF_REPORT", absolute(&report)?.into());
         // The prefix keeps a file from setting variables such as `PATH` and `LD_PRELOAD`.
         for (name, value) in &variant.values {
             let name = name.replace(|c: char| !c.is_ascii_alphanumeric(), "_");
-            environment.push((
-                format!("KPERF_VAR_{name}"),
-                kperf_variables::to_text(value.clone()).into(),
-            ));
+            let text = kperf_variables::to_text(value.clone());
+            set(&format!("KPERF_VAR_{name}"), text.into());
         }
         Ok(Self {
             environment,
@@ -97,23 +104,14 @@ impl Commands {
     }
 
     /// A failure skips the remaining commands of `before`, but not those of `after`.
-    pub(super) fn run(&self, stage: Stage, commands: &[CommandSpec]) -> anyhow::Result<()> {
+    pub(super) fn run(&self, stage: Stage, variant: &Variant) -> anyhow::Result<()> {
         let runtime = BlockingRuntime::new()?;
-        let key = if stage == Stage::Before {
-            "before"
-        } else {
-            "after"
-        };
-        let mut results = commands.iter().map(|command| {
-            runtime
-                .block_on(self.execute(stage, command))
-                .map_err(|error| {
-                    anyhow!(
-                        "the `{key}` command {} {error:#}; its output is in {}",
-                        command.program(),
-                        self.log.display()
-                    )
-                })
+        let mut results = stage.commands(variant).iter().map(|command| {
+            let (key, program, log) = (stage.key(), command.program(), self.log.display());
+            let result = runtime.block_on(self.execute(stage, command));
+            result.map_err(|error| {
+                anyhow!("the `{key}` command {program} {error:#}; its output is in {log}")
+            })
         });
         let result = results.by_ref().collect();
         if stage == Stage::After {

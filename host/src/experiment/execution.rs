@@ -106,7 +106,7 @@ impl<'a> Execution<'a> {
                 .or_exit(Exit::Failure);
             }
             let (variant, run) = self.planned(index);
-            let remaining = pending[done..].iter().map(|&index| directory.runs[index].0);
+            let remaining = pending[done..].iter().map(|&index| directory.order[index]);
             let mut parts = vec![
                 variant.name.clone(),
                 format!("repetition {}", run.repetition),
@@ -123,15 +123,15 @@ impl<'a> Execution<'a> {
             if directory.state(index).has_report() {
                 self.validated
                     .estimate
-                    .record(directory.runs[index].0, start.elapsed());
+                    .record(directory.order[index], start.elapsed());
             }
         }
         check_interrupt()
     }
 
     fn planned(&self, index: usize) -> (&'a Variant, &PlannedRun) {
-        let (variant, run) = &self.directory.runs[index];
-        (&self.experiment.variants[*variant], run)
+        let variant = &self.experiment.variants[self.directory.order[index]];
+        (variant, &self.directory.runs[index])
     }
 
     /// A failed run is recorded. Only a failure that would affect later runs is an error.
@@ -206,21 +206,11 @@ impl<'a> Execution<'a> {
     fn run_commands(&mut self, index: usize, stage: Stage) -> Result<(), ExitError> {
         let (variant, run) = self.planned(index);
         let request = self.experiment.request(variant)?;
-        let specs = if stage == Stage::Before {
-            &variant.before
-        } else {
-            &variant.after
-        };
+        let timeout = self.experiment.command_timeout;
         // A command may switch the context, so the context is unknown if this process is killed meanwhile.
         self.directory.update(index, |state| state.context = None)?;
-        let result = Commands::new(
-            &request,
-            variant,
-            run,
-            self.directory(),
-            self.experiment.command_timeout,
-        )
-        .and_then(|commands| commands.run(stage, specs));
+        let result = Commands::new(&request, variant, run, self.directory(), timeout)
+            .and_then(|commands| commands.run(stage, variant));
         self.context = self.experiment.current_context();
         self.directory
             .update(index, |state| state.context.clone_from(&self.context))?;
@@ -263,13 +253,14 @@ impl<'a> Execution<'a> {
             needs_cleanup: !request.selects_simulator() && !request.cleanup.keep,
             result: Mutex::default(),
         });
+        // The warnings of an earlier run or cleanup do not belong in this run's report.
+        server_warnings::print_unreported();
         let exit =
             plan::resolve(&request, &mut |warning| self.live.warn(warning)).and_then(|mut plan| {
                 plan.job.supervisor = Some(Arc::clone(&recorder) as Arc<dyn Supervisor>);
                 plan.job.measure(&self.experiment.columns);
                 plan.run(LiveView::new(self.live.is_plain()))
             });
-        server_warnings::print_unreported();
         let Some(result) = recorder.result.lock().take() else {
             let error = exit
                 .err()

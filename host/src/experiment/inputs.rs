@@ -8,11 +8,15 @@ use std::{
 
 use kperf_cluster::{TargetSource, api::chunked_payload::sha256};
 
-use super::{Experiment, commands, readiness::context_of, variants::Variant};
+use super::{
+    Experiment, commands,
+    readiness::context_of,
+    variants::{Variant, selects_target},
+};
 use crate::{
     input::{format_detection, variables::fingerprint},
     plugins::opened_files,
-    target::TargetChoice,
+    target::{ClusterChoice, TargetChoice},
 };
 
 /// A larger file, such as an audit log, is identified by its size and modification time.
@@ -34,14 +38,9 @@ impl Inputs {
     pub(super) fn new(experiment: &Experiment<'_>) -> Self {
         let base = experiment.base;
         let mut watched = BTreeSet::from_iter(base.input.file().map(Path::to_owned));
-        watched.extend(
-            base.parameters
-                .variable_files
-                .iter()
-                .chain(&base.queries_file)
-                .chain(&experiment.options.file)
-                .cloned(),
-        );
+        watched.extend(base.parameters.variable_files.clone());
+        watched.extend(base.queries_file.clone());
+        watched.extend(experiment.options.file.clone());
         watched.extend(base.observe.iter().map(PathBuf::from));
         watched.extend(base.search.iter().filter_map(|search| search.grow.clone()));
         watched.retain(|path| path.is_file());
@@ -52,23 +51,29 @@ impl Inputs {
                 .iter()
                 .map(|path| path.strip_prefix(&directory).unwrap_or(path).to_owned()),
         );
-        files.extend(
-            experiment
-                .variants
-                .iter()
-                .flat_map(Variant::commands)
-                .filter_map(commands::local_path),
-        );
+        let all_commands = experiment.variants.iter().flat_map(Variant::commands);
+        files.extend(all_commands.filter_map(commands::local_path));
         // Commands may generate the other files.
         if experiment.programs.is_empty() {
             watched.clone_from(&files);
         }
         let mut digests: BTreeMap<_, _> = files.iter().map(|path| digest(path)).collect();
         for (flag, values) in experiment.invocation.given_flags() {
-            if !IGNORED_FLAGS.split(' ').any(|ignored| ignored == flag) {
+            if flag != "set" && !IGNORED_FLAGS.split(' ').any(|ignored| ignored == flag) {
                 digests.insert(format!("--{flag}"), fingerprint(&values.join("\n")));
             }
         }
+        // These include the flags of a scenario.
+        for item in &base.parameters.sets.0 {
+            digests.insert(
+                format!("--set {}", item.path.join(".")),
+                fingerprint(&item.text()),
+            );
+        }
+        digests.insert(
+            "the plugin".to_owned(),
+            experiment.outline.plugin_id.clone(),
+        );
         digests.insert(
             "the version of kperf-host".to_owned(),
             env!("CARGO_PKG_VERSION").to_owned(),
@@ -119,23 +124,14 @@ fn digest(path: &Path) -> (String, String) {
 impl Experiment<'_> {
     /// Returns the kubeconfig's current context, if the runs use it.
     pub(super) fn current_context(&self) -> Option<String> {
-        let selects_target = |variant: &Variant| {
-            variant
-                .flags
-                .iter()
-                .any(|(flag, _)| matches!(*flag, "context" | "kubeconfig" | "server" | "sim"))
+        let has_own_target =
+            |variant: &Variant| variant.flags.iter().any(|(flag, _)| selects_target(flag));
+        let Ok(TargetChoice::Cluster(ClusterChoice { source, .. })) = &self.base.target.choice
+        else {
+            return None;
         };
-        match &self.base.target.choice {
-            _ if self.variants.iter().all(selects_target) => None,
-            Ok(TargetChoice::Cluster(cluster))
-                if matches!(
-                    cluster.source,
-                    TargetSource::Kubeconfig { context: None, .. }
-                ) =>
-            {
-                context_of(&cluster.source)
-            }
-            _ => None,
-        }
+        let is_used = matches!(source, TargetSource::Kubeconfig { context: None, .. })
+            && !self.variants.iter().all(has_own_target);
+        is_used.then(|| context_of(source))?
     }
 }

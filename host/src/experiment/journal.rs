@@ -190,15 +190,8 @@ impl Journal {
         Ok((Self { file, path }, progress))
     }
 
-    pub fn write_header(&self, header: &Header) -> anyhow::Result<()> {
-        self.append(header)
-    }
-
-    pub fn write_state(&self, index: usize, state: &RunState) -> anyhow::Result<()> {
-        self.append(&(index, state))
-    }
-
-    fn append(&self, entry: &impl Serialize) -> anyhow::Result<()> {
+    /// The first entry is the [`Header`]. Each later entry is the index of a run and its [`RunState`].
+    pub fn append(&self, entry: &impl Serialize) -> anyhow::Result<()> {
         let line = serde_json::to_string(entry)? + "\n";
         (&self.file)
             .write_all(line.as_bytes())

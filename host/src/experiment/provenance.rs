@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use kperf_engine::request::redaction::names_credential;
+use kperf_engine::request::redaction::{names_credential, redact_output};
 use kperf_text::shell_quote;
 use serde_json::{Map, Value};
 use serde_yaml::Value as Yaml;
@@ -10,6 +10,7 @@ use serde_yaml::Value as Yaml;
 use crate::{
     input::{
         common_keys::experiment::ExperimentFile,
+        overrides::unqualified,
         variables::{
             fingerprint,
             report_facts::{Sensitivity, is_plain, variable_uses},
@@ -50,19 +51,23 @@ impl Redactor {
     }
 
     fn is_secret(&self, name: &str) -> bool {
-        names_credential(name) || self.uses.get(name) == Some(&Sensitivity::Secret)
+        let name = unqualified(name);
+        let mut nested_keys = name.split('.').skip(1);
+        names_credential(name)
+            || self.uses.get(name) == Some(&Sensitivity::Secret)
+            || nested_keys.any(|key| Sensitivity::of_key(key, true) == Sensitivity::Secret)
     }
 
     /// A varied value is meant for the table, so it is hidden only if it is known to be a secret.
+    fn hides_level(&self, name: &str, text: &str) -> bool {
+        self.is_secret(name) || redact_output(text) != text
+    }
+
     pub(super) fn level(&self, name: &str, text: &str) -> String {
-        if self.is_secret(name) {
+        if self.hides_level(name, text) {
             return fingerprint(text);
         }
-        match redact_text(text)
-            .chars()
-            .take(MAX_LEVEL_CHARS)
-            .collect::<String>()
-        {
+        match String::from_iter(redact_text(text).chars().take(MAX_LEVEL_CHARS)) {
             shown if shown == text => shown,
             shown => format!("{shown}… ({})", fingerprint(text)),
         }
@@ -97,7 +102,7 @@ impl Redactor {
             let (name, text) = setting.split_once('=').unwrap_or_default();
             let is_hidden = match flag {
                 "--set" | "--output-set" => !self.is_public(name, text),
-                _ => flag == "--vary" && self.is_secret(name),
+                _ => flag == "--vary" && self.hides_level(name, text),
             };
             words.push(match is_hidden {
                 true => word[..word.len() - text.len()].to_owned() + PLACEHOLDER,
@@ -109,7 +114,7 @@ impl Redactor {
 
     /// Returns whether the value of a variable or key can be shown.
     fn is_public(&self, name: &str, text: &str) -> bool {
-        let name = name.strip_prefix("variables.").unwrap_or(name);
+        let name = unqualified(name);
         let by_key = name.split('.').map(|key| Sensitivity::of_key(key, true));
         // A variable that only other files use may end up in a Secret.
         let unknown_use = self.file["variables"].get(name).map(|_| Sensitivity::Text);
@@ -157,17 +162,13 @@ impl Redactor {
             Yaml::Number(_) if sensitivity < Sensitivity::Secret => {}
             Yaml::Null | Yaml::Bool(_) => {}
             Yaml::Sequence(items) => {
-                let mut follows_flag = false;
+                let mut next = sensitivity;
                 for item in items {
-                    self.redact(
-                        item,
-                        if follows_flag {
-                            Sensitivity::Secret
-                        } else {
-                            sensitivity
-                        },
-                    );
-                    follows_flag = item.as_str().is_some_and(is_credential_flag);
+                    self.redact(item, next);
+                    next = match item.as_str() {
+                        Some(word) if is_credential_flag(word) => Sensitivity::Secret,
+                        _ => sensitivity,
+                    };
                 }
             }
             Yaml::Mapping(entries) => {

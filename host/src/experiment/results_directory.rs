@@ -13,6 +13,7 @@ use super::{
     inputs::Inputs,
     journal::{self, Header, Journal, PlannedRun, RunState},
     schedule,
+    variants::Variant,
 };
 use crate::{
     plan::Input,
@@ -27,8 +28,9 @@ pub(super) struct ResultsDirectory {
     pub(super) path: PathBuf,
     journal: Journal,
     pub(super) seed: u64,
-    /// Each run with the index of its variant.
-    pub(super) runs: Vec<(usize, PlannedRun)>,
+    /// The index of each run's variant.
+    pub(super) order: Vec<usize>,
+    pub(super) runs: Vec<PlannedRun>,
     pub(super) states: Mutex<Vec<RunState>>,
     /// The current context when a resumed experiment stopped.
     pub(super) recorded_context: Option<String>,
@@ -36,15 +38,12 @@ pub(super) struct ResultsDirectory {
 
 impl ResultsDirectory {
     pub(super) fn open(experiment: &Experiment<'_>, inputs: &Inputs) -> anyhow::Result<Self> {
-        let resumes = experiment.options.resumes;
-        let path = experiment
-            .options
-            .directory
-            .clone()
-            .unwrap_or_else(|| default_path(&experiment.base.input, resumes));
+        let (options, input) = (&experiment.options, &experiment.base.input);
+        let default = || default_path(input, options.resumes);
+        let path = options.directory.clone().unwrap_or_else(default);
         let name = path.display();
         let is_empty = fs::read_dir(&path).map_or(true, |mut entries| entries.next().is_none());
-        match (path.join(journal::FILE_NAME).exists(), resumes) {
+        match (path.join(journal::FILE_NAME).exists(), options.resumes) {
             (true, false) => bail!(
                 "{name} already has an experiment; continue it with --resume, or choose another --results-dir"
             ),
@@ -52,18 +51,15 @@ impl ResultsDirectory {
             _ => {}
         }
         let (journal, progress) = Journal::open(&path)?;
-        let recorded_seed = progress.as_ref().map(|progress| progress.header.seed);
-        let recorded_context = progress
-            .as_ref()
-            .and_then(|progress| progress.context.clone());
-        let seed = recorded_seed
-            .or(experiment.base.seed)
-            .unwrap_or_else(run_id::random_seed);
-        let runs = plan_runs(experiment, seed);
-        let planned: Vec<PlannedRun> = runs.iter().map(|(_, run)| run.clone()).collect();
-        let states = if let Some(progress) = progress {
+        let seed = match &progress {
+            Some(progress) => progress.header.seed,
+            None => experiment.base.seed.unwrap_or_else(run_id::random_seed),
+        };
+        let order = schedule::order(experiment.variants.len(), experiment.repeat, seed);
+        let runs = plan_runs(&experiment.variants, &order);
+        let (states, recorded_context) = if let Some(progress) = progress {
             let mut changed = inputs.differences(&progress.header.inputs);
-            if progress.header.runs != planned {
+            if progress.header.runs != runs {
                 changed.push("the variants".to_owned());
             }
             ensure!(
@@ -71,32 +67,30 @@ impl ResultsDirectory {
                 "cannot resume the experiment in {name}, because its inputs have changed: {}; undo the change, or start a new experiment without --resume",
                 changed.join(", ")
             );
-            progress.states
+            (progress.states, progress.context)
         } else {
-            let file = experiment
-                .options
-                .file
-                .as_deref()
-                .filter(|_| !experiment.outline.has_common_keys);
-            journal.write_header(&Header {
+            let file = match &options.file {
+                Some(separate) if !experiment.outline.has_common_keys => Some(separate.as_path()),
+                _ => input.file(),
+            };
+            journal.append(&Header {
                 schema: journal::SCHEMA.to_owned(),
                 factors: experiment.factors.clone(),
                 seed,
                 table: experiment.table.clone(),
                 command: experiment.redactor.command_line(),
-                file_name: file
-                    .or(experiment.base.input.file())
-                    .map(|path| path.display().to_string()),
+                file_name: file.map(|path| path.display().to_string()),
                 file_text: experiment.redactor.file_text(),
                 inputs: inputs.digests.clone(),
-                runs: planned,
+                runs: runs.clone(),
             })?;
-            vec![RunState::default(); runs.len()]
+            (vec![RunState::default(); runs.len()], None)
         };
         Ok(Self {
             path,
             journal,
             seed,
+            order,
             runs,
             states: Mutex::new(states),
             recorded_context,
@@ -115,7 +109,7 @@ impl ResultsDirectory {
     ) -> Result<(), ExitError> {
         let state = &mut self.states.lock()[index];
         change(state);
-        self.journal.write_state(index, state).or_exit(Exit::Output)
+        self.journal.append(&(index, state)).or_exit(Exit::Output)
     }
 }
 
@@ -129,33 +123,24 @@ fn default_path(input: &Input, resumes: bool) -> PathBuf {
     let prefix = to_file_name(&source.file_stem().unwrap_or_default().to_string_lossy()) + "-";
     let entries = fs::read_dir(DEFAULT_PARENT).into_iter().flatten().flatten();
     let latest = entries
-        .filter_map(|entry| {
-            entry
-                .file_name()
-                .to_str()?
-                .strip_prefix(&prefix)?
-                .parse::<u32>()
-                .ok()
-        })
+        .map(|entry| entry.file_name())
+        .filter_map(|name| name.to_str()?.strip_prefix(&prefix)?.parse::<u32>().ok())
         .max();
     let number = latest.map_or(1, |latest| u64::from(latest) + u64::from(!resumes));
     Path::new(DEFAULT_PARENT).join(format!("{prefix}{number}"))
 }
 
-fn plan_runs(experiment: &Experiment<'_>, seed: u64) -> Vec<(usize, PlannedRun)> {
-    let variants = &experiment.variants;
-    let order = schedule::order(variants.len(), experiment.repeat, seed);
+fn plan_runs(variants: &[Variant], order: &[usize]) -> Vec<PlannedRun> {
     let width = order.len().to_string().len().max(3);
     let plan = |(position, index): (usize, usize)| {
         let name = format!("{:0width$} {}", position + 1, variants[index].name);
-        let run = PlannedRun {
+        PlannedRun {
             report: to_file_name(name.trim_end()) + ".json",
             levels: variants[index].levels.clone(),
             repetition: position / variants.len() + 1,
-        };
-        (index, run)
+        }
     };
-    order.into_iter().enumerate().map(plan).collect()
+    order.iter().copied().enumerate().map(plan).collect()
 }
 
 fn to_file_name(text: &str) -> String {

@@ -4,7 +4,12 @@ use anyhow::anyhow;
 use kperf_text::flag;
 
 use super::{
-    Experiment, commands, inputs::Inputs, readiness, time_estimate::TimeEstimate, variants::Variant,
+    Experiment,
+    commands::{self, Stage},
+    inputs::Inputs,
+    readiness,
+    time_estimate::TimeEstimate,
+    variants::Variant,
 };
 use crate::{
     output::live_progress::LiveView,
@@ -76,11 +81,7 @@ impl Experiment<'_> {
     ) -> Result<(), ExitError> {
         for command in variant.commands() {
             let program = command.program();
-            let is_allowed = self
-                .base
-                .allowed_programs
-                .iter()
-                .any(|allowed| allowed == program);
+            let is_allowed = self.base.allowed_programs.contains(&program.to_owned());
             let problem = match &command.location {
                 _ if !commands::exists(command) => format!(
                     "the program `{program}` was not found; install it, or check its path, which is relative to {}",
@@ -110,12 +111,10 @@ impl Experiment<'_> {
         let mut summary = format!("experiment: {}", self.describe());
         for variant in &self.variants {
             let mut heading = format!("variant {}", variant.name);
-            for (key, commands) in [("before", &variant.before), ("after", &variant.after)] {
-                for command in commands {
-                    heading += &format!(
-                        "\n{key}: {}",
-                        self.redactor.command(&command.words, &variant.values)
-                    );
+            for stage in [Stage::Before, Stage::After] {
+                for command in stage.commands(variant) {
+                    let command = self.redactor.command(&command.words, &variant.values);
+                    heading += &format!("\n{}: {command}", stage.key());
                 }
             }
             live.print_message(&heading);

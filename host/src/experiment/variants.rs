@@ -1,18 +1,19 @@
 //! Combines the levels of all factors into variants, and applies a variant to the command line's request.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    iter::zip,
+};
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, anyhow, bail, ensure};
 use kperf_variables::{Variables, used_in};
 use serde_json::{Map, Value};
 
 use super::{Experiment, journal::Factor, provenance::Redactor};
 use crate::{
     input::{
-        common_keys::experiment::{
-            CommandSpec, ExperimentSpec, FactorSpec, Level, MAX_RUNS, Setting,
-        },
-        overrides::Override,
+        common_keys::experiment::{CommandSpec, ExperimentSpec, FactorSpec, Level, MAX_RUNS},
+        overrides::{Override, Overrides, unqualified},
     },
     output::selection::OutputSelection,
     plan::{Outline, RunRequest},
@@ -50,24 +51,42 @@ fn find_flag(flags: &'static str, name: &str) -> Option<&'static str> {
         .find(|flag| *flag == name || is_camel_case(flag))
 }
 
+fn find_unrestricted_flag(name: &str) -> Option<&'static str> {
+    find_flag(LOAD_FLAGS, name).or_else(|| find_flag(OTHER_FLAGS, name))
+}
+
+pub(super) fn selects_target(flag: &str) -> bool {
+    matches!(flag, "context" | "kubeconfig" | "server" | "sim")
+}
+
+/// Returns the name of a factor and the names that its levels set, each in one spelling.
+fn names(factor: &FactorSpec) -> BTreeSet<String> {
+    let settings = factor.levels.iter().flat_map(|level| &level.settings);
+    settings
+        .map(Override::name)
+        .chain([unqualified(&factor.name).to_owned()])
+        .map(|name| find_unrestricted_flag(&name).map_or(name, str::to_owned))
+        .collect()
+}
+
 /// Lets the command line override the file. `--set` or a flag pins a factor to one value.
 pub(super) fn apply_flags(
     spec: &mut ExperimentSpec,
     flags: &ExperimentSpec,
+    sets: &Overrides,
     given: &BTreeMap<String, Vec<String>>,
 ) -> anyhow::Result<()> {
     let given_value = |name: &str| {
-        let flag = find_flag(LOAD_FLAGS, name).or_else(|| find_flag(OTHER_FLAGS, name));
-        let mut sets = given.get("set").into_iter().flatten().rev();
-        sets.find_map(|set| set.strip_prefix(name)?.strip_prefix('='))
-            .or_else(|| given.get(flag?)?.last().map(String::as_str))
+        let set = sets.0.iter().rfind(|item| item.name() == unqualified(name));
+        set.map(Override::text)
+            .or_else(|| given.get(find_unrestricted_flag(name)?)?.last().cloned())
     };
     let mut added = flags.factors.clone();
     for factor in &mut spec.factors {
         let levels = match added.iter().position(|flag| flag.name == factor.name) {
             Some(index) => Some(added.remove(index).levels),
             None => given_value(&factor.name)
-                .map(|text| vec![Level::new(&factor.name, text.to_owned(), false)]),
+                .map(|text| vec![Override::typed(&factor.name, text, "").into()]),
         };
         if let Some(levels) = levels {
             select_levels(factor, levels)?;
@@ -77,13 +96,10 @@ pub(super) fn apply_flags(
             });
         }
         for level in &mut factor.levels {
-            for setting in level
-                .settings
-                .iter_mut()
-                .filter(|setting| setting.name != factor.name)
-            {
-                if let Some(text) = given_value(&setting.name) {
-                    (setting.text, setting.is_string) = (text.to_owned(), false);
+            for setting in &mut level.settings {
+                let path = setting.path.join(".");
+                if let Some(text) = given_value(&path).filter(|_| path != factor.name) {
+                    *setting = Override::typed(&path, text, "");
                 }
             }
         }
@@ -104,17 +120,10 @@ pub(super) fn apply_flags(
 
 /// Replaces the levels of a file's factor. Named levels can only be selected.
 fn select_levels(factor: &mut FactorSpec, mut levels: Vec<Level>) -> anyhow::Result<()> {
-    let is_named = factor
-        .levels
-        .iter()
-        .flat_map(|level| &level.settings)
-        .any(|setting| setting.name != factor.name);
+    let is_named = names(factor).len() > 1;
     for level in &mut levels {
-        match factor
-            .levels
-            .iter()
-            .find(|known| known.label == level.label)
-        {
+        let mut known = factor.levels.iter();
+        match known.find(|known| known.label == level.label) {
             Some(known) => level.clone_from(known),
             None => ensure!(
                 !is_named,
@@ -152,11 +161,11 @@ pub(super) fn expand(
         runs <= MAX_RUNS,
         "the experiment has {runs} runs, but at most {MAX_RUNS} are supported; use fewer values or repetitions"
     );
-    let mut names = BTreeSet::new();
+    let mut taken = BTreeSet::new();
     let factors = spec
         .factors
         .iter()
-        .map(|factor| check_factor(factor, &mut names, redactor).with_context(|| origin(factor)));
+        .map(|factor| check_factor(factor, &mut taken, redactor).with_context(|| origin(factor)));
     let factors: Vec<Factor> = factors.collect::<Result<_, _>>()?;
     let words = spec
         .before
@@ -191,17 +200,12 @@ pub(super) fn expand(
 }
 
 /// `taken` has the names that earlier factors set.
-fn check_factor<'a>(
-    factor: &'a FactorSpec,
-    taken: &mut BTreeSet<&'a str>,
+fn check_factor(
+    factor: &FactorSpec,
+    taken: &mut BTreeSet<String>,
     redactor: &Redactor,
 ) -> anyhow::Result<Factor> {
-    let settings = factor.levels.iter().flat_map(|level| &level.settings);
-    for name in settings
-        .map(|setting| &setting.name)
-        .chain([&factor.name])
-        .collect::<BTreeSet<_>>()
-    {
+    for name in names(factor) {
         let is_valid =
             |part: &str| !part.is_empty() && !part.contains(|c: char| c == '=' || c.is_control());
         ensure!(
@@ -209,7 +213,7 @@ fn check_factor<'a>(
             "`{name}` cannot vary; use another name"
         );
         ensure!(
-            taken.insert(name),
+            taken.insert(name.clone()),
             "`{name}` varies twice; list all its values in one place"
         );
     }
@@ -235,16 +239,10 @@ fn substitute(
     let variables = Variables::declared(values.clone());
     let mut commands = commands.to_vec();
     for command in &mut commands {
+        let origin = command.location.as_deref().unwrap_or("--before or --after");
         for word in &mut command.words {
-            let value = variables
-                .substitute(&word.as_str().into(), None)
-                .map_err(anyhow::Error::msg);
-            *word = kperf_variables::to_text(value.with_context(|| {
-                command
-                    .location
-                    .clone()
-                    .unwrap_or_else(|| "--before or --after".to_owned())
-            })?);
+            let value = variables.substitute(&word.as_str().into(), None);
+            *word = kperf_variables::to_text(value.map_err(|error| anyhow!("{origin}: {error}"))?);
         }
     }
     Ok(commands)
@@ -268,13 +266,9 @@ impl Scope<'_> {
         variant
             .values
             .insert(factor.name.clone(), level.label.as_str().into());
-        for Setting {
-            name,
-            text,
-            is_string,
-        } in &level.settings
-        {
-            variant.values.insert(name.clone(), text.as_str().into());
+        for setting in &level.settings {
+            let name = &setting.path.join(".");
+            variant.values.insert(setting.name(), setting.text().into());
             if !self.variables.contains_key(name) && !self.outline.plugin_keys.contains(name) {
                 let restricted = find_flag(COMMAND_LINE_FLAGS, name);
                 ensure!(
@@ -283,17 +277,16 @@ impl Scope<'_> {
                 );
                 let load_flag = find_flag(LOAD_FLAGS, name).filter(|_| self.outline.is_load);
                 if let Some(flag) = load_flag.or(find_flag(OTHER_FLAGS, name)).or(restricted) {
-                    variant.flags.push((flag, text.clone()));
+                    variant.flags.push((flag, setting.text()));
                     continue;
                 }
                 if self.used_by_commands.contains(name.as_str()) && !self.outline.is_template {
                     continue;
                 }
             }
-            variant.overrides.push(match is_string {
-                true => Override::new(name, text.as_str(), &origin),
-                false => Override::typed(name, text.clone(), &origin),
-            });
+            let mut setting = setting.clone();
+            setting.origin.clone_from(&origin);
+            variant.overrides.push(setting);
         }
         Ok(())
     }
@@ -313,17 +306,15 @@ impl Experiment<'_> {
         request.outputs = OutputSelection::default();
         // The objects of one run would affect the next.
         request.deletes_load_objects = !request.cleanup.keep;
+        let names: Vec<_> = self
+            .factors
+            .iter()
+            .map(|factor| factor.name.clone())
+            .collect();
         let sets = &mut request.parameters.sets.0;
-        sets.retain(|item| {
-            self.factors
-                .iter()
-                .all(|factor| item.path.join(".") != factor.name)
-        });
+        sets.retain(|item| !names.contains(&item.path.join(".")));
         sets.extend(variant.overrides.iter().cloned());
-        let names = self.factors.iter().map(|factor| factor.name.clone());
-        request
-            .labels
-            .extend(names.zip(variant.levels.iter().cloned()));
+        request.labels.extend(zip(names, variant.levels.clone()));
         // A third-party plugin must not get the programs that the user allowed for the commands.
         if !self.outline.runs_user_hooks {
             request
@@ -331,18 +322,10 @@ impl Experiment<'_> {
                 .retain(|program| !self.programs.contains(program));
         }
         // A context that only the file selects gets the countdown, like the current context.
-        let is_selected_by_flag = |flag: &str| {
-            self.options
-                .spec
-                .factors
-                .iter()
-                .any(|factor| factor.name == flag)
-        };
         if let Ok(TargetChoice::Cluster(cluster)) = &mut request.target.choice {
-            cluster.is_implicit = !self.base.target.is_explicit
-                && !["context", "kubeconfig", "server"]
-                    .into_iter()
-                    .any(is_selected_by_flag);
+            let mut flags = self.options.spec.factors.iter();
+            cluster.is_implicit =
+                !self.base.target.is_explicit && !flags.any(|flag| selects_target(&flag.name));
         }
         Ok(request)
     }

@@ -85,6 +85,10 @@ pub fn detect_file_kind(path: &Path) -> anyhow::Result<FileKind> {
     bail!(hints::unknown_format(&types, &head, path))
 }
 
+pub fn has_top_level_key(path: &Path, key: &str) -> bool {
+    FileHead::read(path).is_ok_and(|head| head.has_key(key))
+}
+
 /// Returns whether the part of a file that detection reads contains a word.
 pub fn mentions(path: &Path, word: &str) -> bool {
     FileHead::read(path).is_ok_and(|head| head.text().contains(word))

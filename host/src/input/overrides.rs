@@ -41,7 +41,7 @@ impl Parameters {
 #[derive(Clone, Debug, Default)]
 pub struct Overrides(pub Vec<Override>);
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Override {
     /// Never empty.
     pub path: Vec<String>,
@@ -50,13 +50,18 @@ pub struct Override {
     pub origin: String,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 enum OverrideValue {
     /// As typed. The type depends on the declaration of the key.
     Text(String),
     Json(Value),
     /// Items or entries to add to a list or mapping.
     Addition(Value),
+}
+
+/// Removes the prefix `variables.` from a path.
+pub fn unqualified(path: &str) -> &str {
+    path.strip_prefix("variables.").unwrap_or(path)
 }
 
 impl Override {
@@ -98,6 +103,20 @@ impl Override {
     /// The top-level key.
     pub fn key(&self) -> &str {
         self.path.first().map_or("", String::as_str)
+    }
+
+    /// The path with dots. A variable has the same name with and without the prefix `variables.`.
+    pub fn name(&self) -> String {
+        unqualified(&self.path.join(".")).to_owned()
+    }
+
+    pub fn text(&self) -> String {
+        match &self.value {
+            OverrideValue::Text(text) => text.clone(),
+            OverrideValue::Json(value) | OverrideValue::Addition(value) => {
+                kperf_variables::to_text(value.clone())
+            }
+        }
     }
 
     /// Moves the override below the key path `prefix`.

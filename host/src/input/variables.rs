@@ -8,6 +8,7 @@ use serde_json::{Map, Value};
 pub use self::report_facts::fingerprint;
 pub(super) use self::substitution::check_growth;
 use super::{
+    common_keys::experiment,
     document::{Document, Problem, ProfileError},
     overrides::{Override, Overrides},
 };
@@ -124,6 +125,16 @@ impl<'a> Format<'a> {
                 let is_setting = !types.is_null() && types != "array" && types[0] != "array";
                 is_setting
                     && !kperf_variables::used_in(&file[name].to_string(), declared).contains(name)
+            }
+            // A file may be older than the common key, and use an undeclared variable of that name.
+            _ if item.path == [experiment::KEY]
+                && file.get(name).is_none()
+                && self.schema["properties"][name].is_null() =>
+            {
+                matches!(
+                    item.value(file, self.schema),
+                    Value::Null | Value::Object(_)
+                )
             }
             _ => self.keys.contains(&name) || file.get(name).is_some(),
         };

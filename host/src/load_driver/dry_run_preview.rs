@@ -14,23 +14,18 @@ mod plan;
 mod request_sampling;
 mod workflow_intents;
 
-use std::{
-    collections::BTreeMap,
-    sync::{
-        atomic::{AtomicBool, Ordering},
-        mpsc,
-    },
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::mpsc, time::Duration};
 
 use anyhow::{Context as _, anyhow};
 pub use components::print_components;
 use kperf_cluster::{
+    TargetSource,
     api::{Code, json_accessors::full_name},
     observe::ComponentSpec,
     run_preview::{AffectedObject, Effect, Evidence, Inspector, Intents},
 };
 use kperf_engine::StopSignal;
+use parking_lot::Mutex;
 pub use request_sampling::Coverage;
 
 use crate::{
@@ -78,16 +73,19 @@ pub fn print_plan(heading: &str, phases: &[PreparedPhase], has_cluster: bool) ->
 /// Returns the cluster that a dry run queries. Returns `None` for the simulator. Also returns `None`, with a warning,
 /// if the implicit context is unreachable.
 pub fn dry_run_cluster(choice: &TargetChoice) -> Result<Option<RunTarget>, ExitError> {
-    match choice {
+    let context = match choice {
         TargetChoice::Sim(_) => return Ok(None),
         TargetChoice::Cluster(cluster) if !cluster.is_implicit => {
             return resolve_and_probe(choice).map(Some);
         }
-        TargetChoice::Cluster(_) => {}
-    }
-    // If one command makes several dry runs, only the first waits for the timeout.
-    static IS_UNREACHABLE: AtomicBool = AtomicBool::new(false);
-    if IS_UNREACHABLE.load(Ordering::Relaxed) {
+        TargetChoice::Cluster(cluster) => match &cluster.source {
+            TargetSource::Kubeconfig { context, .. } => context.clone(),
+            _ => None,
+        },
+    };
+    // If one command makes several dry runs in a context, only the first waits for the timeout.
+    static UNREACHABLE: Mutex<Vec<Option<String>>> = Mutex::new(Vec::new());
+    if UNREACHABLE.lock().contains(&context) {
         return Ok(None);
     }
     // Neither a DNS lookup nor an exec credential plugin can be cancelled, so a detached thread waits for them.
@@ -103,7 +101,7 @@ pub fn dry_run_cluster(choice: &TargetChoice) -> Result<Option<RunTarget>, ExitE
         Ok(result) => return result.map(Some),
         Err(_) => format!("no response within {} s", IMPLICIT_TIMEOUT.as_secs()),
     };
-    IS_UNREACHABLE.store(true, Ordering::Relaxed);
+    UNREACHABLE.lock().push(context);
     warn(format_args!(
         "the cluster of the current kubeconfig context is unreachable: {reason}"
     ));

@@ -19,6 +19,8 @@ pub struct Outline {
     /// Whether the plugin runs only the programs that the user's files name.
     pub runs_user_hooks: bool,
     pub is_several_runs: bool,
+    /// The name and digest of the plugin. Empty for a profile or a search.
+    pub plugin_id: String,
     /// The top-level keys of the plugin's configuration.
     pub plugin_keys: Vec<String>,
 }
@@ -55,6 +57,7 @@ impl Outline {
                 && file_type.is_some_and(|file_type| file_type.variables.is_some()),
             runs_user_hooks: !is_load && resolver.plugins.is_builtin(&plugin),
             is_several_runs: false,
+            plugin_id: format!("{}@{}", manifest.name, plugin.sha256()),
             plugin_keys: keys.into_iter().map(|(key, _)| key).collect(),
         })
     }

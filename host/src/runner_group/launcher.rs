@@ -128,7 +128,10 @@ impl Launcher {
             ..options
         };
         let mut group = prepare(file, name, options, plugins)?;
-        group.bundle.plan.labels.clone_from(&job.labels);
+        let plan = &mut group.bundle.plan;
+        // As a threshold, a column of errors would permit any number of failed requests.
+        plan.measured = plan.thresholds.split_off(job.thresholds.len());
+        plan.labels.clone_from(&job.labels);
         let needs_intervals = job.thresholds.iter().any(|spec| !spec.options().is_empty())
             || job
                 .outputs

@@ -290,6 +290,7 @@ fn build_job(
     job.thresholds.extend(
         plan.thresholds
             .iter()
+            .chain(&plan.measured)
             .filter_map(|text| ThresholdSpec::parse(text).ok()),
     );
     job.access = plan.access.clone();

@@ -28,6 +28,9 @@ pub struct Plan {
     pub description: String,
     /// Thresholds for the merged result, as written by the user.
     pub thresholds: Vec<String>,
+    /// Thresholds whose results the runners measure for the columns of a table. They are never evaluated.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub measured: Vec<String>,
     /// Labels of the merged report.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub labels: Vec<(String, String)>,
@@ -119,6 +122,7 @@ impl Plan {
             seed,
             description: String::new(),
             thresholds: Vec::new(),
+            measured: Vec::new(),
             labels: Vec::new(),
             environment: Vec::new(),
             total_load: None,

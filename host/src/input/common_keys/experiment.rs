@@ -16,7 +16,7 @@ use crate::{
             source_map::{item_path, key_path},
         },
         keys::{Key, Type, keys},
-        overrides::Overrides,
+        overrides::{Override, Overrides},
         variables::Format,
     },
     plugins::file_access::parent_dir,
@@ -71,15 +71,8 @@ pub struct FactorSpec {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Level {
     pub label: String,
-    pub settings: Vec<Setting>,
-}
-
-#[derive(Clone, Debug, PartialEq)]
-pub struct Setting {
-    pub name: String,
-    pub text: String,
-    /// If false, the text has the type that `--set` would give it.
-    pub is_string: bool,
+    /// Variables, keys and flags. Their origin is that of the factor.
+    pub settings: Vec<Override>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -97,17 +90,11 @@ impl CommandSpec {
     }
 }
 
-impl Level {
-    /// A level that only sets the name of its factor.
-    pub fn new(name: &str, text: String, is_string: bool) -> Self {
-        let name = name.to_owned();
+impl From<Override> for Level {
+    fn from(setting: Override) -> Self {
         Self {
-            label: text.clone(),
-            settings: vec![Setting {
-                name,
-                text,
-                is_string,
-            }],
+            label: setting.text(),
+            settings: vec![setting],
         }
     }
 }
@@ -203,23 +190,16 @@ impl FieldReader<'_> {
         match values {
             Yaml::Sequence(values) if (1..=MAX_RUNS).contains(&values.len()) => {
                 for (index, value) in values.iter().enumerate() {
-                    let text = self.text(&item_path(path, index), value);
-                    levels.push(Level::new(&name, text, value.is_string()));
+                    levels.push(self.setting(&item_path(path, index), &name, value).into());
                 }
             }
             Yaml::Mapping(named) if (1..=MAX_RUNS).contains(&named.len()) => {
                 for (path, label, values) in self.ordered_entries(path, values) {
-                    let settings = self.ordered_entries(&path, values).into_iter().map(
-                        |(path, name, value)| Setting {
-                            name,
-                            text: self.text(&path, value),
-                            is_string: value.is_string(),
-                        },
-                    );
-                    levels.push(Level {
-                        label,
-                        settings: settings.collect(),
-                    });
+                    let entries = self.ordered_entries(&path, values).into_iter();
+                    let settings = entries
+                        .map(|(path, name, value)| self.setting(&path, &name, value))
+                        .collect();
+                    levels.push(Level { label, settings });
                 }
             }
             _ => self.add_problem(
@@ -232,6 +212,14 @@ impl FieldReader<'_> {
             name,
             levels,
             location,
+        }
+    }
+
+    /// A value that is not a string has the type that `--set` would give it.
+    fn setting(&mut self, path: &str, name: &str, value: &Yaml) -> Override {
+        match value.as_str() {
+            Some(text) => Override::new(name, text, ""),
+            None => Override::typed(name, self.text(path, value), ""),
         }
     }
 

@@ -53,3 +53,16 @@ fn key_named_observe_keeps_its_flag() {
     assert_eq!(to_overrides(&schema, &matches)[0].path, ["observe"]);
     assert_eq!(matches.get_one::<String>("observe").unwrap(), "x.yaml");
 }
+
+#[test]
+fn keys_named_like_experiment_flags_keep_their_flags() {
+    let experiment =
+        crate::cli::experiment_flags::ExperimentArgs::augment_args(Command::new("test"));
+    for name in experiment.get_arguments().filter_map(Arg::get_long) {
+        let schema = json!({"properties": {name: {"type": "integer"}}});
+        let command = command("test", "", &schema);
+        assert!(has_flag(&command, &format!("host-{name}")));
+        let matches = command.get_matches_from(["bench", &format!("--{name}=3")]);
+        assert_eq!(to_overrides(&schema, &matches)[0].path, [name]);
+    }
+}
