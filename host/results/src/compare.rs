@@ -136,7 +136,7 @@ pub struct Comparison {
     pub input_runs: (usize, usize),
     /// Number of runs that were compared, before and after the change. If either is 0, there are no rows.
     pub runs: (usize, usize),
-    /// The main metrics and then the others, each from worst to best.
+    /// From worst to best, and then the informational rows. Reports have this released order.
     pub rows: Vec<Row>,
     /// The latency breakdown as report metrics. Empty unless a latency regressed.
     pub breakdown: Vec<Metric>,
@@ -218,7 +218,10 @@ fn compare_runs(before: &[&Report], after: &[&Report], tolerances: &[Tolerance])
         .chain(individual)
         .map(|(metric, alpha)| metric.row(Sampling::Independent, alpha, tolerances))
         .collect();
-    rows.sort_by_key(|row| (!row.is_main(), row.verdict, row.relevance()));
+    rows.sort_by_key(|row| match row.verdict {
+        Verdict::Inconclusive(_) => (row.is_informational, Verdict::Inconclusive(None)),
+        verdict => (row.is_informational, verdict),
+    });
     Comparison {
         input_runs: runs,
         runs,
@@ -390,6 +393,13 @@ fn overall_latency(metrics: &[MetricSamples], runs: (usize, usize)) -> Option<Me
 }
 
 impl Comparison {
+    /// The order for display: the regressions, and then the most relevant rows.
+    pub fn rows_by_relevance(&self) -> Vec<&Row> {
+        let mut rows = Vec::from_iter(&self.rows);
+        rows.sort_by_key(|row| (!row.is_regression(), row.relevance()));
+        rows
+    }
+
     pub fn has_regression(&self) -> bool {
         self.rows.iter().any(Row::is_regression)
     }

@@ -34,8 +34,8 @@ pub struct History {
     pub runs: Vec<Run>,
     /// False if the most recent runs were excluded, so that the current state is unknown.
     pub is_current: bool,
-    /// The main metrics and then the others, each with the regressions first. Equally relevant metrics start with the
-    /// overall latency, followed by the most recent change.
+    /// Regressions come first, and informational rows last. Each group starts with the overall latency, followed by the
+    /// most recent change. Reports have this released order.
     pub trends: Vec<Trend>,
     /// Excluded runs, and run conditions that changed.
     pub findings: Vec<Finding>,
@@ -84,9 +84,8 @@ pub fn history(reports: &[Report], tolerances: &[Tolerance]) -> History {
         let last = trend.changes.last().map(|change| change.run);
         let is_individual = trend.last.measure != Measure::OverallLatency;
         (
-            !trend.last.is_main(),
+            trend.last.is_informational,
             !trend.is_regression(),
-            trend.last.relevance(),
             is_individual,
             Reverse(last),
         )

@@ -272,7 +272,8 @@ pub(crate) fn observations(report: &Report) -> Vec<Observation> {
     collector.add_controller_metrics(report);
     for (name, measure, metric) in component_rows::from_report(report) {
         if let Some(observation) = collector.add(&name, measure, metric.value, false) {
-            observation.unit.clone_from(&metric.unit);
+            // Tables print the unit without escaping it.
+            observation.unit = metric.unit.replace(|c: char| !c.is_alphanumeric(), "-");
             observation.is_lower_bound = is_lower_bound(metric, report);
         }
     }

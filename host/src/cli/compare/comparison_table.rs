@@ -15,7 +15,7 @@ const COLUMNS: [&str; 6] = [
     "confidence interval (corrected)",
     "result",
 ];
-/// Number of visible rows in a Markdown table, counted from the first regression. The remaining rows are collapsed.
+/// Number of visible rows in a Markdown table. The remaining rows are collapsed.
 const MAX_VISIBLE_ROWS: usize = 12;
 
 /// Maximum number of rows in each table of the summary, other than regressions.
@@ -25,7 +25,8 @@ const INTERVAL_NOTE: &str = "Confidence intervals are corrected for multiple com
 
 /// Writes the main metrics, the other metrics, and the breakdown of a latency regression.
 pub(super) fn write(comparison: &Comparison, out: &mut Layout) {
-    let (main, other) = comparison.rows.iter().partition(|row| row.is_main());
+    let rows = comparison.rows_by_relevance();
+    let (main, other) = rows.into_iter().partition(|row| row.is_main());
     write_rows("Metrics", main, out);
     write_rows("Other metrics", other, out);
     if comparison.rows.iter().any(|row| row.interval.is_some()) {
@@ -89,9 +90,8 @@ pub(super) fn render_markdown(comparison: &Comparison) -> String {
         kperf_text::markdown(&comparison.conclusion())
     );
     let count = comparison.rows.len();
-    let first_regression = comparison.rows.iter().position(Row::is_regression);
-    let visible = first_regression.unwrap_or(0) + MAX_VISIBLE_ROWS;
-    for (index, row) in comparison.rows.iter().enumerate() {
+    let visible = count.min(MAX_VISIBLE_ROWS);
+    for (index, row) in comparison.rows_by_relevance().into_iter().enumerate() {
         if index == visible {
             writeln!(text);
             writeln!(text, "<details><summary>{} more</summary>", count - visible);

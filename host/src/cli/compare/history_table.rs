@@ -78,8 +78,7 @@ pub(super) fn render_markdown(history: &History) -> String {
 /// Returns the trends in the table: the metrics that changed, and the overall latency.
 fn visible_trends(history: &History) -> impl Iterator<Item = &Trend> {
     let notable = history.trends.iter().filter(|trend| trend.is_notable());
-    let first_regression = notable.clone().position(Trend::is_regression);
-    notable.take(first_regression.unwrap_or(0) + MAX_ROWS)
+    notable.take(MAX_ROWS)
 }
 
 /// Returns the lines that summarise the metrics omitted from the table.
@@ -91,7 +90,7 @@ fn omitted_summary(history: &History) -> Vec<String> {
         .filter(|trend| trend.last.is_inconclusive())
         .count();
     let mut lines = Vec::new();
-    if let Some(more @ 1..) = changed.len().checked_sub(visible_trends(history).count()) {
+    if let Some(more @ 1..) = changed.len().checked_sub(MAX_ROWS) {
         lines.push(format!(
             "{} changed; use --output json=FILE for the full list",
             kperf_text::count(more, "more metric")
