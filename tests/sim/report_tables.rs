@@ -69,7 +69,7 @@ fn concludes_with_the_range_of_the_first_column() {
     let table = tabulate(&kperf, &["contentType"], 0);
     assert_eq!(
         table.conclusions[0],
-        "contentType=protobuf lowers response p50 26 to 32 times"
+        "contentType=protobuf lowers response p50 by a factor of 26 to 32"
     );
     assert_eq!(table.rows[3].levels, ["10", "protobuf"]);
     assert_eq!(table.rows[3].baseline_row, Some(2));
@@ -95,6 +95,8 @@ fn only_a_tolerance_makes_a_gate() {
     tabulate(&kperf, &["--tolerance=5%"], 3);
     tabulate(&kperf, &["--tolerance=5%", "--baseline=x=v1.10"], 0);
     tabulate(&kperf, &["--tolerance=20%"], 0);
+    let message = kperf.json("runs/table.json")["answer"].to_string();
+    assert!(message.contains("cannot be ruled out"), "{message}");
     tabulate(&kperf, &["--tolerance=20%", "--fail-on-inconclusive"], 3);
     tabulate(&kperf, &["--tolerance=30%", "--tolerance=p99 5%"], 3);
     let table = tabulate(&kperf, &["--tolerance=30%", "--column=typo"], 3);
@@ -172,12 +174,97 @@ fn reports_slopes_only_for_linear_columns() {
             &json!({"component": "etcd", "statistic": "max"}),
         )
     });
-    let slopes = tabulate(&kperf, &[], 0).slopes;
-    assert_eq!(slopes.len(), 1, "{slopes:?}");
+    let table = tabulate(&kperf, &[], 0);
+    assert_eq!(table.slopes.len(), 1, "{table:?}");
+    let expected = "etcd memory max grows by 7.81 MiB when x rises by 500";
+    assert_eq!(table.conclusions.last().unwrap(), expected);
+}
+
+#[test]
+fn finds_a_slope_over_a_wide_range_of_durations() {
+    let kperf = write_runs(&["1m", "10m", "100m"], |index, noise| {
+        load([1.0, 10.0, 110.0][index] * noise)
+    });
+    let table = tabulate(&kperf, &["--column=response p50"], 0);
     assert_eq!(
-        slopes[0].description,
-        "etcd memory max grows by 16.0 KiB per unit of x"
+        table.factors[0].numeric_values,
+        Some(vec![60.0, 600.0, 6000.0])
     );
+    assert!(table.conclusions[1].ends_with("ms when x rises by 1m"));
+}
+
+#[test]
+fn concludes_with_the_largest_effect() {
+    let kperf = write_runs(&["a", "b", "c", "d", "e"], |index, noise| {
+        load([1.0, 9.0, 1.2, 1.2, 1.2][index] * noise)
+    });
+    assert!(tabulate(&kperf, &[], 0).conclusions[0].starts_with("x=b raises"));
+}
+
+#[test]
+fn single_variant_has_its_value_target_titles_and_units() {
+    let kperf = write_runs(&["a"], |_, noise| {
+        let mut report = load(20.0 * noise);
+        (report["environment"], report["server"]) = (json!({}), json!("https://127.0.0.1:1"));
+        report
+    });
+    let columns = [
+        "--column=response p50 as time as seen",
+        "--column=uncompressed_bytes",
+        "--column=server_memory{when=\"before\"}",
+    ];
+    let table = tabulate(&kperf, &columns, 0);
+    assert_eq!(table.conclusions, ["time as seen: 20.0 ms ±1%"]);
+    assert_eq!(table.columns[1].unit, "bytes");
+    assert_eq!(table.columns[2].title, "server memory before");
+    let text = kperf.run(&["report", "runs/table.json"]).text();
+    assert!(text.contains("Target https://127.0.0.1:1"), "{text}");
+}
+
+#[test]
+fn default_column_of_a_later_run_includes_earlier_runs() {
+    let kperf = write_runs(&["a", "b"], |index, noise| {
+        let mut report = load(noise);
+        report["metrics"] = json!([]);
+        let name = ["other", "server_interval_memory"][index];
+        let report = with_metric(report, name, 1e9, "bytes", &json!({}));
+        with_metric(
+            report,
+            "server_memory",
+            1e9,
+            "bytes",
+            &json!({"when": "max"}),
+        )
+    });
+    let row = tabulate(&kperf, &[], 0).rows.remove(0);
+    assert_eq!(row.cells.last().unwrap().values, [Some(1e9); 5]);
+}
+
+#[test]
+fn gate_does_not_pass_on_a_bound_without_a_direction() {
+    let kperf = write_runs(&["a", "b"], |index, noise| {
+        let (value, labels) = &[(100.0, json!({})), (99.0, json!({"bound": "at-least"}))][index];
+        with_metric(load(1.0), "depth", value * noise, "count", labels)
+    });
+    tabulate(&kperf, &["--column=depth", "--tolerance=5%"], 3);
+}
+
+#[test]
+fn gate_does_not_pass_if_all_requests_of_a_run_failed() {
+    let kperf = write_runs(&["a", "b"], |index, noise| {
+        let mut report = load(noise);
+        if index == 1 && noise < 1.0 {
+            report["phases"][0]["overall"]["succeeded"] = json!(0);
+            report["findings"] =
+                json!([{"severity": "error", "code": "self-check/no-success", "message": ""}]);
+        }
+        report
+    });
+    assert_eq!(
+        tabulate(&kperf, &[], 0).rows[1].count(RunStatus::Invalid),
+        2
+    );
+    tabulate(&kperf, &["--tolerance=5%"], 3);
 }
 
 #[test]
@@ -242,7 +329,7 @@ fn search_without_a_failed_step_is_a_lower_bound() {
     });
     assert_eq!(
         tabulate(&kperf, &[], 0).conclusions,
-        ["x=b raises capacity 10 times or more"]
+        ["x=b raises capacity by a factor of 10 or more"]
     );
 }
 

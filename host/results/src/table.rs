@@ -37,6 +37,8 @@ pub struct TableBuilder {
     tolerances: Vec<Tolerance>,
     variants: BTreeMap<Vec<String>, Vec<Record>>,
     has_thresholds: bool,
+    /// Whether all requests of a run failed. Such a run is invalid, but a gate must not ignore it.
+    has_outage: bool,
 }
 
 impl TableBuilder {
@@ -57,7 +59,9 @@ impl TableBuilder {
     }
 
     fn measure(&mut self, run: &mut Run, report: &Report) -> Option<Vec<Option<Sample>>> {
-        let is_valid = !run_selection::valid(std::slice::from_ref(report)).is_empty();
+        let reports = std::slice::from_ref(report);
+        let is_valid = !run_selection::valid(reports).is_empty();
+        self.has_outage |= !run_selection::without_success(reports).is_empty();
         let (result, message) = (RunResult::of(report), Some(report.answer.message.clone()));
         self.has_thresholds |= !report.thresholds.is_empty();
         (run.status, run.reason) = match result {
@@ -85,6 +89,15 @@ impl TableBuilder {
         Some(self.columns.iter().map(sample).collect())
     }
 
+    /// If a later run added a default column, removes all runs and returns true. The caller must add them again.
+    pub fn clear_if_incomplete(&mut self) -> bool {
+        let mut records = self.variants.values().flatten();
+        let is_incomplete =
+            records.any(|(_, samples)| (1..self.columns.len()).contains(&samples.len()));
+        self.variants.retain(|_, _| !is_incomplete);
+        is_incomplete
+    }
+
     /// Returns the levels that the runs have for the factor with this index.
     pub fn levels(&self, factor: usize) -> Vec<String> {
         let variants = self.variants.keys();
@@ -105,7 +118,7 @@ impl TableBuilder {
         let may_hide_regression = self.add_columns(&mut table);
         table.slopes = slopes::find(&table);
         table.conclusions = conclusion::statements(&table, baseline.0);
-        let answer = self.result(&table, fail_on_inconclusive && may_hide_regression);
+        let answer = self.result(&table, may_hide_regression, fail_on_inconclusive);
         (table, answer)
     }
 
@@ -197,7 +210,7 @@ impl TableBuilder {
         may_hide_regression
     }
 
-    fn result(&self, table: &Table, is_unresolved: bool) -> Answer {
+    fn result(&self, table: &Table, may_hide_regression: bool, is_strict: bool) -> Answer {
         let runs = table.rows.iter().flat_map(|row| &row.runs);
         let describe_runs = |predicate: &dyn Fn(&Run) -> bool, problem: &str| {
             let count = runs.clone().filter(|run| predicate(run)).count();
@@ -212,15 +225,18 @@ impl TableBuilder {
             return Answer::new(Outcome::Failed, message);
         }
         // An invalid run is replaceable by other repetitions, unless it has thresholds.
+        let needs_all_runs = self.has_thresholds || is_gate && self.has_outage;
         let is_undecided = |run: &Run| {
-            run.reason.is_some() && (run.status != RunStatus::Invalid || self.has_thresholds)
+            run.reason.is_some() && (run.status != RunStatus::Invalid || needs_all_runs)
         };
         let has_empty_row = table.rows.iter().any(|row| row.count(RunStatus::Ok) == 0);
+        let doubt = may_hide_regression.then(|| "a regression cannot be ruled out".to_owned());
         let problem = describe_runs(&is_undecided, "had no conclusive result")
             .or(has_empty_row.then(|| "a variant has no valid run".to_owned()))
             .or(untested.filter(|_| is_gate))
-            .or(is_unresolved.then(|| "a regression cannot be ruled out".to_owned()));
-        let found = table.conclusions.first().cloned().unwrap_or_default();
+            .or(doubt.clone().filter(|_| is_strict));
+        let found = table.conclusions.iter().take(1).cloned().chain(doubt);
+        let found = Vec::from_iter(found).join("; ");
         match problem {
             Some(problem) => Answer::new(Outcome::Inconclusive, problem),
             None if is_gate || self.has_thresholds => Answer::new(Outcome::Passed, found),

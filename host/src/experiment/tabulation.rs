@@ -14,6 +14,7 @@ use kperf_results::{
     names::code,
     report_builder::{self, ExtraResults, RunMetadata},
     table::{ColumnSpec, TableBuilder, factors},
+    terminal_summary::UNOPTIMISED_KEY,
     threshold::ThresholdSpec,
 };
 use run_result::{
@@ -89,11 +90,11 @@ pub fn tabulate(
         builder: TableBuilder::new(columns, tolerances),
         ..Reader::default()
     };
-    for (path, journal) in paths.iter().zip(&journals) {
-        match journal {
-            Some(journal) => reader.read_experiment(path, journal),
-            None => reader.read_files(&expand_paths(slice::from_ref(path))?),
-        }
+    reader.read(paths, &journals)?;
+    if reader.builder.clear_if_incomplete() {
+        reader.runs.clear();
+        reader.unreadable.clear();
+        reader.read(paths, &journals)?;
     }
     reader.finish(header, &options).or_exit(Exit::Usage)
 }
@@ -119,11 +120,26 @@ struct Reader {
     mixed_settings: BTreeSet<String>,
     known_names: BTreeSet<String>,
     versions: BTreeMap<String, Vec<String>>,
-    is_simulated: bool,
+    servers: BTreeSet<String>,
+    descriptions: BTreeSet<String>,
+    /// The entries of any run's environment that qualify all results.
+    caveats: Labels,
+    is_interleaved: bool,
     unreadable: Vec<Finding>,
 }
 
 impl Reader {
+    fn read(&mut self, paths: &[PathBuf], journals: &[Option<Progress>]) -> Result<(), ExitError> {
+        self.is_interleaved = matches!(journals, [Some(_)]);
+        for (path, journal) in paths.iter().zip(journals) {
+            match journal {
+                Some(journal) => self.read_experiment(path, journal),
+                None => self.read_files(&expand_paths(slice::from_ref(path))?),
+            }
+        }
+        Ok(())
+    }
+
     fn read_experiment(&mut self, directory: &Path, Progress { header, states, .. }: &Progress) {
         for (planned, state) in header.runs.iter().zip(states) {
             let report = match &state.end {
@@ -192,7 +208,11 @@ impl Reader {
                 return;
             }
             self.record_versions(report);
-            self.is_simulated |= report.is_simulated();
+            self.servers.insert(report.server.clone());
+            self.descriptions.insert(report.description.clone());
+            let mut caveats = report.environment.clone();
+            caveats.retain(|key, _| [SIMULATOR_KEY, UNOPTIMISED_KEY].contains(&key.as_str()));
+            self.caveats.extend(caveats);
             let first = self
                 .settings
                 .entry(levels.clone())
@@ -266,14 +286,34 @@ impl Reader {
             table.provenance.file_name.clone_from(&header.file_name);
             table.provenance.file_text.clone_from(&header.file_text);
             table.provenance.seed = Some(header.seed.to_string());
-        } else {
+        }
+        if !self.is_interleaved {
             let note = "Unless the runs were interleaved, the changes include any drift.";
             table.notes.push(note.to_owned());
         }
+        let description = match Vec::from_iter(&self.descriptions)[..] {
+            [common] if !common.is_empty() => Some(common),
+            _ => table.provenance.file_name.as_ref(),
+        };
+        let start = SystemTime::now();
+        let metadata = RunMetadata {
+            run_id: run_id::new(start, run_id::random_seed()),
+            description: description.map_or("Experiment", String::as_str).to_owned(),
+            labels: Vec::new(),
+            server: kperf_text::one_line(&Vec::from_iter(self.servers).join(", "), 200),
+            environment: Vec::from_iter(self.caveats),
+            plugins: Vec::new(),
+            start,
+        };
         Ok(Report {
             answer,
             findings,
-            ..to_report(&table, self.is_simulated)?
+            documents: vec![Document {
+                name: DOCUMENT.to_owned(),
+                labels: Labels::new(),
+                text: serde_json::to_string(&table)?,
+            }],
+            ..report_builder::build(&metadata, &[], ExtraResults::default())
         })
     }
 }
@@ -282,26 +322,4 @@ impl Reader {
 fn normalise(name: &str) -> String {
     let name = name.trim_end_matches("_ns").trim_end_matches('s');
     name.replace(['-', '_'], "").to_lowercase()
-}
-
-fn to_report(table: &Table, is_simulated: bool) -> anyhow::Result<Report> {
-    let start = SystemTime::now();
-    let simulator = is_simulated.then(|| (SIMULATOR_KEY.to_owned(), true.to_string()));
-    let file_name = table.provenance.file_name.as_deref();
-    let metadata = RunMetadata {
-        run_id: run_id::new(start, run_id::random_seed()),
-        description: file_name.unwrap_or("Experiment").to_owned(),
-        labels: Vec::new(),
-        server: String::new(),
-        environment: Vec::from_iter(simulator),
-        plugins: Vec::new(),
-        start,
-    };
-    let mut report = report_builder::build(&metadata, &[], ExtraResults::default());
-    report.documents.push(Document {
-        name: DOCUMENT.to_owned(),
-        labels: Labels::new(),
-        text: serde_json::to_string(table)?,
-    });
-    Ok(report)
 }

@@ -20,7 +20,7 @@ pub(crate) fn valid(reports: &[Report]) -> Vec<&Report> {
 }
 
 /// Returns the runs that are invalid only because they had no successful request.
-pub(super) fn without_success(reports: &[Report]) -> Vec<&Report> {
+pub(crate) fn without_success(reports: &[Report]) -> Vec<&Report> {
     let is_unsuccessful = |report: &&Report| is_representative(report) && !has_success(report);
     reports.iter().filter(is_unsuccessful).collect()
 }

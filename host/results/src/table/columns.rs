@@ -47,8 +47,11 @@ pub(super) struct Sample {
 impl ColumnSpec {
     /// Parses `EXPRESSION [as TITLE]`.
     pub fn parse(text: &str) -> anyhow::Result<Self> {
+        // Both a quoted name and a title may contain the keyword.
         let titled = text
-            .rsplit_once(" as ")
+            .match_indices(" as ")
+            .filter_map(|(at, keyword)| Some((text.get(..at)?, text.get(at + keyword.len()..)?)))
+            .find(|(expression, _)| expression.matches('"').count().is_multiple_of(2))
             .filter(|_| ThresholdSpec::parse_column(text).is_err());
         let expression = titled.map_or(text, |(expression, _)| expression).trim();
         let spec = ThresholdSpec::parse_column(expression).map_err(|error| {
@@ -126,17 +129,22 @@ fn capacity(report: &Report, names: [&str; 2]) -> Option<Sample> {
     Some(sample)
 }
 
-/// Turns `component_cpu{component="etcd"} mean` into `etcd CPU mean`.
+/// Turns `component_cpu{component="etcd"} mean` into `etcd CPU mean`, and `response{verb="GET"} p50` into `response verb=GET p50`.
 fn title(spec: &ThresholdSpec) -> String {
-    let mut title = spec.expression().to_owned();
-    if let Some(name) = spec.label("component").filter(|_| spec.is_on_components()) {
-        let selector = format!("{{component={}}}", quote(name));
-        title = title.replacen("component", name, 1).replace(&selector, "");
-    }
-    let title = title.replace("{when=\"max\"}", " max");
-    match spec.metric_name() {
-        Some(_) if !title.contains('{') => title.replace("_cpu", " CPU").replace('_', " "),
-        _ => title.replace("errors ratio", "errors").replace('"', ""),
+    let component = spec.label("component").filter(|_| spec.is_on_components());
+    let text = spec.expression().replace('"', "");
+    let words = text
+        .split([' ', '{', ',', '}'])
+        .map(|word| match word.split_once('=') {
+            Some(("component", _)) if component.is_some() => String::new(),
+            Some(("when" | "metric", value)) => value.replace('_', " "),
+            Some(_) => word.to_owned(),
+            None => word.replace("_cpu", " CPU").replace('_', " "),
+        });
+    let title = Vec::from_iter(words.filter(|word| !word.is_empty())).join(" ");
+    match component {
+        Some(name) => title.replacen("component", name, 1),
+        None => title.replace("errors ratio", "errors"),
     }
 }
 

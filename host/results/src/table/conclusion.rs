@@ -1,7 +1,7 @@
 //! States what a table shows.
 
 use run_result::{
-    experiment::{Change, Row, Table, Verdict},
+    experiment::{Change, Row, Table, Verdict, formatting::FormattedTable},
     group_by,
 };
 
@@ -9,19 +9,26 @@ use crate::terminal_summary::format_value;
 
 const MAX_STATEMENTS_PER_COLUMN: usize = 3;
 
-/// Returns a statement on the first column, and one on each other column with a significant change.
+/// Returns a statement on the first column, and the significant changes and slopes of each column.
 pub(super) fn statements(table: &Table, factor: usize) -> Vec<String> {
     let mut statements = Vec::new();
     for (index, column) in table.columns.iter().enumerate() {
         let compared = table.rows.iter().filter(|row| row.baseline_row.is_some());
         let changes = compared.map(|row| (row, row.cells[index].change.unwrap_or_default()));
-        let effects = group_by(changes.clone(), |(row, change)| {
+        let mut effects = group_by(changes.clone(), |(row, change)| {
             let key = (row.levels[factor].clone(), change.absolute > 0.0);
             change.verdict.is_significant().then_some(key)
         });
-        // The last levels of a sweep are the furthest from the baseline.
-        let omitted = effects.len().saturating_sub(MAX_STATEMENTS_PER_COLUMN);
-        for ((level, is_higher), effect) in effects.iter().skip(omitted).rev() {
+        effects.sort_by(|(_, a), (_, b)| magnitude(b).total_cmp(&magnitude(a)));
+        // If the only factor has a slope, the slope describes the levels in between.
+        let slopes = super::slopes::describe(table, index);
+        let is_line = table.factors.len() == 1 && !slopes.is_empty();
+        let shown = if is_line {
+            1
+        } else {
+            MAX_STATEMENTS_PER_COLUMN
+        };
+        for ((level, is_higher), effect) in effects.iter().take(shown) {
             let total = changes
                 .clone()
                 .filter(|(row, _)| row.levels[factor] == *level)
@@ -41,7 +48,14 @@ pub(super) fn statements(table: &Table, factor: usize) -> Vec<String> {
             let title = &column.title;
             let untested = changes.filter(|(_, change)| change.verdict == Verdict::NotTested);
             statements.push(match untested.count() {
-                _ if total == 0 => "no variants were compared".to_owned(),
+                _ if table.rows.len() == 1 => {
+                    let formatted = FormattedTable::new(table, format_value);
+                    format!("{title}: {}", formatted.columns[0][0].value())
+                }
+                _ if total == 0 => "no variant has a baseline".to_owned(),
+                _ if table.rows.iter().all(|row| row.runs.len() < 2) => {
+                    format!("single runs cannot show a significant difference in {title}")
+                }
                 0 => format!("no significant difference in {title}"),
                 all if all == total => format!("the differences in {title} could not be tested"),
                 some => {
@@ -49,11 +63,17 @@ pub(super) fn statements(table: &Table, factor: usize) -> Vec<String> {
                 }
             });
         }
+        statements.extend(slopes);
     }
     statements
 }
 
-/// Returns `by 10% to 12%` or `26 to 32 times`, for changes in one direction.
+fn magnitude(changes: &[(&Row, Change)]) -> f64 {
+    let sizes = changes.iter().map(|(_, change)| change.absolute.abs());
+    sizes.sum()
+}
+
+/// Returns `by 10% to 12%` or `by a factor of 26 to 32`, for changes in one direction.
 fn describe_size(table: &Table, column: usize, changes: &[(&Row, Change)]) -> String {
     let range = |size: fn(&Change) -> Option<f64>, format: &dyn Fn(f64) -> String| {
         let sizes = changes.iter().map(|(_, change)| size(change).map(f64::abs));
@@ -75,7 +95,7 @@ fn describe_size(table: &Table, column: usize, changes: &[(&Row, Change)]) -> St
     let ratio =
         |change: &Change| Some(change.relative?.ln_1p().abs().exp()).filter(|ratio| *ratio >= 2.0);
     if let Some(ratios) = range(ratio, &digits) {
-        return format!("{ratios} times{suffix}");
+        return format!("by a factor of {ratios}{suffix}");
     }
     let amount =
         |size| format_value(size, &table.columns[column].unit).replace('%', " percentage points");

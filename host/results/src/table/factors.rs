@@ -8,7 +8,7 @@ pub fn factor(name: &str, planned: &[String], mut found: Vec<String>) -> Factor 
     found.retain(|level| !planned.contains(level));
     found.sort_by_cached_key(|level| (natural_key(level), level.clone()));
     found.dedup();
-    if let Some(values) = numeric_values(&found) {
+    if let Some(values) = numeric_values(name, &found) {
         let mut pairs: Vec<_> = values.into_iter().zip(found).collect();
         pairs.sort_by(|a, b| a.0.total_cmp(&b.0));
         found = pairs.into_iter().map(|(_, level)| level).collect();
@@ -16,7 +16,7 @@ pub fn factor(name: &str, planned: &[String], mut found: Vec<String>) -> Factor 
     let levels = [planned, &found].concat();
     Factor {
         name: name.to_owned(),
-        numeric_values: numeric_values(&levels),
+        numeric_values: numeric_values(name, &levels),
         levels,
     }
 }
@@ -31,12 +31,16 @@ fn natural_key(level: &str) -> Vec<String> {
         .collect()
 }
 
-fn numeric_values(levels: &[String]) -> Option<Vec<f64>> {
-    let parsers: [fn(&str) -> Option<f64>; 3] = [
+fn numeric_values(name: &str, levels: &[String]) -> Option<Vec<f64>> {
+    let mut parsers: [fn(&str) -> Option<f64>; 3] = [
         |text| text.parse().ok().filter(|number: &f64| number.is_finite()),
-        |text| Some(quantity::parse_milli(&text.trim_end_matches('B').into())? as f64 / 1e3),
         |text| Some(go_duration::parse(text).ok()? as f64 / 1e9),
+        |text| Some(quantity::parse_milli(&text.trim_end_matches('B').into())? as f64 / 1e3),
     ];
+    // The suffix `m` means minutes, except in a CPU quantity.
+    if name.to_lowercase().contains("cpu") {
+        parsers.swap(1, 2);
+    }
     parsers
         .iter()
         .find_map(|parse| levels.iter().map(|level| parse(level)).collect())

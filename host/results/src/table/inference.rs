@@ -122,8 +122,11 @@ impl ColumnTest {
         if let Some(margin) = estimate.and_then(|estimate| estimate.ci95)
             && cell.bound.is_none()
         {
-            cell.interval =
-                interval([-margin, margin].map(|margin| self.unscaled(group.mean + margin)));
+            let ends = [-margin, margin].map(|margin| self.unscaled(group.mean + margin));
+            cell.interval = interval(match self.measure {
+                Measure::ErrorRatio => ends.map(|end| end.clamp(0.0, 1.0)),
+                _ => ends,
+            });
         }
         (cell, group)
     }
@@ -141,7 +144,8 @@ impl ColumnTest {
         let [before, after] = [baseline.mean, group.mean].map(|mean| self.unscaled(mean));
         let mut change = Change {
             absolute: after - before,
-            relative: (before > 0.0 && after > 0.0).then(|| after / before - 1.0),
+            relative: (before.min(after) > 0.0 && self.measure != Measure::ErrorRatio)
+                .then(|| after / before - 1.0),
             ..Change::default()
         };
         let Some((std_error, df)) = std_error(baseline, group, pool) else {
@@ -155,11 +159,10 @@ impl ColumnTest {
             .filter(|_| self.is_logarithmic && low.is_finite());
         // Positive means worse. Without a better direction, any change counts against the tolerance.
         let is_neutral = self.measure == Measure::Value;
-        let is_inverted = self.measure.sign() < 0.0 || is_neutral && difference < 0.0;
-        let (best, worst) = if is_inverted {
-            (-high, -low)
-        } else {
-            (low, high)
+        let (best, worst) = match self.measure.sign() < 0.0 {
+            _ if is_neutral => (low.max(-high), high.max(-low)),
+            true => (-high, -low),
+            false => (low, high),
         };
         let noise = margin.max(self.scaled(self.measure.scaled_margin(MIN_EFFECT), baseline));
         let tolerance = self.scaled(self.tolerance.unwrap_or(0.0), baseline);

@@ -17,7 +17,9 @@ use super::{
 };
 
 /// Of an estimate, an interval or a change. Together, they leave space for the name of the variant.
-const MAX_VALUE_WIDTH: usize = 16;
+const MAX_VALUE_WIDTH: usize = 18;
+/// A longer word of a title is broken.
+const MAX_TITLE_WIDTH: usize = 24;
 /// The space for the column `n`, the gaps, and the quotes around a keyword in a name.
 const RESERVED_WIDTH: usize = 11;
 /// Leaves space for a hanging indent, and for the quotes around a keyword.
@@ -105,8 +107,12 @@ fn value_columns(title: &str, cells: &[FormattedCell<'_>]) -> Vec<GridColumn> {
         };
         (cell.change.clone(), tone)
     });
+    let longest_word = title
+        .split(' ')
+        .map(str::len)
+        .fold(MAX_VALUE_WIDTH, usize::max);
     let columns = [
-        GridColumn::new(title, MAX_VALUE_WIDTH, estimates),
+        GridColumn::new(title, longest_word.min(MAX_TITLE_WIDTH), estimates),
         GridColumn::new("", MAX_VALUE_WIDTH, intervals),
         GridColumn::new("change", MAX_VALUE_WIDTH, changes).map(GridColumn::align_left),
     ];

@@ -66,9 +66,13 @@ impl ThresholdSpec {
         values.retain(|measurement| measurement.value.is_finite());
         let has_unknown = values.len() < matches;
         let sign = self.measure(&values.first()?.unit).sign();
-        let Measurement { value, unit } = values
+        let Measurement { value, mut unit } = values
             .into_iter()
             .max_by(|a, b| (sign * a.value).total_cmp(&(sign * b.value)))?;
+        // Counters have no unit.
+        if self.measure(&unit) == Measure::Size && unit == "count" {
+            "bytes".clone_into(&mut unit);
+        }
         let bound = metrics
             .clone()
             .find_map(|metric| match metric.label(BOUND_LABEL) {
