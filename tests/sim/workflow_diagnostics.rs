@@ -66,3 +66,18 @@ fn verb_replaces_the_default_path_of_the_plugin() {
     let output = kperf.run(&[&run[..], &sets].concat()).assert_exit_code(0);
     output.assert_stderr_contains(&["list nodes"]);
 }
+
+#[test]
+fn validate_states_the_limit_of_steps() {
+    let steps = "          - path: /version\n".repeat(12_499);
+    let kperf = kperf!();
+    kperf.write(
+        "p.yaml",
+        &PROFILE.replace("thresholds:", &(steps + "thresholds:")),
+    );
+    let output = kperf.run(&["validate", "p.yaml"]).assert_exit_code(2);
+    output.assert_stderr_contains(&[
+        "p.yaml:7:",
+        "at most 12500 requests, but this one has 12501",
+    ]);
+}

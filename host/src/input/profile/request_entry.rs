@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use kperf_formats::status_pattern::StatusPattern;
+use kperf_runtime::Limits;
 use serde_json::{Map, Value};
 use serde_yaml::{Mapping, Value as Yaml};
 
@@ -258,10 +259,20 @@ impl FieldReader<'_> {
         name: Option<&str>,
     ) -> Option<RequestSpec> {
         let steps_path = source_map::key_path(path, "steps");
-        let Some(steps @ Yaml::Sequence(_)) = get_non_null(map, "steps") else {
+        let Some(steps @ Yaml::Sequence(items)) = get_non_null(map, "steps") else {
             self.add_problem(&steps_path, "must be a list of steps");
             return None;
         };
+        // The plugin checks this too, but would exceed its time or memory limit while it parses a huge list.
+        let limit = Limits::default().templates;
+        let requests = items.iter().filter(|step| step["think"].is_null()).count();
+        if requests > limit {
+            let message = format!(
+                "a workflow can have at most {limit} requests, but this one has {requests}"
+            );
+            self.add_problem(&steps_path, message);
+            return None;
+        }
         let mut config = Map::new();
         config.extend(name.map(|name| ("name".to_owned(), name.into())));
         config.insert("steps".to_owned(), self.json(&steps_path, steps)?);

@@ -51,6 +51,10 @@ impl Headers {
         scope: &Scope,
     ) -> Result<Self, Failure> {
         let mut headers = Self::default();
+        let mut counts = BTreeMap::<String, usize>::new();
+        for name in config.keys() {
+            *counts.entry(name.to_ascii_lowercase()).or_default() += 1;
+        }
         for (name, value) in config {
             let key = format!("headers.{name}");
             let error = |message: &str| invalid(&key, message);
@@ -66,12 +70,7 @@ impl Headers {
                     "this header is reserved for kperf-host; credentials come from the kubeconfig",
                 ));
             }
-            if config
-                .keys()
-                .filter(|other| other.eq_ignore_ascii_case(&name))
-                .count()
-                > 1
-            {
+            if counts.get(&name) != Some(&1) {
                 return Err(error("duplicate header: names are case-insensitive"));
             }
             let pieces = scope.resolve(&scalar_text(&key, value)?, None);

@@ -163,6 +163,16 @@ impl Pattern {
         format!("\0Captured({slot})\0")
     }
 
+    /// The slots of the captured variables in a result of [`Pattern::to_key`].
+    pub(crate) fn captured_slots(key: &str) -> impl Iterator<Item = usize> {
+        key.split('\0').filter_map(|part| {
+            part.strip_prefix("Captured(")?
+                .strip_suffix(')')?
+                .parse()
+                .ok()
+        })
+    }
+
     /// Returns whether no variable other than `$index` differs between iterations.
     pub(crate) fn is_function_of_index(&self) -> bool {
         self.0.iter().all(|segment| {

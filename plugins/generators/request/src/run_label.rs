@@ -2,6 +2,8 @@
 //!
 //! Cleanup deletes what has the label, so the label must never reach an object that the run did not create.
 
+use std::collections::BTreeMap;
+
 use kperf_formats::json_pointer::Segment;
 use kperf_sdk::generator::prelude::*;
 
@@ -15,11 +17,28 @@ use crate::{
 
 const RUN_LABEL: &str = "kperf-host.io/run";
 
-/// An object that a step of a workflow creates with the run label.
-pub(crate) struct CreatedObject {
-    /// The object's path, as a [`Pattern::to_key`].
-    pub(crate) path: String,
-    pub(crate) step: usize,
+/// The objects that the steps of a workflow create with the run label. Each path is a [`Pattern::to_key`].
+#[derive(Default)]
+pub(crate) struct CreatedObjects {
+    /// The latest step that creates each path.
+    steps: BTreeMap<String, usize>,
+    /// The paths that contain each captured variable, by its slot.
+    dependents: BTreeMap<usize, Vec<String>>,
+}
+
+impl CreatedObjects {
+    pub(crate) fn insert(&mut self, path: String, step: usize) {
+        for slot in Pattern::captured_slots(&path) {
+            self.dependents.entry(slot).or_default().push(path.clone());
+        }
+        self.steps.insert(path, step);
+    }
+
+    pub(crate) fn remove_dependents(&mut self, slot: usize) {
+        for path in self.dependents.remove(&slot).unwrap_or_default() {
+            self.steps.remove(&path);
+        }
+    }
 }
 
 /// A request that creates an object with the run label.
@@ -98,9 +117,7 @@ impl Creation {
 
 /// Returns the latest earlier step that creates the object at `path`.
 pub(crate) fn creating_step(path: &Pattern, scope: &Scope) -> Option<usize> {
-    let path = path_key(path);
-    let created = scope.created.iter().rfind(|object| object.path == path);
-    created.map(|object| object.step)
+    scope.created.steps.get(&path_key(path)).copied()
 }
 
 /// Writes the label into `document`. Returns false if a variable stands for the labels or for one of their parents.

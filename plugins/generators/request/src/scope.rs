@@ -1,24 +1,26 @@
 //! Resolves the variables in a string.
 
+use std::collections::BTreeMap;
+
 use kperf_sdk::generator::prelude::*;
 use kperf_variables::{
     BuiltIn, MAX_PADDING_BYTES, Reference, Token, first_position, to_text, tokens, validate_name,
 };
 use serde_json::Map;
 
-use crate::{
-    config::invalid,
-    pattern::{Generated, Pattern},
-    run_label::CreatedObject,
-};
+use crate::{config::invalid, pattern::Generated, run_label::CreatedObjects};
 
 /// The variables that a request can use.
 pub(crate) struct Scope {
     variables: Map<String, Value>,
     /// The variables that the steps so far capture. The index of a variable is its slot in an iteration.
     pub(crate) captured: Vec<CapturedVariable>,
+    /// The slot of each captured variable.
+    slots: BTreeMap<String, usize>,
+    /// The index of the latest step with each name.
+    pub(crate) steps: BTreeMap<String, usize>,
     /// The objects that the steps so far create.
-    pub(crate) created: Vec<CreatedObject>,
+    pub(crate) created: CreatedObjects,
     pub(crate) run: String,
     pub(crate) namespace: Option<String>,
     /// True for the one instance that logs warnings.
@@ -64,7 +66,9 @@ impl Scope {
         let scope = Self {
             variables,
             captured: Vec::new(),
-            created: Vec::new(),
+            slots: BTreeMap::new(),
+            steps: BTreeMap::new(),
+            created: CreatedObjects::default(),
             run: run.unwrap_or("run").to_owned(),
             namespace: context
                 .label("namespace")
@@ -95,9 +99,9 @@ impl Scope {
             ));
         }
         let slot = self.slot(name).unwrap_or(self.captured.len());
+        self.slots.insert(name.to_owned(), slot);
         // With its new value, the variable may name another object.
-        let key = Pattern::captured_key(slot);
-        self.created.retain(|object| !object.path.contains(&key));
+        self.created.remove_dependents(slot);
         let variable = CapturedVariable {
             name: name.to_owned(),
             selector: selector.to_owned(),
@@ -111,9 +115,7 @@ impl Scope {
     }
 
     pub(crate) fn slot(&self, name: &str) -> Option<usize> {
-        self.captured
-            .iter()
-            .position(|variable| variable.name == name)
+        self.slots.get(name).copied()
     }
 
     pub(crate) fn tokens<'a>(&self, text: &'a str) -> Vec<Token<'a>> {

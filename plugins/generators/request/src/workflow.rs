@@ -15,6 +15,9 @@ use crate::{
 };
 use step::{Step, parse_duration};
 
+/// The host's limit of templates per generator.
+const MAX_REQUESTS: usize = 12_500;
+
 pub(crate) struct Workflow {
     /// The requests. The index of a step is also the index of its template.
     steps: Vec<Step>,
@@ -45,6 +48,13 @@ impl Workflow {
         let name =
             name.ok_or_else(|| invalid("steps", "a workflow needs a `name`, next to `steps`"))?;
         validate_name(&name)?;
+        let requests = configs.iter().filter(|step| step.think.is_none()).count();
+        if requests > MAX_REQUESTS {
+            let message = format!(
+                "a workflow can have at most {MAX_REQUESTS} requests, but this one has {requests}"
+            );
+            return Err(invalid("steps", message));
+        }
         let mut steps: Vec<Step> = Vec::new();
         for (index, config) in configs.iter().enumerate() {
             let locate = |failure| nest(&format!("steps[{index}]"), &failure);
@@ -63,7 +73,7 @@ impl Workflow {
                     "a pause is a step of its own, without other keys: `- think: 100ms`",
                 ));
             }
-            let precedes_request = configs.iter().skip(index).any(|step| step.think.is_none());
+            let precedes_request = steps.len() < requests;
             let Some(previous) = steps.last_mut().filter(|_| precedes_request) else {
                 return Err(error(
                     "a pause must be between two requests; to pace the iterations, set `rate`",

@@ -12,7 +12,6 @@ use crate::{
     json_slices::children,
     pattern::Pattern,
     request::Request,
-    run_label::CreatedObject,
     scope::Scope,
     statuses,
 };
@@ -45,7 +44,7 @@ pub(super) struct Retry {
 }
 
 impl Step {
-    /// Adds the step's captured variables to `scope`. The key of a failure is relative to the step.
+    /// Adds the step's name and captured variables to `scope`. The key of a failure is relative to the step.
     pub(super) fn compile(
         workflow: &str,
         config: &StepConfig,
@@ -70,17 +69,17 @@ impl Step {
                 template.capture = selectors;
                 templates.add(template.workflow(workflow))
             })?;
-        if config.request.name.is_some() && earlier.iter().any(|step| step.name == name) {
+        let is_duplicate = scope.steps.insert(name.clone(), earlier.len()).is_some();
+        if is_duplicate && config.request.name.is_some() {
             return Err(invalid(
                 "name",
                 format!("an earlier step is also named `{name}`"),
             ));
         }
         let (creation, step) = (request.creation.as_ref(), earlier.len());
-        let path = creation.and_then(|creation| creation.object_path());
-        scope
-            .created
-            .extend(path.map(|path| CreatedObject { path, step }));
+        if let Some(path) = creation.and_then(|creation| creation.object_path()) {
+            scope.created.insert(path, step);
+        }
         let mut slots = Vec::new();
         for (variable, selector) in &config.capture {
             let manifest = request.object.clone().filter(|_| selector.is_empty());
@@ -90,7 +89,7 @@ impl Step {
         for (&slot, selector) in slots.iter().zip(config.capture.values()) {
             if let Some(creation) = creation.filter(|_| selector == "/metadata/name") {
                 let path = creation.path_of(&Pattern::captured_key(slot));
-                scope.created.push(CreatedObject { path, step });
+                scope.created.insert(path, step);
             }
         }
         let mut checks = Vec::new();
@@ -100,7 +99,7 @@ impl Step {
                 .extend(compiled.map_err(|failure| nest(&format!("check.{variable}"), &failure))?);
         }
         let retry = config.retry.as_ref().map(|retry| {
-            Retry::compile(retry, &name, earlier, !checks.is_empty())
+            Retry::compile(retry, &name, earlier, scope, !checks.is_empty())
                 .map_err(|failure| nest("retry", &failure))
         });
         Ok(Self {
@@ -161,6 +160,7 @@ impl Retry {
         config: &RetryConfig,
         step: &str,
         earlier: &[Step],
+        scope: &Scope,
         has_checks: bool,
     ) -> Result<Self, Failure> {
         let (mut statuses, mut on_check) = (Vec::new(), false);
@@ -175,22 +175,15 @@ impl Retry {
                 return Err(invalid(&key, "this step has no `check`"));
             }
         }
-        let names: Vec<&str> = earlier
-            .iter()
-            .map(|step| step.name.as_str())
-            .chain([step])
-            .collect();
         let from = config.from.as_deref().unwrap_or(step);
-        let from = names
-            .iter()
-            .rposition(|name| *name == from)
-            .ok_or_else(|| {
-                let names = names.join("`, `");
-                invalid(
-                    "from",
-                    format!("expected the name of this step or of an earlier step: `{names}`"),
-                )
-            })?;
+        let from = *scope.steps.get(from).ok_or_else(|| {
+            let names = earlier.iter().map(|step| step.name.as_str());
+            let names = Vec::from_iter(names.chain([step])).join("`, `");
+            invalid(
+                "from",
+                format!("expected the name of this step or of an earlier step: `{names}`"),
+            )
+        })?;
         if config.max == 0 {
             return Err(invalid("max", "must be at least 1"));
         }

@@ -336,3 +336,13 @@ fn retry_waits_for_the_longer_of_delay_and_retry_after() {
         assert_eq!(action, Action::SendAfter(Duration::from_secs(seconds)));
     }
 }
+
+#[test]
+fn limits_requests_but_not_pauses() {
+    let mut steps = vec![json!({"path": "/version"}); MAX_REQUESTS];
+    steps.insert(1, json!({"think": "1ms"}));
+    workflow(json!(steps));
+    steps.push(json!({"path": "/version"}));
+    let error = format!("{:?}", error(json!({"name": "w", "steps": steps})));
+    assert!(error.contains("at most 12500 requests"), "{error}");
+}
