@@ -45,7 +45,10 @@ use crate::{
         run_exporters::{ExportTarget, Exporters, check_table_support},
     },
     plan::{Mode, Outline, RunRequest},
-    process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
+    process::{
+        exit_code::{Exit, ExitError, OrExit as _, bail_usage},
+        shutdown,
+    },
     run,
 };
 
@@ -178,7 +181,8 @@ impl<'a> Experiment<'a> {
         }
         let mut execution = Execution::open(self, validated, live)?;
         let stopped = execution.run_all().err();
-        let directory = execution.directory();
+        execution.directory().check_exists().or_exit(Exit::Output)?;
+        let directory = &execution.directory().path;
         if let Some(error) = &stopped {
             live.print_message(&format!("error: {error}"));
         }
@@ -207,8 +211,8 @@ impl<'a> Experiment<'a> {
         let mut exit = report.answer.outcome().map_or(Exit::Failure, Exit::from);
         if let Some(error) = stopped {
             let outcome = match error.exit {
-                Exit::Interrupted => Outcome::Interrupted,
                 Exit::Leftovers => Outcome::Leftovers,
+                _ if shutdown::is_requested() => Outcome::Interrupted,
                 _ => Outcome::Incomplete,
             };
             report.answer.outcome = outcome.to_string();

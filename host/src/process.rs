@@ -7,3 +7,4 @@ pub mod open_file_limit;
 pub mod programs;
 pub mod shutdown;
 pub(crate) mod untrusted_file;
+pub(crate) mod watchdog;

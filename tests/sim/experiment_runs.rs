@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, fs, os::unix::fs::PermissionsExt as _};
 
-use kperf_tests::{Kperf, ProcessOutput, kperf, repo_root};
+use kperf_tests::{Kperf, ProcessOutput, eventually, kperf, repo_root};
 use serde_json::{Value, json};
 
 const LOAD: &str = "specs: [{total: 2, requests: [{request: {path: /api/v1/nodes/node-1}}]}]";
@@ -535,4 +535,137 @@ fn resume_rejects_another_scenario_or_scenario_flag() {
     bench(&["node10_job1_pod100"])
         .assert_exit_code(2)
         .assert_stderr_contains(&["have changed: the plugin;"]);
+}
+
+fn wait_for_call(kperf: &Kperf, name: &str) {
+    eventually(name, || {
+        let calls = read(kperf, "calls");
+        calls.contains(name).then_some(()).ok_or(calls)
+    });
+}
+
+#[test]
+fn damaged_results_are_neither_passed_nor_overwritten() {
+    let kperf = kperf!();
+    write_profile(&kperf, "experiment: {repeat: 3}");
+    let resume = || run(&kperf, &[SIM, "--resume"]);
+    let _ = resume().assert_exit_code(0);
+    let first = read(&kperf, "out/001.json");
+    kperf.write("out/002.json", "{");
+    fs::remove_file(kperf.path("out/003.json")).unwrap();
+    let _ = resume().assert_exit_code(0);
+    assert_eq!(reports(&kperf, "out").len(), 3);
+
+    kperf.write("out/002.json", &first);
+    let _ = resume().assert_exit_code(3);
+
+    let mut failed = kperf.json("out/003.json");
+    failed["answer"]["outcome"] = json!("leftovers");
+    kperf.write("out/003.json", &failed.to_string());
+    resume().assert_stderr_contains(&["out/003.json ended in an error"]);
+
+    kperf.write("out/experiment.jsonl", "{");
+    resume()
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["no intact experiment.jsonl"]);
+    assert_eq!(read(&kperf, "out/001.json"), first);
+}
+
+#[test]
+fn moved_directory_ends_the_experiment_and_can_be_resumed() {
+    let kperf = kperf!();
+    write_hook(&kperf, "[ -e moved ] || mv out moved");
+    write_profile(&kperf, "experiment: {repeat: 2, before: [./hook]}");
+    run(&kperf, &[SIM])
+        .assert_exit_code(6)
+        .assert_stderr_contains(&["out was moved"]);
+    assert!(!kperf.path("out/002.json").exists());
+    let _ = kperf
+        .run(&[
+            "run",
+            "load.yaml",
+            SIM,
+            "--allow=./hook",
+            "--results-dir=moved",
+            "--resume",
+        ])
+        .assert_exit_code(0);
+    assert_eq!(reports(&kperf, "moved").len(), 2);
+}
+
+#[test]
+fn resume_cleans_up_the_whole_cluster_and_rejects_another_server() {
+    let kperf = kperf!();
+    let server = kperf.start_sim(&[OBJECTS]);
+    let config = fs::read_to_string(server.kubeconfig()).unwrap();
+    kperf.write("config", &config);
+    write_profile(
+        &kperf,
+        "setup: [{manifest: {apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, metadata: {name: role-$run}}}]",
+    );
+    let command = arguments(&[
+        "--kubeconfig=config",
+        "--vary=context=kperf-sim",
+        "--namespace=default",
+        "--rate=1",
+        "--total=600",
+        "--resume",
+    ]);
+    let mut process = kperf.start(&command);
+    process.wait_for_stderr("in flight");
+    process.kill();
+    let _ = process.wait();
+
+    let elsewhere = kperf!();
+    let other = elsewhere.start_sim(&[OBJECTS]);
+    fs::copy(other.kubeconfig(), kperf.path("config")).unwrap();
+    kperf
+        .run(&command)
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["the target has changed"]);
+
+    kperf.write("config", &config);
+    let mut process = kperf.start(&command);
+    process.wait_for_stderr("in flight");
+    process.interrupt();
+    let _ = process.wait().assert_exit_code(130);
+    kperf.assert_no_leftovers(server.kubeconfig(), None);
+}
+
+#[test]
+fn running_command_does_not_survive_sigkill() {
+    let kperf = kperf!();
+    // The first `sleep` lets kperf-host register the command with the watchdog.
+    write_hook(
+        &kperf,
+        "trap 'echo terminated >>calls' TERM; sleep 1; sleep 600 & echo started >>calls; wait",
+    );
+    write_profile(&kperf, "experiment: {before: [./hook]}");
+    let mut process = kperf.start(&arguments(&[SIM]));
+    wait_for_call(&kperf, "started");
+    process.kill();
+    let _ = process.wait();
+    wait_for_call(&kperf, "terminated");
+}
+
+#[test]
+fn resume_repeats_an_aborted_after_command() {
+    let kperf = kperf!();
+    write_hook(&kperf, "echo $1 >>calls; [ -e fixed ] || sleep 600");
+    write_profile(
+        &kperf,
+        "experiment: {before: [./hook, before], after: [./hook, after]}",
+    );
+    let mut process = kperf.start(&arguments(&[SIM]));
+    for stage in ["before", "after"] {
+        wait_for_call(&kperf, stage);
+        process.interrupt();
+    }
+    let _ = process.wait().assert_exit_code(130);
+    kperf.write("fixed", "");
+    let _ = run(&kperf, &[SIM, "--resume"]).assert_exit_code(0);
+    assert_eq!(
+        read(&kperf, "calls"),
+        "before\nafter\nafter\nbefore\nafter\n"
+    );
 }

@@ -21,7 +21,7 @@ use super::{journal::PlannedRun, readiness::context_of, variants::Variant};
 use crate::{
     input::common_keys::experiment::CommandSpec,
     plan::RunRequest,
-    process::{blocking_runtime::BlockingRuntime, programs},
+    process::{blocking_runtime::BlockingRuntime, programs, watchdog::Watchdog},
     run::signals,
     target::TargetChoice,
 };
@@ -68,7 +68,7 @@ pub(super) struct Commands {
     /// Receives the output, which may contain secrets. Unlike a pipe, a file lets a server outlive its command.
     log: PathBuf,
     timeout: Duration,
-    _kubeconfig: NamedTempFile,
+    kubeconfig: NamedTempFile,
 }
 
 impl Commands {
@@ -99,7 +99,7 @@ impl Commands {
             environment,
             log: report.with_extension("log"),
             timeout,
-            _kubeconfig: kubeconfig,
+            kubeconfig,
         })
     }
 
@@ -141,8 +141,13 @@ impl Commands {
             .process_group(0)
             .spawn()
         };
+        // A command that survived a SIGKILL of this process would change the target during the resumed runs.
+        let watchdog = Watchdog::start(self.kubeconfig.path()).ok();
         let mut child = spawn().context("cannot start")?;
         let group = child.id().map(|id| Pid::from_raw(id.cast_signed()));
+        if let Some((watchdog, group)) = watchdog.as_ref().zip(group) {
+            watchdog.watch(group).ok();
+        }
         let error = tokio::select! {
             biased;
             status = child.wait() => {

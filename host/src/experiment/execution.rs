@@ -1,21 +1,24 @@
 //! Executes the runs of an experiment. The journal records each obligation before it arises, so that `--resume` can meet it.
 
 use std::{
-    path::Path,
     sync::Arc,
     time::{Duration, Instant},
 };
 
 use anyhow::anyhow;
+use kperf_cluster::access::rbac_preflight::{Permission, find_missing};
 use kperf_engine::request::redaction::redact_output;
 use parking_lot::Mutex;
+use run_result::RunResult;
 
 use super::{
     Experiment,
     commands::{Commands, Stage},
+    inputs::Targets,
     journal::{PlannedRun, RunEnd, RunState},
     readiness,
     results_directory::ResultsDirectory,
+    tabulation::read_run,
     validation::Validated,
     variants::{REPETITION_LABEL, Variant},
 };
@@ -37,13 +40,16 @@ use crate::{
 
 /// How long a run without `before` waits for a server that the previous run may have brought down.
 const RESTART_TIMEOUT: Duration = Duration::from_secs(60);
+/// Distinguishes the users of a whole cluster from the tenants of one namespace.
+const CLUSTER_ACCESS: &[Permission] = &[Permission::new(&["list"], "", "namespaces", false)];
 
 pub(super) struct Execution<'a> {
     experiment: &'a Experiment<'a>,
     validated: Validated,
     directory: Arc<ResultsDirectory>,
-    /// The current context after the latest command.
-    context: Option<String>,
+    targets: Targets,
+    /// The description of the targets after the latest command.
+    expected_targets: Option<String>,
     live: &'a LiveView,
 }
 
@@ -55,23 +61,25 @@ impl<'a> Execution<'a> {
     ) -> Result<Self, ExitError> {
         let directory =
             ResultsDirectory::open(experiment, &validated.inputs).or_exit(Exit::Usage)?;
-        let context = directory
-            .recorded_context
+        let targets = Targets::new(experiment);
+        let expected_targets = directory
+            .recorded_targets
             .clone()
-            .or_else(|| experiment.current_context());
+            .or_else(|| targets.describe());
         let execution = Self {
             experiment,
             validated,
             directory: Arc::new(directory),
-            context,
+            targets,
+            expected_targets,
             live,
         };
-        execution.check_context()?;
+        execution.check_kubeconfig()?;
         Ok(execution)
     }
 
-    pub(super) fn directory(&self) -> &Path {
-        &self.directory.path
+    pub(super) fn directory(&self) -> &ResultsDirectory {
+        &self.directory
     }
 
     pub(super) fn is_unfinished(&self) -> bool {
@@ -94,11 +102,13 @@ impl<'a> Execution<'a> {
             directory.path.display()
         ));
         (0..total).try_for_each(|index| self.recover(index))?;
+        self.check_reports();
         let pending: Vec<usize> = (0..total)
             .filter(|&index| !directory.state(index).has_report())
             .collect();
         for (done, &index) in pending.iter().enumerate() {
             check_interrupt()?;
+            directory.check_exists().or_exit(Exit::Output)?;
             if let Some(file) = self.validated.inputs.changed_file() {
                 return Err(anyhow!(
                     "{file} has changed during the experiment; undo the change"
@@ -129,6 +139,22 @@ impl<'a> Execution<'a> {
         check_interrupt()
     }
 
+    /// Reschedules the runs whose reports are lost. A report with an error is kept: its variant may crash the server every time.
+    fn check_reports(&self) {
+        let mut states = self.directory.states.lock();
+        let runs = self.directory.runs.iter().zip(states.iter_mut());
+        for (run, state) in runs.filter(|(_, state)| state.has_report()) {
+            let path = self.directory.path.join(&run.report);
+            match read_run(&path) {
+                Ok(Some(report)) if RunResult::of(&report) == RunResult::Error => {
+                    self.live.warn(format!("the run of {} ended in an error; to repeat the run, remove the file and use --resume", path.display()));
+                }
+                Ok(Some(_)) => {}
+                _ => state.end = None,
+            }
+        }
+    }
+
     fn planned(&self, index: usize) -> (&'a Variant, &PlannedRun) {
         let variant = &self.experiment.variants[self.directory.order[index]];
         (variant, &self.directory.runs[index])
@@ -138,12 +164,11 @@ impl<'a> Execution<'a> {
     fn execute(&mut self, index: usize) -> Result<(), ExitError> {
         self.check_target(index)?;
         let prepared = self.prepare_target(index);
-        self.check_target(index)?;
         let is_prepared = prepared.is_ok();
-        let result = match prepared {
+        let result = self.check_target(index).and_then(|()| match prepared {
             Ok(request) => self.measure(index, request),
             Err(error) => self.record_failure(index, &error),
-        };
+        });
         // `after` may be unable to undo a `before` that failed.
         let restored = self.restore_target(index, is_prepared);
         result.and(restored)
@@ -175,18 +200,16 @@ impl<'a> Execution<'a> {
         let variant = self.planned(index).0;
         self.directory.update(index, |state| {
             state.pending_after = !variant.after.is_empty();
-            state.context.clone_from(&self.context);
+            state.targets.clone_from(&self.expected_targets);
         })?;
-        let mut timeout = self.experiment.command_timeout;
         if variant.before.is_empty() {
-            timeout = timeout.min(RESTART_TIMEOUT);
+            let timeout = self.experiment.command_timeout.min(RESTART_TIMEOUT);
+            readiness::wait(&self.experiment.request(variant)?, variant, timeout)?;
         } else {
             self.run_commands(index, Stage::Before)?;
         }
-        let request = self.experiment.request(variant)?;
-        readiness::wait(&request, variant, timeout)?;
         check_interrupt()?;
-        Ok(request)
+        self.experiment.request(variant)
     }
 
     /// Runs `after`, if it is pending.
@@ -194,9 +217,12 @@ impl<'a> Execution<'a> {
         if !self.directory.state(index).pending_after {
             return Ok(());
         }
-        self.check_target(index)?;
+        self.check_target(index).inspect_err(|_| {
+            self.live
+                .warn("skipping `after`, because the target has changed")
+        })?;
         match self.run_commands(index, Stage::After) {
-            Err(error) if !must_succeed => self.live.warn(error),
+            Err(error) if !must_succeed && !shutdown::is_requested() => self.live.warn(error),
             result => result?,
         }
         self.directory
@@ -207,28 +233,38 @@ impl<'a> Execution<'a> {
         let (variant, run) = self.planned(index);
         let request = self.experiment.request(variant)?;
         let timeout = self.experiment.command_timeout;
-        // A command may switch the context, so the context is unknown if this process is killed meanwhile.
-        self.directory.update(index, |state| state.context = None)?;
-        let result = Commands::new(&request, variant, run, self.directory(), timeout)
-            .and_then(|commands| commands.run(stage, variant));
-        self.context = self.experiment.current_context();
-        self.directory
-            .update(index, |state| state.context.clone_from(&self.context))?;
-        result.or_exit(Exit::Failure)
+        // A command may change the targets, so they are unknown if this process is killed meanwhile.
+        // A full disk must not prevent `after`.
+        let recorded = self.directory.update(index, |state| state.targets = None);
+        let mut result = Commands::new(&request, variant, run, &self.directory.path, timeout)
+            .and_then(|commands| commands.run(stage, variant))
+            .or_exit(Exit::Failure);
+        if stage == Stage::Before {
+            // A server that the command started may still be writing its kubeconfig.
+            result = result.and_then(|()| {
+                readiness::wait(&self.experiment.request(variant)?, variant, timeout)
+            });
+        }
+        self.expected_targets = self.targets.describe();
+        recorded?;
+        self.directory.update(index, |state| {
+            state.targets.clone_from(&self.expected_targets)
+        })?;
+        result
     }
 
     fn check_target(&self, index: usize) -> Result<(), ExitError> {
         if self.experiment.base.selects_simulator() {
             return Ok(());
         }
-        self.check_context()?;
+        self.check_kubeconfig()?;
         readiness::check_protection(&self.experiment.request(self.planned(index).0)?)
     }
 
     /// An experiment takes hours, in which the user may switch to another cluster in another terminal.
-    fn check_context(&self) -> Result<(), ExitError> {
-        match self.context.as_ref().zip(self.experiment.current_context()) {
-            Some((expected, current)) if *expected != current => Err(anyhow!("the current context has changed from {expected:?} to {current:?}; switch back to continue the experiment")).or_exit(Exit::Usage),
+    fn check_kubeconfig(&self) -> Result<(), ExitError> {
+        match self.expected_targets.as_ref().zip(self.targets.describe()) {
+            Some((expected, current)) if *expected != current => Err(anyhow!("the target has changed from ({expected}) to ({current}); switch back to continue the experiment")).or_exit(Exit::Usage),
             _ => Ok(()),
         }
     }
@@ -236,7 +272,7 @@ impl<'a> Execution<'a> {
     /// Executes the ordinary run, and makes sure that its objects are deleted.
     fn measure(&self, index: usize, mut request: RunRequest) -> Result<(), ExitError> {
         let run = self.planned(index).1;
-        let path = self.directory().join(&run.report);
+        let path = self.directory.path.join(&run.report);
         request
             .labels
             .push((REPETITION_LABEL.to_owned(), run.repetition.to_string()));
@@ -311,15 +347,23 @@ impl<'a> Execution<'a> {
             readiness::connect(request)?,
             id.parse().or_exit(Exit::Failure)?,
         );
-        let deletion = leftovers::delete(
-            &connection.cluster,
-            &run,
-            request.namespace.as_deref(),
-            request.cleanup.timeout,
-            self.live,
-        );
-        if connection.runtime.block_on(deletion).has_leftovers {
-            return Err(cleanup_failed(&id));
+        let (cluster, runtime) = (&connection.cluster, &connection.runtime);
+        let mut scopes = vec![request.namespace.as_deref()];
+        // `--namespace` does not confine cluster-scoped objects and runner groups.
+        let is_tenant = || {
+            runtime
+                .block_on(find_missing(cluster, CLUSTER_ACCESS, ""))
+                .is_ok_and(|missing| !missing.is_empty())
+        };
+        if request.namespace.is_some() && !is_tenant() {
+            scopes.insert(0, None);
+        }
+        for scope in scopes {
+            let deletion =
+                leftovers::delete(cluster, &run, scope, request.cleanup.timeout, self.live);
+            if runtime.block_on(deletion).has_leftovers {
+                return Err(cleanup_failed(&id));
+            }
         }
         self.directory
             .update(index, |state| state.pending_cleanup = None)

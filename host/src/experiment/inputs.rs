@@ -6,17 +6,16 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use kperf_cluster::{TargetSource, api::chunked_payload::sha256};
+use kperf_cluster::{LoadedTarget, TargetSource, api::chunked_payload::sha256};
 
 use super::{
     Experiment, commands,
-    readiness::context_of,
     variants::{Variant, selects_target},
 };
 use crate::{
     input::{format_detection, variables::fingerprint},
     plugins::opened_files,
-    target::{ClusterChoice, TargetChoice},
+    target::TargetChoice,
 };
 
 /// A larger file, such as an audit log, is identified by its size and modification time.
@@ -121,17 +120,33 @@ fn digest(path: &Path) -> (String, String) {
     (path.display().to_string(), fingerprint(&identity))
 }
 
-impl Experiment<'_> {
-    /// Returns the kubeconfig's current context, if the runs use it.
-    pub(super) fn current_context(&self) -> Option<String> {
-        let has_own_target =
-            |variant: &Variant| variant.flags.iter().any(|(flag, _)| selects_target(flag));
-        let Ok(TargetChoice::Cluster(ClusterChoice { source, .. })) = &self.base.target.choice
-        else {
-            return None;
-        };
-        let is_used = matches!(source, TargetSource::Kubeconfig { context: None, .. })
-            && !self.variants.iter().all(has_own_target);
-        is_used.then(|| context_of(source))?
+/// The distinct targets that the variants read from a kubeconfig.
+pub(super) struct Targets(Vec<TargetSource>);
+
+impl Targets {
+    pub(super) fn new(experiment: &Experiment<'_>) -> Self {
+        let mut seen = BTreeSet::new();
+        let distinct = experiment.variants.iter().filter(|&variant| {
+            let flags = variant.flags.iter();
+            seen.insert(Vec::from_iter(
+                flags.filter(|(flag, _)| selects_target(flag)),
+            ))
+        });
+        let sources = distinct
+            .filter_map(
+                |variant| match experiment.request(variant).ok()?.target.choice {
+                    Ok(TargetChoice::Cluster(cluster)) => Some(cluster.source),
+                    _ => None,
+                },
+            )
+            .filter(|source| matches!(source, TargetSource::Kubeconfig { .. }));
+        Self(sources.collect())
+    }
+
+    /// Reads the context, server and user of each target. Returns `None` if a target does not exist.
+    pub(super) fn describe(&self) -> Option<String> {
+        let summary = |source| Some(LoadedTarget::load(source).ok()?.summary());
+        let summaries: Option<Vec<_>> = self.0.iter().map(summary).collect();
+        Some(summaries?.join("; "))
     }
 }

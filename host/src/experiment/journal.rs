@@ -82,8 +82,8 @@ pub struct RunState {
     pub pending_cleanup: Option<String>,
     /// Whether the `after` commands have yet to succeed.
     pub pending_after: bool,
-    /// The current context at the time of the change, if the runs use it.
-    pub context: Option<String>,
+    /// The contexts and servers of all variants at the time of the change, if they are known.
+    pub targets: Option<String>,
 }
 
 impl RunState {
@@ -104,8 +104,8 @@ pub struct Progress {
     pub header: Header,
     /// One state for each of the header's runs.
     pub states: Vec<RunState>,
-    /// The context of the last line.
-    pub context: Option<String>,
+    /// The targets of the last line.
+    pub targets: Option<String>,
     /// The length without a partly written last line.
     complete_bytes: usize,
 }
@@ -139,10 +139,10 @@ impl Progress {
             "the list of runs is corrupt"
         );
         let mut states = vec![RunState::default(); header.runs.len()];
-        let mut context = None;
+        let mut targets = None;
         for line in lines {
             let (index, state): (usize, RunState) = serde_json::from_slice(line)?;
-            context.clone_from(&state.context);
+            targets.clone_from(&state.targets);
             *states
                 .get_mut(index)
                 .context("a line refers to an unknown run")? = state;
@@ -150,7 +150,7 @@ impl Progress {
         Ok(Some(Self {
             header,
             states,
-            context,
+            targets,
             complete_bytes: end + 1,
         }))
     }

@@ -5,13 +5,13 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use anyhow::{bail, ensure};
+use anyhow::ensure;
 use parking_lot::Mutex;
 
 use super::{
     Experiment,
     inputs::Inputs,
-    journal::{self, Header, Journal, PlannedRun, RunState},
+    journal::{self, Header, Journal, PlannedRun, Progress, RunState},
     schedule,
     variants::Variant,
 };
@@ -32,8 +32,8 @@ pub(super) struct ResultsDirectory {
     pub(super) order: Vec<usize>,
     pub(super) runs: Vec<PlannedRun>,
     pub(super) states: Mutex<Vec<RunState>>,
-    /// The current context when a resumed experiment stopped.
-    pub(super) recorded_context: Option<String>,
+    /// The targets when a resumed experiment stopped.
+    pub(super) recorded_targets: Option<String>,
 }
 
 impl ResultsDirectory {
@@ -42,14 +42,17 @@ impl ResultsDirectory {
         let default = || default_path(input, options.resumes);
         let path = options.directory.clone().unwrap_or_else(default);
         let name = path.display();
-        let is_empty = fs::read_dir(&path).map_or(true, |mut entries| entries.next().is_none());
-        match (path.join(journal::FILE_NAME).exists(), options.resumes) {
-            (true, false) => bail!(
-                "{name} already has an experiment; continue it with --resume, or choose another --results-dir"
-            ),
-            (false, _) if !is_empty => bail!("{name} is not empty; choose another --results-dir"),
-            _ => {}
-        }
+        ensure!(
+            options.resumes || !path.join(journal::FILE_NAME).exists(),
+            "{name} already has an experiment; continue it with --resume, or choose another --results-dir"
+        );
+        let mut entries = fs::read_dir(&path).into_iter().flatten().flatten();
+        ensure!(
+            entries.all(|entry| entry.file_name() == journal::FILE_NAME)
+                || Progress::read(&path)?.is_some(),
+            "{name} is not empty, and has no intact {}; choose another --results-dir",
+            journal::FILE_NAME
+        );
         let (journal, progress) = Journal::open(&path)?;
         let seed = match &progress {
             Some(progress) => progress.header.seed,
@@ -57,7 +60,7 @@ impl ResultsDirectory {
         };
         let order = schedule::order(experiment.variants.len(), experiment.repeat, seed);
         let runs = plan_runs(&experiment.variants, &order);
-        let (states, recorded_context) = if let Some(progress) = progress {
+        let (states, recorded_targets) = if let Some(progress) = progress {
             let mut changed = inputs.differences(&progress.header.inputs);
             if progress.header.runs != runs {
                 changed.push("the variants".to_owned());
@@ -67,7 +70,7 @@ impl ResultsDirectory {
                 "cannot resume the experiment in {name}, because its inputs have changed: {}; undo the change, or start a new experiment without --resume",
                 changed.join(", ")
             );
-            (progress.states, progress.context)
+            (progress.states, progress.targets)
         } else {
             let file = match &options.file {
                 Some(separate) if !experiment.outline.has_common_keys => Some(separate.as_path()),
@@ -93,8 +96,17 @@ impl ResultsDirectory {
             order,
             runs,
             states: Mutex::new(states),
-            recorded_context,
+            recorded_targets,
         })
+    }
+
+    pub(super) fn check_exists(&self) -> anyhow::Result<()> {
+        ensure!(
+            self.path.join(journal::FILE_NAME).exists(),
+            "{} was moved or deleted during the experiment; continue with --resume and its new path in --results-dir",
+            self.path.display()
+        );
+        Ok(())
     }
 
     pub(super) fn state(&self, index: usize) -> RunState {

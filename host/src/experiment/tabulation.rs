@@ -141,6 +141,9 @@ impl Reader {
     }
 
     fn read_experiment(&mut self, directory: &Path, Progress { header, states, .. }: &Progress) {
+        let mut seen = BTreeSet::new();
+        let mut is_new =
+            |report: &Report| seen.insert((report.run_id.clone(), report.start_unix_us));
         for (planned, state) in header.runs.iter().zip(states) {
             let report = match &state.end {
                 None => Err((RunStatus::Missing, "the run has not finished".to_owned())),
@@ -148,7 +151,8 @@ impl Reader {
                     error: Some(error), ..
                 }) => Err((RunStatus::Error, error.clone())),
                 Some(_) => read_run(&directory.join(&planned.report))
-                    .and_then(|report| report.ok_or_else(|| anyhow!("not the report of a run")))
+                    .map(|report| report.filter(|report| is_new(report)))
+                    .and_then(|report| report.ok_or_else(|| anyhow!("not the report of this run")))
                     .map_err(|error| (RunStatus::Error, format!("{}: {error:#}", planned.report))),
             };
             let (status, reason) = report.as_ref().err().cloned().unzip();

@@ -1,8 +1,6 @@
 //! Runs local programs that a benchmark's files specify, such as hooks. Only programs that the user has allowed by name
 //! may run.
 
-mod watchdog;
-
 use std::{
     fs::File,
     io::{self, Read as _, Seek as _, SeekFrom, Write as _},
@@ -23,10 +21,12 @@ use parking_lot::Mutex;
 use tempfile::NamedTempFile;
 use tokio::process::{Child, Command};
 
-use self::watchdog::Watchdog;
 use crate::{
     benchmark::host_state::interrupted,
-    process::programs::{is_installed, terminate},
+    process::{
+        programs::{is_installed, terminate},
+        watchdog::Watchdog,
+    },
 };
 
 /// Only this many bytes from the end of a program's output are returned.

@@ -12,7 +12,7 @@ use std::{
 
 use nix::unistd::Pid;
 
-use crate::process::programs::GRACE_PERIOD;
+use super::programs::GRACE_PERIOD;
 
 /// Reads process group IDs until EOF. `$1` is the kubeconfig, `$2` the seconds between SIGTERM and SIGKILL.
 const SCRIPT: &str = r#"
@@ -26,10 +26,10 @@ sleep "$2"
 kill -s KILL -- $groups
 "#;
 
-pub(super) struct Watchdog(Child);
+pub(crate) struct Watchdog(Child);
 
 impl Watchdog {
-    pub(super) fn start(kubeconfig: &Path) -> io::Result<Self> {
+    pub(crate) fn start(kubeconfig: &Path) -> io::Result<Self> {
         Command::new("/bin/sh")
             .args(["-c", SCRIPT, "kperf-host-watchdog"])
             .arg(kubeconfig)
@@ -43,14 +43,14 @@ impl Watchdog {
             .map(Self)
     }
 
-    pub(super) fn watch(&self, group: Pid) -> io::Result<()> {
+    pub(crate) fn watch(&self, group: Pid) -> io::Result<()> {
         let mut pipe = self.0.stdin.as_ref().ok_or(io::ErrorKind::BrokenPipe)?;
         pipe.write_all(format!("{group}\n").as_bytes())
     }
 }
 
 impl Drop for Watchdog {
-    /// Kills the watchdog: the run has already terminated its programs, and their IDs may have been reused.
+    /// Kills the watchdog: the programs have ended or may keep running, and their IDs may have been reused.
     fn drop(&mut self) {
         self.0.kill().ok();
         self.0.wait().ok();
