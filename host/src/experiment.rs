@@ -81,6 +81,8 @@ pub struct Experiment<'a> {
     base: &'a RunRequest,
     options: ExperimentRequest,
     outline: Outline,
+    /// The names of the declared variables.
+    variables: BTreeSet<String>,
     factors: Vec<Factor>,
     variants: Vec<Variant>,
     /// The programs of all commands.
@@ -131,6 +133,12 @@ impl<'a> Experiment<'a> {
         let redactor = Redactor::new(&file);
         let (factors, variants) =
             variants::expand(&spec, &file.variables, &outline, &redactor).or_exit(Exit::Usage)?;
+        let varied_flags = variants.iter().flat_map(|variant| &variant.flags);
+        let mut flags: BTreeSet<&str> = varied_flags.map(|(flag, _)| *flag).collect();
+        flags.extend(given.keys().map(String::as_str));
+        for factor in spec.factors.iter().filter(|factor| factor.levels.len() > 1) {
+            variants::check_not_overridden(factor, &file, &flags).or_exit(Exit::Usage)?;
+        }
         let table = options.table.clone().or(TableOptions {
             columns: spec.columns,
             baseline: spec.baseline,
@@ -144,6 +152,7 @@ impl<'a> Experiment<'a> {
                 .flat_map(Variant::commands)
                 .map(|command| command.program().to_owned())
                 .collect(),
+            variables: file.variables.keys().cloned().collect(),
             repeat: spec.repeat.unwrap_or(1),
             command_timeout: spec.command_timeout.unwrap_or(DEFAULT_COMMAND_TIMEOUT),
             invocation,

@@ -39,6 +39,7 @@ use crate::process::exit_code::{Exit, ExitError, OrExit as _};
 
 pub(crate) mod did_you_mean;
 pub mod full_screen;
+pub mod line_filter;
 pub mod slow_step;
 pub mod summary;
 
@@ -59,7 +60,7 @@ pub fn is_stderr_terminal() -> bool {
 /// Prints a message on standard error. `eprintln!` would panic once the reader is gone, as in `2>&1 | head -1`, and the
 /// panic would leave objects in the cluster.
 pub fn print_message(text: impl fmt::Display) {
-    let text = format_message(&text.to_string()) + "\n";
+    let text = line_filter::filter(format_message(&text.to_string()) + "\n");
     write(text.as_bytes()).ok();
 }
 
@@ -119,7 +120,7 @@ pub fn print(text: &str, on_stderr: bool) -> Result<(), ExitError> {
 
 /// Like [`print()`], for text whose only control characters are this program's own colours.
 fn print_sanitised(text: &str, on_stderr: bool) -> Result<(), ExitError> {
-    let text = neutralise_ci_commands(text);
+    let text = line_filter::filter(neutralise_ci_commands(text));
     if on_stderr {
         io::stderr().write_all(text.as_bytes()).ok();
         return Ok(());

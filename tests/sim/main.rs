@@ -32,6 +32,7 @@ mod data_command;
 mod dependency_rules;
 mod diagnosis;
 mod documentation;
+mod experiment_input;
 mod experiment_outputs;
 mod experiment_runs;
 mod exporters;

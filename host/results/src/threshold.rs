@@ -185,7 +185,14 @@ impl ThresholdSpec {
             .location()
             .map_or_else(String::new, |location| format!("{location}: "));
         kperf_text::line(&match &self.column {
-            Some(column) => format!("the column `{column}` would be empty: {problem}"),
+            Some(column) => {
+                // The examples in `problem` are thresholds, but a column has no limit.
+                let parts = problem
+                    .split('`')
+                    .filter_map(|part| part.split(" <").next()?.split(" >").next());
+                let problem = Vec::from_iter(parts).join("`");
+                format!("the column `{column}` would be empty: {problem}")
+            }
             None => format!(
                 "{location}the threshold `{}` can never pass: {problem}",
                 self.expression

@@ -48,6 +48,7 @@ use crate::{
 
 /// Timeout for the plugin's dry run when the user did not request the preview.
 const SILENT_DRY_RUN_TIMEOUT: Duration = Duration::from_secs(60);
+pub(super) const WRITE_DENIED: &str = "cannot modify the cluster in a dry run";
 const MAX_LOADS: usize = 32;
 /// Bounds the memory that such findings use.
 const MAX_FAILURES: usize = 20;
@@ -156,12 +157,12 @@ pub fn validate_silently(
     if let Some(error) = declared.config_error {
         bail_usage!("{error}");
     }
-    // The benchmark may need objects that only the real target has.
+    // The benchmark may need objects that only the real target has. It need not support dry runs.
     for caveat in declared
         .intents
         .caveats()
         .iter()
-        .filter(|_| !declared.has_passed)
+        .filter(|caveat| !declared.has_passed && !caveat.contains(WRITE_DENIED))
     {
         warn(format!("on the simulator, {caveat}"));
     }

@@ -162,7 +162,7 @@ impl Host {
 
     pub(super) fn check_can_modify(&self) -> Result<(), Failure> {
         if self.benchmark.is_dry_run() {
-            return Err(failure("denied", "cannot modify the cluster in a dry run"));
+            return Err(failure("denied", super::dry_run_preview::WRITE_DENIED));
         }
         self.has_started.store(true, Relaxed);
         Ok(())

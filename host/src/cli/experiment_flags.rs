@@ -112,6 +112,19 @@ fn parse_factor(text: &str) -> Result<FactorSpec, String> {
 
 fn parse_command(text: &str) -> Result<CommandSpec, &'static str> {
     let words = shlex::split(text).filter(|words| !words.is_empty());
+    let is_operator = |word: &str| {
+        matches!(word, "&&" | "||" | "|" | "&" | "<")
+            || word.starts_with('>')
+            || word.ends_with(';')
+    };
+    let is_unquoted = |word: &str| text.split_whitespace().any(|written| written == word);
+    if words
+        .iter()
+        .flatten()
+        .any(|word| is_operator(word) && is_unquoted(word))
+    {
+        return Err("no shell is used; repeat the flag for each command, or use sh -c '…'");
+    }
     Ok(CommandSpec {
         words: words.ok_or("expected a program and its arguments, with balanced quotes")?,
         directory: PathBuf::from("."),

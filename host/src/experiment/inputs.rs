@@ -101,6 +101,16 @@ impl Inputs {
             .map(|(name, _)| name)
     }
 
+    /// Returns whether a watched file refers to the variable.
+    pub(super) fn use_variable(&self, name: &str) -> bool {
+        let references = [format!("${name}"), format!("${{{name}")];
+        self.watched.iter().any(|path| {
+            references
+                .iter()
+                .any(|text| format_detection::mentions(path, text))
+        })
+    }
+
     /// Returns whether a file of the workload contains the word.
     pub(super) fn mention(&self, word: &str) -> bool {
         self.opened

@@ -16,7 +16,7 @@ use crate::{
     plan::{self, Mode, Warning},
     plugins::opened_files,
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    terminal::slow_step::SlowStep,
+    terminal::{line_filter::LineFilter, slow_step::SlowStep},
 };
 
 pub struct Validated {
@@ -50,23 +50,30 @@ impl Experiment<'_> {
             durations.push(check().map_err(|error| in_variant(error, variant))?);
         }
         let inputs = Inputs::new(self);
-        // A template accepts a misspelt variable, with which all variants would be the same.
+        // With an unused variable, all variants would be the same. Commands can read it from the environment.
         let overrides = self
             .variants
             .iter()
             .take(1)
             .flat_map(|variant| &variant.overrides);
-        for item in overrides.filter(|_| self.outline.is_template) {
+        for item in overrides.filter(|_| self.programs.is_empty()) {
             let name = item.key().to_owned();
-            if !self.outline.plugin_keys.contains(&name)
-                && self.programs.is_empty()
-                && !inputs.mention(&name)
-            {
+            let is_unused = if self.outline.is_template {
+                !inputs.mention(&name)
+            } else {
+                self.variables.contains(&name) && !inputs.use_variable(&name)
+            };
+            if is_unused && !self.outline.plugin_keys.contains(&name) {
                 warn(Warning::General(format!(
                     "{}: no file of the workload uses `{name}`; check its spelling",
                     item.origin
                 )));
             }
+        }
+        if self.repeat == 1 && !self.table.tolerances.is_empty() {
+            let message =
+                "a tolerance cannot be tested with one run of each variant; add --repeat 5";
+            warn(Warning::General(message.to_owned()));
         }
         Ok(Validated {
             estimate: TimeEstimate::new(durations),
@@ -102,15 +109,19 @@ impl Experiment<'_> {
         Ok(())
     }
 
-    /// Prints the commands and the ordinary preview of each variant, then the list of variants.
+    /// Prints the commands and the preview of each variant, without the lines that the first preview has printed.
     pub(super) fn preview(
         &self,
         validated: &Validated,
         live: &LiveView,
     ) -> Result<Exit, ExitError> {
         let mut summary = format!("experiment: {}", self.describe());
-        for variant in &self.variants {
+        let mut filter = LineFilter::default();
+        for (index, variant) in self.variants.iter().enumerate() {
             let mut heading = format!("variant {}", variant.name);
+            if index > 0 {
+                heading += " (only lines that differ from the first variant)";
+            }
             for stage in [Stage::Before, Stage::After] {
                 for command in stage.commands(variant) {
                     let command = self.redactor.command(&command.words, &variant.values);
@@ -118,7 +129,8 @@ impl Experiment<'_> {
                 }
             }
             live.print_message(&heading);
-            let previewed = plan::run(&self.request(variant)?, LiveView::new(live.is_plain()))
+            let previewed = filter
+                .apply(|| plan::run(&self.request(variant)?, LiveView::new(live.is_plain())))
                 .and_then(|exit| match exit {
                     Exit::Success => Ok(()),
                     exit => Err(anyhow!("the dry run failed")).or_exit(exit),

@@ -12,7 +12,9 @@ use serde_json::{Map, Value};
 use super::{Experiment, journal::Factor, provenance::Redactor};
 use crate::{
     input::{
-        common_keys::experiment::{CommandSpec, ExperimentSpec, FactorSpec, Level, MAX_RUNS},
+        common_keys::experiment::{
+            CommandSpec, ExperimentFile, ExperimentSpec, FactorSpec, Level, MAX_RUNS,
+        },
         overrides::{Override, Overrides, unqualified},
     },
     output::selection::OutputSelection,
@@ -184,12 +186,21 @@ pub(super) fn expand(
             ..Variant::default()
         };
         let (mut stride, mut parts) = (count, Vec::new());
+        let mut settings = Vec::new();
         for (factor, shown) in spec.factors.iter().zip(&factors) {
             stride /= factor.levels.len();
             let level = index / stride % factor.levels.len();
-            scope.add_level(factor, &factor.levels[level], &mut variant)?;
+            let chosen = factor.levels[level].clone();
+            variant
+                .values
+                .insert(factor.name.clone(), chosen.label.into());
+            settings.extend(chosen.settings.into_iter().map(|item| (factor, item)));
             parts.push(format!("{}={}", shown.name, shown.levels[level]));
             variant.levels.push(shown.levels[level].clone());
+        }
+        render(&mut settings, variant.values.clone(), variables)?;
+        for (factor, setting) in settings {
+            scope.add_setting(factor, setting, &mut variant)?;
         }
         variant.name = parts.join(" ");
         variant.before = substitute(&spec.before, &variant.values)?;
@@ -197,6 +208,63 @@ pub(super) fn expand(
         variants.push(variant);
     }
     Ok((factors, variants))
+}
+
+/// Substitutes the values of a variant in those of its settings that are templates.
+fn render(
+    settings: &mut [(&FactorSpec, Override)],
+    mut values: Map<String, Value>,
+    defaults: &Map<String, Value>,
+) -> anyhow::Result<()> {
+    let defaults = Value::from(defaults.clone());
+    let mut ordered = Vec::from_iter(settings);
+    ordered.sort_by_key(|(_, setting)| setting.is_template());
+    let mut used = BTreeSet::new();
+    for (factor, setting) in ordered {
+        let name = setting.name();
+        ensure!(
+            !used.contains(&name),
+            "{}: `{name}` is used before it is set; move it up",
+            origin(factor)
+        );
+        if setting.is_template() {
+            used.extend(
+                used_in(&setting.text(), &values)
+                    .into_iter()
+                    .map(str::to_owned),
+            );
+            setting.render(&values).with_context(|| origin(factor))?;
+        }
+        values.insert(name, setting.value(&defaults, &Value::Null));
+    }
+    Ok(())
+}
+
+/// Rejects a factor that sets a key of the spec, if a load flag overrides that key.
+pub(super) fn check_not_overridden(
+    factor: &FactorSpec,
+    file: &ExperimentFile,
+    flags: &BTreeSet<&str>,
+) -> anyhow::Result<()> {
+    let written = serde_json::to_value(&file.written).unwrap_or_default();
+    let mut keys = Vec::new();
+    for path in ["spec", "specs.0", "loads.0"] {
+        keys.extend(factor.name.strip_prefix(&format!("{path}.")));
+        let spec = written.pointer(&format!("/{}", path.replace('.', "/")));
+        for (key, value) in spec.and_then(Value::as_object).into_iter().flatten() {
+            if used_in(&value.to_string(), &file.variables).contains(unqualified(&factor.name)) {
+                keys.push(key.as_str());
+            }
+        }
+    }
+    for flag in keys.iter().filter_map(|key| find_flag(LOAD_FLAGS, key)) {
+        ensure!(
+            !flags.contains(flag),
+            "{}: --{flag} overrides the varied values; remove one of them",
+            origin(factor)
+        );
+    }
+    Ok(())
 }
 
 /// `taken` has the names that earlier factors set.
@@ -256,38 +324,32 @@ struct Scope<'a> {
 }
 
 impl Scope<'_> {
-    fn add_level(
+    fn add_setting(
         &self,
         factor: &FactorSpec,
-        level: &Level,
+        mut setting: Override,
         variant: &mut Variant,
     ) -> anyhow::Result<()> {
         let origin = origin(factor);
-        variant
-            .values
-            .insert(factor.name.clone(), level.label.as_str().into());
-        for setting in &level.settings {
-            let name = &setting.path.join(".");
-            variant.values.insert(setting.name(), setting.text().into());
-            if !self.variables.contains_key(name) && !self.outline.plugin_keys.contains(name) {
-                let restricted = find_flag(COMMAND_LINE_FLAGS, name);
-                ensure!(
-                    restricted.is_none() || factor.location.is_none(),
-                    "{origin}: a file cannot select the {name}; vary `context`, or remove the entry and use --vary {name}=…"
-                );
-                let load_flag = find_flag(LOAD_FLAGS, name).filter(|_| self.outline.is_load);
-                if let Some(flag) = load_flag.or(find_flag(OTHER_FLAGS, name)).or(restricted) {
-                    variant.flags.push((flag, setting.text()));
-                    continue;
-                }
-                if self.used_by_commands.contains(name.as_str()) && !self.outline.is_template {
-                    continue;
-                }
+        let name = &setting.path.join(".");
+        variant.values.insert(setting.name(), setting.text().into());
+        if !self.variables.contains_key(name) && !self.outline.plugin_keys.contains(name) {
+            let restricted = find_flag(COMMAND_LINE_FLAGS, name);
+            ensure!(
+                restricted.is_none() || factor.location.is_none(),
+                "{origin}: a file cannot select the {name}; vary `context`, or remove the entry and use --vary {name}=…"
+            );
+            let load_flag = find_flag(LOAD_FLAGS, name).filter(|_| self.outline.is_load);
+            if let Some(flag) = load_flag.or(find_flag(OTHER_FLAGS, name)).or(restricted) {
+                variant.flags.push((flag, setting.text()));
+                return Ok(());
             }
-            let mut setting = setting.clone();
-            setting.origin.clone_from(&origin);
-            variant.overrides.push(setting);
+            if self.used_by_commands.contains(name.as_str()) && !self.outline.is_template {
+                return Ok(());
+            }
         }
+        setting.origin = origin;
+        variant.overrides.push(setting);
         Ok(())
     }
 }

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, bail, ensure};
 use kperf_text::flag;
+use kperf_variables::Variables;
 use serde_json::{Map, Value};
 use yaml::Rules;
 
@@ -12,6 +13,7 @@ use super::{
     duration::parse_duration,
     profile::ClientCount,
     units::{parse_percent, parse_rate},
+    variables::check_growth,
 };
 
 /// The number of `$ref`s that one lookup follows, because a schema may refer to itself.
@@ -57,6 +59,8 @@ enum OverrideValue {
     Json(Value),
     /// Items or entries to add to a list or mapping.
     Addition(Value),
+    /// Refers to variables, whose values depend on the variant of an experiment.
+    Template(Value),
 }
 
 /// Removes the prefix `variables.` from a path.
@@ -100,6 +104,29 @@ impl Override {
         }
     }
 
+    pub fn template(path: &str, value: Value) -> Self {
+        Self {
+            value: OverrideValue::Template(value),
+            ..Self::new(path, Value::Null, "")
+        }
+    }
+
+    pub fn is_template(&self) -> bool {
+        matches!(self.value, OverrideValue::Template(_))
+    }
+
+    /// Substitutes the variables of a template.
+    pub fn render(&mut self, values: &Map<String, Value>) -> anyhow::Result<()> {
+        if let OverrideValue::Template(template) = &self.value {
+            check_growth(template, values).map_err(anyhow::Error::msg)?;
+            self.value = match Variables::declared(values.clone()).substitute_declared(template) {
+                text @ Value::String(_) => OverrideValue::Json(text),
+                value => OverrideValue::Text(value.to_string()),
+            };
+        }
+        Ok(())
+    }
+
     /// The top-level key.
     pub fn key(&self) -> &str {
         self.path.first().map_or("", String::as_str)
@@ -113,9 +140,9 @@ impl Override {
     pub fn text(&self) -> String {
         match &self.value {
             OverrideValue::Text(text) => text.clone(),
-            OverrideValue::Json(value) | OverrideValue::Addition(value) => {
-                kperf_variables::to_text(value.clone())
-            }
+            OverrideValue::Json(value)
+            | OverrideValue::Addition(value)
+            | OverrideValue::Template(value) => kperf_variables::to_text(value.clone()),
         }
     }
 
@@ -148,7 +175,9 @@ impl Override {
     pub fn value(&self, config: &Value, schema: &Value) -> Value {
         let text = match &self.value {
             OverrideValue::Text(text) => text.as_str(),
-            OverrideValue::Json(value) | OverrideValue::Addition(value) => return value.clone(),
+            OverrideValue::Json(value)
+            | OverrideValue::Addition(value)
+            | OverrideValue::Template(value) => return value.clone(),
         };
         let types = declared_types(schema, schema, &self.path, &mut 0);
         let requires_string = types.contains(&"string")

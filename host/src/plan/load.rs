@@ -182,6 +182,9 @@ impl Resolver<'_> {
         }
         self.assign_scope(&mut profile);
         profile.flags = request.load.spec.clone();
+        if request.is_in_experiment && profile.specs.len() > 1 {
+            profile.move_connection_flags_to_specs();
+        }
         // A watch occupies its client for minutes, and servers allow about 100 concurrent streams per connection.
         if schedule == Schedule::Generator
             && *profile.flags.client.get_or_insert(ClientCount::Fixed(1000)) != ClientCount::Auto

@@ -197,7 +197,7 @@ impl FieldReader<'_> {
                 for (path, label, values) in self.ordered_entries(path, values) {
                     let entries = self.ordered_entries(&path, values).into_iter();
                     let settings = entries
-                        .map(|(path, name, value)| self.setting(&path, &name, value))
+                        .map(|(path, name, value)| self.named_setting(&path, &name, value))
                         .collect();
                     levels.push(Level { label, settings });
                 }
@@ -212,6 +212,13 @@ impl FieldReader<'_> {
             name,
             levels,
             location,
+        }
+    }
+
+    fn named_setting(&mut self, path: &str, name: &str, value: &Yaml) -> Override {
+        match serde_json::to_value(value) {
+            Ok(json) if json.to_string().contains('$') => Override::template(name, json),
+            _ => self.setting(path, name, value),
         }
     }
 

@@ -83,6 +83,17 @@ impl Connections {
 }
 
 impl Profile {
+    /// Applies the flags that do not shape the load to every spec, so that they can vary with several specs.
+    pub fn move_connection_flags_to_specs(&mut self) {
+        let (conns, content_type) = (self.flags.conns.take(), self.flags.content_type.take());
+        let disable_http2 = self.flags.disable_http2.take();
+        for spec in &mut self.specs {
+            spec.conns = conns.or(spec.conns);
+            spec.content_type = content_type.or(spec.content_type);
+            spec.disable_http2 = disable_http2.or(spec.disable_http2);
+        }
+    }
+
     /// Applies flags and defaults, then validates the specs by kperf's rules. The error lists every violation with its
     /// line, in kperf's wording.
     pub fn resolve(&self) -> Result<ResolvedProfile, ProfileError> {

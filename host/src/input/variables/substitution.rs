@@ -6,7 +6,7 @@ use kperf_variables::Variables;
 use serde_json::{Map, Value};
 
 use super::Format;
-use crate::plugins::shorthands;
+use crate::{input::common_keys::experiment, plugins::shorthands};
 
 /// How much larger a file may become by substitution.
 const MAX_GROWTH_BYTES: usize = 32 << 20;
@@ -73,6 +73,13 @@ pub(super) fn substitute_file(
             _ if format.templates.contains(key) => variables.substitute_in_template(value),
             _ => variables.substitute_declared(value),
         };
+        // Each variant substitutes its own values in the named values of an experiment.
+        if key == experiment::KEY && format.schema.is_null() {
+            let factors = value["vary"].as_object().into_iter().flatten();
+            for (name, levels) in factors.filter(|(_, levels)| levels.is_object()) {
+                result["vary"][name].clone_from(levels);
+            }
+        }
         for (item, result) in zip_items(value, &mut result) {
             // The set-up renders its manifests itself, unless they are literal.
             if key == format.setup_key

@@ -1,0 +1,53 @@
+//! Shortens the output of similar dry runs to the lines that the first one did not print.
+
+use std::{collections::BTreeSet, mem::take, sync::LazyLock};
+
+use parking_lot::Mutex;
+use regex::Regex;
+
+static ACTIVE: Mutex<Option<LineFilter>> = Mutex::new(None);
+#[expect(clippy::expect_used, reason = "the pattern is a constant")]
+static RUN_ID: LazyLock<Regex> =
+    LazyLock::new(|| Regex::new("r[0-9a-f]{8}-[0-9a-f]{6}").expect("valid pattern"));
+
+#[derive(Default)]
+pub struct LineFilter {
+    /// Each line of the first output, after its headings and without run IDs.
+    recorded: BTreeSet<String>,
+    has_recorded: bool,
+}
+
+impl LineFilter {
+    /// The first call records the printed lines, and later calls omit them.
+    pub fn apply<T>(&mut self, print: impl FnOnce() -> T) -> T {
+        *ACTIVE.lock() = Some(take(self));
+        let result = print();
+        *self = ACTIVE.lock().take().unwrap_or_default();
+        self.has_recorded = true;
+        result
+    }
+}
+
+/// A remaining line keeps its headings, which are the less indented lines above it. A warning remains complete.
+pub(super) fn filter(text: String) -> String {
+    let mut active = ACTIVE.lock();
+    let Some(filter) = active.as_mut().filter(|_| !text.starts_with("warning")) else {
+        return text;
+    };
+    let indent = |line: &str| line.len() - line.trim_start_matches(' ').len();
+    let (mut path, mut printed_depth, mut output) = (Vec::<&str>::new(), 0, String::new());
+    for line in text.split_inclusive('\n') {
+        path.retain(|heading| indent(heading) < indent(line));
+        printed_depth = path.len().min(printed_depth);
+        path.push(line);
+        let key = RUN_ID.replace_all(&path.concat(), "").into_owned();
+        if !filter.has_recorded {
+            filter.recorded.insert(key);
+        } else if filter.recorded.contains(&key) {
+            continue;
+        }
+        output.extend(path.iter().skip(printed_depth).copied());
+        printed_depth = path.len();
+    }
+    output
+}
