@@ -2,7 +2,7 @@
 
 use std::{
     cmp::Reverse,
-    collections::{BTreeMap, BTreeSet},
+    collections::{BTreeMap, HashMap},
 };
 
 use serde::Serialize;
@@ -58,7 +58,7 @@ pub(crate) struct Row<'a> {
 
 #[derive(Default)]
 pub(crate) struct CostTable {
-    costs: BTreeMap<String, Cost>,
+    costs: HashMap<String, Cost>,
     /// True after an eviction. The sums of a name that was evicted and has returned are too low.
     pub(crate) is_approximate: bool,
 }
@@ -83,14 +83,18 @@ impl CostTable {
 
     /// Returns the rows that are among the first `limit` of any ranking, ordered by their number of requests.
     pub(crate) fn top(&self, limit: usize) -> Vec<Row<'_>> {
-        let mut names = BTreeSet::new();
+        let mut selected = BTreeMap::new();
+        let mut entries: Vec<_> = self.costs.iter().collect();
         for value in RANKINGS {
-            let mut entries: Vec<_> = self.costs.iter().collect();
-            entries.sort_by_key(|(_, cost)| Reverse((value(cost), cost.requests)));
-            names.extend(entries.into_iter().take(limit).map(|(name, _)| name));
+            if limit < entries.len() {
+                entries.select_nth_unstable_by_key(limit, |&(name, cost)| {
+                    (Reverse((value(cost), cost.requests)), name)
+                });
+            }
+            selected.extend(entries.iter().take(limit).copied());
         }
-        let entries = self.costs.iter().filter(|(name, _)| names.contains(name));
-        let mut rows: Vec<Row<'_>> = entries
+        let mut rows: Vec<Row<'_>> = selected
+            .into_iter()
             .map(|(name, cost)| Row { name, cost: *cost })
             .collect();
         rows.sort_by_key(|row| Reverse(row.cost.requests));

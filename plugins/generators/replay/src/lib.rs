@@ -16,8 +16,10 @@
 //! For `kperf-host top`, the plugin sends nothing and summarises the log's traffic instead.
 
 mod audit_event_extraction;
+mod byte_search;
 mod cost_table;
 mod file_types;
+mod json_scanner;
 mod line_parser;
 mod line_reader;
 mod namespace_mapping;

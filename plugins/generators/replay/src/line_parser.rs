@@ -3,15 +3,18 @@
 use std::borrow::Cow;
 
 use kperf_formats::rfc3339;
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer};
 use serde_json::{Value, json, value::RawValue};
 
-use crate::request_rewrite::{PathInfo, SkipReason};
+use crate::{
+    json_scanner::Scanner,
+    request_rewrite::{PathInfo, SkipReason},
+};
 
 const UNREADABLE: SkipReason = "unreadable line";
 const OTHER_SERVICES: SkipReason = "log entry of a Google service other than GKE";
 
-#[derive(Debug, Default)]
+#[derive(Debug, Default, PartialEq)]
 pub struct Record<'a> {
     /// Start of the request in nanoseconds, from an origin that depends on the log. It is 0 for the end of a watch in
     /// Cloud Logging, which does not repeat the start time.
@@ -31,12 +34,14 @@ pub struct Record<'a> {
     pub body: Option<Cow<'a, str>>,
     /// The [`User`] that the server authorised, as JSON.
     pub user: Option<Cow<'a, str>>,
-    /// The [`User`] that impersonated `user`, as JSON.
+    /// The name of `user`; empty if the log has none.
+    pub(crate) user_name: Cow<'a, str>,
+    /// The name of the user that impersonated `user`.
     pub(crate) impersonator: Option<Cow<'a, str>>,
-    /// The user agent, as a JSON string.
-    pub(crate) user_agent: Option<Cow<'a, str>>,
-    /// The `Status` of the response, as JSON.
-    pub(crate) status: Option<Cow<'a, str>>,
+    /// Empty if the log has no user agent.
+    pub(crate) user_agent: Cow<'a, str>,
+    /// The HTTP status of the response; 0 if the log has none.
+    pub(crate) status: u16,
 }
 
 /// A user with groups, as the API server sees them.
@@ -67,21 +72,107 @@ struct Event<'a> {
     #[serde(alias = "StageReceivedTime", borrow)]
     stage_timestamp: Cow<'a, str>,
     #[serde(alias = "RequestObject", borrow, default)]
-    request_object: Option<&'a RawValue>,
+    request_object: Option<Json<'a>>,
     #[serde(alias = "User", borrow, default)]
-    user: Option<&'a RawValue>,
+    user: Option<Json<'a>>,
     #[serde(alias = "ImpersonatedUser", borrow, default)]
-    impersonated_user: Option<&'a RawValue>,
+    impersonated_user: Option<Json<'a>>,
     #[serde(alias = "UserAgent", borrow, default)]
-    user_agent: Option<&'a RawValue>,
+    user_agent: Option<Json<'a>>,
     #[serde(alias = "ResponseStatus", borrow, default)]
-    response_status: Option<&'a RawValue>,
+    response_status: Option<Json<'a>>,
+    /// The JSON of `user.username` and `responseStatus.code`, if the scanner has already found it.
+    #[serde(skip)]
+    user_name: Option<&'a str>,
+    #[serde(skip)]
+    status_code: Option<&'a str>,
+}
+
+impl<'a> Event<'a> {
+    /// Parses an event as kube-apiserver writes it, with the same result as serde_json. Returns `None` for other text.
+    fn scan(line: &'a [u8]) -> Option<Self> {
+        let [mut id, mut stage, mut uri, mut verb, mut start, mut end] = [const { None }; 6];
+        let [mut user, mut status] = [None; 2];
+        let [mut body, mut impersonated, mut agent] = [None; 3];
+        let mut scanner = Scanner::new(str::from_utf8(line.trim_ascii_end()).ok()?);
+        scanner.object(|key, json| match key {
+            b"auditID" => set_once(&mut id, json.string()?),
+            b"stage" => set_once(&mut stage, json.string()?),
+            b"requestURI" => set_once(&mut uri, json.string()?),
+            b"verb" => set_once(&mut verb, json.string()?),
+            b"requestReceivedTimestamp" => set_once(&mut start, json.string()?),
+            b"stageTimestamp" => set_once(&mut end, json.string()?),
+            b"requestObject" => set_once(&mut body, json.value()?),
+            b"user" => set_once(&mut user, json.object_with_member(b"username")?),
+            b"impersonatedUser" => set_once(&mut impersonated, json.value()?),
+            b"userAgent" => set_once(&mut agent, json.value()?),
+            b"responseStatus" => set_once(&mut status, json.object_with_member(b"code")?),
+            // The records of Splunk, Cloud Logging and Log Analytics.
+            b"_raw" | b"protoPayload" | [b'A'..=b'Z', ..] => None,
+            _ => json.value().map(drop),
+        })?;
+        let to_json = |value: Option<&'a str>| value.filter(|value| *value != "null").map(Json);
+        let ((user, user_name), (status, code)) = (user.unzip(), status.unzip());
+        scanner.is_at_end().then_some(Self {
+            audit_id: id.unwrap_or_default(),
+            stage: stage?,
+            request_uri: uri?,
+            verb: verb?,
+            request_received_timestamp: start?,
+            stage_timestamp: end?,
+            request_object: to_json(body),
+            user: user.map(Json),
+            impersonated_user: to_json(impersonated),
+            user_agent: to_json(agent),
+            response_status: status.map(Json),
+            user_name: user_name.flatten(),
+            status_code: code.flatten(),
+        })
+    }
+}
+
+fn set_once<T>(field: &mut Option<T>, value: T) -> Option<()> {
+    field.replace(value).is_none().then_some(())
+}
+
+/// The text of a JSON value. Creating a [`RawValue`] instead would parse the text again.
+struct Json<'a>(&'a str);
+
+impl<'de: 'a, 'a> Deserialize<'de> for Json<'a> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        <&RawValue>::deserialize(deserializer).map(|value| Self(value.get()))
+    }
+}
+
+/// A line of a log, or an event that was extracted from a line.
+pub(crate) struct Line<'a> {
+    pub(crate) text: &'a [u8],
+    event: Option<Event<'a>>,
+}
+
+impl<'a> Line<'a> {
+    pub(crate) fn scan(text: &'a [u8]) -> Self {
+        let event = Event::scan(text);
+        Self { text, event }
+    }
+
+    /// Returns true if the line is known to be exactly one event.
+    pub(crate) fn is_plain_event(&self) -> bool {
+        self.event.is_some()
+    }
+
+    /// Returns `Ok(None)` if the line adds no information about a request.
+    pub(crate) fn into_record(self) -> Result<Option<Record<'a>>, SkipReason> {
+        match self.event {
+            Some(event) => Record::from_event(event).map_err(|()| UNREADABLE),
+            None => Record::from_line(self.text),
+        }
+    }
 }
 
 /// Returns the JSON of an object in an event. Log Analytics exports objects as strings, and replaces oversized objects
 /// with a notice.
-fn embedded_json(value: &RawValue) -> Option<Cow<'_, str>> {
-    let value = value.get();
+fn embedded_json(Json(value): Json<'_>) -> Option<Cow<'_, str>> {
     if !value.starts_with('"') {
         return Some(Cow::Borrowed(value));
     }
@@ -96,10 +187,10 @@ impl<'a> Record<'a> {
         reason = "an unreadable line is the only possible error"
     )]
     pub fn parse(line: &'a [u8]) -> Result<Option<Self>, ()> {
-        Self::from_line(line).map_err(drop)
+        Line::scan(line).into_record().map_err(drop)
     }
 
-    pub(crate) fn from_line(line: &'a [u8]) -> Result<Option<Self>, SkipReason> {
+    fn from_line(line: &'a [u8]) -> Result<Option<Self>, SkipReason> {
         let line = line.trim_ascii();
         if line.starts_with(b"{") {
             if let Ok(event) = serde_json::from_slice(line) {
@@ -119,33 +210,6 @@ impl<'a> Record<'a> {
         Self::from_trace_line(line).map(Some).ok_or(UNREADABLE)
     }
 
-    /// Returns the name of the user that the server authorised; empty if the log has none.
-    pub(crate) fn user_name(&self) -> String {
-        self.user.as_deref().map(user_name).unwrap_or_default()
-    }
-
-    pub(crate) fn impersonator_name(&self) -> Option<String> {
-        self.impersonator.as_deref().map(user_name)
-    }
-
-    /// Returns the user agent; empty if the log has none.
-    pub(crate) fn user_agent(&self) -> String {
-        let json = self.user_agent.as_deref();
-        json.and_then(|json| serde_json::from_str(json).ok())
-            .unwrap_or_default()
-    }
-
-    /// Returns the HTTP status of the response; 0 if the log has none.
-    pub(crate) fn status_code(&self) -> u16 {
-        #[derive(Deserialize)]
-        struct Status {
-            code: u16,
-        }
-        let json = self.status.as_deref();
-        json.and_then(|json| serde_json::from_str::<Status>(json).ok())
-            .map_or(0, |status| status.code)
-    }
-
     fn from_event(event: Event<'a>) -> Result<Option<Self>, ()> {
         let is_open = match &*event.stage {
             "ResponseComplete" | "Panic" => false,
@@ -154,11 +218,23 @@ impl<'a> Record<'a> {
         };
         let start_ns = rfc3339::parse_unix_ns(&event.request_received_timestamp).ok_or(())?;
         let end_ns = rfc3339::parse_unix_ns(&event.stage_timestamp).ok_or(())?;
-        let authenticated = event.user.and_then(embedded_json);
-        let impersonated = event.impersonated_user.and_then(embedded_json);
-        let (user, impersonator) = match impersonated.filter(|user| !user_name(user).is_empty()) {
-            Some(user) => (Some(user), authenticated),
-            None => (authenticated, None),
+        let decode = |json| Scanner::new(json).string().unwrap_or_default();
+        let mut user = event.user.and_then(embedded_json);
+        let mut name = event
+            .user_name
+            .map(decode)
+            .or_else(|| user.as_deref().map(user_name));
+        let mut impersonator = None;
+        if let Some(impersonated) = event.impersonated_user.and_then(embedded_json)
+            && let impersonated_name = user_name(&impersonated)
+            && !impersonated_name.is_empty()
+        {
+            impersonator = name.replace(impersonated_name);
+            user = Some(impersonated);
+        }
+        let status = match event.status_code {
+            Some(code) => code.parse().ok(),
+            None => event.response_status.and_then(status_code),
         };
         Ok(Some(Self {
             start_ns,
@@ -170,9 +246,13 @@ impl<'a> Record<'a> {
             is_gke: false,
             body: event.request_object.and_then(embedded_json),
             user,
+            user_name: name.unwrap_or_default(),
             impersonator,
-            user_agent: event.user_agent.map(|agent| agent.get().into()),
-            status: event.response_status.and_then(embedded_json),
+            user_agent: event
+                .user_agent
+                .map(|Json(agent)| decode(agent))
+                .unwrap_or_default(),
+            status: status.unwrap_or(0),
         }))
     }
 
@@ -195,7 +275,7 @@ impl<'a> Record<'a> {
         let (is_start, is_end) = (operation["first"] == true, operation["last"] == true);
         let ends_watch = verb == "watch" && is_end && !is_start;
         let user = text("/protoPayload/authenticationInfo/principalEmail");
-        let user_agent = entry.pointer("/protoPayload/requestMetadata/callerSuppliedUserAgent");
+        let user_agent = text("/protoPayload/requestMetadata/callerSuppliedUserAgent");
         let code = entry
             .pointer("/protoPayload/status/code")
             .and_then(Value::as_u64);
@@ -211,9 +291,10 @@ impl<'a> Record<'a> {
                 .pointer("/protoPayload/request")
                 .map(|body| body.to_string().into()),
             user: user.map(|user| json!({"username": user}).to_string().into()),
+            user_name: user.unwrap_or_default().to_owned().into(),
             impersonator: None,
-            user_agent: user_agent.map(|agent| agent.to_string().into()),
-            status: code.map(|code| json!({"code": http_status(code)}).to_string().into()),
+            user_agent: user_agent.unwrap_or_default().to_owned().into(),
+            status: code.map_or(0, http_status),
         })
     }
 
@@ -259,14 +340,23 @@ impl<'a> Record<'a> {
 }
 
 /// Returns the name of a [`User`] without parsing its groups.
-fn user_name(json: &str) -> String {
+fn user_name(json: &str) -> Cow<'static, str> {
     #[derive(Deserialize)]
     struct Name {
         username: String,
     }
     serde_json::from_str::<Name>(json)
-        .map(|user| user.username)
+        .map(|user| user.username.into())
         .unwrap_or_default()
+}
+
+fn status_code(status: Json<'_>) -> Option<u16> {
+    #[derive(Deserialize)]
+    struct Status {
+        code: u16,
+    }
+    let status: Status = serde_json::from_str(&embedded_json(status)?).ok()?;
+    Some(status.code)
 }
 
 /// Converts the `google.rpc.Code` of a Cloud Logging entry. Only success and 429 are distinguished from other errors.

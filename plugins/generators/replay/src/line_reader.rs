@@ -3,9 +3,13 @@
 use std::{io::BufRead as _, vec::IntoIter};
 
 use kperf_sdk::{Failure, data::File};
-use memchr::{memchr2, memmem};
+use memchr::memmem;
 
-use crate::audit_event_extraction::{BodyLineDetector, Events, starts_with_object};
+use crate::{
+    audit_event_extraction::{BodyLineDetector, Events, starts_with_object},
+    byte_search,
+    line_parser::Line,
+};
 
 /// Maximum number of bytes retained per line: more than an API server accepts for an object, but small relative to a
 /// plugin's memory.
@@ -19,6 +23,8 @@ pub(crate) struct LineReader {
     line: Vec<u8>,
     /// The previous line, which is the log's last line once the end is reached.
     previous_line: Vec<u8>,
+    /// The most recently returned event, if it was extracted from `line`.
+    event: Option<String>,
     /// Remaining events of the most recently read record.
     events: IntoIter<String>,
     body_lines: BodyLineDetector,
@@ -39,6 +45,7 @@ impl LineReader {
                 .map_err(|failure| Failure::invalid_config("log", failure.message))?,
             line: Vec::new(),
             previous_line: Vec::new(),
+            event: None,
             events: Vec::new().into_iter(),
             body_lines: BodyLineDetector::default(),
             bytes_read: 0,
@@ -49,27 +56,28 @@ impl LineReader {
     }
 
     /// Returns the next line or event, or `None` at the end.
-    pub(crate) fn next(&mut self) -> Result<Option<&[u8]>, Failure> {
-        std::mem::swap(&mut self.line, &mut self.previous_line);
-        self.line.clear();
+    pub(crate) fn next(&mut self) -> Result<Option<Line<'_>>, Failure> {
         if self.events.len() == 0 {
+            std::mem::swap(&mut self.line, &mut self.previous_line);
+            self.line.clear();
             if !self.read_line()? {
                 std::mem::swap(&mut self.line, &mut self.previous_line);
                 return Ok(None);
             }
-            if self.body_lines.is_body_line(&self.line) {
-                return Ok(Some(&self.line));
+            self.event = None;
+            let line = Line::scan(&self.line);
+            if self.body_lines.is_body_line(line.text) || line.is_plain_event() {
+                return Ok(Some(line));
             }
-            let events = Events::extract(&self.line);
-            if !events.complete.is_empty() {
-                self.truncated_events += events.truncated as u64;
+            let events = Events::extract(line.text);
+            if events.complete.is_empty() {
+                return Ok(Some(line));
             }
+            self.truncated_events += events.truncated as u64;
             self.events = events.complete.into_iter();
         }
-        if let Some(event) = self.events.next() {
-            self.line = event.into_bytes();
-        }
-        Ok(Some(&self.line))
+        self.event = self.events.next();
+        Ok(Some(Line::scan(self.last())))
     }
 
     /// Reads a line, which ends at a line feed or before a NUL byte. Returns false at the end of the log.
@@ -87,7 +95,7 @@ impl LineReader {
                 self.zero_bytes += zero_count as u64;
                 continue;
             }
-            let mut end = memchr2(b'\n', 0, buffer);
+            let mut end = byte_search::line_end(buffer);
             if self.line.len() >= LONG_LINE_BYTES {
                 let part = buffer.get(..end.unwrap_or(buffer.len())).unwrap_or(buffer);
                 let mut boundaries = memmem::find_iter(part, b"}{").map(|offset| offset + 1);
@@ -119,7 +127,7 @@ impl LineReader {
     }
 
     pub(crate) fn last(&self) -> &[u8] {
-        &self.line
+        self.event.as_ref().map_or(&self.line, String::as_bytes)
     }
 }
 

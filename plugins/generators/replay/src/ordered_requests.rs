@@ -326,7 +326,7 @@ impl Log {
             self.is_fully_read = true;
             return Ok(());
         };
-        let mut record = match Record::from_line(line) {
+        let mut record = match line.into_record() {
             Ok(Some(record)) => record,
             Ok(None) => return Ok(()),
             Err(reason) => {

@@ -24,7 +24,7 @@ pub(crate) struct ReplayRules {
 
 impl ReplayRules {
     pub(crate) fn selects(&self, record: &Record<'_>) -> bool {
-        !self.users.is_filtering() || self.users.contains(&record.user_name())
+        !self.users.is_filtering() || self.users.contains(&record.user_name)
     }
 
     pub(crate) fn build_request(&self, record: &mut Record<'_>) -> Result<Request, SkipReason> {
@@ -55,7 +55,7 @@ impl ReplayRules {
         while shapes.len() <= limit
             && let Some(line) = lines.next()?
         {
-            let record = Record::parse(line).ok().flatten();
+            let record = line.into_record().ok().flatten();
             let request = record.and_then(|mut record| self.build_request(&mut record).ok());
             if let Some(request) = request
                 && !shapes.contains(&request.shape)

@@ -153,11 +153,11 @@ impl Request {
             shape: RequestShape {
                 method,
                 verb,
-                path: info.masked,
+                path: info.masked(),
                 content_type: "",
                 user: None,
             },
-            user: record.user_name(),
+            user: record.user_name.to_string(),
             uri: rename.path(path),
             body: Vec::new(),
             needs_resource_version: false,
@@ -204,6 +204,7 @@ impl Request {
     }
 }
 
+#[derive(Default)]
 pub struct PathInfo<'a> {
     /// API group; empty for the core group.
     pub group: &'a str,
@@ -212,62 +213,78 @@ pub struct PathInfo<'a> {
     /// True if the path has no object name after the resource.
     pub is_collection: bool,
     pub is_namespaced: bool,
-    pub masked: String,
+    version: &'a str,
+    path: &'a str,
 }
 
 impl<'a> PathInfo<'a> {
     pub fn parse(path: &'a str) -> Self {
-        let parts: Vec<&str> = path.split('/').filter(|part| !part.is_empty()).collect();
-        let (group, rest) = match parts.as_slice() {
-            ["api", _, rest @ ..] => (&parts[..2], rest),
-            ["apis", _, _, rest @ ..] => (&parts[..3], rest),
-            _ => (&parts[..0], &parts[..0]),
+        let non_resource = Self {
+            path,
+            ..Self::default()
         };
-        let (namespace, rest) = match rest {
+        let parts = segments(path);
+        let (group, version, rest) = match parts.as_slice() {
+            ["api", version, rest @ ..] => ("", version, rest),
+            ["apis", group, version, rest @ ..] => (*group, version, rest),
+            _ => return non_resource,
+        };
+        let (is_namespaced, resource, rest) = match rest {
             ["namespaces", _, resource, rest @ ..]
                 if !matches!(*resource, "status" | "finalize") =>
             {
-                ("/namespaces/:namespace", [&[*resource], rest].concat())
+                (true, resource, rest)
             }
-            rest => ("", rest.to_vec()),
+            [resource, rest @ ..] => (false, resource, rest),
+            [] => return non_resource,
         };
-        let Some((resource, rest)) = rest.split_first() else {
-            // Non-resource paths: `/readyz/etcd`, `/openapi/v3/…`, `/apis/apps/v1`.
-            let masked = match parts.as_slice() {
-                ["api" | "apis", ..] => path.trim_end_matches('/').to_owned(),
-                [first, _, ..] => format!("/{first}/:path"),
-                _ => path.to_owned(),
-            };
-            return Self {
-                group: "",
-                resource: "",
-                subresource: "",
-                is_collection: false,
-                is_namespaced: false,
-                masked,
-            };
-        };
-        let mut masked = format!("/{}{namespace}/{resource}", group.join("/"));
-        let subresource = rest.get(1).copied().unwrap_or_default();
-        if !rest.is_empty() {
-            masked.push_str("/:name");
-        }
-        if !subresource.is_empty() {
-            masked.push('/');
-            masked.push_str(subresource);
-        }
         Self {
-            group: match group {
-                &["apis", name, _] => name,
-                _ => "",
-            },
+            group,
             resource,
-            subresource,
+            subresource: rest.get(1).copied().unwrap_or_default(),
             is_collection: rest.is_empty(),
-            is_namespaced: !namespace.is_empty(),
-            masked,
+            is_namespaced,
+            version,
+            path,
         }
     }
+
+    /// Returns the path with placeholders for object and namespace names.
+    pub fn masked(&self) -> String {
+        if self.resource.is_empty() {
+            // Non-resource paths: `/readyz/etcd`, `/openapi/v3/…`, `/apis/apps/v1`.
+            return match segments(self.path).as_slice() {
+                ["api" | "apis", ..] => self.path.trim_end_matches('/').to_owned(),
+                [first, _, ..] => format!("/{first}/:path"),
+                _ => self.path.to_owned(),
+            };
+        }
+        let mut parts = vec![
+            if self.group.is_empty() {
+                "/api"
+            } else {
+                "/apis"
+            },
+            self.group,
+            self.version,
+            if self.is_namespaced {
+                "namespaces/:namespace"
+            } else {
+                ""
+            },
+            self.resource,
+            if self.is_collection { "" } else { ":name" },
+            self.subresource,
+        ];
+        parts.retain(|part| !part.is_empty());
+        parts.join("/")
+    }
+}
+
+fn segments(path: &str) -> Vec<&str> {
+    let mut segments = Vec::with_capacity(8);
+    segments.extend(path.split('/').filter(|segment| !segment.is_empty()));
+    segments
 }
 
 fn is_builtin(group: &str) -> bool {

@@ -102,7 +102,7 @@ impl Analysis {
         while (purpose == Purpose::Summary || !unmatched.is_empty())
             && let Some(line) = lines.next()?
         {
-            let record = match Record::from_line(line) {
+            let record = match line.into_record() {
                 Ok(Some(record)) => record,
                 Ok(None) => continue,
                 Err(reason) => {
@@ -116,7 +116,7 @@ impl Analysis {
             let info = PathInfo::parse(path);
             let is_long_running = is_long_running(&record.verb, path, &info);
             // A request that fails authentication has only the stage `ResponseStarted`.
-            let is_counted = if is_long_running || record.status_code() == 401 {
+            let is_counted = if is_long_running || record.status == 401 {
                 stages.is_first_event(&record)
             } else {
                 !record.is_open
@@ -124,7 +124,7 @@ impl Analysis {
             if !is_counted {
                 continue;
             }
-            let (user, cost) = (record.user_name(), cost(&record, is_long_running));
+            let (user, cost) = (&*record.user_name, cost(&record, is_long_running));
             if !unmatched.is_empty() {
                 let skip_reason = match purpose {
                     Purpose::Summary => None,
@@ -132,11 +132,11 @@ impl Analysis {
                         Request::from_record(&record, &rules.rename, rules.writes).err()
                     }
                 };
-                unmatched.observe(&user, skip_reason);
-                all_users.add(or_unknown(&user), &cost);
+                unmatched.observe(user, skip_reason);
+                all_users.add(or_unknown(user), &cost);
             }
-            if selection.contains(&user) {
-                analysis.add(&record, &user, &info, &cost);
+            if selection.contains(user) {
+                analysis.add(&record, user, &info, &cost);
             }
         }
         analysis.skipped.extend(lines.skipped());
@@ -153,11 +153,11 @@ impl Analysis {
     fn add(&mut self, record: &Record<'_>, user: &str, info: &PathInfo<'_>, cost: &Cost) {
         self.total.add(cost);
         self.users.add(or_unknown(user), cost);
-        self.user_agents.add(or_unknown(&record.user_agent()), cost);
+        self.user_agents.add(or_unknown(&record.user_agent), cost);
         self.request_types
             .add(&request_type(&record.verb, info), cost);
-        if let Some(impersonator) = record.impersonator_name() {
-            self.impersonators.add(or_unknown(&impersonator), cost);
+        if let Some(impersonator) = &record.impersonator {
+            self.impersonators.add(or_unknown(impersonator), cost);
         }
     }
 }
@@ -208,28 +208,28 @@ fn cost(record: &Record<'_>, is_long_running: bool) -> Cost {
     } else {
         record.end_ns.saturating_sub(record.start_ns)
     };
-    let status = record.status_code();
     Cost {
         requests: 1,
         long_running: is_long_running.into(),
         timed: (time_ns > 0).into(),
         time_ns,
         max_ns: time_ns,
-        errors: (status >= 400).into(),
-        rejected: (status == 429).into(),
+        errors: (record.status >= 400).into(),
+        rejected: (record.status == 429).into(),
     }
 }
 
 /// Names a request type in the terms of RBAC, such as `patch deployments.apps/status`.
 fn request_type(verb: &str, info: &PathInfo<'_>) -> String {
     if info.resource.is_empty() {
-        return format!("{verb} {}", info.masked);
+        return format!("{verb} {}", info.masked());
     }
     let verb = match verb {
         "get" if info.is_collection => "list",
         verb => verb,
     };
-    let mut name = format!("{verb} {}", info.resource);
+    let mut name = String::with_capacity(128);
+    name.extend([verb, " ", info.resource]);
     for (separator, part) in [('.', info.group), ('/', info.subresource)] {
         if !part.is_empty() {
             name.push(separator);

@@ -83,10 +83,10 @@ impl WatchScanner {
                 }
                 break;
             };
-            if self.watch_finder.find(line).is_none() {
+            if self.watch_finder.find(line.text).is_none() {
                 continue;
             }
-            let Ok(Some(mut record)) = Record::parse(line) else {
+            let Ok(Some(mut record)) = line.into_record() else {
                 continue;
             };
             self.last_ns = self.last_ns.max(record.end_ns);

@@ -1,4 +1,7 @@
+use kperf_sdk::random::Random;
+
 use super::*;
+use crate::audit_event_extraction::Events;
 
 #[test]
 fn parses_audit_event_stages_and_rejects_malformed_lines() {
@@ -79,4 +82,74 @@ fn parses_trace_lines_with_relative_or_rfc3339_times() {
         ("create", Some("{\"a\": 1}"))
     );
     assert!(Record::parse(b"# a comment").unwrap().is_none());
+}
+
+const EVENT: &str = r#"{"kind":"Event","auditID":"a","stage":"ResponseComplete","requestURI":"/api/v1/pods?a=b\u0026c=d","verb":"create","user":{"username":"zoë","groups":["a", "b"]},"impersonatedUser":{"username":"b\"ob"},"userAgent": "kubectl/v1.34.3 (linux/amd64)","responseStatus":{"metadata":{},"code":201},"requestObject":{"kind":"Event","a":[0,-1.25,10,true,false,null,[],{"b":"\\\n\ud83d\ude00"}]},"requestReceivedTimestamp":"2026-01-02T03:04:05.000001Z","stageTimestamp":"2026-01-02T03:04:06Z","z":"end"}"#;
+
+/// Inserts, replaces or deletes a random part of a line.
+fn mutate(line: &mut Vec<u8>, random: &mut Random) {
+    const MEMBERS: [&str; 14] = [
+        r#""verb":"get","#,
+        r#""Verb":"get","#,
+        r#""v\u0065rb":"get","#,
+        r#""username":"x","#,
+        r#""username":1,"#,
+        r#""code":-0,"#,
+        r#""code":70000,"#,
+        r#""user":{},"#,
+        r#""user":null,"#,
+        r#""auditID":null,"#,
+        r#""requestObject":null,"#,
+        r#""userAgent":"\ud800","#,
+        r#""status_code":"1","#,
+        r#""_raw":{"requestURI":"/"},"#,
+    ];
+    const SYNTAX: &[u8] = b"\"\\{}[],: \t-+.01eu";
+    let mut below = |bound: usize| random.below(bound as u64) as usize;
+    let start = below(line.len());
+    match below(5) {
+        0 => line[start] = below(256) as u8,
+        1 => line[start] = SYNTAX[below(SYNTAX.len())],
+        2 => line.insert(start + 1, SYNTAX[below(SYNTAX.len())]),
+        3 => drop(line.drain(start..line.len().min(start + below(12)))),
+        _ => {
+            let comma = line[..start].iter().rposition(|byte| *byte == b',');
+            let offset = comma.unwrap_or(0) + 1;
+            line.splice(offset..offset, MEMBERS[below(MEMBERS.len())].bytes());
+        }
+    }
+}
+
+#[test]
+fn scanner_agrees_with_serde_json_and_with_event_extraction() {
+    let mut random = Random::new(1);
+    let mut scanned = 0;
+    for round in 0..40_000 {
+        let mut text = EVENT.as_bytes().to_vec();
+        for _ in 0..=round % 3 {
+            mutate(&mut text, &mut random);
+        }
+        let line = Line::scan(&text);
+        if !line.is_plain_event() {
+            continue;
+        }
+        scanned += 1;
+        let json = str::from_utf8(&text).unwrap().trim_ascii_end();
+        assert_eq!(line.into_record(), Record::from_line(&text), "{json}");
+        let events = Events::extract(&text);
+        assert!(
+            events.complete.is_empty() || events.complete == [json],
+            "{json}"
+        );
+        assert_eq!(events.truncated, 0, "{json}");
+    }
+    assert!(scanned > 4_000, "only {scanned} lines took the fast path");
+}
+
+#[test]
+fn deeply_nested_bodies_fall_back_to_serde_json() {
+    let event = EVENT.replace("[]", &("[".repeat(100_000) + &"]".repeat(100_000)));
+    let line = Line::scan(event.as_bytes());
+    assert!(!line.is_plain_event());
+    assert_eq!(line.into_record().unwrap().unwrap().status, 201);
 }

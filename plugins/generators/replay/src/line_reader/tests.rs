@@ -5,7 +5,7 @@ fn line_lengths(log: impl Into<Vec<u8>>) -> (Vec<usize>, u64) {
     let mut lines = LineReader::open("log").unwrap();
     let mut lengths = Vec::new();
     while let Some(line) = lines.next().unwrap() {
-        lengths.push(line.len());
+        lengths.push(line.text.len());
     }
     (lengths, lines.skipped().map(|(_, count)| count).sum())
 }
@@ -58,5 +58,14 @@ fn ignores_events_inside_multiline_or_csv_request_bodies() {
     assert_eq!(
         line_lengths(format!("Id,Message\n{row}")).0,
         [10, event.len()]
+    );
+}
+
+#[test]
+fn finds_line_ends_at_every_offset() {
+    let lines = (0..100).map(|length| "a".repeat(length) + "\té\n");
+    assert_eq!(
+        line_lengths(lines.collect::<String>()).0,
+        Vec::from_iter(3..103)
     );
 }
