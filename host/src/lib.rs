@@ -24,7 +24,7 @@
 //! | [`terminal`] | all human-readable output |
 //! | [`process`] | exit codes, atomic file writes, blocking on async work |
 //!
-//! `../README.md` walks through three code paths.
+//! `../README.md` walks through four code paths.
 // `eprintln!` panics if stderr is closed, which must not end a run. Use `terminal::print_message` instead.
 #![cfg_attr(not(test), warn(clippy::print_stderr))]
 #![warn(clippy::disallowed_methods)]
