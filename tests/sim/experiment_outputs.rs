@@ -159,6 +159,8 @@ fn plots_lines_for_a_numeric_factor_and_bars_otherwise() {
         ],
     );
     assert_eq!(html.matches(r#"class="error-bar"#).count(), 3);
+    table["factors"][1]["numeric_values"] = json!([10, 100]);
+    assert!(!render(&table)[2].contains("<small>log scale"));
     table["factors"][1]["numeric_values"] = Value::Null;
     let [_, _, html, ..] = render(&table);
     assert_eq!(html.matches(r#"class="bar""#).count(), 4);

@@ -4,6 +4,8 @@ use kperf_tests::{Kperf, kperf, repo_root};
 use run_result::experiment::{Bound, RunStatus, Table, Verdict};
 use serde_json::{Value, json};
 
+const BASELINE: &str = "--baseline=x=a";
+
 fn stored(name: &str) -> Value {
     let path = repo_root().join(format!("tests/data/{name}.json"));
     serde_json::from_slice(&std::fs::read(path).unwrap()).unwrap()
@@ -92,14 +94,16 @@ fn only_a_tolerance_makes_a_gate() {
         tabulate(&kperf, &[], 0).conclusions[0],
         "x=v1.10 raises response p50 by 20%"
     );
-    tabulate(&kperf, &["--tolerance=5%"], 3);
+    let gate =
+        |flags: &[&str], code| tabulate(&kperf, &[flags, &["--baseline=x=v1.9"]].concat(), code);
+    gate(&["--tolerance=5%"], 3);
     tabulate(&kperf, &["--tolerance=5%", "--baseline=x=v1.10"], 0);
-    tabulate(&kperf, &["--tolerance=20%"], 0);
+    gate(&["--tolerance=20%"], 0);
     let message = kperf.json("runs/table.json")["answer"].to_string();
     assert!(message.contains("cannot be ruled out"), "{message}");
-    tabulate(&kperf, &["--tolerance=20%", "--fail-on-inconclusive"], 3);
-    tabulate(&kperf, &["--tolerance=30%", "--tolerance=p99 5%"], 3);
-    let table = tabulate(&kperf, &["--tolerance=30%", "--column=typo"], 3);
+    gate(&["--tolerance=20%", "--fail-on-inconclusive"], 3);
+    gate(&["--tolerance=30%", "--tolerance=p99 5%"], 3);
+    let table = gate(&["--tolerance=30%", "--column=typo"], 3);
     assert!(table.rows[0].cells[0].reason.is_some());
 }
 
@@ -113,7 +117,11 @@ fn fast_failures_are_no_improvement() {
     });
     let table = tabulate(
         &kperf,
-        &["--column=response p50 as Median", "--tolerance=5%"],
+        &[
+            "--column=response p50 as Median",
+            "--tolerance=5%",
+            BASELINE,
+        ],
         3,
     );
     assert_eq!(table.columns[0].title, "Median");
@@ -246,7 +254,7 @@ fn gate_does_not_pass_on_a_bound_without_a_direction() {
         let (value, labels) = &[(100.0, json!({})), (99.0, json!({"bound": "at-least"}))][index];
         with_metric(load(1.0), "depth", value * noise, "count", labels)
     });
-    tabulate(&kperf, &["--column=depth", "--tolerance=5%"], 3);
+    tabulate(&kperf, &["--column=depth", "--tolerance=5%", BASELINE], 3);
 }
 
 #[test]
@@ -264,7 +272,7 @@ fn gate_does_not_pass_if_all_requests_of_a_run_failed() {
         tabulate(&kperf, &[], 0).rows[1].count(RunStatus::Invalid),
         2
     );
-    tabulate(&kperf, &["--tolerance=5%"], 3);
+    tabulate(&kperf, &["--tolerance=5%", BASELINE], 3);
 }
 
 #[test]
@@ -282,7 +290,7 @@ fn keeps_the_table_despite_duplicate_invalid_and_corrupt_reports() {
     assert_eq!(table.rows[1].count(RunStatus::Invalid), 4);
     assert_eq!(table.rows[1].cells[0].interval, None);
     assert_eq!(verdict(&table, 0), Verdict::NotTested);
-    tabulate(&kperf, &["--tolerance=5%"], 3);
+    tabulate(&kperf, &["--tolerance=5%", BASELINE], 3);
     kperf.write("runs/truncated.json", "{\"schema\":");
     assert_eq!(tabulate(&kperf, &[], 3).rows, table.rows);
 }
@@ -301,7 +309,7 @@ fn chooses_columns_for_each_kind_of_run() {
     ] {
         let table = tabulate(
             &write_runs(&["a", "b"], |_, _| stored(name)),
-            &["--tolerance=5%"],
+            &["--tolerance=5%", BASELINE],
             0,
         );
         assert_eq!(
@@ -334,12 +342,27 @@ fn search_without_a_failed_step_is_a_lower_bound() {
 }
 
 #[test]
+fn footnotes_explain_a_coarse_search_and_a_table_without_valid_runs() {
+    let mut invalid = load(1.0);
+    invalid["verdict"] = json!(kperf_report::LoadGeneratorStatus::Saturated.to_string());
+    for (report, expected) in [
+        (invalid, "[1] invalid (5 of 5 runs)"),
+        (stored("summary/search"), "[1] a search found only a range"),
+    ] {
+        let kperf = write_runs(&["a"], |_, _| report.clone());
+        let text = kperf.run(&["report", "runs", "--by=x"]).text();
+        assert!(text.contains(expected), "{text}");
+    }
+}
+
+#[test]
 fn rejects_invalid_options() {
     let kperf = write_runs(&["a"], |_, noise| load(noise));
     for (flag, expected) in [
         ("--by=y", "content_type"),
         ("--column=response p99 < 1s", "a column has no limit"),
         ("--baseline=x=c", "x=a"),
+        ("--tolerance=5%", "add --baseline x=VALUE"),
         ("--tolerance=some", "invalid tolerance"),
         ("--output=runs/a-0.json", "would overwrite"),
     ] {

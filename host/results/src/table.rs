@@ -114,6 +114,11 @@ impl TableBuilder {
         for records in self.variants.values_mut() {
             records.sort_by_key(|(run, _)| run.repetition);
         }
+        // Even without a valid run, a cell must show the reason.
+        if self.columns.is_empty() {
+            self.columns
+                .extend(ColumnSpec::parse(columns::RUN_DURATION));
+        }
         let mut table = self.lay_out(factors, baseline);
         let may_hide_regression = self.add_columns(&mut table);
         table.slopes = slopes::find(&table);

@@ -214,9 +214,12 @@ impl Reader {
             self.record_versions(report);
             self.servers.insert(report.server.clone());
             self.descriptions.insert(report.description.clone());
-            let mut caveats = report.environment.clone();
-            caveats.retain(|key, _| [SIMULATOR_KEY, UNOPTIMISED_KEY].contains(&key.as_str()));
-            self.caveats.extend(caveats);
+            if report.is_simulated() {
+                self.caveats.insert(SIMULATOR_KEY.into(), true.to_string());
+            }
+            if let Some(extent) = report.environment.get(UNOPTIMISED_KEY) {
+                self.caveats.insert(UNOPTIMISED_KEY.into(), extent.clone());
+            }
             let first = self
                 .settings
                 .entry(levels.clone())
@@ -269,6 +272,11 @@ impl Reader {
             }
             let planned =
                 header.and_then(|header| header.factors.iter().find(|factor| factor.name == *name));
+            // In natural order, `new` would be the baseline of `old`, and a regression would pass.
+            ensure!(
+                planned.is_some() || options.baseline.is_some() || options.tolerances.is_empty(),
+                "--tolerance needs the variant to compare with: add --baseline {name}=VALUE"
+            );
             let planned = planned.map_or(&[][..], |factor| &factor.levels);
             resolved.push(factors::factor(name, planned, found));
         }

@@ -11,11 +11,12 @@ use crate::{
     },
     component_metrics::components,
     lower_bound::is_lower_bound,
+    terminal_summary::format_value,
     threshold::{ColumnValue, ThresholdSpec, quote},
     user_results::is_user_result,
 };
 
-const RUN_DURATION: &str = "run_duration";
+pub(super) const RUN_DURATION: &str = "run_duration";
 /// The highest passing and the lowest failing step of a search.
 const CAPACITIES: [[&str; 2]; 2] = [
     [
@@ -27,6 +28,8 @@ const CAPACITIES: [[&str; 2]; 2] = [
         metric::LOWEST_COUNT_MISSED.as_str(),
     ],
 ];
+/// A capacity gets a footnote if the next step of its search is higher by more than this factor.
+const MAX_STEP_RATIO: f64 = 1.15;
 /// Limits the default columns for loads, for components, and for the metrics of a benchmark.
 const MAX_SUBJECTS: usize = 4;
 
@@ -122,6 +125,9 @@ fn capacity(report: &Report, names: [&str; 2]) -> Option<Sample> {
         (Some(passed), Some(failed)) if RunResult::of(report) == RunResult::Pass => {
             // Even if all searches agree, the capacity is uniformly distributed between the two steps.
             sample.min_std_dev = (failed.value / passed.value).ln() / 12_f64.sqrt();
+            let [low, high] = [passed, failed].map(|step| format_value(step.value, &step.unit));
+            sample.measured.caveat = (failed.value > MAX_STEP_RATIO * passed.value)
+                .then(|| format!("a search found only a range: {low} to {high}"));
         }
         (Some(_), _) => sample.measured.bound = Some(Bound::AtLeast),
         (None, _) => sample.measured.bound = Some(Bound::AtMost),
@@ -137,7 +143,7 @@ fn title(spec: &ThresholdSpec) -> String {
         .split([' ', '{', ',', '}'])
         .map(|word| match word.split_once('=') {
             Some(("component", _)) if component.is_some() => String::new(),
-            Some(("when" | "metric", value)) => value.replace('_', " "),
+            Some(("when" | "metric" | "set", value)) => value.replace('_', " "),
             Some(_) => word.to_owned(),
             None => word.replace("_cpu", " CPU").replace('_', " "),
         });
@@ -213,7 +219,11 @@ fn workload_columns(report: &Report) -> Vec<String> {
         });
         let mut columns = latency.map_or_else(
             || metric_columns(report),
-            |latency| quantiles(&latency.name),
+            |latency| match latency.label("set") {
+                // The other sets of a ClusterLoader2 test are subsets.
+                Some("") => quantiles(&format!("{}{{set=\"\"}}", latency.name)),
+                _ => quantiles(&latency.name),
+            },
         );
         columns.push(RUN_DURATION.to_owned());
         return columns;

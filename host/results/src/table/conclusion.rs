@@ -54,7 +54,7 @@ pub(super) fn statements(table: &Table, factor: usize) -> Vec<String> {
                 }
                 _ if total == 0 => "no variant has a baseline".to_owned(),
                 _ if table.rows.iter().all(|row| row.runs.len() < 2) => {
-                    format!("single runs cannot show a significant difference in {title}")
+                    format!("single runs cannot show a difference in {title}; use --repeat")
                 }
                 0 => format!("no significant difference in {title}"),
                 all if all == total => format!("the differences in {title} could not be tested"),

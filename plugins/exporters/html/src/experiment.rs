@@ -18,13 +18,13 @@ pub(crate) fn render(report: &Report, table: &Table) -> Markup {
     let provenance = &table.provenance;
     html! {
         (conclusion::result(report, &conclusion::validity_notes(report)))
-        @if !findings.is_empty() {
-            section.card { h2 { "Findings" } ul.findings { @for text in findings { li { (with_code_spans(text)) } } } }
-        }
         (conclusion::warnings(report))
         div.card.experiment-table {
             (results(&formatted))
             @for note in formatted.footnotes.iter().chain(&table.legend()) { p.note { (with_code_spans(note)) } }
+        }
+        @if !findings.is_empty() {
+            section.card { h2 { "Findings" } ul.findings { @for text in findings { li { (with_code_spans(text)) } } } }
         }
         (experiment_charts::render(&formatted))
         details.card open {

@@ -106,7 +106,11 @@ impl Chart {
         let mut values: Vec<f64> = self.points().map(|(_, y)| y).chain(limits).collect();
         values.extend(&self.y_extent);
         match self.x {
-            XAxis::Levels { .. } => Scale::adaptive(values, &self.unit, STEPS),
+            XAxis::Levels { .. } if self.x_scale().is_log => {
+                Scale::adaptive(values, &self.unit, STEPS)
+            }
+            // A logarithmic y axis alone would make linear growth look like saturation.
+            XAxis::Levels { .. } => Scale::linear_in(values, &self.unit, STEPS),
             _ if self.unit == SECONDS => Scale::latency(&values, STEPS),
             _ => Scale::linear_in(values, &self.unit, STEPS),
         }
