@@ -15,6 +15,7 @@ use std::{fs, path::PathBuf};
 use anyhow::Context as _;
 use clap::{Parser, Subcommand, ValueEnum};
 
+mod audit_log_cost;
 mod closed_loop_throughput;
 mod cold_start;
 mod cpu_per_request;
@@ -45,7 +46,7 @@ struct Cli {
     /// The binary to measure.
     #[arg(long, default_value = "target/release/kperf-host")]
     kperf: PathBuf,
-    /// An earlier build to compare with. `cost`, `throughput`, `idle`, `start` and `kperf` measure both builds.
+    /// An earlier build to compare with. `cost`, `throughput`, `idle`, `audit-log`, `start` and `kperf` measure both builds.
     #[arg(long)]
     before: Option<PathBuf>,
     #[command(subcommand)]
@@ -85,6 +86,8 @@ enum Benchmark {
         #[arg(long, default_value_t = 15)]
         rounds: usize,
     },
+    /// CPU time and memory of `top` and `validate` for a large audit log.
+    AuditLog(audit_log_cost::Arguments),
     /// CPU usage and wake-ups of a load that is almost always idle.
     Idle {
         #[arg(long, default_value_t = 20)]
@@ -239,6 +242,7 @@ fn main() -> anyhow::Result<()> {
         Benchmark::Throughput { requests, rounds } => {
             closed_loop_throughput::throughput(&builds, &Server::start()?, requests, rounds)
         }
+        Benchmark::AuditLog(arguments) => audit_log_cost::measure(&builds, &arguments),
         Benchmark::Idle { seconds } => idle_cpu::idle(&builds, seconds),
         Benchmark::ExperimentOverhead { repeat } => experiment_overhead::measure(&kperf, repeat),
         Benchmark::Observe { scrapes, rounds } => scrape_overhead::observe(&kperf, scrapes, rounds),
