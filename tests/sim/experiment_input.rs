@@ -91,7 +91,7 @@ specs: [{{{REQUESTS}}}]");
     let text = run(&kperf!(), &profile, &["--vary=maps=2,3", "--dry-run"])
         .assert_exit_code(0)
         .text();
-    for line in ["create namespace", "plan:", "setup:\n  create 3 ×"] {
+    for line in ["create namespace", "plan:", "setup: create 3 ×"] {
         assert_eq!(text.matches(line).count(), 1, "{line}: {text}");
     }
     assert!(!text.contains("uses `maps`"), "{text}");
