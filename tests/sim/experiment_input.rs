@@ -1,6 +1,6 @@
 //! Experiments: how varied values reach a run, typical mistakes, and the dry run.
 
-use kperf_tests::{Kperf, ProcessOutput, kperf};
+use kperf_tests::{Kperf, ProcessOutput, kperf, plugin_build::scripted};
 
 const REQUESTS: &str = "requests: [{staleList: {version: v1, resource: nodes}, shares: 1}]";
 
@@ -95,4 +95,24 @@ specs: [{{{REQUESTS}}}]");
         assert_eq!(text.matches(line).count(), 1, "{line}: {text}");
     }
     assert!(!text.contains("uses `maps`"), "{text}");
+}
+
+#[test]
+fn benchmark_without_dry_run_support_causes_no_warning() {
+    let kperf = kperf!();
+    kperf.write(
+        "steady.yaml",
+        &format!("steadyLoad: {{total: 1, {REQUESTS}}}"),
+    );
+    let plugin = format!("--plugin={}", scripted("steady-load").display());
+    let command = [
+        "run",
+        &plugin,
+        "--config=steady.yaml",
+        "--sim",
+        "--grant=list:nodes",
+        "--repeat=1",
+    ];
+    let text = kperf.run(&command).assert_exit_code(0).text();
+    assert!(!text.contains("dry run"), "{text}");
 }
