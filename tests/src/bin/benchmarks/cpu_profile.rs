@@ -5,7 +5,8 @@ use std::{collections::BTreeMap, path::Path, process::Command};
 use anyhow::{Context as _, bail};
 
 use crate::{
-    cpu_per_request, cpu_vs_kperf,
+    cpu_per_request,
+    cpu_vs_peers::{ApiServer, CASES, Tool},
     nginx_server::Server,
     process_measurement::{is_on_path, run, to_strings},
 };
@@ -21,7 +22,7 @@ const SUBSYSTEMS: [(&str, &[&str]); 6] = [
 ];
 const PLUGIN: &str = "plugin and its runtime";
 
-/// Profiles the cases of the `cost` benchmark and, if `real` is set, those of the `kperf` benchmark.
+/// Profiles the cases of the `cost` benchmark and, if `real` is set, those of the `peers` benchmark.
 pub(crate) fn profile(
     kperf: &Path,
     server: &Server,
@@ -31,34 +32,28 @@ pub(crate) fn profile(
     if !is_on_path("perf") {
         bail!("perf is not installed; install the package linux-perf");
     }
-    let dir = server.dir.path();
+    let file = server.dir.path().join("perf.data").display().to_string();
+    let record = to_strings(&["perf", "record", "-q", "-F", "4999", "-o", &file, "--"]);
     // The first run compiles the plugin.
     run(&server.kperf_command(kperf, "small", &["--total=1"]))?;
     for case in cpu_per_request::cases(requests) {
-        print_profile(case.name, case.command(kperf, server), dir)?;
+        run(&[record.clone(), case.command(kperf, server)].concat())?;
+        print_profile(case.name, &file)?;
     }
     if real {
-        let control_plane = cpu_vs_kperf::start_api_server(&[("kperf-host", kperf)])?;
-        for case in cpu_vs_kperf::CASES {
-            print_profile(case.name, case.command(kperf, &control_plane, dir)?, dir)?;
+        let (api_server, tool) = (ApiServer::start()?, Tool::KperfHost(kperf));
+        for case in CASES {
+            api_server.run(tool, case.shortened(), &[])?;
+            api_server.run(tool, case, &record)?;
+            print_profile(case.name, &file)?;
         }
     }
     Ok(())
 }
 
-fn print_profile(case: &str, client: Vec<String>, dir: &Path) -> anyhow::Result<()> {
-    let file = dir.join("perf.data").display().to_string();
-    let record = to_strings(&["perf", "record", "-q", "-F", "4999", "-o", &file, "--"]);
-    run(&[record, client].concat())?;
+fn print_profile(case: &str, file: &str) -> anyhow::Result<()> {
     let report = Command::new("perf")
-        .args([
-            "report",
-            "-i",
-            &file,
-            "--stdio",
-            "-F",
-            "period,comm,dso,sym",
-        ])
+        .args(["report", "-i", file, "--stdio", "-F", "period,comm,dso,sym"])
         .output()?;
     let mut subsystems =
         Vec::from_iter(sum_by_subsystem(&String::from_utf8_lossy(&report.stdout))?);

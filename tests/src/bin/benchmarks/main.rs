@@ -20,8 +20,9 @@ mod closed_loop_throughput;
 mod cold_start;
 mod cpu_per_request;
 mod cpu_profile;
-mod cpu_vs_kperf;
+mod cpu_vs_peers;
 mod diagnosis_accuracy;
+mod event_counter;
 mod experiment_overhead;
 mod idle_cpu;
 mod memory_usage;
@@ -39,6 +40,7 @@ mod startup_and_latency;
 mod table_accuracy;
 mod tracking_overhead;
 
+use event_counter::EventCounter;
 use nginx_server::Server;
 
 #[derive(Parser)]
@@ -46,7 +48,7 @@ struct Cli {
     /// The binary to measure.
     #[arg(long, default_value = "target/release/kperf-host")]
     kperf: PathBuf,
-    /// An earlier build to compare with. `cost`, `throughput`, `idle`, `audit-log`, `start` and `kperf` measure both builds.
+    /// An earlier build to compare with. `cost`, `throughput`, `idle`, `audit-log`, `start` and `peers` measure both builds.
     #[arg(long)]
     before: Option<PathBuf>,
     #[command(subcommand)]
@@ -74,6 +76,9 @@ enum Benchmark {
         requests: u64,
         #[arg(long, default_value_t = 5)]
         rounds: usize,
+        /// Do not count instructions and system calls.
+        #[arg(long)]
+        no_counts: bool,
         /// Also measure this build of the hyper client. host/engine/examples/hyper_client.rs has the build command.
         #[arg(long, value_name = "PROGRAM")]
         hyper: Option<PathBuf>,
@@ -144,13 +149,9 @@ enum Benchmark {
         #[arg(long, default_value_t = 3)]
         rounds: usize,
     },
-    /// CPU time per request, compared with kperf (Go, v0.3.5 or later) on the same profile against a real API server.
-    Kperf {
-        /// The kperf binary. Install it with `go install github.com/Azure/kperf/cmd/kperf@v0.3.5`.
-        program: PathBuf,
-        #[arg(long, default_value_t = 5)]
-        rounds: usize,
-    },
+    /// CPU time per request of typical loads against a real API server, compared with kperf (Go) and k6.
+    #[command(alias = "kperf")]
+    Peers(cpu_vs_peers::Arguments),
     /// Pod latencies reported for a workload file, compared with the latencies that kubectl observes. Requires
     /// KUBECONFIG, as in `control-plane with --kwok-nodes 10 -- compare watch FILE`.
     Watch {
@@ -228,11 +229,24 @@ fn main() -> anyhow::Result<()> {
             only,
             requests,
             rounds,
+            no_counts,
             hyper,
         } => {
             let server = Server::start()?;
             if only != Some(CostCases::Entries) {
-                cpu_per_request::cost(&builds, hyper.as_deref(), &server, requests, rounds)?;
+                let counters = if no_counts {
+                    Vec::new()
+                } else {
+                    EventCounter::available()
+                };
+                cpu_per_request::cost(
+                    &builds,
+                    hyper.as_deref(),
+                    &counters,
+                    &server,
+                    requests,
+                    rounds,
+                )?;
             }
             if only != Some(CostCases::Tools) {
                 request_cost::request_cost(&kperf, &server, requests, rounds)?;
@@ -267,7 +281,7 @@ fn main() -> anyhow::Result<()> {
             rounds,
         } => startup_and_latency::pile_up(&kperf, &Server::start()?, rate, seconds, rounds),
         Benchmark::Track { objects, rounds } => tracking_overhead::track(&kperf, objects, rounds),
-        Benchmark::Kperf { program, rounds } => cpu_vs_kperf::kperf(&builds, &program, rounds),
+        Benchmark::Peers(arguments) => cpu_vs_peers::peers(&builds, &arguments),
         Benchmark::Watch { file, more } => pod_latency_accuracy::watch(&kperf, &file, &more),
         Benchmark::Verdicts { runs, comparisons } => {
             regression_accuracy::verdicts(&kperf, runs, comparisons)

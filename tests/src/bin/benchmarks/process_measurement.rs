@@ -73,36 +73,6 @@ pub(crate) fn run_interleaved(
     Ok(runs)
 }
 
-/// Prints each client's CPU time per request and its ratio to the first client's.
-pub(crate) fn print_costs(
-    case: &str,
-    clients: &[(&str, Vec<String>)],
-    runs: &[Vec<Usage>],
-    requests: u64,
-) {
-    println!(
-        "{case:<24} {:>26} {:>8} {:>8} {:>12}",
-        "us/request (min-max)", "user", "ratio", "requests/s"
-    );
-    let scale = 1e6 / requests as f64;
-    let mut baseline = None;
-    for ((name, _), runs) in clients.iter().zip(runs) {
-        let per_request = |seconds: fn(&Usage) -> f64| {
-            runs.iter()
-                .map(move |usage| seconds(usage) * scale)
-                .collect()
-        };
-        let cpu = Spread::from_values(per_request(Usage::cpu_seconds));
-        println!(
-            "  {name:<22} {:>26} {:>8.2} {:>8.3} {:>12.0}",
-            cpu.to_string(),
-            median(per_request(|usage| usage.user.as_secs_f64())),
-            cpu.median / *baseline.get_or_insert(cpu.median),
-            1e6 / median(per_request(|usage| usage.wall.as_secs_f64())),
-        );
-    }
-}
-
 /// Runs a program to completion and returns its resource usage and its peak memory in KiB. `on_poll` is called
 /// periodically with the process ID.
 pub(crate) fn run_monitored(
