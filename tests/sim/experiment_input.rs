@@ -1,6 +1,6 @@
 //! Experiments: how varied values reach a run, typical mistakes, and the dry run.
 
-use kperf_tests::{Kperf, ProcessOutput, kperf, plugin_build::scripted};
+use kperf_tests::{Kperf, ProcessOutput, kperf, plugin_build, repo_root};
 
 const REQUESTS: &str = "requests: [{staleList: {version: v1, resource: nodes}, shares: 1}]";
 
@@ -104,7 +104,8 @@ fn benchmark_without_dry_run_support_causes_no_warning() {
         "steady.yaml",
         &format!("steadyLoad: {{total: 1, {REQUESTS}}}"),
     );
-    let plugin = format!("--plugin={}", scripted("steady-load").display());
+    let plugin = plugin_build::build(&repo_root().join("tests/fixture-plugins"), "steady_load");
+    let plugin = format!("--plugin={}", plugin.display());
     let command = [
         "run",
         &plugin,
