@@ -3,7 +3,7 @@
 use std::{io::BufRead as _, vec::IntoIter};
 
 use kperf_sdk::{Failure, data::File};
-use memchr::memmem;
+use memchr::memmem::{self, Finder};
 
 use crate::{
     audit_event_extraction::{BodyLineDetector, Events, starts_with_object},
@@ -17,8 +17,12 @@ const MAX_LINE_BYTES: usize = 16 << 20;
 /// Firehose concatenates a whole file of records without line breaks. Past this length, a line is split at the next
 /// record.
 const LONG_LINE_BYTES: usize = 256 << 10;
+/// Longer lines are never blanked. They may contain many events, and callers limit their work by counting events.
+const MAX_BLANKED_BYTES: usize = 16 << 10;
 
 pub(crate) struct LineReader {
+    /// If set, lines without this word may be returned empty, which saves parsing them. The last line is always parsed.
+    pub(crate) required_word: Option<Finder<'static>>,
     file: File,
     line: Vec<u8>,
     /// The previous line, which is the log's last line once the end is reached.
@@ -41,6 +45,7 @@ pub(crate) struct LineReader {
 impl LineReader {
     pub(crate) fn open(log: &str) -> Result<Self, Failure> {
         Ok(Self {
+            required_word: None,
             file: File::open(log)
                 .map_err(|failure| Failure::invalid_config("log", failure.message))?,
             line: Vec::new(),
@@ -65,8 +70,12 @@ impl LineReader {
                 return Ok(None);
             }
             self.event = None;
+            let is_body_line = self.body_lines.is_body_line(&self.line);
+            if self.can_blank_line() {
+                self.line.clear();
+            }
             let line = Line::scan(&self.line);
-            if self.body_lines.is_body_line(line.text) || line.is_plain_event() {
+            if is_body_line || line.is_plain_event() {
                 return Ok(Some(line));
             }
             let events = Events::extract(line.text);
@@ -78,6 +87,13 @@ impl LineReader {
         }
         self.event = self.events.next();
         Ok(Some(Line::scan(self.last())))
+    }
+
+    fn can_blank_line(&mut self) -> bool {
+        self.line.len() <= MAX_BLANKED_BYTES
+&& self.required_word.as_ref().is_some_and(|word| word.find(&self.line).is_none())
+// Any byte other than NUL starts another line.
+&& matches!(self.file.fill_buf(), Ok([1..=u8::MAX, ..]))
     }
 
     /// Reads a line, which ends at a line feed or before a NUL byte. Returns false at the end of the log.

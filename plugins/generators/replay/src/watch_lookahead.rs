@@ -50,9 +50,12 @@ enum WatchEnd {
 
 impl WatchScanner {
     pub(crate) fn open(log: &str) -> Result<Self, Failure> {
+        let watch_finder = Finder::new("watch");
+        let mut lines = LineReader::open(log)?;
+        lines.required_word = Some(watch_finder.clone());
         Ok(Self {
-            lines: LineReader::open(log)?,
-            watch_finder: Finder::new("watch"),
+            lines,
+            watch_finder,
             pending: BTreeMap::new(),
             sent: BTreeSet::new(),
             starts_ns: BTreeMap::new(),

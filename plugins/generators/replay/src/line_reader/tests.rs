@@ -69,3 +69,13 @@ fn finds_line_ends_at_every_offset() {
         Vec::from_iter(3..103)
     );
 }
+
+#[test]
+fn blanks_lines_without_the_required_word_except_the_last() {
+    kperf_sdk::testing::file("log", "get\nwatch\nlist\n\0");
+    let mut lines = LineReader::open("log").unwrap();
+    lines.required_word = Some(Finder::new("watch"));
+    for expected in ["", "watch", "list"] {
+        assert_eq!(lines.next().unwrap().unwrap().text, expected.as_bytes());
+    }
+}
