@@ -247,11 +247,11 @@
 
 - title: Comparisons
   by: [host]
-  labels: [number, measure, verdict, bound]
+  labels: [number, measure, verdict, bound, informational]
   notes: >-
     `compare` writes these metrics to its outputs. It takes [tolerances](../guides/regression-testing.md#set-a-tolerance)
     instead of thresholds. `number` and `measure` identify the compared metric, such as a series and `p99`, and `verdict`
-    is the result. `bound` marks a comparison of lower bounds. `UNIT` is the unit of the compared metric.
+    is the result. `bound` marks inexact values, and `informational` a row that does not affect the result. `UNIT` is the unit of the compared metric.
   metrics:
     - {name: before, meaning: "Value before the change."}
     - {name: after, meaning: "Value after the change."}

@@ -215,6 +215,30 @@ fn rate_of_a_component_metric_has_its_unit() {
     }
 }
 
+#[test]
+fn informational_row_keeps_its_bound_and_is_not_counted() {
+    for (bound, suffix) in [("partial", "incomplete"), ("at-most", "upper bound")] {
+        let kperf = write_runs(|report, _, _| {
+            add_metric(
+                report,
+                "component_instances",
+                1.0,
+                &json!({"component": "etcd"}),
+            );
+            let labels = json!({"component": "etcd", "statistic": "mean", "bound": bound});
+            add_metric(report, "component_cpu", 1.0, &labels);
+        });
+        let _ = compare(&kperf, &["-o", "out.html"]).assert_exit_code(0);
+        let html = std::fs::read_to_string(kperf.path("out.html")).unwrap();
+        assert!(html.contains(&format!("etcd: mean CPU ({suffix})")));
+        let deciding = kperf.json("out.json")["thresholds"]
+            .as_array()
+            .unwrap()
+            .len();
+        assert!(html.contains(&format!("of {deciding} metrics")));
+    }
+}
+
 /// Writes runs whose latency doubles. `breakdown` returns the milliseconds in each component.
 fn write_regression(breakdown: impl Fn(bool, f64) -> Vec<(&'static str, f64)>) -> Kperf {
     write_runs(|report, is_after, deviation| {

@@ -40,11 +40,7 @@ fn table() -> Value {
         "baseline": {"factor": "cache", "level": "off"},
         "columns": [{"expression": "response p50", "title": "latency", "unit": "seconds", "tolerance": 0.05}],
         "rows": rows,
-        "conclusions": ["planted"],
-        "slopes": [{
-            "column": 0, "factor": "objects", "rows": [0, 2], "slope": 0.001, "intercept": 0,
-            "interval": {"low": 0.001, "high": 0.001}, "description": "1 ms per object",
-        }],
+        "conclusions": ["planted", "1 ms per object"],
         "provenance": {"command": "planted", "file_text": "planted", "versions": {"server": ["planted"]}},
     })
 }
@@ -110,6 +106,7 @@ fn outputs_agree_on_cells_and_problems() {
                 "cache=on",
                 "12.0 ms ±3%",
                 "+20% FAIL",
+                "The tolerance is 5% for latency.",
                 "≥ 5.00 s [1,2,3,4]",
                 "invalid (1 of 4 runs): planted",
                 "missing (1 of 4 runs)",
@@ -144,6 +141,21 @@ fn outputs_agree_on_cells_and_problems() {
         assert_contains(case.unwrap(), &[element]);
     }
     assert_contains(&junit, &[r#"tests="7" failures="4""#]);
+}
+
+#[test]
+fn shows_both_sides_of_a_wide_interval_and_marks_a_change_from_a_bound() {
+    let mut table = table();
+    table["rows"][0]["cells"][0]["bound"] = json!("at-most");
+    table["rows"][2]["cells"][0]["interval"] = json!({"low": 0.4, "high": 2.5});
+    table["rows"][3]["cells"][0]["change"] =
+        json!({"absolute": 4, "relative": 4, "verdict": "not-tested", "exceeds_tolerance": false});
+    for text in &render(&table)[..3] {
+        assert_contains(
+            text,
+            &["+20% or more FAIL", "1.00 s +150/-60%", "~ 5.0× higher ?"],
+        );
+    }
 }
 
 #[test]

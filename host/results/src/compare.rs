@@ -23,6 +23,7 @@ pub(crate) mod run_selection;
 pub(crate) mod significance;
 
 use kperf_report::{Finding, Metric, Outcome, Report};
+use run_result::experiment::Bound;
 
 pub use self::{
     comparability::{
@@ -91,7 +92,7 @@ pub enum Verdict {
     Inconclusive(Option<usize>),
     /// Inconclusive: the metric shows no regression, but too few runs are valid to rely on that.
     TooFewRuns,
-    /// Inconclusive: some runs sampled the peak, and the others have only a lower bound.
+    /// Inconclusive: some runs have only a bound, such as a peak that they did not sample.
     MixedSampling,
     /// Significantly better.
     Improvement,
@@ -124,8 +125,8 @@ pub struct Row {
     /// True for an inconclusive primary metric whose 95 % interval extends beyond the tolerance, on the worse side.
     /// An error ratio must also have risen materially.
     pub may_hide_regression: bool,
-    /// True for a peak that some runs did not sample throughout.
-    pub is_lower_bound: bool,
+    /// Set if the value of some runs is not exact.
+    pub bound: Option<Bound>,
     /// True if the row does not affect the result of the comparison.
     pub is_informational: bool,
 }
@@ -302,8 +303,8 @@ struct MetricSamples {
     measure: Measure,
     unit: String,
     is_primary: bool,
-    has_lower_bound: bool,
-    /// Whether only some of the values are lower bounds.
+    bound: Option<Bound>,
+    /// Whether the values differ in their kind of bound.
     is_mixed: bool,
     before: Samples,
     after: Samples,
@@ -316,7 +317,7 @@ impl MetricSamples {
             measure: observation.measure,
             unit: observation.unit.clone(),
             is_primary: observation.is_primary,
-            has_lower_bound: observation.is_lower_bound,
+            bound: observation.bound,
             is_mixed: false,
             before: Samples::default(),
             after: Samples::default(),
@@ -324,8 +325,8 @@ impl MetricSamples {
     }
 
     fn add(&mut self, side: usize, observation: &Observation) {
-        self.is_mixed |= self.has_lower_bound != observation.is_lower_bound;
-        self.has_lower_bound |= observation.is_lower_bound;
+        self.is_mixed |= self.bound != observation.bound;
+        self.bound = Bound::combine(self.bound, observation.bound);
         let samples = if side == 0 {
             &mut self.before
         } else {
@@ -364,7 +365,7 @@ impl MetricSamples {
             },
             is_informational,
             may_hide_regression: self.is_primary && result.may_hide_regression,
-            is_lower_bound: self.has_lower_bound,
+            bound: self.bound,
         }
     }
 }
@@ -385,7 +386,7 @@ fn overall_latency(metrics: &[MetricSamples], runs: (usize, usize)) -> Option<Me
         measure: Measure::OverallLatency,
         unit: Measure::OverallLatency.unit().to_owned(),
         is_primary: true,
-        has_lower_bound: false,
+        bound: None,
         is_mixed: false,
         before: mean_per_run(|metric| &metric.before),
         after: mean_per_run(|metric| &metric.after),

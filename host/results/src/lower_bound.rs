@@ -1,6 +1,7 @@
 //! Identifies peaks with too few samples, whose true value may be higher than the reported value.
 
 use kperf_report::{Metric, Report};
+use run_result::experiment::Bound;
 
 use crate::names::metric;
 
@@ -12,20 +13,18 @@ pub const AT_MOST: &str = "at-most";
 /// Marks a value of an incomplete or shifted period. The true value may be higher or lower.
 pub const PARTIAL: &str = "partial";
 
+pub(crate) fn bound_of(metric: &Metric, report: &Report) -> Option<Bound> {
+    // Reports of earlier releases do not label this peak.
+    let is_unsampled = metric.name == metric::SERVER_MEMORY
+        && metric.label("when") == Some("max")
+        && run_result::named(report, metric::SERVER_INTERVAL_MEMORY).count() == 0;
+    Bound::from_metric(metric).or(is_unsampled.then_some(Bound::AtLeast))
+}
+
 /// Includes partial values, whose true value may be higher too.
 pub(crate) fn is_lower_bound(metric: &Metric, report: &Report) -> bool {
-    match metric.label(BOUND_LABEL) {
-        Some(bound) => matches!(bound, AT_LEAST | PARTIAL),
-        // Reports of earlier releases do not label this peak.
-        None => {
-            metric.name == metric::SERVER_MEMORY
-                && metric.label("when") == Some("max")
-                && !report
-                    .metrics
-                    .iter()
-                    .any(|other| other.name == metric::SERVER_INTERVAL_MEMORY)
-        }
-    }
+    matches!(metric.label(BOUND_LABEL), None | Some(AT_LEAST | PARTIAL))
+        && bound_of(metric, report).is_some()
 }
 
 pub(crate) fn describe_bound(metric: &Metric) -> &'static str {

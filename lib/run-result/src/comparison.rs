@@ -3,6 +3,7 @@
 use kperf_report::{Outcome, Report, Threshold};
 
 use crate::{
+    experiment::Bound,
     named,
     names::{code, metric},
 };
@@ -48,17 +49,20 @@ pub struct Change<'a> {
     pub change: Option<f64>,
     pub low: Option<f64>,
     pub high: Option<f64>,
+    /// True if the metric does not affect the result.
+    pub is_informational: bool,
 }
 
 impl<'a> Change<'a> {
+    /// Returns the regressions, then the metrics that the test measures, and then the others.
     pub fn from_report(report: &'a Report) -> impl Iterator<Item = Self> {
         // The metrics of a compared value are adjacent, and have the same labels.
         let groups = report.metrics.chunk_by(|a, b| a.labels == b.labels);
-        groups.filter_map(|metrics| {
+        let changes = groups.filter_map(|metrics| {
             let find = |name: &str| metrics.iter().find(|metric| metric.name == name);
             let value = |name| find(name).map(|metric| metric.value);
             let first = find(metric::BEFORE).or(find(metric::AFTER))?;
-            let suffix = first.label("bound").map_or("", |_| " (lower bound)");
+            let suffix = Bound::from_metric(first).map_or("", Bound::title_suffix);
             let measure = first.label("measure")?;
             Some(Self {
                 name: row_title(first.label("number")?, measure) + suffix,
@@ -70,8 +74,18 @@ impl<'a> Change<'a> {
                 change: value(metric::CHANGE),
                 low: value(metric::CHANGE_LOW),
                 high: value(metric::CHANGE_HIGH),
+                is_informational: first.label("informational").is_some(),
             })
-        })
+        });
+        let mut changes = Vec::from_iter(changes);
+        changes.sort_by_key(|change| {
+            let is_regression = matches!(change.verdict, "worse" | "gone");
+            // Request types, servers and components have a prefix.
+            let is_main =
+                !change.name.contains(": ") || matches!(change.measure, "rate" | "throughput");
+            (!is_regression, change.is_informational, !is_main)
+        });
+        changes.into_iter()
     }
 }
 

@@ -4,7 +4,7 @@ pub mod formatting;
 
 use std::collections::BTreeMap;
 
-use kperf_report::Report;
+use kperf_report::{Metric, Report};
 use serde::{Deserialize, Serialize};
 
 /// The name of the document.
@@ -41,6 +41,17 @@ impl Table {
                         .iter()
                         .all(|plugin| plugin.world != "benchmark")
             })
+    }
+
+    /// Returns true if the cell or its baseline is not exact.
+    pub fn compares_bound(&self, row: &Row, column: usize) -> bool {
+        let baseline = row.baseline_row.and_then(|index| self.rows.get(index));
+        let mut rows = baseline.into_iter().chain([row]);
+        rows.any(|row| {
+            row.cells
+                .get(column)
+                .is_some_and(|cell| cell.bound.is_some())
+        })
     }
 
     /// Returns `cache=true, objects=1000`.
@@ -155,12 +166,39 @@ pub enum Bound {
     Partial,
 }
 
+impl Bound {
+    /// Reads the label `bound`.
+    pub fn from_metric(metric: &Metric) -> Option<Self> {
+        metric.label("bound").map(|label| match label {
+            "at-least" | "above" => Self::AtLeast,
+            "at-most" => Self::AtMost,
+            _ => Self::Partial,
+        })
+    }
+
+    /// Returns the bound of the sum or the mean of two values.
+    pub fn combine(a: Option<Self>, b: Option<Self>) -> Option<Self> {
+        match (a, b) {
+            (Some(a), Some(b)) if a != b => Some(Self::Partial),
+            _ => a.or(b),
+        }
+    }
+
+    pub fn title_suffix(self) -> &'static str {
+        match self {
+            Self::AtLeast => " (lower bound)",
+            Self::AtMost => " (upper bound)",
+            Self::Partial => " (incomplete)",
+        }
+    }
+}
+
 /// The change against the baseline row.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Change {
     /// In the column's unit.
     pub absolute: f64,
-    /// 0.1 is 10% above the baseline. `None` unless both estimates are positive.
+    /// 0.1 is 10% above the baseline. `None` for error ratios, and unless both estimates are positive.
     pub relative: Option<f64>,
     /// The interval of `relative`, corrected for multiple comparisons.
     pub interval: Option<Interval>,
@@ -199,8 +237,6 @@ pub struct Slope {
     pub slope: f64,
     pub interval: Interval,
     pub intercept: f64,
-    /// `operator peak memory grows by 16 KiB per object (cache=true)`.
-    pub description: String,
 }
 
 /// What is needed to repeat the experiment. Without a journal, only the versions are known.

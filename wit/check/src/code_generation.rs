@@ -201,6 +201,12 @@ fn report_schema() -> anyhow::Result<Vec<u8>> {
         .into_root_schema_for::<kperf_report::Report>();
     schema.insert("$id".to_owned(), "urn:kperf-host:report:v1".into());
     schema.insert("title".to_owned(), "kperf-host report, version 1".into());
+    // The `json` exporter adds this key.
+    let mut schema = schema.to_value();
+    schema["properties"]["experiment"] = serde_json::json!({
+        "description": "The table of an experiment. Omitted in other reports.",
+        "type": "object",
+    });
     let mut text = serde_json::to_vec_pretty(&schema)?;
     text.push(b'\n');
     Ok(text)

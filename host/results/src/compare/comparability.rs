@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kperf_report::{Finding, Phase, Report, Severity};
+use run_result::experiment::Bound;
 
 use super::{
     component_rows,
@@ -79,10 +80,10 @@ pub(super) fn differences(before: &[&Report], after: &[&Report]) -> Vec<Finding>
                 .iter()
                 .filter(|observation| observation.measure == Measure::Memory)
             {
-                let value = if peak.is_lower_bound {
-                    "a lower bound"
-                } else {
-                    "a sampled peak"
+                let value = match peak.bound {
+                    Some(Bound::AtLeast) => "a lower bound",
+                    Some(_) => "inexact",
+                    None => "fully sampled",
                 };
                 record(&mut settings, peak.measure.title(&peak.name), side, value);
             }

@@ -4,14 +4,14 @@ use std::{fmt, time::SystemTime};
 
 use kperf_report::{Answer, Finding, Metric, Outcome, Report, Threshold, labels};
 use kperf_text::Amount;
-use run_result::{Breakdown, comparison::format_row_change};
+use run_result::{Breakdown, comparison::format_row_change, experiment::Bound};
 
 use super::{
     Comparison, Conclusion, Row, Verdict, breakdown,
     inconclusive::{UNRESOLVED_SUMMARY, has_unresolved_metrics},
 };
 use crate::{
-    lower_bound::{AT_LEAST, BOUND_LABEL},
+    lower_bound::{AT_LEAST, AT_MOST, BOUND_LABEL, PARTIAL},
     names::{code, metric},
     report_builder::{self, ExtraResults, RunMetadata},
 };
@@ -161,12 +161,7 @@ pub(super) fn report_from_rows(
 impl Row {
     /// The name and the measure, for display.
     pub fn title(&self) -> String {
-        let suffix = if self.is_lower_bound {
-            " (lower bound)"
-        } else {
-            ""
-        };
-        self.measure.title(&self.name) + suffix
+        self.measure.title(&self.name) + self.bound.map_or("", Bound::title_suffix)
     }
 
     pub fn is_regression(&self) -> bool {
@@ -223,10 +218,14 @@ impl Row {
             metric(metric::BEFORE, self.before, unit),
             metric(metric::AFTER, self.after, unit),
         ];
-        if self.is_lower_bound {
-            for metric in &mut metrics {
-                metric.labels.extend(labels([(BOUND_LABEL, AT_LEAST)]));
-            }
+        let bound = self.bound.map(|bound| match bound {
+            Bound::AtLeast => (BOUND_LABEL, AT_LEAST),
+            Bound::AtMost => (BOUND_LABEL, AT_MOST),
+            Bound::Partial => (BOUND_LABEL, PARTIAL),
+        });
+        let role = self.is_informational.then_some(("informational", "true"));
+        for metric in &mut metrics {
+            metric.labels.extend(labels(bound.into_iter().chain(role)));
         }
         // If the metric is missing after the change, omit the values that depend on it.
         metrics
@@ -261,7 +260,7 @@ impl fmt::Display for Verdict {
             Self::Increase => f.write_str("increase (informational)"),
             Self::MaskedBySendLag => f.write_str("inconclusive: send lag too high"),
             Self::TooFewRuns => f.write_str("inconclusive: too few valid runs"),
-            Self::MixedSampling => f.write_str("inconclusive: only some runs sampled the peak"),
+            Self::MixedSampling => f.write_str("inconclusive: only some runs sampled it fully"),
             Self::Improvement => f.write_str("improvement"),
             Self::Equivalent => f.write_str("equivalent"),
             Self::Inconclusive(None) => f.write_str("inconclusive: variance too high"),

@@ -9,6 +9,7 @@ mod formatting;
 use std::cmp::Reverse;
 
 use kperf_report::{Finding, Report};
+use run_result::experiment::Bound;
 
 use super::{
     Measure, MetricSamples, OVERALL_LATENCY_ALPHA, OVERALL_LATENCY_NAME, Row, Tolerance, Verdict,
@@ -186,7 +187,7 @@ fn collect_series(runs: &[&Report]) -> Vec<MetricSeries> {
                 scaled: observation.measure.scaled(observation.value),
                 min_std_dev: observation.min_std_dev,
                 lag_bias: observation.lag_bias,
-                is_lower_bound: observation.is_lower_bound,
+                bound: observation.bound,
             };
             let is_same_metric = |metric: &&mut MetricSeries| {
                 metric.measure == observation.measure && metric.name == observation.name
@@ -247,7 +248,7 @@ struct DataPoint {
     scaled: f64,
     min_std_dev: f64,
     lag_bias: f64,
-    is_lower_bound: bool,
+    bound: Option<Bound>,
 }
 
 /// The overall latency: the mean of the primary latency metrics of each run. Includes only metrics that occur in the
@@ -280,7 +281,7 @@ fn overall_latency(series: &[&MetricSeries]) -> Option<MetricSeries> {
         scaled: mean(index, |value| value.scaled),
         min_std_dev: 0.0,
         lag_bias: mean(index, |value| value.lag_bias),
-        is_lower_bound: false,
+        bound: None,
     });
     Some(MetricSeries {
         name: OVERALL_LATENCY_NAME.to_owned(),
@@ -324,7 +325,11 @@ impl MetricSeries {
                 measure: self.measure,
                 unit: self.unit.clone(),
                 is_primary: self.is_primary,
-                has_lower_bound: self.values.iter().any(|value| value.is_lower_bound),
+                bound: self
+                    .values
+                    .iter()
+                    .map(|value| value.bound)
+                    .fold(None, Bound::combine),
                 // One such run must not disable a long history. A finding reports a change of the sampling.
                 is_mixed: false,
                 before,

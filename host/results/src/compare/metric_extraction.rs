@@ -6,13 +6,14 @@ use kperf_formats::report_names::{FindingCode, MetricName};
 use kperf_report::{Finding, Histogram, Phase, Report, Series};
 use run_result::{
     expected_statuses,
+    experiment::Bound,
     rates::Rates,
     workflow::{self, Workflow},
 };
 
 use super::{Tolerance, component_rows, own_traffic::OwnTraffic};
 use crate::{
-    lower_bound::is_lower_bound,
+    lower_bound::bound_of,
     names::{code, metric},
     terminal_summary::number_format::labels as format_labels,
     user_results::is_user_result,
@@ -30,8 +31,7 @@ pub(crate) struct Observation {
     pub(crate) lag_bias: f64,
     /// True for the primary metrics of a run, false for breakdowns and other secondary metrics.
     pub(crate) is_primary: bool,
-    /// True for a peak with too few samples.
-    pub(super) is_lower_bound: bool,
+    pub(super) bound: Option<Bound>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -274,7 +274,7 @@ pub(crate) fn observations(report: &Report) -> Vec<Observation> {
         if let Some(observation) = collector.add(&name, measure, metric.value, false) {
             // Tables print the unit without escaping it.
             observation.unit = metric.unit.replace(|c: char| !c.is_alphanumeric(), "-");
-            observation.is_lower_bound = is_lower_bound(metric, report);
+            observation.bound = bound_of(metric, report);
         }
     }
     collector.0
@@ -332,7 +332,7 @@ impl Collector {
             min_std_dev: 0.0,
             lag_bias: 0.0,
             is_primary,
-            is_lower_bound: false,
+            bound: None,
         });
         self.0.last_mut()
     }
@@ -439,7 +439,7 @@ impl Collector {
             };
             let name = format!("controller: {name}");
             if let Some(observation) = self.add(&name, measure, metric.value, false) {
-                observation.is_lower_bound = is_lower_bound(metric, report);
+                observation.bound = bound_of(metric, report);
             }
         }
         let count = |name| {
@@ -468,7 +468,7 @@ impl Collector {
         let memory = peaks.clone().map(|metric| metric.value).sum();
         if let Some(observation) = self.add("server: all instances", Measure::Memory, memory, false)
         {
-            observation.is_lower_bound = peaks.any(|peak| is_lower_bound(peak, report));
+            observation.bound = peaks.find_map(|peak| bound_of(peak, report));
         }
         for (prefix, name) in [
             ("", metric::SERVER_LATENCY),

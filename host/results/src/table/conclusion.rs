@@ -83,13 +83,9 @@ fn describe_size(table: &Table, column: usize, changes: &[(&Row, Change)]) -> St
         ends.dedup();
         Some(ends.join(" to "))
     };
-    let has_bound = |row: &Row| row.cells[column].bound.is_some();
-    let is_bound = changes.iter().any(|(row, _)| {
-        has_bound(row)
-            || row
-                .baseline_row
-                .is_some_and(|index| has_bound(&table.rows[index]))
-    });
+    let is_bound = changes
+        .iter()
+        .any(|(row, _)| table.compares_bound(row, column));
     let suffix = if is_bound { " or more" } else { "" };
     let digits = |size: f64| format!("{size:.*}", usize::from(size < 9.95));
     let ratio =

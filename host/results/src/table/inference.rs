@@ -105,10 +105,7 @@ impl ColumnTest {
             group.min_std_dev = group.min_std_dev.max(sample.min_std_dev);
             group.bias[usize::from(self.measure.sign() < 0.0)] += sample.lag_bias / count;
             cell.reason = cell.reason.or_else(|| sample.measured.caveat.clone());
-            cell.bound = match (cell.bound, sample.measured.bound) {
-                (Some(a), Some(b)) if a != b => Some(Bound::Partial),
-                (a, b) => a.or(b),
-            };
+            cell.bound = Bound::combine(cell.bound, sample.measured.bound);
         }
         match cell.bound {
             Some(Bound::AtMost) => group.bias[0] = f64::INFINITY,

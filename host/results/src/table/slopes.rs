@@ -79,7 +79,6 @@ fn fit(table: &Table, column: usize, index: usize, rows: &[usize]) -> Option<Slo
         slope,
         interval: interval([slope - margin, slope + margin])?,
         intercept,
-        description: String::new(),
     })
 }
 

@@ -4,10 +4,7 @@ use kperf_report::Report;
 use run_result::experiment::Bound;
 
 use super::{Failures, Limit, Measurement, ParseError, Statistic, ThresholdSpec, parse};
-use crate::{
-    compare::Measure,
-    lower_bound::{AT_LEAST, BOUND_LABEL, is_lower_bound},
-};
+use crate::{compare::Measure, lower_bound::bound_of};
 
 /// A latency is only a lower bound if the work without a latency could raise it by more than this factor.
 const MISSING_SAMPLES_MARGIN: f64 = 1.05;
@@ -73,14 +70,10 @@ impl ThresholdSpec {
         if self.measure(&unit) == Measure::Size && unit == "count" {
             "bytes".clone_into(&mut unit);
         }
-        let bound = metrics
-            .clone()
-            .find_map(|metric| match metric.label(BOUND_LABEL) {
-                Some("at-most") => (metric.value == value).then_some(Bound::AtMost),
-                Some(AT_LEAST | "above") => Some(Bound::AtLeast),
-                Some(_) => Some(Bound::Partial),
-                None => is_lower_bound(metric, report).then_some(Bound::AtLeast),
-            });
+        let bound = metrics.clone().find_map(|metric| {
+            bound_of(metric, report)
+                .filter(|bound| *bound != Bound::AtMost || metric.value == value)
+        });
         let mut threshold = self.clone();
         threshold.limit = value * MISSING_SAMPLES_MARGIN;
         let missing = threshold.missing_samples_reason(report, Failures::CountAsSlow);

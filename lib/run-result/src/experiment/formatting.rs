@@ -27,7 +27,7 @@ pub struct FormattedCell<'a> {
     pub cell: &'a Cell,
     /// `12.3 ms`, `≥ 5.00 s`, or the reason why there is no estimate, such as `invalid`.
     pub estimate: String,
-    /// `±3%`, or `±0.3 pp` for a ratio.
+    /// `±3%`, `+160/-62%`, or `±0.3 pp` for a ratio.
     pub interval: String,
     /// The markers of footnotes: `[1,2]`.
     pub markers: String,
@@ -45,13 +45,16 @@ impl<'a> FormattedTable<'a> {
         };
         let mut columns: Vec<Vec<_>> = table.columns.iter().map(|_| Vec::new()).collect();
         for row in &table.rows {
-            for ((cell, column), cells) in row.cells.iter().zip(&table.columns).zip(&mut columns) {
+            for (index, (cell, column)) in row.cells.iter().zip(&table.columns).enumerate() {
                 let problems = row.problems().into_iter().chain(cell.reason.clone());
                 let numbers: Vec<String> = problems.map(&mut number_footnote).collect();
                 let markers = (!numbers.is_empty()).then(|| format!("[{}]", numbers.join(",")));
                 let unit = &column.unit;
-                let change = cell.change.map(|change| change_text(change, unit, format));
-                cells.push(FormattedCell {
+                let is_bound = table.compares_bound(row, index);
+                let change = cell
+                    .change
+                    .map(|change| change_text(change, is_bound, unit, format));
+                columns[index].push(FormattedCell {
                     row,
                     cell,
                     estimate: estimate_text(row, cell, unit, format),
@@ -92,7 +95,13 @@ fn estimate_text(row: &Row, cell: &Cell, unit: &str, format: FormatValue) -> Str
         None => "",
     };
     match (cell.estimate, row.runs.first()) {
-        (Some(estimate), _) => format!("{sign}{}", format(estimate, unit)),
+        (Some(estimate), _) => {
+            // Decimal places end at the third significant digit.
+            let rounded = format!("{estimate:.2e}").parse().ok();
+            let rounded =
+                rounded.filter(|_| estimate.abs() < 1000.0 && !matches!(unit, "ratio" | "percent"));
+            format!("{sign}{}", format(rounded.unwrap_or(estimate), unit))
+        }
         (None, Some(run)) if row.valid_runs() == 0 => run.status.label().to_owned(),
         (None, _) => "no data".to_owned(),
     }
@@ -100,12 +109,17 @@ fn estimate_text(row: &Row, cell: &Cell, unit: &str, format: FormatValue) -> Str
 
 fn interval_text(cell: &Cell, unit: &str) -> Option<String> {
     let (estimate, interval) = (cell.estimate?, cell.interval?);
-    // The interval of a geometric mean is asymmetric. Like benchstat, show its wider side.
+    // The interval of a geometric mean is asymmetric. Like benchstat, show its wider side, unless the sides differ much.
     let margin = (interval.high - estimate).max(estimate - interval.low);
     let (size, suffix) = match unit {
         _ if margin == 0.0 && estimate == 0.0 => return None,
         "ratio" => (100.0 * margin, " pp"),
         "percent" => (margin, " pp"),
+        _ if interval.low > 0.0 && (1.5..11.0).contains(&(interval.high / estimate)) => {
+            let [high, low] =
+                [interval.high, interval.low].map(|end| 100.0 * (end / estimate - 1.0));
+            return Some(format!("{high:+.0}/{low:.0}%"));
+        }
         _ => (100.0 * margin / estimate.abs(), "%"),
     };
     Some(match size {
@@ -115,13 +129,19 @@ fn interval_text(cell: &Cell, unit: &str) -> Option<String> {
     })
 }
 
-fn change_text(change: Change, unit: &str, format: FormatValue) -> String {
+fn change_text(change: Change, is_bound: bool, unit: &str, format: FormatValue) -> String {
     let size = match change.relative {
         Some(relative) => format_change(relative),
         None if change.absolute == 0.0 && !change.verdict.is_significant() => return String::new(),
         None if unit == "ratio" => format_row_change(change.absolute, ERROR_RATIO),
         None if change.absolute > 0.0 => format!("+{}", format(change.absolute, unit)),
         None => format(change.absolute, unit),
+    };
+    // A change is significant only if the true values are at least as far apart as their bounds.
+    let size = match is_bound {
+        true if change.verdict.is_significant() => size + " or more",
+        true => format!("~ {size}"),
+        false => size,
     };
     match change.verdict {
         _ if change.exceeds_tolerance => size + " FAIL",
@@ -172,14 +192,9 @@ impl Table {
         self.rows.iter().flat_map(|row| &row.cells)
     }
 
-    /// Returns the conclusions and slopes that the message of the result does not contain. Slopes through more
-    /// points come first.
+    /// Returns the conclusions that the message of the result does not contain.
     pub fn further_conclusions(&self, report: &Report) -> Vec<&str> {
-        let mut slopes = Vec::from_iter(&self.slopes);
-        slopes.sort_by_key(|slope| std::cmp::Reverse(slope.rows.len()));
-        let slopes = slopes.into_iter().map(|slope| &slope.description);
-        let slopes = slopes.filter(|slope| !self.conclusions.contains(slope));
-        let all = self.conclusions.iter().chain(slopes).map(String::as_str);
+        let all = self.conclusions.iter().map(String::as_str);
         all.filter(|text| !report.answer.message.contains(text))
             .collect()
     }
@@ -197,6 +212,12 @@ impl Table {
         let has_failure = changes().any(|change| change.exceeds_tolerance);
         let Baseline { factor, level } = self.baseline.clone().unwrap_or_default();
         let baseline = format!("The baseline is `{factor}={level}`.");
+        let has_test = changes().any(|change| change.verdict != Verdict::NotTested);
+        let tolerances = Vec::from_iter(self.columns.iter().filter_map(|column| {
+            let percent = (100.0 * column.tolerance?) as f32;
+            Some(format!("{percent}% for {}", column.title))
+        }));
+        let gate = format!("The tolerance is {}.", tolerances.join(", "));
         let sentences = [
             (has_interval, "Values have 95% confidence intervals."),
             (has_single_run, "A single run has no confidence interval."),
@@ -204,8 +225,10 @@ impl Table {
             (has_bound(Bound::AtMost), "≤ marks an upper bound."),
             (has_bound(Bound::Partial), "~ marks an incomplete value."),
             (changes().next().is_some(), &baseline),
+            (has_test, "Tests are corrected for multiple comparisons."),
             (has(Verdict::NotSignificant), "n.s. means not significant."),
             (has(Verdict::NotTested), "? means significance not tested."),
+            (!tolerances.is_empty(), &gate),
             (has_failure, "A regression beyond the tolerance is a FAIL."),
         ];
         let mut legend = "n counts valid runs.".to_owned();

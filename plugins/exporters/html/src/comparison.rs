@@ -18,11 +18,11 @@ const INCREASE: Verdict = ("increase (informational)", Status::Warning);
 const IMPROVEMENT: Verdict = ("improvement", Status::Pass);
 const EQUIVALENT: Verdict = ("equivalent", Status::Neutral);
 const INCONCLUSIVE: Verdict = ("inconclusive", Status::Warning);
-/// Maximum number of rows in the plot, counted from the first regression.
+/// Maximum number of rows in the plot.
 const MAX_PLOTTED: usize = 30;
 
 pub(crate) struct Comparison<'a> {
-    /// In the order of the report, which starts with the main metrics.
+    /// Regressions come first.
     changes: Vec<(Verdict, Change<'a>)>,
 }
 
@@ -54,13 +54,14 @@ impl<'a> Comparison<'a> {
     }
 
     pub(crate) fn tiles(&self, runs: &[Report]) -> Vec<Tile> {
-        let total = format!("of {}", kperf_text::count(self.changes.len(), "metric"));
+        let changes = self.changes.iter();
+        let deciding = Vec::from_iter(changes.filter(|(_, change)| !change.is_informational));
+        let total = format!("of {}", kperf_text::count(deciding.len(), "metric"));
         let tile = |label: &str, status: Status| {
-            let changes = self
-                .changes
+            let count = deciding
                 .iter()
-                .filter(|(verdict, _)| *verdict != INCREASE);
-            let count = changes.filter(|(verdict, _)| verdict.1 == status).count();
+                .filter(|(verdict, _)| verdict.1 == status)
+                .count();
             let status = if count > 0 { status } else { Status::Neutral };
             Tile::new(label, format_count(count as u64), &*total).with_status(status)
         };
@@ -83,13 +84,10 @@ impl<'a> Comparison<'a> {
             "Bars are confidence intervals, corrected for multiple comparisons. A change is not \
                         significant if its bar crosses 0%. Equivalent metrics show the uncorrected 95% interval."
                 .to_owned();
-        let mut statuses = self.changes.iter().map(|((_, status), _)| *status);
-        let first_regression = statuses.position(|status| status == Status::Fail);
-        let plotted = first_regression.unwrap_or(0) + MAX_PLOTTED;
-        if self.changes.len() > plotted {
+        if self.changes.len() > MAX_PLOTTED {
             note.push_str(" The table has the remaining metrics.");
         }
-        let changes = self.changes.iter().take(plotted);
+        let changes = self.changes.iter().take(MAX_PLOTTED);
         (!self.changes.is_empty()).then(|| IntervalPlot {
             title: "Change from before to after".to_owned(),
             unit: "ratio".to_owned(),

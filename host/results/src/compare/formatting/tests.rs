@@ -16,7 +16,7 @@ fn infinite_confidence_bound_is_clamped_for_json() {
         verdict: Verdict::MaskedBySendLag,
         may_hide_regression: true,
         is_informational: false,
-        is_lower_bound: false,
+        bound: None,
     };
     let high = |row: &Row| {
         row.metrics()

@@ -17,7 +17,7 @@ fn sparkline_marks_change_points_and_downsamples() {
         verdict: Verdict::Regression,
         may_hide_regression: false,
         is_informational: false,
-        is_lower_bound: false,
+        bound: None,
     };
     let render = |values: &[f64], run: usize| {
         sparkline(&Trend {
