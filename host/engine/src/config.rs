@@ -33,6 +33,21 @@ pub struct TlsConfig {
     pub is_verified: bool,
 }
 
+/// ring's algorithms. Like client-go, prefers AES-128 to AES-256, which needs more CPU time for each byte.
+#[must_use]
+pub fn crypto_provider() -> rustls::crypto::CryptoProvider {
+    use rustls::CipherSuite;
+    const PREFERRED: [CipherSuite; 3] = [
+        CipherSuite::TLS13_AES_128_GCM_SHA256,
+        CipherSuite::TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256,
+        CipherSuite::TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,
+    ];
+    let mut provider = rustls::crypto::ring::default_provider();
+    let suites = &mut provider.cipher_suites;
+    suites.sort_by_key(|suite| !PREFERRED.contains(&suite.suite()));
+    provider
+}
+
 /// A proxy for connections to the server. The proxy resolves the server's name.
 #[derive(Clone, Debug)]
 pub struct Proxy {

@@ -209,5 +209,5 @@ fn read_pem(data: Option<&str>, file: Option<&str>) -> Result<Option<Vec<u8>>, S
 /// anywhere in the build would make the first connection panic.
 pub(crate) fn install_ring_provider() {
     // This fails if a provider is already installed, which is fine.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    let _ = kperf_engine::config::crypto_provider().install_default();
 }
