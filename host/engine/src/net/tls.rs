@@ -20,11 +20,11 @@ const OVERHEAD_BYTES: usize = 128;
 pub(crate) struct TlsSession {
     connection: UnbufferedClientConnection,
     /// Received bytes that rustls needs again, such as the start of an incomplete record.
-    pub(super) pending: Vec<u8>,
+    pub(crate) pending: Vec<u8>,
     /// Records that have not been written to the socket yet.
-    pub(super) output: Vec<u8>,
+    pub(crate) output: Vec<u8>,
     /// True once the server has sent `close_notify`.
-    pub(super) is_closed: bool,
+    pub(crate) is_closed: bool,
     /// After an error, rustls must not receive more bytes.
     failure: Option<rustls::Error>,
 }

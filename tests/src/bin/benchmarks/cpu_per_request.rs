@@ -1,4 +1,4 @@
-//! CPU time, instructions and system calls per request, compared with h2load, oha and a minimal hyper client.
+//! CPU time, instructions and system calls per request, compared with h2load, oha and the engine's reference clients.
 
 use std::path::Path;
 
@@ -50,7 +50,7 @@ impl Case {
 
 pub(crate) fn cost(
     builds: &[(&str, &Path)],
-    hyper: Option<&Path>,
+    reference_clients: &[(&str, &Path)],
     counters: &[EventCounter],
     server: &Server,
     requests: u64,
@@ -77,12 +77,12 @@ pub(crate) fn cost(
             oha.extend(to_strings(&["--http2", "--insecure", "--no-tui"]));
             clients.push(("oha", oha));
         }
-        if let Some(hyper) = hyper {
+        for &(name, program) in reference_clients {
             let [program, ca_file] =
-                [hyper, &server.certificate_path()].map(|path| path.display().to_string());
+                [program, &server.certificate_path()].map(|path| path.display().to_string());
             // The plugin `quorum_get` sends the same query.
             let url = format!("{url}?timeout=1m0s");
-            clients.push(("hyper", to_strings(&[&program, &url, &ca_file, &n, &c, &m])));
+            clients.push((name, to_strings(&[&program, &url, &ca_file, &n, &c, &m])));
         }
         for (name, kperf) in builds {
             clients.push((name, case.command(kperf, server)));

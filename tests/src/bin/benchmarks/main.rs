@@ -82,6 +82,9 @@ enum Benchmark {
         /// Also measure this build of the hyper client. host/engine/examples/hyper_client.rs has the build command.
         #[arg(long, value_name = "PROGRAM")]
         hyper: Option<PathBuf>,
+        /// Also measure this build of host/engine/examples/minimal_client.rs, which makes only the system and TLS calls.
+        #[arg(long, value_name = "PROGRAM")]
+        minimal: Option<PathBuf>,
     },
     /// Throughput and CPU time of a closed loop, with and without coalescing (`--pile-up`).
     Throughput {
@@ -231,6 +234,7 @@ fn main() -> anyhow::Result<()> {
             rounds,
             no_counts,
             hyper,
+            minimal,
         } => {
             let server = Server::start()?;
             if only != Some(CostCases::Entries) {
@@ -239,9 +243,13 @@ fn main() -> anyhow::Result<()> {
                 } else {
                     EventCounter::available()
                 };
+                let reference_clients: Vec<_> = [("hyper", &hyper), ("minimal client", &minimal)]
+                    .into_iter()
+                    .filter_map(|(name, program)| Some((name, program.as_deref()?)))
+                    .collect();
                 cpu_per_request::cost(
                     &builds,
-                    hyper.as_deref(),
+                    &reference_clients,
                     &counters,
                     &server,
                     requests,
