@@ -9,29 +9,29 @@ use std::{
 
 /// `TCP_LISTEN` in the `st` column of `/proc/net/tcp`.
 const LISTEN_STATE: &str = "0A";
+/// The length of a row of `/proc/net/tcp`.
+const ROW_BYTES: usize = 150;
 
 /// Returns whether the process accepts the connections to `address` in this process's network namespace.
 pub(super) fn listens_on(pid: u32, address: SocketAddr) -> bool {
-    let sockets: Vec<PathBuf> = ["/proc/self/net/tcp", "/proc/self/net/tcp6"]
+    let open_files: Vec<PathBuf> = fs::read_dir(format!("/proc/{pid}/fd"))
+        .into_iter()
+        .flatten()
+        .filter_map(|file| fs::read_link(file.ok()?.path()).ok())
+        .collect();
+    ["/proc/self/net/tcp", "/proc/self/net/tcp6"]
         .into_iter()
         .filter_map(|table| File::open(table).ok())
         .flat_map(|table| {
-            // Listeners come first, and the connections that follow them may be numerous.
-            let rows = BufReader::new(table).lines().skip(1);
+            // Listeners come first. Reading beyond them makes the kernel scan its whole table of connections.
+            let rows = BufReader::with_capacity(ROW_BYTES, table).lines().skip(1);
             rows.map_while(|row| parse_listener(&row.ok()?))
         })
         .filter(|(bound, _)| {
             bound.port() == address.port()
                 && (bound.ip().is_unspecified() || bound.ip() == address.ip())
         })
-        .map(|(_, inode)| format!("socket:[{inode}]").into())
-        .collect();
-    let files = fs::read_dir(format!("/proc/{pid}/fd"));
-    files
-        .into_iter()
-        .flatten()
-        .filter_map(|file| fs::read_link(file.ok()?.path()).ok())
-        .any(|link| sockets.contains(&link))
+        .any(|(_, inode)| open_files.contains(&format!("socket:[{inode}]").into()))
 }
 
 /// Returns the address and the inode in a row of `/proc/net/tcp` or `tcp6`, if the socket is listening.
