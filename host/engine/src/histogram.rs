@@ -81,6 +81,9 @@ impl TimeHistogram {
     }
 
     pub fn add(&mut self, other: &Self) {
+        if self.is_empty() {
+            return self.clone_from(other);
+        }
         if other.counts.len() < self.counts.len() / 16 {
             other.counts.iter().for_each(|entry| self.insert(*entry));
             return;

@@ -4,6 +4,8 @@ use super::{BUCKET_COUNT, Bucket, TimeHistogram};
 
 /// From this number of samples, per-bucket counts take less memory than individual samples (two bytes each).
 const MAX_SAMPLES: usize = 1 << 16;
+/// With more samples, counting them in all buckets is faster than sorting them.
+const MAX_SORTED_SAMPLES: usize = 1 << 12;
 
 /// The samples of one interval. The memory is reused for the next interval, so recording allocates only when an
 /// interval has more samples than any earlier interval.
@@ -36,6 +38,9 @@ impl SampleBuffer {
 
     /// Moves all samples into `histogram`.
     pub fn drain_into(&mut self, histogram: &mut TimeHistogram) {
+        if self.samples.len() > MAX_SORTED_SAMPLES {
+            self.compact();
+        }
         histogram.add_buckets(&mut self.samples);
         self.samples.clear();
         if !self.bucket_counts.is_empty() {

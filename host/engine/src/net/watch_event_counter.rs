@@ -7,6 +7,8 @@
 //! The start of an event contains its type, so only bookmarks and errors are buffered (up to a limit) and searched. An
 //! object that merely mentions the bookmark's annotation is therefore not mistaken for the bookmark.
 
+use std::sync::LazyLock;
+
 use memchr::{memchr, memmem};
 
 use super::cbor_lookup;
@@ -244,19 +246,18 @@ impl WatchScanner {
 
     fn event_type(&self) -> EventType {
         let start = self.head.get(..HEAD_BYTES).unwrap_or(&self.head);
-        let has = |needle: &[u8]| memmem::find(start, needle).is_some();
         match self.framing {
             // kube-apiserver writes the type first, but the members of a JSON object may come in any order.
-            Framing::Lines if !start.trim_ascii_start().starts_with(br#"{"type""#) => {
-                EventType::Undetermined
-            }
-            // Servers write compact JSON. Test data written by hand may have a space after the colon.
-            Framing::Lines if has(br#""type":"BOOKMARK""#) || has(br#""type": "BOOKMARK""#) => {
-                EventType::Bookmark
-            }
-            Framing::Lines if has(br#""type":"ERROR""#) || has(br#""type": "ERROR""#) => {
-                EventType::Error
-            }
+            Framing::Lines => match start
+                .trim_ascii_start()
+                .strip_prefix(br#"{"type":"#)
+                .map(<[u8]>::trim_ascii_start)
+            {
+                None => EventType::Undetermined,
+                Some(value) if value.starts_with(br#""BOOKMARK""#) => EventType::Bookmark,
+                Some(value) if value.starts_with(br#""ERROR""#) => EventType::Error,
+                Some(_) => EventType::Other,
+            },
             // Field 1 of the protobuf message: a string with its length.
             Framing::Frames { .. } if start.starts_with(b"\x0a\x08BOOKMARK") => EventType::Bookmark,
             Framing::Frames { .. } if start.starts_with(b"\x0a\x05ERROR") => EventType::Error,
@@ -315,7 +316,8 @@ fn json_event_type(event: &[u8]) -> EventType {
 /// The resource version of the object in an event. Servers write compact JSON.
 fn json_version(event: &[u8]) -> Option<u64> {
     const KEY: &[u8] = br#""resourceVersion":""#;
-    let start = memmem::find(event, KEY)? + KEY.len();
+    static FINDER: LazyLock<memmem::Finder<'_>> = LazyLock::new(|| memmem::Finder::new(KEY));
+    let start = FINDER.find(event)? + KEY.len();
     let rest = event.get(start..)?;
     parse_u64(rest.get(..memchr(b'"', rest)?)?)
 }

@@ -392,6 +392,8 @@ impl<'a> FieldReader<'a> {
         Ok(fields)
     }
 
+    // Inlining avoids building and copying the fields that a caller ignores.
+    #[inline(always)]
     fn next(&mut self) -> Result<Option<Field<'a>>, MalformedBlock> {
         let Some(&first) = self.rest.first() else {
             return Ok(None);

@@ -301,8 +301,10 @@ impl<R: ResponseHandler> StateMachine<R> {
                 is_queued: false,
             },
         );
-        self.enqueue(id);
-        self.send_queued();
+        if flags & flag::END_STREAM == 0 {
+            self.enqueue(id);
+            self.send_queued();
+        }
         id
     }
 

@@ -86,17 +86,13 @@ impl Phase {
 
     /// Ends the watches that are held for the whole phase, once there is nothing else to wait for.
     pub(super) fn end_remaining_watches(&mut self) {
-        let now = Instant::now();
-        if self.lifecycle.has_ended_watches
-            || !self.is_closed()
-            || self.clients.in_flight() > 0
-            || self.lifecycle.drain.holds_watches(now)
-        {
+        if self.lifecycle.has_ended_watches || !self.is_closed() || self.clients.in_flight() > 0 {
             return;
         }
+        let now = Instant::now();
         let is_waiting =
             |client: &Client| !matches!(client.state, ClientState::Idle | ClientState::Holding(_));
-        if self.clients.iter().any(is_waiting) {
+        if self.lifecycle.drain.holds_watches(now) || self.clients.iter().any(is_waiting) {
             return;
         }
         self.lifecycle.has_ended_watches = true;
