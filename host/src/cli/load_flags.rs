@@ -166,9 +166,9 @@ pub struct EngineArgs {
     /// Maximum time to coalesce responses before reading them, 0 = off.
     ///
     /// Requires kernel timestamps. The wait is at most an eighth of the latency of fast responses, and never delays a
-    /// scheduled send. In a closed loop, or while all clients are busy, the wait is shortened or suspended so that it
-    /// costs less than 3% of the throughput. Unless this is 0, the only outstanding response on a connection may be
-    /// read up to 5 ms after it arrives; its latency is still taken from the kernel timestamp.
+    /// scheduled send. The run measures the effect of the wait, and suspends it if it saves no CPU time or costs more than
+    /// 3% of the throughput. Unless this is 0, the only outstanding response on a connection may be read up to 5 ms after
+    /// it arrives; its latency is still taken from the kernel timestamp. So may watch events that are only counted.
     #[arg(long, value_name = "TIME", default_value = "200us", value_parser = parse_duration, hide_short_help = true)]
     pub pile_up: Duration,
     /// Timestamp responses when they are read instead of when the kernel receives them. Always the case on macOS.

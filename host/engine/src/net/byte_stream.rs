@@ -25,12 +25,19 @@ const MAX_PENDING_BYTES: usize = 128 << 10;
 
 thread_local! {
     static BUFFER: RefCell<Box<[u8]>> = RefCell::new(vec![0; MAX_PENDING_BYTES + MAX_READ_BYTES].into());
-    static LARGEST_READ: Cell<usize> = const { Cell::new(0) };
+    static READS: Cell<Reads> = Cell::default();
 }
 
-/// Returns the size of this thread's largest socket read since the last call.
-pub(crate) fn take_largest_read() -> usize {
-    LARGEST_READ.take()
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Reads {
+    pub(crate) total_bytes: u64,
+    /// The size of the largest read.
+    pub(crate) largest: usize,
+}
+
+/// Returns this thread's socket reads since the last call.
+pub(crate) fn take_reads() -> Reads {
+    READS.take()
 }
 
 pub(crate) struct ByteStream {
@@ -98,7 +105,11 @@ impl ByteStream {
             let count = ready!(self.socket.poll_receive(cx, spare))?;
             // After a read that fills the buffer, the socket may hold any amount of further data.
             let available = if count == limit { usize::MAX } else { count };
-            LARGEST_READ.set(LARGEST_READ.get().max(available));
+            let reads = READS.get();
+            READS.set(Reads {
+                total_bytes: reads.total_bytes + count as u64,
+                largest: reads.largest.max(available),
+            });
             front.copy_from_slice(pending);
             let (filled, _) = buffer.split_at_mut(pending.len() + count);
             match &mut self.tls {

@@ -132,7 +132,6 @@ fn serve(shard: u32, commands: mpsc::UnboundedReceiver<Command>) {
     let runtime = runtime::Builder::new_current_thread()
         .enable_all()
         .on_thread_park(read_coalescing::before_park)
-        .on_thread_unpark(read_coalescing::after_unpark)
         .build_local(LocalOptions::default());
     match runtime {
         Ok(runtime) => runtime.block_on(command_loop(commands)),

@@ -158,7 +158,7 @@ impl Phase {
         let drain = DrainPeriod::new(config.drain, phase_config, start);
         Self {
             clock: PhaseClock::new(start),
-            settings: PhaseSettings::new(phase_config, config, workload.templates.has_workflows()),
+            settings: PhaseSettings::new(phase_config, config, &workload.templates),
             rate_limiter: workload.rate_limiter,
             feed: workload.feed,
             templates: workload.templates,
@@ -303,11 +303,10 @@ impl Phase {
         {
             series.watches_ended += 1;
         }
-        let now = Instant::now();
         if completion.is_unprocessed() && request.resends < MAX_RESENDS {
             request.resends += 1;
             self.recorder.counters.resent += 1;
-            return self.send(client_id, now);
+            return self.send(client_id, Instant::now());
         }
         let path = request
             .fetched
@@ -325,7 +324,7 @@ impl Phase {
                 series.record_bytes(&completion, true);
                 series.extra_pages += 1;
             }
-            return self.send(client_id, now);
+            return self.send(client_id, Instant::now());
         }
         // Do not retry if Retry-After is longer than the request's deadline.
         let expect = request.template.expect.as_ref();
@@ -340,7 +339,7 @@ impl Phase {
         };
         let since = completion.ended_at;
         self.transition(client_id, ClientState::AwaitingRetry { since, completion });
-        self.set_timer(client_id, now.checked_add(delay));
+        self.set_timer(client_id, Instant::now().checked_add(delay));
     }
 
     /// Records the result of a request, then sends the next one.
@@ -413,6 +412,9 @@ impl Phase {
             in_flight: self.clients.in_flight(),
             connections_in_use: self.clients.connections_in_use(),
             can_delay_reads: self.can_delay_reads(ReadDelay::Short),
+            only_counts_events: self.clients.holds_only_watches()
+                && self.settings.allows_delayed_events
+                && !self.feed.wants_outcomes(),
         });
         previous
     }

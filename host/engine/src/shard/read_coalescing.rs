@@ -9,10 +9,10 @@
 //! latency of fast responses. A response that is alone on its connection has an exact timestamp, so [`slow_responses`]
 //! may sleep longer.
 //!
-//! In a closed loop, a late read also delays the next request. [`throughput_limit`] bounds that effect.
+//! The sleep is a wake-up of its own, and in a closed loop it delays the next request. [`trials`] measures whether it pays off.
 
 mod slow_responses;
-mod throughput_limit;
+mod trials;
 
 use std::{
     cell::RefCell,
@@ -20,8 +20,12 @@ use std::{
     time::{Duration, Instant},
 };
 
-use self::{slow_responses::AdaptivePause, throughput_limit::ThroughputLimit};
-use crate::net::byte_stream::take_largest_read;
+use self::{
+    slow_responses::AdaptivePause,
+    trials::{Clocks, Trials},
+};
+use super::thread_cpu_time::cpu_time;
+use crate::net::byte_stream::take_reads;
 
 /// Minimum average number of in-flight streams per connection for coalescing.
 const MIN_STREAMS_PER_CONNECTION: u32 = 4;
@@ -41,6 +45,8 @@ pub(crate) struct Traffic {
     pub(crate) connections_in_use: u32,
     /// True if each request is alone on its connection, and needs no action before its response is complete.
     pub(crate) can_delay_reads: bool,
+    /// True if all requests are held watches, whose events need no timestamps.
+    pub(crate) only_counts_events: bool,
 }
 
 /// The input of [`before_park`], which the phase keeps up to date.
@@ -54,70 +60,95 @@ struct Coalescer {
     next_arrival: Option<Instant>,
     /// False if the next request may be waiting for a response, as in a closed loop.
     awaits_arrival: bool,
-    /// When the thread last stopped waiting for events.
-    woke_at: Option<Instant>,
+    phase_start: Instant,
     slow_responses: AdaptivePause,
-    throughput_limit: ThroughputLimit,
+    trials: Trials,
 }
 
 thread_local! {
     // Thread-local, because the runtime calls `before_park` on the shard's thread without arguments.
-    static COALESCER: RefCell<Coalescer> = const { RefCell::new(Coalescer::new(Duration::ZERO, 1)) };
+    static COALESCER: RefCell<Coalescer> = RefCell::new(Coalescer::new(Duration::ZERO, 1));
 }
 
 impl Coalescer {
-    const fn new(window: Duration, connections: u32) -> Self {
+    fn new(window: Duration, connections: u32) -> Self {
         Self {
-            traffic: Traffic {
-                in_flight: 0,
-                connections_in_use: 0,
-                can_delay_reads: false,
-            },
+            traffic: Traffic::default(),
             connections,
             fast_latency_ns: 0,
             window,
             next_arrival: None,
             awaits_arrival: false,
-            woke_at: None,
+            phase_start: Instant::now(),
             slow_responses: AdaptivePause::new(),
-            throughput_limit: ThroughputLimit::new(),
+            trials: Trials::default(),
         }
     }
 
     fn on_response(&mut self, service_ns: u64) {
         self.fast_latency_ns = update_fast_latency(self.fast_latency_ns, service_ns);
         self.slow_responses.on_response();
-        self.throughput_limit.on_response(service_ns);
+        self.trials.on_response();
     }
 
-    fn pause(&mut self, now: Instant) -> Option<Duration> {
+    fn pause(&mut self) -> Option<Duration> {
         if self.window.is_zero() {
             return None;
         }
-        let fast_latency = Duration::from_nanos(self.fast_latency_ns);
+        let reads = take_reads();
+        self.trials.on_read(reads.total_bytes);
         let until_arrival =
-            (self.next_arrival).map(|arrival| arrival.saturating_duration_since(now));
-        let limit = if self.traffic.can_delay_reads {
+            (self.next_arrival).map(|arrival| arrival.saturating_duration_since(Instant::now()));
+        let pause = self.allowed_pause(reads.largest, until_arrival)?;
+        // A sleep until the next arrival adds no wake-up, so it needs no trial.
+        if self.awaits_arrival && until_arrival == Some(pause) {
+            return Some(pause);
+        }
+        let read_clocks = || Clocks {
+            wall: self.phase_start.elapsed(),
+            cpu: cpu_time(),
+        };
+        let (in_flight, is_closed_loop) = (self.traffic.in_flight.into(), !self.awaits_arrival);
+        if self
+            .trials
+            .should_pause(in_flight, is_closed_loop, read_clocks)
+        {
+            return Some(pause);
+        }
+        self.slow_responses.cancel();
+        None
+    }
+
+    /// The longest pause that keeps the measurements accurate.
+    fn allowed_pause(
+        &mut self,
+        largest_read: usize,
+        until_arrival: Option<Duration>,
+    ) -> Option<Duration> {
+        let traffic = self.traffic;
+        let fast_latency = Duration::from_nanos(self.fast_latency_ns);
+        let slow_latency = if traffic.only_counts_events {
+            Duration::MAX
+        } else if self.fast_latency_ns > 0 {
+            fast_latency
+        } else {
+            // The first responses are still arriving.
+            self.phase_start.elapsed()
+        };
+        let limit = if traffic.can_delay_reads || traffic.only_counts_events {
             until_arrival.unwrap_or(Duration::MAX)
         } else {
             Duration::ZERO
         };
-        let Traffic {
-            in_flight,
-            connections_in_use,
-            ..
-        } = self.traffic;
-        let concurrency =
-            StreamConcurrency::classify(in_flight, connections_in_use, self.connections);
-        let slow_response_pause =
-            self.slow_responses
-                .next(take_largest_read(), fast_latency, limit);
-        let mut window = self.window.min(fast_latency / FAST_LATENCY_DIVISOR);
-        if !self.awaits_arrival {
-            let busy = now.saturating_duration_since(self.woke_at.unwrap_or(now));
-            window = window.min(self.throughput_limit.max_pause(busy));
-        }
-        slow_response_pause.or_else(|| coalescing_pause(concurrency, window, until_arrival))
+        let concurrency = StreamConcurrency::classify(
+            traffic.in_flight,
+            traffic.connections_in_use,
+            self.connections,
+        );
+        let window = self.window.min(fast_latency / FAST_LATENCY_DIVISOR);
+        self.slow_responses
+            .next(largest_read, slow_latency, limit)
+            .or_else(|| coalescing_pause(concurrency, window, until_arrival))
     }
 }
 
@@ -157,14 +188,9 @@ pub(crate) fn set_next_arrival(instant: Option<Instant>, awaits_arrival: bool) {
 
 /// Called by the runtime before the thread waits for events.
 pub(crate) fn before_park() {
-    if let Some(pause) = COALESCER.with_borrow_mut(|coalescer| coalescer.pause(Instant::now())) {
+    if let Some(pause) = COALESCER.with_borrow_mut(Coalescer::pause) {
         thread::sleep(pause);
     }
-}
-
-/// Called by the runtime after the thread has waited for events.
-pub(crate) fn after_unpark() {
-    COALESCER.with_borrow_mut(|coalescer| coalescer.woke_at = Some(Instant::now()));
 }
 
 /// How many streams are in flight per connection.

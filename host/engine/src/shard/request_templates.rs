@@ -24,7 +24,7 @@ use crate::{
         response_capture::{CapturePointers, MAX_POINTERS},
     },
     phase_result::ServerMessages,
-    request::{SourceError, Template},
+    request::{ExchangeKind, SourceError, Template},
 };
 
 pub(crate) struct Templates {
@@ -168,6 +168,20 @@ impl Templates {
 
     pub(crate) fn has_workflows(&self) -> bool {
         self.validated.iter().any(|entry| entry.workflow.is_some())
+    }
+
+    /// True if a late read affects no watch: none measures its delivery latency, is throttled, or ends within a second.
+    pub(crate) fn only_counts_events(&self) -> bool {
+        self.validated
+            .iter()
+            .all(|entry| match entry.template.kind {
+                ExchangeKind::Watch { hold } => {
+                    entry.versions.is_none()
+                        && entry.template.bytes_per_second.is_none()
+                        && hold.as_secs() > 0
+                }
+                _ => true,
+            })
     }
 
     /// A template with the current headers, and the index of its series.

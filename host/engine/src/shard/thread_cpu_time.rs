@@ -17,11 +17,15 @@ impl ThreadTime {
     /// The times of the calling thread.
     pub(crate) fn now() -> Self {
         Self {
-            cpu: clock_gettime(ClockId::CLOCK_THREAD_CPUTIME_ID)
-                .map_or(Duration::ZERO, Duration::from),
+            cpu: cpu_time(),
             cpu_wait: read_cpu_wait().unwrap_or_default(),
         }
     }
+}
+
+/// The CPU time of the calling thread.
+pub(crate) fn cpu_time() -> Duration {
+    clock_gettime(ClockId::CLOCK_THREAD_CPUTIME_ID).map_or(Duration::ZERO, Duration::from)
 }
 
 /// Reads the second field of Linux's `schedstat`, which has three: nanoseconds on a CPU, nanoseconds waiting for a CPU,

@@ -66,6 +66,8 @@ pub(super) struct ClientPool {
     busy: u32,
     /// Number of clients that are waiting for a response.
     in_flight: u32,
+    /// Number of clients that hold a watch open.
+    holding: u32,
     /// Number of connections with a request in flight.
     connections_in_use: u32,
     /// Number of requests being handled, for each [`ReadDelay`].
@@ -86,6 +88,7 @@ impl ClientPool {
             clients,
             busy: 0,
             in_flight: 0,
+            holding: 0,
             connections_in_use: 0,
             by_read_delay: [0; 3],
             peak_busy: 0,
@@ -191,6 +194,8 @@ impl ClientPool {
         let is_in_flight = |state: &ClientState| u32::from(matches!(state, ClientState::Sent(_)));
         let added = is_in_flight(&state);
         let previous = mem::replace(&mut client.state, state);
+        let is_holding = |state: &ClientState| u32::from(matches!(state, ClientState::Holding(_)));
+        self.holding = self.holding + is_holding(&client.state) - is_holding(&previous);
         let removed = is_in_flight(&previous);
         self.in_flight = self.in_flight + added - removed;
         let on_connection = &client.connection.in_flight;
@@ -198,6 +203,10 @@ impl ClientPool {
         self.connections_in_use += u32::from(on_connection.get() > 0);
         self.connections_in_use -= u32::from(was_in_use);
         Some(previous)
+    }
+
+    pub(super) fn holds_only_watches(&self) -> bool {
+        self.holding > 0 && self.holding == self.busy
     }
 
     /// True if every current request is in flight, is alone on its connection, and tolerates a read delay of at least

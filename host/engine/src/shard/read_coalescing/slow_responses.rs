@@ -1,5 +1,6 @@
 //! Chooses a pause between reads while slow, large responses arrive in small chunks. An API server compresses a list 4
-//! KiB at a time, and waking up for each chunk would cost several times as much as reading it.
+//! KiB at a time, and waking up for each chunk would cost several times as much as reading it. The same applies
+//! to the events of watches.
 //!
 //! A full socket buffer would slow the server down. The pause therefore starts short, grows while little data arrives
 //! during it, and is halved after a large read.
@@ -8,7 +9,7 @@ use std::time::Duration;
 
 /// A shorter pause saves too few wake-ups.
 const MIN_PAUSE: Duration = Duration::from_micros(100);
-const MAX_PAUSE: Duration = Duration::from_millis(2);
+const MAX_PAUSE: Duration = Duration::from_millis(5);
 /// Half of Linux's initial TCP receive window.
 const LARGE_READ_BYTES: usize = 32 << 10;
 /// The pause is at most the latency of fast responses divided by this number, because in a closed loop the pause delays
@@ -60,6 +61,11 @@ impl AdaptivePause {
             .min(limit);
         self.has_paused = is_small_read && pause >= MIN_PAUSE;
         self.has_paused.then_some(pause)
+    }
+
+    /// Called if the thread skips the pause that [`Self::next`] returned.
+    pub(super) fn cancel(&mut self) {
+        self.has_paused = false;
     }
 
     fn grow(&mut self) {

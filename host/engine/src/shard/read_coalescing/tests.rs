@@ -69,53 +69,29 @@ fn fast_latency_estimate_ignores_slow_outliers() {
     assert!((800_000..=1_200_000).contains(&mixed), "{mixed}");
 }
 
-/// A coalescer with the default window and 10 x 10 streams, after many responses with the given service time.
-fn coalescer(service: Duration) -> Coalescer {
+fn allowed_pause(traffic: Traffic, service: Duration) -> Option<Duration> {
     let mut coalescer = Coalescer::new(us(200), 10);
-    coalescer.traffic = Traffic {
+    coalescer.traffic = traffic;
+    coalescer.on_response(service.as_nanos() as u64);
+    coalescer.allowed_pause(1000, None)
+}
+
+#[test]
+fn pause_is_limited_by_the_window_and_by_the_latency() {
+    let traffic = Traffic {
         in_flight: 100,
         connections_in_use: 10,
-        can_delay_reads: false,
+        ..Traffic::default()
     };
-    for _ in 0..2000 {
-        coalescer.on_response(service.as_nanos() as u64);
-    }
-    coalescer
-}
-
-/// The pause in microseconds of a thread that has worked for `busy`.
-fn pause_us(mut coalescer: Coalescer, busy: Duration) -> Option<u128> {
-    let woke_at = Instant::now();
-    coalescer.woke_at = Some(woke_at);
-    Some(coalescer.pause(woke_at + busy)?.as_micros())
+    assert_eq!(allowed_pause(traffic, us(20_000)), Some(us(200)));
+    assert_eq!(allowed_pause(traffic, us(800)), Some(us(100)));
+    assert_eq!(allowed_pause(traffic, us(70)), None);
 }
 
 #[test]
-fn closed_loop_reads_at_least_once_per_twentieth_of_the_service_time() {
-    assert_eq!(pause_us(coalescer(us(2010)), us(0)), Some(100));
-    assert_eq!(pause_us(coalescer(us(2010)), us(60)), Some(40));
-    assert_eq!(pause_us(coalescer(us(20_000)), us(60)), Some(200));
-}
-
-#[test]
-fn closed_loop_suspends_the_pause_for_a_fast_server_or_a_busy_thread() {
-    assert_eq!(pause_us(coalescer(us(150)), us(0)), None);
-    assert_eq!(pause_us(coalescer(us(2010)), us(100)), None);
-}
-
-#[test]
-fn open_loop_with_idle_clients_uses_the_whole_window() {
-    let mut open_loop = coalescer(us(2010));
-    open_loop.next_arrival = Some(Instant::now() + Duration::from_secs(3600));
-    open_loop.awaits_arrival = true;
-    assert_eq!(pause_us(open_loop, us(100)), Some(200));
-}
-
-#[test]
-fn throughput_limit_follows_a_server_that_becomes_faster() {
-    let mut coalescer = coalescer(us(20_000));
-    for _ in 0..1000 {
-        coalescer.on_response(2_010_000);
-    }
-    assert_eq!(pause_us(coalescer, us(0)), Some(100));
+fn watch_events_are_delayed_only_if_they_need_no_timestamps() {
+    let mut traffic = Traffic::default();
+    assert_eq!(allowed_pause(traffic, us(800)), None);
+    traffic.only_counts_events = true;
+    assert_eq!(allowed_pause(traffic, us(800)), Some(us(100)));
 }
