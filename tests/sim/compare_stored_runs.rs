@@ -219,14 +219,11 @@ fn rate_of_a_component_metric_has_its_unit() {
 fn informational_row_keeps_its_bound_and_is_not_counted() {
     for (bound, suffix) in [("partial", "incomplete"), ("at-most", "upper bound")] {
         let kperf = write_runs(|report, _, _| {
-            add_metric(
-                report,
-                "component_instances",
-                1.0,
-                &json!({"component": "etcd"}),
-            );
             let labels = json!({"component": "etcd", "statistic": "mean", "bound": bound});
-            add_metric(report, "component_cpu", 1.0, &labels);
+            report["metrics"] = json!([
+                {"name": "component_instances", "value": 1, "unit": "count", "labels": {"component": "etcd"}},
+                {"name": "component_cpu", "value": 1, "unit": "cores", "labels": labels},
+            ]);
         });
         let _ = compare(&kperf, &["-o", "out.html"]).assert_exit_code(0);
         let html = std::fs::read_to_string(kperf.path("out.html")).unwrap();

@@ -202,8 +202,7 @@ fn report_schema() -> anyhow::Result<Vec<u8>> {
     schema.insert("$id".to_owned(), "urn:kperf-host:report:v1".into());
     schema.insert("title".to_owned(), "kperf-host report, version 1".into());
     // The `json` exporter adds this key.
-    let mut schema = schema.to_value();
-    schema["properties"]["experiment"] = serde_json::json!({
+    schema.ensure_object()["properties"]["experiment"] = serde_json::json!({
         "description": "The table of an experiment. Omitted in other reports.",
         "type": "object",
     });

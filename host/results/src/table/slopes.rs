@@ -102,8 +102,9 @@ pub(super) fn describe(table: &Table, column: usize) -> Vec<String> {
         }));
         ends.dedup();
         let verb = if is_rising { "grows" } else { "falls" };
-        let (title, range) = (&column.title, ends.join(" to "));
-        statements.push(format!("{title} {verb} by {range} {per_step}"));
+        let (title, range) = (&column.title, ends.join(" and "));
+        let by = if ends.len() > 1 { "by between" } else { "by" };
+        statements.push(format!("{title} {verb} {by} {range} {per_step}"));
     }
     statements
 }
