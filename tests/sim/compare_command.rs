@@ -151,8 +151,7 @@ fn history_flag_finds_first_regressed_run() {
 #[test]
 fn inconclusive_comparison_fails_and_is_explained_in_every_output_format() {
     let kperf = kperf!();
-    // A shorter latency would vary too much between the runs on a busy machine.
-    write_reports(&kperf, "before", "25ms");
+    write_reports(&kperf, "before", "5ms");
     write_reports(&kperf, "after", "5ms");
     let args = "compare before/0.json after/0.json --output junit=c.xml --output html=c.html --output json=c.json";
     let args: Vec<&str> = args.split(' ').collect();

@@ -90,10 +90,13 @@ impl LineReader {
     }
 
     fn can_blank_line(&mut self) -> bool {
+        // Any byte other than NUL starts another line.
         self.line.len() <= MAX_BLANKED_BYTES
-&& self.required_word.as_ref().is_some_and(|word| word.find(&self.line).is_none())
-// Any byte other than NUL starts another line.
-&& matches!(self.file.fill_buf(), Ok([1..=u8::MAX, ..]))
+            && self
+                .required_word
+                .as_ref()
+                .is_some_and(|word| word.find(&self.line).is_none())
+            && matches!(self.file.fill_buf(), Ok([1..=u8::MAX, ..]))
     }
 
     /// Reads a line, which ends at a line feed or before a NUL byte. Returns false at the end of the log.

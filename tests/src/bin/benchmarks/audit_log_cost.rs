@@ -17,7 +17,8 @@ use crate::{
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
-    /// An uncompressed audit log. It is repeated or truncated to the given size.
+    /// An uncompressed audit log. It is repeated or truncated to the given size. Copies repeat their IDs and times, so
+    /// prefer a log of the full size.
     log: PathBuf,
     #[arg(long, default_value_t = 100)]
     megabytes: usize,
