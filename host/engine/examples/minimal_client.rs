@@ -2,7 +2,7 @@
 //! `compare cost` measures it next to kperf-host, to show how much of the cost is left to optimise.
 //!
 //! The client repeats one encoded request, and reads only the frame headers of the responses. It has no async runtime,
-//! plugin, deadlines or histograms. With several streams per connection, it coalesces reads as the engine does.
+//! plugin, deadlines or histograms. It sleeps before each read as the engine does, but runs no trials.
 //!
 //! ```text
 //! cargo build --release --workspace --features kperf-engine/minimal-client --example minimal_client
@@ -72,11 +72,13 @@ fn main() -> Result<()> {
     nix::sys::prctl::set_timerslack(1_000)?;
     let mut buffer = vec![0; 2 * MAX_READ_BYTES];
     let (start, mut sent, mut finished) = (Instant::now(), 0, 0);
+    // The engine sleeps for 1/8 of the latency of fast responses, which is about 1/12 of the mean.
+    let pause_divisor = if streams > 1 { 12 } else { 16 };
     while finished < requests {
-        if streams > 1 && finished > 0 {
+        if finished > 0 {
             // Little's law.
             let mean_latency = start.elapsed() * (sent - finished) / finished;
-            thread::sleep(MAX_PAUSE.min(mean_latency / 8));
+            thread::sleep(MAX_PAUSE.min(mean_latency / pause_divisor));
         }
         poll.poll(&mut events, Some(Duration::from_secs(10)))?;
         if events.is_empty() {

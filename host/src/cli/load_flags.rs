@@ -167,7 +167,7 @@ pub struct EngineArgs {
     ///
     /// Requires kernel timestamps. The wait is at most an eighth of the latency of fast responses, and never delays a
     /// scheduled send. The run measures the effect of the wait, and suspends it if it saves no CPU time or costs more than
-    /// 3% of the throughput. Unless this is 0, the only outstanding response on a connection may be read up to 5 ms after
+    /// 2% of the throughput. Unless this is 0, the only outstanding response on a connection may be read up to 5 ms after
     /// it arrives; its latency is still taken from the kernel timestamp. So may watch events that are only counted.
     #[arg(long, value_name = "TIME", default_value = "200us", value_parser = parse_duration, hide_short_help = true)]
     pub pile_up: Duration,

@@ -12,7 +12,7 @@ const MAX_SORTED_SAMPLES: usize = 1 << 12;
 #[derive(Debug, Default)]
 pub struct SampleBuffer {
     samples: Vec<Bucket>,
-    /// Per-bucket counts, used once there are more than [`MAX_SAMPLES`] samples.
+    /// Per-bucket counts, used once there are more than [`MAX_SAMPLES`] samples, and while many samples are drained.
     bucket_counts: Vec<u64>,
 }
 
@@ -38,6 +38,7 @@ impl SampleBuffer {
 
     /// Moves all samples into `histogram`.
     pub fn drain_into(&mut self, histogram: &mut TimeHistogram) {
+        let recording_capacity = self.bucket_counts.capacity();
         if self.samples.len() > MAX_SORTED_SAMPLES {
             self.compact();
         }
@@ -48,6 +49,7 @@ impl SampleBuffer {
                 .map(Bucket::from_index)
                 .zip(self.bucket_counts.drain(..));
             histogram.add(&TimeHistogram::from_counts(counts));
+            self.bucket_counts.shrink_to(recording_capacity);
         }
     }
 }

@@ -222,9 +222,11 @@ async fn run_phase(mut assignment: Assignment, pool: &ConnectionPool) {
     } else {
         assignment.config.effective_coalescing_window()
     };
-    read_coalescing::configure(
+    let observed_phase = Rc::clone(&phase);
+    read_coalescing::start(
         coalescing_window,
         pool.active_connections(assignment.clients.len()),
+        Box::new(move || observed_phase.borrow().traffic()),
     );
     let end_reason = drive(
         &assignment,
@@ -236,7 +238,7 @@ async fn run_phase(mut assignment: Assignment, pool: &ConnectionPool) {
     )
     .await;
     pool.set_clients(None);
-    read_coalescing::configure(Duration::ZERO, 1);
+    read_coalescing::stop();
     let mut phase = phase.borrow_mut();
     let concurrency = phase.release_connections();
     let flushed = phase.feed.flush_outcomes();
@@ -308,6 +310,8 @@ async fn drive(
         let next_timer = phase.borrow().timers.next_expiry();
         let (is_closed, is_stopped) = (phase.borrow().is_closed(), phase.borrow().is_stopped());
         let next_poll = credentials.next_poll(&phase.borrow());
+        let timers = [next_timer, end, Some(next_interval)];
+        read_coalescing::set_next_timer(timers.into_iter().flatten().min());
         tokio::select! {
             biased;
             () = signals.runner.notified() => {}

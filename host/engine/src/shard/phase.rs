@@ -39,20 +39,14 @@ use tokio::sync::Notify;
 use self::{
     arrival_dispatch::{ClaimedArrival, PacerState},
     clients::{Client, ClientPool, ClientState},
-    idle_sleep::ReadDelay,
     record_outcome::Totals,
     request_state::{ActiveRequest, next_page_path, retry_delay},
     settings::PhaseSettings,
     termination_state::Lifecycle,
 };
 use super::{
-    client_timers::ClientTimers,
-    drain_period::DrainPeriod,
-    event_loop::Assignment,
-    read_coalescing::{self, Traffic},
-    request_prefetch::Feed,
-    request_templates::Templates,
-    thread_cpu_time::ThreadTime,
+    client_timers::ClientTimers, drain_period::DrainPeriod, event_loop::Assignment,
+    request_prefetch::Feed, request_templates::Templates, thread_cpu_time::ThreadTime,
 };
 use crate::{
     measure::recorder::{RawMode, Recorder},
@@ -405,17 +399,6 @@ impl Phase {
 
     /// Sets the state of a client and returns the previous one.
     fn transition(&mut self, client_id: u32, state: ClientState) -> ClientState {
-        let Some(previous) = self.clients.set_state(client_id, state) else {
-            return ClientState::Idle;
-        };
-        read_coalescing::set_traffic(Traffic {
-            in_flight: self.clients.in_flight(),
-            connections_in_use: self.clients.connections_in_use(),
-            can_delay_reads: self.can_delay_reads(ReadDelay::Short),
-            only_counts_events: self.clients.holds_only_watches()
-                && self.settings.allows_delayed_events
-                && !self.feed.wants_outcomes(),
-        });
-        previous
+        self.clients.set_state(client_id, state).unwrap_or_default()
     }
 }

@@ -27,14 +27,21 @@ use self::{
 use super::thread_cpu_time::cpu_time;
 use crate::net::byte_stream::take_reads;
 
-/// Minimum average number of in-flight streams per connection for coalescing.
-const MIN_STREAMS_PER_CONNECTION: u32 = 4;
+/// Coalescing needs this many streams in flight: on an average connection, or each on a connection of its own.
+const MIN_STREAMS: u32 = 4;
 /// If the next arrival is within this time, sleep until the arrival.
 const NEAR_ARRIVAL: Duration = Duration::from_micros(150);
 /// Sleeping for a shorter time costs more CPU time than it saves.
 const MIN_PAUSE: Duration = Duration::from_micros(10);
 /// The sleep is at most the latency of fast responses divided by this number.
 const FAST_LATENCY_DIVISOR: u32 = 8;
+/// With one stream per connection, the sleep saves only wake-ups, and no reads. It is at most the mean latency divided by
+/// this number, so that a response stays unread for about 3% of its latency.
+const MEAN_LATENCY_DIVISOR: u64 = 16;
+/// The mean latency covers about this many recent responses.
+const MEAN_LATENCY_RESPONSES: u64 = 64;
+/// A long sleep ends this long before the thread's next action, so that the unread data is handled first.
+const CATCH_UP_TIME: Duration = Duration::from_millis(2);
 
 /// The requests that the clients of a thread are handling.
 #[derive(Clone, Copy, Debug, Default)]
@@ -49,17 +56,19 @@ pub(crate) struct Traffic {
     pub(crate) only_counts_events: bool,
 }
 
-/// The input of [`before_park`], which the phase keeps up to date.
-#[derive(Clone, Copy, Debug)]
+/// The input of [`before_park`].
 struct Coalescer {
-    traffic: Traffic,
+    traffic: Box<dyn Fn() -> Traffic>,
     connections: u32,
     /// The latency of fast responses: one response in seventeen is faster. Zero before the first response.
     fast_latency_ns: u64,
+    mean_latency_ns: u64,
     window: Duration,
     next_arrival: Option<Instant>,
     /// False if the next request may be waiting for a response, as in a closed loop.
     awaits_arrival: bool,
+    /// The next deadline, or the end of a watch, an interval or the phase.
+    next_timer: Option<Instant>,
     phase_start: Instant,
     slow_responses: AdaptivePause,
     trials: Trials,
@@ -67,18 +76,25 @@ struct Coalescer {
 
 thread_local! {
     // Thread-local, because the runtime calls `before_park` on the shard's thread without arguments.
-    static COALESCER: RefCell<Coalescer> = RefCell::new(Coalescer::new(Duration::ZERO, 1));
+    static COALESCER: RefCell<Option<Coalescer>> = const { RefCell::new(None) };
+}
+
+/// Does nothing while coalescing is off.
+fn with_coalescer<T>(action: impl FnOnce(&mut Coalescer) -> T) -> Option<T> {
+    COALESCER.with_borrow_mut(|coalescer| coalescer.as_mut().map(action))
 }
 
 impl Coalescer {
-    fn new(window: Duration, connections: u32) -> Self {
+    fn new(window: Duration, connections: u32, traffic: Box<dyn Fn() -> Traffic>) -> Self {
         Self {
-            traffic: Traffic::default(),
+            traffic,
             connections,
             fast_latency_ns: 0,
+            mean_latency_ns: 0,
             window,
             next_arrival: None,
             awaits_arrival: false,
+            next_timer: None,
             phase_start: Instant::now(),
             slow_responses: AdaptivePause::new(),
             trials: Trials::default(),
@@ -87,19 +103,19 @@ impl Coalescer {
 
     fn on_response(&mut self, service_ns: u64) {
         self.fast_latency_ns = update_fast_latency(self.fast_latency_ns, service_ns);
-        self.slow_responses.on_response();
+        self.mean_latency_ns -= self.mean_latency_ns / MEAN_LATENCY_RESPONSES;
+        self.mean_latency_ns += service_ns / MEAN_LATENCY_RESPONSES;
         self.trials.on_response();
     }
 
     fn pause(&mut self) -> Option<Duration> {
-        if self.window.is_zero() {
-            return None;
-        }
-        let reads = take_reads();
+        let (traffic, reads) = ((self.traffic)(), take_reads());
         self.trials.on_read(reads.total_bytes);
         let until_arrival =
             (self.next_arrival).map(|arrival| arrival.saturating_duration_since(Instant::now()));
-        let pause = self.allowed_pause(reads.largest, until_arrival)?;
+        let pause = self
+            .long_pause(traffic, reads.largest, until_arrival)
+            .or_else(|| self.short_pause(traffic, until_arrival))?;
         // A sleep until the next arrival adds no wake-up, so it needs no trial.
         if self.awaits_arrival && until_arrival == Some(pause) {
             return Some(pause);
@@ -108,10 +124,10 @@ impl Coalescer {
             wall: self.phase_start.elapsed(),
             cpu: cpu_time(),
         };
-        let (in_flight, is_closed_loop) = (self.traffic.in_flight.into(), !self.awaits_arrival);
+        let is_closed_loop = !self.awaits_arrival && traffic.in_flight > 0;
         if self
             .trials
-            .should_pause(in_flight, is_closed_loop, read_clocks)
+            .should_pause(traffic.in_flight.into(), is_closed_loop, read_clocks)
         {
             return Some(pause);
         }
@@ -119,50 +135,65 @@ impl Coalescer {
         None
     }
 
-    /// The longest pause that keeps the measurements accurate.
-    fn allowed_pause(
+    /// The pause for slow responses and watch events, whose measurements do not depend on the time of the read.
+    fn long_pause(
         &mut self,
+        traffic: Traffic,
         largest_read: usize,
         until_arrival: Option<Duration>,
     ) -> Option<Duration> {
-        let traffic = self.traffic;
-        let fast_latency = Duration::from_nanos(self.fast_latency_ns);
-        let slow_latency = if traffic.only_counts_events {
-            Duration::MAX
-        } else if self.fast_latency_ns > 0 {
-            fast_latency
-        } else {
+        let until_arrival = until_arrival.unwrap_or(Duration::MAX);
+        let (latency, limit) = if traffic.only_counts_events {
+            // The next request shares its connection with the events.
+            (Duration::MAX, until_arrival.saturating_sub(CATCH_UP_TIME))
+        } else if !traffic.can_delay_reads {
+            (Duration::MAX, Duration::ZERO)
+        } else if self.fast_latency_ns == 0 {
             // The first responses are still arriving.
-            self.phase_start.elapsed()
-        };
-        let limit = if traffic.can_delay_reads || traffic.only_counts_events {
-            until_arrival.unwrap_or(Duration::MAX)
+            (self.phase_start.elapsed(), until_arrival)
         } else {
-            Duration::ZERO
+            (Duration::from_nanos(self.fast_latency_ns), until_arrival)
         };
-        let concurrency = StreamConcurrency::classify(
-            traffic.in_flight,
-            traffic.connections_in_use,
-            self.connections,
-        );
+        let pause = self.slow_responses.next(largest_read, latency, limit)?;
+        // The runtime handles an expired timer before it reads the sockets.
+        let read_by = Instant::now() + pause + CATCH_UP_TIME;
+        if self.next_timer.is_some_and(|timer| timer < read_by) {
+            self.slow_responses.cancel();
+            return None;
+        }
+        Some(pause)
+    }
+
+    /// The pause that lets several responses accumulate.
+    fn short_pause(&self, traffic: Traffic, until_arrival: Option<Duration>) -> Option<Duration> {
+        let fast_latency = Duration::from_nanos(self.fast_latency_ns);
         let window = self.window.min(fast_latency / FAST_LATENCY_DIVISOR);
-        self.slow_responses
-            .next(largest_read, slow_latency, limit)
-            .or_else(|| coalescing_pause(concurrency, window, until_arrival))
+        // A response that is alone on its connection has an exact timestamp.
+        let is_exact = traffic.in_flight <= traffic.connections_in_use;
+        let near = if is_exact { NEAR_ARRIVAL } else { window };
+        let pause = match until_arrival {
+            Some(until_arrival) if until_arrival <= near => until_arrival,
+            _ if traffic.in_flight >= MIN_STREAMS * self.connections => window,
+            None if traffic.can_delay_reads && traffic.in_flight >= MIN_STREAMS => window.min(
+                Duration::from_nanos(self.mean_latency_ns / MEAN_LATENCY_DIVISOR),
+            ),
+            _ => return None,
+        };
+        (pause >= MIN_PAUSE).then(|| pause.min(until_arrival.unwrap_or(pause)))
     }
 }
 
-/// Resets the state for the next phase.
-pub(crate) fn configure(window: Duration, connections: u32) {
-    COALESCER.set(Coalescer::new(window, connections.max(1)));
+/// Starts coalescing for a phase, unless the window is zero. `traffic` is called whenever the thread has no work.
+pub(crate) fn start(window: Duration, connections: u32, traffic: Box<dyn Fn() -> Traffic>) {
+    COALESCER.set((!window.is_zero()).then(|| Coalescer::new(window, connections.max(1), traffic)));
 }
 
-pub(crate) fn set_traffic(traffic: Traffic) {
-    COALESCER.with_borrow_mut(|coalescer| coalescer.traffic = traffic);
+pub(crate) fn stop() {
+    COALESCER.set(None);
 }
 
 pub(crate) fn on_response(service_ns: u64) {
-    COALESCER.with_borrow_mut(|coalescer| coalescer.on_response(service_ns));
+    with_coalescer(|coalescer| coalescer.on_response(service_ns));
 }
 
 /// Updates the estimated latency of fast responses. A faster response lowers the estimate by 1/16 and a slower response
@@ -180,56 +211,21 @@ fn update_fast_latency(estimate_ns: u64, service_ns: u64) -> u64 {
 
 /// Sets the time of the next arrival, and whether the next request waits only for that time.
 pub(crate) fn set_next_arrival(instant: Option<Instant>, awaits_arrival: bool) {
-    COALESCER.with_borrow_mut(|coalescer| {
+    with_coalescer(|coalescer| {
         coalescer.next_arrival = instant;
         coalescer.awaits_arrival = awaits_arrival;
     });
 }
 
+pub(crate) fn set_next_timer(instant: Option<Instant>) {
+    with_coalescer(|coalescer| coalescer.next_timer = instant);
+}
+
 /// Called by the runtime before the thread waits for events.
 pub(crate) fn before_park() {
-    if let Some(pause) = COALESCER.with_borrow_mut(Coalescer::pause) {
+    if let Some(pause) = with_coalescer(Coalescer::pause).flatten() {
         thread::sleep(pause);
     }
-}
-
-/// How many streams are in flight per connection.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum StreamConcurrency {
-    /// At most one, so each read returns one response, whose receive timestamp is exact.
-    One,
-    Few,
-    Many,
-}
-
-impl StreamConcurrency {
-    fn classify(in_flight: u32, connections_in_use: u32, connections: u32) -> Self {
-        if in_flight <= connections_in_use {
-            Self::One
-        } else if in_flight < MIN_STREAMS_PER_CONNECTION * connections {
-            Self::Few
-        } else {
-            Self::Many
-        }
-    }
-}
-
-/// How long to sleep; `until_arrival` is the time until the next arrival.
-fn coalescing_pause(
-    concurrency: StreamConcurrency,
-    window: Duration,
-    until_arrival: Option<Duration>,
-) -> Option<Duration> {
-    let max_pause = match concurrency {
-        StreamConcurrency::One => NEAR_ARRIVAL,
-        StreamConcurrency::Few | StreamConcurrency::Many => window,
-    };
-    let pause = match until_arrival {
-        Some(until_arrival) if until_arrival <= max_pause => until_arrival,
-        _ if concurrency == StreamConcurrency::Many => window,
-        _ => return None,
-    };
-    (pause >= MIN_PAUSE).then_some(pause)
 }
 
 #[cfg(test)]

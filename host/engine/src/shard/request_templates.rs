@@ -170,15 +170,13 @@ impl Templates {
         self.validated.iter().any(|entry| entry.workflow.is_some())
     }
 
-    /// True if a late read affects no watch: none measures its delivery latency, is throttled, or ends within a second.
+    /// True if a late read affects no watch: none measures its delivery latency or is throttled.
     pub(crate) fn only_counts_events(&self) -> bool {
         self.validated
             .iter()
             .all(|entry| match entry.template.kind {
-                ExchangeKind::Watch { hold } => {
-                    entry.versions.is_none()
-                        && entry.template.bytes_per_second.is_none()
-                        && hold.as_secs() > 0
+                ExchangeKind::Watch { .. } => {
+                    entry.versions.is_none() && entry.template.bytes_per_second.is_none()
                 }
                 _ => true,
             })

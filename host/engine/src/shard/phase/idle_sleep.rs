@@ -11,6 +11,7 @@ use super::{ActiveRequest, Client, Phase};
 use crate::{
     net::{in_flight_request::Completion, timestamping_socket::has_kernel_timestamps},
     request::ExchangeKind,
+    shard::read_coalescing::Traffic,
 };
 
 /// Maximum idle sleep. Signals, timers and the server's frames are not handled until it ends.
@@ -55,11 +56,22 @@ impl ActiveRequest {
 impl Phase {
     /// True if each busy client is alone on its connection, and its response tolerates a read delay of at least
     /// `min_delay`.
-    pub(super) fn can_delay_reads(&self, min_delay: ReadDelay) -> bool {
+    fn can_delay_reads(&self, min_delay: ReadDelay) -> bool {
         self.settings.allows_delayed_reads
             && has_kernel_timestamps()
             && self.clients.can_delay_reads(min_delay)
             && !self.feed.wants_outcomes()
+    }
+
+    pub(in crate::shard) fn traffic(&self) -> Traffic {
+        Traffic {
+            in_flight: self.clients.in_flight(),
+            connections_in_use: self.clients.connections_in_use(),
+            can_delay_reads: self.can_delay_reads(ReadDelay::Short),
+            only_counts_events: self.clients.holds_only_watches()
+                && self.settings.allows_delayed_events
+                && !self.feed.wants_outcomes(),
+        }
     }
 
     /// True if nothing needs the thread before the arrival that is scheduled at `next`.

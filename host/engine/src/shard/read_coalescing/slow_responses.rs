@@ -31,13 +31,6 @@ impl AdaptivePause {
         }
     }
 
-    /// Grows a pause that has shrunk below the minimum, so that pausing is retried after some responses.
-    pub(super) fn on_response(&mut self) {
-        if self.pause < MIN_PAUSE {
-            self.grow();
-        }
-    }
-
     /// The next pause, of at most `limit`. `largest_read` is the size of the largest read since the last call, and
     /// `fast_latency` is the latency of fast responses.
     pub(super) fn next(
@@ -48,9 +41,12 @@ impl AdaptivePause {
     ) -> Option<Duration> {
         let is_small_read = (1..=LARGE_READ_BYTES).contains(&largest_read);
         if self.has_paused && is_small_read {
-            self.grow();
+            self.pause += self.pause / 16;
         } else if self.has_paused && largest_read > 0 {
             self.pause /= 2;
+        } else if self.pause < MIN_PAUSE && is_small_read {
+            // Retry after about 200 small reads.
+            self.pause += self.pause / 256;
         }
         self.pause = self
             .pause
@@ -66,10 +62,6 @@ impl AdaptivePause {
     /// Called if the thread skips the pause that [`Self::next`] returned.
     pub(super) fn cancel(&mut self) {
         self.has_paused = false;
-    }
-
-    fn grow(&mut self) {
-        self.pause += self.pause / 16;
     }
 }
 

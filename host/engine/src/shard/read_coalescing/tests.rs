@@ -4,53 +4,46 @@ const fn us(count: u64) -> Duration {
     Duration::from_micros(count)
 }
 
-#[test]
-fn coalesces_reads_only_with_many_streams_in_flight() {
-    assert_eq!(
-        coalescing_pause(StreamConcurrency::classify(40, 10, 10), us(100), None),
-        Some(us(100))
-    );
-    assert_eq!(
-        coalescing_pause(StreamConcurrency::classify(39, 10, 10), us(100), None),
-        None
-    );
-    assert_eq!(
-        coalescing_pause(StreamConcurrency::classify(10, 10, 10), us(100), None),
-        None
-    );
-    assert_eq!(coalescing_pause(StreamConcurrency::Many, us(9), None), None);
+/// Has the default window and ten connections, and has seen many responses with this latency.
+fn coalescer(latency: Duration) -> Coalescer {
+    let mut coalescer = Coalescer::new(us(200), 10, Box::new(Traffic::default));
+    coalescer.fast_latency_ns = latency.as_nanos() as u64;
+    coalescer.mean_latency_ns = coalescer.fast_latency_ns;
+    coalescer
+}
+
+/// Plain requests, spread over the ten connections.
+fn requests(in_flight: u32) -> Traffic {
+    Traffic {
+        in_flight,
+        connections_in_use: in_flight.min(10),
+        can_delay_reads: in_flight <= 10,
+        only_counts_events: false,
+    }
 }
 
 #[test]
-fn coalescing_pause_never_extends_past_next_scheduled_send() {
-    assert_eq!(
-        coalescing_pause(StreamConcurrency::Many, us(100), Some(us(5000))),
-        Some(us(100))
-    );
-    for concurrency in [
-        StreamConcurrency::One,
-        StreamConcurrency::Few,
-        StreamConcurrency::Many,
-    ] {
-        assert_eq!(
-            coalescing_pause(concurrency, us(100), Some(us(90))),
-            Some(us(90))
-        );
-        assert_eq!(coalescing_pause(concurrency, us(100), Some(us(5))), None);
+fn pause_depends_on_the_streams_in_flight_and_their_latency() {
+    let pause = |in_flight, latency| coalescer(latency).short_pause(requests(in_flight), None);
+    assert_eq!(pause(40, us(20_000)), Some(us(200)));
+    assert_eq!(pause(40, us(800)), Some(us(100)));
+    assert_eq!(pause(40, us(70)), None);
+    assert_eq!(pause(39, us(800)), None);
+    assert_eq!(pause(10, us(800)), Some(us(50)));
+    assert_eq!(pause(3, us(800)), None);
+}
+
+#[test]
+fn pause_never_extends_past_next_scheduled_send() {
+    let pause = |in_flight, until| coalescer(us(800)).short_pause(requests(in_flight), Some(until));
+    assert_eq!(pause(40, us(5000)), Some(us(100)));
+    for in_flight in [10, 20, 40] {
+        assert_eq!(pause(in_flight, us(90)), Some(us(90)));
+        assert_eq!(pause(in_flight, us(5)), None);
     }
-    assert_eq!(
-        StreamConcurrency::classify(2, 1, 10),
-        StreamConcurrency::Few
-    );
     // With several responses in a read, their receive timestamps would be off by the length of the sleep.
-    assert_eq!(
-        coalescing_pause(StreamConcurrency::One, us(20), Some(us(140))),
-        Some(us(140))
-    );
-    assert_eq!(
-        coalescing_pause(StreamConcurrency::Few, us(20), Some(us(140))),
-        None
-    );
+    assert_eq!(pause(10, us(140)), Some(us(140)));
+    assert_eq!(pause(20, us(140)), None);
 }
 
 #[test]
@@ -69,29 +62,23 @@ fn fast_latency_estimate_ignores_slow_outliers() {
     assert!((800_000..=1_200_000).contains(&mixed), "{mixed}");
 }
 
-fn allowed_pause(traffic: Traffic, service: Duration) -> Option<Duration> {
-    let mut coalescer = Coalescer::new(us(200), 10);
-    coalescer.traffic = traffic;
-    coalescer.on_response(service.as_nanos() as u64);
-    coalescer.allowed_pause(1000, None)
-}
-
 #[test]
-fn pause_is_limited_by_the_window_and_by_the_latency() {
-    let traffic = Traffic {
-        in_flight: 100,
-        connections_in_use: 10,
+fn watch_events_are_delayed_only_if_nothing_depends_on_them() {
+    let watches = Traffic {
+        only_counts_events: true,
         ..Traffic::default()
     };
-    assert_eq!(allowed_pause(traffic, us(20_000)), Some(us(200)));
-    assert_eq!(allowed_pause(traffic, us(800)), Some(us(100)));
-    assert_eq!(allowed_pause(traffic, us(70)), None);
+    let pause =
+        |traffic, until_arrival| coalescer(us(800)).long_pause(traffic, 1000, until_arrival);
+    assert_eq!(pause(watches, None), Some(us(100)));
+    assert_eq!(pause(watches, Some(CATCH_UP_TIME)), None);
+    assert_eq!(pause(Traffic::default(), None), None);
 }
 
 #[test]
-fn watch_events_are_delayed_only_if_they_need_no_timestamps() {
-    let mut traffic = Traffic::default();
-    assert_eq!(allowed_pause(traffic, us(800)), None);
-    traffic.only_counts_events = true;
-    assert_eq!(allowed_pause(traffic, us(800)), Some(us(100)));
+fn slow_response_is_read_before_its_deadline() {
+    let mut coalescer = coalescer(us(400_000));
+    assert!(coalescer.long_pause(requests(1), 1000, None).is_some());
+    coalescer.next_timer = Some(Instant::now() + CATCH_UP_TIME);
+    assert_eq!(coalescer.long_pause(requests(1), 1000, None), None);
 }

@@ -15,12 +15,14 @@ const MEASURED_ROUNDS: u64 = 6;
 /// Batches need time to form or to disperse after a change.
 const SETTLING_ROUNDS: u64 = 2;
 /// The range of the time between a trial that confirms the choice and the next trial.
-const MIN_GAP_ROUNDS: u64 = 128;
+const MIN_GAP_ROUNDS: u64 = 256;
 const MAX_GAP_ROUNDS: u64 = 2048;
 /// The estimated effect is the mean of about this many recent trials.
 const SMOOTHING: u32 = 6;
 /// Limits the weight of a trial during which the server stalled.
 const MAX_CHANGE: f64 = 0.3;
+/// The mean size of the responses may differ by this fraction between the periods of a trial.
+const MAX_SIZE_DIFFERENCE: f64 = 0.1;
 const MAX_THROUGHPUT_LOSS: f64 = 0.02;
 /// If each wait collects at most 1/20 of the requests in flight, it lasts at most 1/20 of their latency (Little's law). A
 /// response stays unread for half that time on average, so any loss of throughput above 2.5% is noise.
@@ -43,6 +45,15 @@ struct Period {
     closed_loop_waits: u64,
     wall: Duration,
     cpu: Duration,
+}
+
+impl Period {
+    /// False if the mix of small and large responses differs. A few responses have no meaningful mean size.
+    fn is_comparable_with(self, other: Self) -> bool {
+        let size = |period: Self| period.bytes as f64 / period.responses as f64;
+        self.responses.min(other.responses) < MEASURED_ROUNDS * MIN_ROUND_RESPONSES
+            || (size(self) / size(other) - 1.0).abs() <= MAX_SIZE_DIFFERENCE
+    }
 }
 
 /// The changes that pausing causes, as logarithms of ratios.
@@ -142,6 +153,10 @@ impl Trials {
             Stage::Gap => Stage::Current,
             Stage::Current => Stage::Settling(period),
             Stage::Settling(current) => Stage::Opposite(current),
+            Stage::Opposite(current) if !current.is_comparable_with(period) => {
+                self.gap_rounds = MIN_GAP_ROUNDS;
+                Stage::Gap
+            }
             Stage::Opposite(current) => {
                 self.add_trial(match self.estimate.favours_pause() {
                     true => Effect::measure(current, period, in_flight),
@@ -154,7 +169,7 @@ impl Trials {
 
     fn add_trial(&mut self, effect: Effect) {
         self.gap_rounds = match effect.favours_pause() == self.estimate.favours_pause() {
-            true => (self.gap_rounds * 4).clamp(MIN_GAP_ROUNDS, MAX_GAP_ROUNDS),
+            true => (self.gap_rounds * 8).clamp(MIN_GAP_ROUNDS, MAX_GAP_ROUNDS),
             false => 0,
         };
         self.count = SMOOTHING.min(self.count + 1);

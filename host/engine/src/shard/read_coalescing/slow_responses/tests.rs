@@ -5,10 +5,7 @@ const SLOW: Duration = Duration::from_millis(400);
 /// The pauses of 1000 iterations, while the server sends `bytes_per_us` bytes per microsecond in chunks of 4 KiB.
 fn pauses(bytes_per_us: usize, fast_latency: Duration) -> Vec<Duration> {
     let (mut adaptive, mut pause) = (AdaptivePause::new(), Duration::ZERO);
-    let step = |step| {
-        if step % 10 == 0 {
-            adaptive.on_response();
-        }
+    let step = |_| {
         let read = (pause.as_micros() as usize * bytes_per_us).max(4096);
         pause = adaptive
             .next(read, fast_latency, Duration::MAX)
@@ -36,14 +33,20 @@ fn read_pause_never_fills_receive_window() {
 #[test]
 fn rarely_pauses_reads_from_fast_server() {
     let paused: Duration = pauses(1000, SLOW).into_iter().sum();
-    assert!(
-        paused < MIN_PAUSE * 10,
-        "paused {paused:?} in 100 responses"
-    );
+    assert!(paused < MIN_PAUSE * 10, "paused {paused:?} in 1000 reads");
 }
 
 #[test]
 fn no_read_pause_without_data_or_shortly_before_next_send() {
     assert_eq!(AdaptivePause::new().next(0, SLOW, Duration::MAX), None);
     assert_eq!(AdaptivePause::new().next(4096, SLOW, MIN_PAUSE / 2), None);
+}
+
+#[test]
+fn read_pause_recovers_from_a_burst() {
+    let mut adaptive = AdaptivePause::new();
+    let mut next = |read| adaptive.next(read, SLOW, Duration::MAX);
+    assert_eq!(next(4096), Some(MIN_PAUSE));
+    assert_eq!([next(1 << 20), next(4096)], [None, None]);
+    assert!((0..1000).any(|_| next(4096) == Some(MAX_PAUSE)));
 }

@@ -9,6 +9,8 @@ struct Load {
     is_closed_loop: bool,
     /// The machine's speed varies by up to this fraction, for 500 responses at a time.
     noise: f64,
+    /// The share of the waits that also receive a large LIST.
+    lists: f64,
 }
 
 const SATURATED_SERVER: Load = Load {
@@ -17,6 +19,7 @@ const SATURATED_SERVER: Load = Load {
     responses_per_wait: 10,
     is_closed_loop: true,
     noise: 0.0,
+    lists: 0.0,
 };
 const IDLE_SERVER: Load = Load {
     throughput_ratio: 0.94,
@@ -39,6 +42,9 @@ fn paused_share(loads: &[Load]) -> f64 {
             let time = Duration::from_micros(100).mul_f64(1.0 + load.noise * (2.0 * random - 1.0));
             wall += time.div_f64(if pauses { load.throughput_ratio } else { 1.0 });
             cpu += time.mul_f64(if pauses { load.cpu_ratio } else { 1.0 }) / 2;
+            if (kperf_splitmix::mix64(wait) as f64) < load.lists * u64::MAX as f64 {
+                trials.on_read(1 << 20);
+            }
             for _ in 0..load.responses_per_wait {
                 trials.on_read(200);
                 trials.on_response();
@@ -93,4 +99,16 @@ fn loses_at_most_three_percent_of_the_throughput_on_a_noisy_machine() {
     };
     assert!(share(SATURATED_SERVER) > 0.9);
     assert!(share(IDLE_SERVER) * (1.0 - IDLE_SERVER.throughput_ratio) < 0.03);
+}
+
+#[test]
+fn occasional_large_responses_do_not_decide_a_trial() {
+    let share = |load| {
+        paused_share(&[Load {
+            lists: 0.01,
+            ..load
+        }])
+    };
+    assert!(share(SATURATED_SERVER) > 0.95);
+    assert!(share(IDLE_SERVER) < 0.1);
 }
