@@ -72,8 +72,8 @@ fn main() -> Result<()> {
     nix::sys::prctl::set_timerslack(1_000)?;
     let mut buffer = vec![0; 2 * MAX_READ_BYTES];
     let (start, mut sent, mut finished) = (Instant::now(), 0, 0);
-    // The engine sleeps for 1/8 of the latency of fast responses, which is about 1/12 of the mean.
-    let pause_divisor = if streams > 1 { 12 } else { 16 };
+    // The engine sleeps for 1/8 of the latency of fast responses, which is about 1/9 of the mean.
+    let pause_divisor = if streams > 1 { 9 } else { 16 };
     while finished < requests {
         if finished > 0 {
             // Little's law.

@@ -40,6 +40,8 @@ const FAST_LATENCY_DIVISOR: u32 = 8;
 const MEAN_LATENCY_DIVISOR: u64 = 16;
 /// The mean latency covers about this many recent responses.
 const MEAN_LATENCY_RESPONSES: u64 = 64;
+/// The first response may be a slow outlier. Among this many responses, a much faster one corrects the estimate at once.
+const INITIAL_RESPONSES: u64 = 64;
 /// A long sleep ends this long before the thread's next action, so that the unread data is handled first.
 const CATCH_UP_TIME: Duration = Duration::from_millis(2);
 
@@ -63,6 +65,7 @@ struct Coalescer {
     /// The latency of fast responses: one response in seventeen is faster. Zero before the first response.
     fast_latency_ns: u64,
     mean_latency_ns: u64,
+    responses: u64,
     window: Duration,
     next_arrival: Option<Instant>,
     /// False if the next request may be waiting for a response, as in a closed loop.
@@ -91,6 +94,7 @@ impl Coalescer {
             connections,
             fast_latency_ns: 0,
             mean_latency_ns: 0,
+            responses: 0,
             window,
             next_arrival: None,
             awaits_arrival: false,
@@ -103,6 +107,10 @@ impl Coalescer {
 
     fn on_response(&mut self, service_ns: u64) {
         self.fast_latency_ns = update_fast_latency(self.fast_latency_ns, service_ns);
+        self.responses += 1;
+        if self.responses <= INITIAL_RESPONSES {
+            self.fast_latency_ns = self.fast_latency_ns.min(service_ns.saturating_mul(4));
+        }
         self.mean_latency_ns -= self.mean_latency_ns / MEAN_LATENCY_RESPONSES;
         self.mean_latency_ns += service_ns / MEAN_LATENCY_RESPONSES;
         self.trials.on_response();
@@ -148,7 +156,7 @@ impl Coalescer {
             (Duration::MAX, until_arrival.saturating_sub(CATCH_UP_TIME))
         } else if !traffic.can_delay_reads {
             (Duration::MAX, Duration::ZERO)
-        } else if self.fast_latency_ns == 0 {
+        } else if self.responses == 0 {
             // The first responses are still arriving.
             (self.phase_start.elapsed(), until_arrival)
         } else {
@@ -197,13 +205,12 @@ pub(crate) fn on_response(service_ns: u64) {
 }
 
 /// Updates the estimated latency of fast responses. A faster response lowers the estimate by 1/16 and a slower response
-/// raises it by 1/256, so it converges where one response in seventeen is faster. The first response may be a slow
-/// outlier, so a much faster response lowers the estimate immediately.
+/// raises it by 1/256, so it converges where one response in seventeen is faster.
 fn update_fast_latency(estimate_ns: u64, service_ns: u64) -> u64 {
     if estimate_ns == 0 {
         service_ns
     } else if service_ns < estimate_ns {
-        (estimate_ns - estimate_ns / 16).min(service_ns.saturating_mul(4))
+        estimate_ns - estimate_ns / 16
     } else {
         estimate_ns + estimate_ns / 256 + 1
     }

@@ -7,7 +7,7 @@ const fn us(count: u64) -> Duration {
 /// Has the default window and ten connections, and has seen many responses with this latency.
 fn coalescer(latency: Duration) -> Coalescer {
     let mut coalescer = Coalescer::new(us(200), 10, Box::new(Traffic::default));
-    coalescer.fast_latency_ns = latency.as_nanos() as u64;
+    coalescer.on_response(latency.as_nanos() as u64);
     coalescer.mean_latency_ns = coalescer.fast_latency_ns;
     coalescer
 }
@@ -47,18 +47,21 @@ fn pause_never_extends_past_next_scheduled_send() {
 }
 
 #[test]
-fn fast_latency_estimate_ignores_slow_outliers() {
+fn fast_latency_estimate_ignores_outliers() {
     let estimate = |latencies: &[u64]| {
-        let cycle = latencies.iter().cycle().take(20_000);
-        cycle.fold(0, |ns, latency| update_fast_latency(ns, *latency))
+        let mut coalescer = Coalescer::new(us(200), 10, Box::new(Traffic::default));
+        for latency in latencies {
+            coalescer.on_response(*latency);
+        }
+        coalescer.fast_latency_ns
     };
-    assert!((900_000..=1_010_000).contains(&estimate(&[1_000_000])));
-    assert_eq!(
-        update_fast_latency(update_fast_latency(0, 500_000_000), 1_000_000),
-        4_000_000
-    );
+    assert_eq!(estimate(&[500_000_000, 1_000_000]), 4_000_000);
+    let mut steady = [1_000_000; 100];
+    assert!((900_000..=1_010_000).contains(&estimate(&steady)));
+    steady[90] = 50_000;
+    assert!((850_000..=1_010_000).contains(&estimate(&steady.repeat(200))));
     // A mixture with slow responses and a timeout gives nearly the same estimate.
-    let mixed = estimate(&[1_000_000, 50_000_000, 1_100_000, 60_000_000_000]);
+    let mixed = estimate(&[1_000_000, 50_000_000, 1_100_000, 60_000_000_000].repeat(5000));
     assert!((800_000..=1_200_000).contains(&mixed), "{mixed}");
 }
 
