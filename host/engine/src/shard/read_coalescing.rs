@@ -143,7 +143,7 @@ impl Coalescer {
         None
     }
 
-    /// The pause for slow responses and watch events, whose measurements do not depend on the time of the read.
+    /// The pause for slow responses and watch events, whose measurements hardly depend on the time of the read.
     fn long_pause(
         &mut self,
         traffic: Traffic,

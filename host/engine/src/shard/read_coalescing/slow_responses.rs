@@ -15,6 +15,10 @@ const LARGE_READ_BYTES: usize = 32 << 10;
 /// The pause is at most the latency of fast responses divided by this number, because in a closed loop the pause delays
 /// the next request.
 const FAST_LATENCY_DIVISOR: u32 = 32;
+/// A sudden burst can fill the socket's buffer and wait for the end of the pause. A pause above this length is therefore
+/// limited to the latency divided by [`LONG_PAUSE_DIVISOR`].
+const LONG_PAUSE: Duration = Duration::from_millis(2);
+const LONG_PAUSE_DIVISOR: u32 = 128;
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct AdaptivePause {
@@ -48,13 +52,9 @@ impl AdaptivePause {
             // Retry after about 200 small reads.
             self.pause += self.pause / 256;
         }
-        self.pause = self
-            .pause
-            .min((fast_latency / FAST_LATENCY_DIVISOR).clamp(MIN_PAUSE, MAX_PAUSE));
-        let pause = self
-            .pause
-            .min(fast_latency / FAST_LATENCY_DIVISOR)
-            .min(limit);
+        let max_pause = max_pause(fast_latency);
+        self.pause = self.pause.min(max_pause.max(MIN_PAUSE));
+        let pause = self.pause.min(max_pause).min(limit);
         self.has_paused = is_small_read && pause >= MIN_PAUSE;
         self.has_paused.then_some(pause)
     }
@@ -63,6 +63,11 @@ impl AdaptivePause {
     pub(super) fn cancel(&mut self) {
         self.has_paused = false;
     }
+}
+
+fn max_pause(fast_latency: Duration) -> Duration {
+    let limit = (fast_latency / LONG_PAUSE_DIVISOR).clamp(LONG_PAUSE, MAX_PAUSE);
+    limit.min(fast_latency / FAST_LATENCY_DIVISOR)
 }
 
 #[cfg(test)]

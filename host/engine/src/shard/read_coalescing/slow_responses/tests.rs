@@ -1,6 +1,6 @@
 use super::*;
 
-const SLOW: Duration = Duration::from_millis(400);
+const SLOW: Duration = Duration::from_millis(800);
 
 /// The pauses of 1000 iterations, while the server sends `bytes_per_us` bytes per microsecond in chunks of 4 KiB.
 fn pauses(bytes_per_us: usize, fast_latency: Duration) -> Vec<Duration> {
@@ -18,6 +18,8 @@ fn pauses(bytes_per_us: usize, fast_latency: Duration) -> Vec<Duration> {
 #[test]
 fn read_pause_grows_up_to_its_limits() {
     assert_eq!(pauses(1, SLOW).last(), Some(&MAX_PAUSE));
+    let fast_latency = Duration::from_millis(170);
+    assert_eq!(pauses(1, fast_latency).last(), Some(&LONG_PAUSE));
     let fast_latency = Duration::from_millis(16);
     assert_eq!(pauses(1, fast_latency).last(), Some(&(fast_latency / 32)));
     let fast_latency = Duration::from_millis(3);
