@@ -108,3 +108,16 @@ fn watch_only_load_finishes_or_reports_too_few_clients() {
     let reason = "holds a watch until the load ends";
     assert!(output.stdout.contains(reason), "{}", output.stdout);
 }
+
+#[test]
+fn warns_if_a_thread_has_fewer_clients_than_watchers() {
+    let kperf = kperf!();
+    let watch = "plugin: watch, config: {version: v1, resource: configmaps, watchers: 6}";
+    let spec =
+        format!("- {{conns: 3, client: 6, duration: 3, requests: [{{shares: 1, {watch}}}]}}");
+    kperf.write("p.yaml", &format!("version: 1\nspecs:\n{spec}\n"));
+    kperf
+        .run(&["run", "p.yaml", "--sim", "--shards", "2"])
+        .assert_exit_code(0)
+        .assert_stderr_contains(&["watches or requests not sent: 1;"]);
+}

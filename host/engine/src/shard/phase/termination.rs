@@ -54,6 +54,7 @@ impl Phase {
     }
 
     pub(in crate::shard) fn on_duration_elapsed(&mut self) {
+        self.warn_if_blocked_by_watches();
         self.lifecycle.cut_off(Cutoff::DurationElapsed);
         self.end();
         for (client_id, client) in (0..).zip(self.clients.iter()) {

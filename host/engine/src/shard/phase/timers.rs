@@ -67,12 +67,7 @@ impl Phase {
         {
             return;
         }
-        let holds_until_end = |client: &Client| {
-            let request = client.request.as_ref();
-            matches!(client.state, ClientState::Holding(_))
-                && request.is_some_and(ActiveRequest::is_whole_phase_watch)
-        };
-        if self.clients.iter().all(holds_until_end) {
+        if self.is_blocked_by_watches() {
             self.fail(SourceError {
                 code: "no-free-client".to_owned(),
                 message: format!(
@@ -81,6 +76,26 @@ impl Phase {
                     self.clients.len()
                 ),
             });
+        }
+    }
+
+    fn is_blocked_by_watches(&self) -> bool {
+        self.clients.iter().all(|client| {
+            let request = client.request.as_ref();
+            matches!(client.state, ClientState::Holding(_))
+                && request.is_some_and(ActiveRequest::is_whole_phase_watch)
+        })
+    }
+
+    /// Warns if watches have kept a finite source from sending all its requests.
+    pub(super) fn warn_if_blocked_by_watches(&self) {
+        if self.feed.is_source_done() && !self.feed.is_empty() && self.is_blocked_by_watches() {
+            tracing::warn!(
+                "watches or requests not sent: {}; every client ({} on this load generator thread) held a watch until the \
+                 load ended. Add clients (--client), or make --conns a multiple of the threads (--shards)",
+                self.feed.len(),
+                self.clients.len()
+            );
         }
     }
 
