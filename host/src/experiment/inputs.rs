@@ -102,7 +102,7 @@ impl Inputs {
     }
 
     /// Returns whether a watched file refers to the variable.
-    pub(super) fn use_variable(&self, name: &str) -> bool {
+    pub(super) fn mention_variable(&self, name: &str) -> bool {
         let references = [format!("${name}"), format!("${{{name}")];
         self.watched.iter().any(|path| {
             references

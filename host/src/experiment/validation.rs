@@ -61,7 +61,7 @@ impl Experiment<'_> {
             let is_unused = if self.outline.is_template {
                 !inputs.mention(&name)
             } else {
-                self.variables.contains(&name) && !inputs.use_variable(&name)
+                self.variables.contains(&name) && !inputs.mention_variable(&name)
             };
             if is_unused && !self.outline.plugin_keys.contains(&name) {
                 warn(Warning::General(format!(

@@ -24,7 +24,7 @@ pub(crate) struct TlsSession {
     /// Records that have not been written to the socket yet.
     pub(crate) output: Vec<u8>,
     /// True once the server has sent `close_notify`.
-    pub(crate) is_closed: bool,
+    pub(super) is_closed: bool,
     /// After an error, rustls must not receive more bytes.
     failure: Option<rustls::Error>,
 }

@@ -9,7 +9,8 @@
 //! latency of fast responses. A response that is alone on its connection has an exact timestamp, so [`slow_responses`]
 //! may sleep longer.
 //!
-//! The sleep is a wake-up of its own, and in a closed loop it delays the next request. [`trials`] measures whether it pays off.
+//! The sleep is a wake-up of its own, and in a closed loop it delays the next request.
+//! [`trials`] measures whether it is worthwhile.
 
 mod slow_responses;
 mod trials;

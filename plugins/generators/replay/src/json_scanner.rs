@@ -1,7 +1,7 @@
 //! A fast path for the JSON that API servers write. In a plugin, serde_json takes several times as long to skip values.
 //!
 //! The scanner accepts a subset of JSON: nesting is limited, and the only whitespace is one space after a comma or colon.
-//! `None` therefore means that the caller must ask serde_json. Each `skip_*` function returns the remaining input.
+//! `None` therefore means that the caller must fall back to serde_json. Each `skip_*` function returns the remaining input.
 
 use std::borrow::Cow;
 

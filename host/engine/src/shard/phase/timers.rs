@@ -87,7 +87,7 @@ impl Phase {
         })
     }
 
-    /// Warns if watches have kept a finite source from sending all its requests.
+    /// Warns if watches have prevented a finite source from sending all its requests.
     pub(super) fn warn_if_blocked_by_watches(&self) {
         if self.feed.is_source_done() && !self.feed.is_empty() && self.is_blocked_by_watches() {
             tracing::warn!(

@@ -15,7 +15,7 @@ const LARGE_READ_BYTES: usize = 32 << 10;
 /// The pause is at most the latency of fast responses divided by this number, because in a closed loop the pause delays
 /// the next request.
 const FAST_LATENCY_DIVISOR: u32 = 32;
-/// A sudden burst can fill the socket's buffer and wait for the end of the pause. A pause above this length is therefore
+/// A sudden burst can fill the socket's buffer and stall the server until the pause ends. A pause above this length is therefore
 /// limited to the latency divided by [`LONG_PAUSE_DIVISOR`].
 const LONG_PAUSE: Duration = Duration::from_millis(2);
 const LONG_PAUSE_DIVISOR: u32 = 128;
