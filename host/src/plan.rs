@@ -37,18 +37,17 @@ pub use self::{
 };
 pub use crate::run::prepared_run::Mode;
 use crate::{
-    benchmark::Benchmark,
     input::{
         common_keys::{CommonKeys, Components},
         format_detection::FileKind,
         profile::Problem,
     },
-    load_driver::setup::Setup,
+    monitoring::server_metrics::prometheus::PrometheusSource,
     output::live_progress::LiveView,
     plugins::{Plugins, file_access::FileAccess, suggest_only},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    run::prepared_run::Job,
-    server_metrics::prometheus::PrometheusSource,
+    run::{prepared_run::Job, setup::Setup},
+    workload::benchmark::Benchmark,
 };
 
 /// Resolves and runs a request, which may stand for several runs.
@@ -93,11 +92,13 @@ impl RunPlan {
         match self.workload {
             Workload::Load(load) => load.check(self.job, columns),
             Workload::Benchmark(benchmark) => {
-                crate::benchmark::check_thresholds(&self.job, &benchmark, columns)
+                crate::workload::benchmark::check_thresholds(&self.job, &benchmark, columns)
                     .or_exit(Exit::Usage)?;
-                crate::benchmark::validate_silently(self.job, &benchmark, &mut |message| {
-                    warn(Warning::General(message))
-                })
+                crate::workload::benchmark::validate_silently(
+                    self.job,
+                    &benchmark,
+                    &mut |message| warn(Warning::General(message)),
+                )
             }
         }
     }
@@ -107,7 +108,7 @@ impl RunPlan {
         match self.workload {
             Workload::Load(load) => load.run(self.job, self.plugins, live),
             Workload::Benchmark(benchmark) => {
-                crate::benchmark::run(self.job, *benchmark, self.plugins, &live)
+                crate::workload::benchmark::run(self.job, *benchmark, self.plugins, &live)
                     .map(|finished| finished.exit)
             }
         }

@@ -15,10 +15,14 @@ mod live_thresholds;
 mod load_test;
 mod observation;
 pub mod prepared_run;
+mod protected_contexts;
 mod remaining_objects;
+pub mod run_id;
 pub mod server_warnings;
+pub mod setup;
 pub mod signals;
 mod start;
+pub mod target;
 mod threshold_evaluation;
 pub mod threshold_validation;
 

@@ -3,7 +3,7 @@
 
 use std::time::SystemTime;
 
-use kperf_host::network_benchmark::{PassCriteria, conclude, run_facts};
+use kperf_host::workload::network_benchmark::{PassCriteria, conclude, run_facts};
 use kperf_network::ResultsFile;
 use libfuzzer_sys::fuzz_target;
 

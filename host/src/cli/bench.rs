@@ -18,7 +18,6 @@ use kperf_runtime::World;
 pub use self::{args::BenchArgs, schema_flags::command};
 pub use crate::plugins::catalog::scenarios;
 use crate::{
-    benchmark::{KperfResult, PoolPlacement},
     cli::{
         EngineArgs, LoadArgs,
         experiment_flags::{CommandLine, ExperimentArgs},
@@ -31,6 +30,7 @@ use crate::{
     plan::{Input, Resolver, RunRequest, Warning, Workload},
     plugins::{Plugins, shorthands, suggest_only},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
+    workload::benchmark::{KperfResult, PoolPlacement},
 };
 
 pub fn run(args: &BenchArgs, live: LiveView) -> Result<Exit, ExitError> {

@@ -2,7 +2,7 @@
 
 use kperf_engine::StopSignal;
 
-pub use crate::target::ClusterConnection;
+pub use crate::run::target::ClusterConnection;
 use crate::{
     cli::TargetArgs,
     process::{

@@ -20,7 +20,7 @@ use crate::{
     },
     plugins::Plugins,
     process::exit_code::{Exit, ExitError, OrExit as _},
-    run_id,
+    run::run_id,
     terminal::{
         self,
         summary::{self, Summary},

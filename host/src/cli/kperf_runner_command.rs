@@ -18,7 +18,7 @@ use crate::{
     plan::{Input, Resolver, Warning},
     plugins::shorthands,
     process::exit_code::{Exit, ExitError, OrExit as _},
-    runner_group::runner_process,
+    workload::runner_group::runner_process,
 };
 
 pub fn run(command: RunnerCommand, live: LiveView) -> Result<Exit, ExitError> {

@@ -16,11 +16,11 @@ use super::{
     prometheus_flags::PrometheusArgs,
 };
 use crate::{
+    monitoring::server_metrics::prometheus::{ClientError, PrometheusSource, QueryResults, Window},
     output::run_exporters::Exporters,
     plugins::Plugins,
     process::exit_code::{Exit, ExitError, OrExit as _},
-    run, run_id,
-    server_metrics::prometheus::{ClientError, PrometheusSource, QueryResults, Window},
+    run::{self, run_id},
 };
 
 pub fn run(args: &AuditArgs) -> Result<Exit, ExitError> {

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-use crate::server_metrics::prometheus::ClientConfig;
+use crate::monitoring::server_metrics::prometheus::ClientConfig;
 
 /// The Prometheus server and the queries to run.
 #[derive(Clone, Debug, Default, Args)]

@@ -15,9 +15,9 @@ use super::{
     server_metrics_flags::ServerArgs,
 };
 use crate::{
-    benchmark::PoolPlacement,
     plan::{Input, LoadOptions, Mode, RunRequest, TargetRequest},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
+    workload::benchmark::PoolPlacement,
 };
 
 #[derive(Clone, Debug, Args)]

@@ -18,8 +18,8 @@ use crate::{
     output::live_progress::LiveView,
     plugins::shorthands,
     process::exit_code::{Exit, ExitError, OrExit as _},
-    runner_group::{MAX_LOCAL_RUNNERS, connect, delete_groups},
-    target::ClusterConnection,
+    run::target::ClusterConnection,
+    workload::runner_group::{MAX_LOCAL_RUNNERS, connect, delete_groups},
 };
 
 mod run;

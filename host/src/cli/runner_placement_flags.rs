@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::{TargetArgs, node_affinity_flags, runner_resource_flags::RunnerResourceArgs};
 use crate::{
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    runner_group::Placement,
+    workload::runner_group::Placement,
 };
 
 /// Runner placement. Without these flags, this process generates all the load.

@@ -2,7 +2,7 @@
 
 use clap::Args;
 
-use crate::runner_group::{ResourceList, ResourceOverrides};
+use crate::workload::runner_group::{ResourceList, ResourceOverrides};
 
 #[derive(Clone, Debug, Default, Args)]
 pub struct RunnerResourceArgs {

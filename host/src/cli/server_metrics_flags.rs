@@ -5,8 +5,8 @@ use std::time::Duration;
 use clap::{Args, ValueEnum};
 
 use crate::{
+    monitoring::server_metrics::ServerMetrics,
     process::exit_code::{ExitError, bail_usage},
-    server_metrics::ServerMetrics,
 };
 
 /// Maximum scrape interval. A longer interval would only scrape at the start and end of a run.

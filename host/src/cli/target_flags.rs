@@ -17,9 +17,9 @@ use kperf_cluster::TargetSource;
 use crate::{
     cli::sim,
     process::exit_code::{Exit, ExitError, OrExit as _},
-    runner_group::LocalTarget,
-    target::{ALLOW_PROTECTED_FLAG, ClusterChoice, TargetChoice},
+    run::target::{ALLOW_PROTECTED_FLAG, ClusterChoice, TargetChoice},
     terminal::warn,
+    workload::runner_group::LocalTarget,
 };
 
 /// Target flags that conflict with the `--server` options.

@@ -19,7 +19,6 @@ use kperf_text::TextBuilder;
 use serde_json::{Value, json};
 
 use crate::{
-    benchmark::{self, Benchmark, PoolPlacement, eks},
     cli::{
         EngineArgs, TargetArgs, node_affinity_flags,
         runner_placement_flags::RunnersArgs,
@@ -32,9 +31,16 @@ use crate::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _},
     },
-    run::{FinishedRun, cleanup::CleanupOptions, prepared_run::Job},
-    runner_group::Placement,
-    target::{self, RunTarget},
+    run::{
+        FinishedRun,
+        cleanup::CleanupOptions,
+        prepared_run::Job,
+        target::{self, RunTarget},
+    },
+    workload::{
+        benchmark::{self, Benchmark, PoolPlacement, eks},
+        runner_group::Placement,
+    },
 };
 
 pub fn run(args: &WarmupArgs, live: &LiveView) -> Result<Exit, ExitError> {

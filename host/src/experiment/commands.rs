@@ -22,8 +22,7 @@ use crate::{
     input::common_keys::experiment::CommandSpec,
     plan::RunRequest,
     process::{blocking_runtime::BlockingRuntime, programs, watchdog::Watchdog},
-    run::signals,
-    target::TargetChoice,
+    run::{signals, target::TargetChoice},
 };
 
 #[derive(Clone, Copy, PartialEq, Eq)]

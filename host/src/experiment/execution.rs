@@ -34,8 +34,8 @@ use crate::{
         leftovers,
         prepared_run::{RunOutcome, Supervisor},
         server_warnings, signals,
+        target::TargetChoice,
     },
-    target::TargetChoice,
 };
 
 /// How long a run without `before` waits for a server that the previous run may have brought down.

@@ -15,7 +15,7 @@ use super::{
 use crate::{
     input::{format_detection, variables::fingerprint},
     plugins::opened_files,
-    target::TargetChoice,
+    run::target::TargetChoice,
 };
 
 /// A larger file, such as an audit log, is identified by its size and modification time.

@@ -13,8 +13,7 @@ use crate::{
         exit_code::{Exit, ExitError, OrExit as _, bail_usage},
         shutdown,
     },
-    protected_contexts,
-    target::{ClusterConnection, TargetChoice},
+    run::target::{ClusterConnection, TargetChoice, protected_contexts},
     terminal::print_message,
 };
 

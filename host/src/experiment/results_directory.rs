@@ -18,7 +18,7 @@ use super::{
 use crate::{
     plan::Input,
     process::exit_code::{Exit, ExitError, OrExit as _},
-    run_id,
+    run::run_id,
 };
 
 const DEFAULT_PARENT: &str = "kperf-results";

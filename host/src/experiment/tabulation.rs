@@ -26,7 +26,7 @@ use super::journal::{Factor, Header, Progress, RunEnd, TableOptions};
 use crate::{
     input::report_files::{SavedResults, expand_paths, read_saved_results},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    run_id,
+    run::run_id,
 };
 
 /// The level of a run that does not record a factor.

@@ -20,7 +20,7 @@ use crate::{
     output::selection::OutputSelection,
     plan::{Outline, RunRequest},
     process::exit_code::ExitError,
-    target::TargetChoice,
+    run::target::TargetChoice,
 };
 
 pub(super) const REPETITION_LABEL: &str = "repetition";

@@ -13,7 +13,7 @@ use kperf_engine::{
 use kperf_text::{seconds, time};
 
 use crate::{
-    server_metrics::Point,
+    monitoring::server_metrics::Point,
     terminal::{has_colours, print_message},
 };
 

@@ -9,11 +9,10 @@ use serde_json::Value;
 
 use super::{Resolver, RunPlan, Workload, input_file::PluginInput};
 use crate::{
-    benchmark::Benchmark,
     input::benchmark_file::{self, BenchmarkFile},
-    load_driver::setup::Setup,
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    run::prepared_run::Job,
+    run::{prepared_run::Job, setup::Setup},
+    workload::benchmark::Benchmark,
 };
 
 impl Resolver<'_> {

@@ -16,19 +16,19 @@ use crate::{
         overrides::Override,
         profile::{self, ClientCount, Profile},
     },
-    load_driver::{
-        phases::{PreparedPhase, planned_seconds},
-        prepare_phases::prepare_phases,
-        required_grants,
-        setup::Setup,
-    },
+    monitoring::server_metrics::ServerMetrics,
     output::live_progress::LiveView,
     plugins::Plugins,
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    run::{self, PlannedLoad, prepared_run::Job},
-    run_id,
-    runner_group::{Placement, check_split, run_distributed},
-    server_metrics::ServerMetrics,
+    run::{self, PlannedLoad, prepared_run::Job, run_id, setup::Setup},
+    workload::{
+        load::{
+            phases::{PreparedPhase, planned_seconds},
+            prepare_phases::prepare_phases,
+            required_grants,
+        },
+        runner_group::{Placement, check_split, run_distributed},
+    },
 };
 
 pub struct Load {

@@ -12,18 +12,16 @@ use kperf_results::threshold::ThresholdSpec;
 
 use super::SearchOptions;
 use crate::{
-    benchmark::PoolPlacement,
     input::{
         overrides::{Overrides, Parameters},
         profile::LoadSpec,
     },
+    monitoring::server_metrics::{ServerMetrics, prometheus::ClientConfig},
     output::selection::OutputSelection,
     plugins::Plugins,
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    run::{cleanup::CleanupOptions, prepared_run::Mode},
-    runner_group::Placement,
-    server_metrics::{ServerMetrics, prometheus::ClientConfig},
-    target::TargetChoice,
+    run::{cleanup::CleanupOptions, prepared_run::Mode, target::TargetChoice},
+    workload::{benchmark::PoolPlacement, runner_group::Placement},
 };
 
 /// Most fields hold the flag of the same name, and end up in the [`Job`](crate::run::prepared_run::Job).

@@ -8,18 +8,19 @@ use kperf_cluster::access::grant::Grant;
 use super::{Resolver, RunRequest, Warning, load::check_thresholds};
 use crate::{
     input::{common_keys::CommonKeys, profile::GroupFile},
-    load_driver::{required_grants, setup::Setup},
     output::{live_progress::LiveView, selection::OutputSelection, url_redaction::redact_urls},
     plugins::{file_access::FileAccess, shorthands},
     process::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     },
-    run::PlannedLoad,
-    run::prepared_run::Job,
-    runner_group::{
-        Group, GroupOptions, Launcher, Site, SpecUri, Supervision, connect, find_groups,
-        report_results,
+    run::{PlannedLoad, prepared_run::Job, setup::Setup},
+    workload::{
+        load::required_grants,
+        runner_group::{
+            Group, GroupOptions, Launcher, Site, SpecUri, Supervision, connect, find_groups,
+            report_results,
+        },
     },
 };
 

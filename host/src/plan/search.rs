@@ -17,18 +17,16 @@ use super::{
 };
 use crate::{
     input::{
-        benchmark_file,
-        benchmark_file::BenchmarkFile,
+        benchmark_file::{self, BenchmarkFile},
         common_keys::CommonKeys,
         profile::{self, ClientCount, PhaseOrder, Profile},
     },
-    load_driver::{
-        kind_discovery, object_hints, phases::check_shards, prepare_phases::prepare_phases,
-        setup::Setup,
-    },
     plugins::{file_access::FileAccess, shorthands},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    run::{PlannedLoad, prepared_run::Job},
+    run::{PlannedLoad, prepared_run::Job, setup::Setup},
+    workload::load::{
+        kind_discovery, object_hints, phases::check_shards, prepare_phases::prepare_phases,
+    },
 };
 
 /// Upper bound on the duration of a step, including its warm-up and cleanup.

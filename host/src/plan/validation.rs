@@ -14,11 +14,11 @@ use crate::{
         format_detection::{FileKind, with_article},
         profile::{self, LoadSpec, Profile},
     },
+    monitoring::server_metrics::prometheus::Queries,
     output::live_progress::LiveView,
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    runner_group::{GroupOptions, prepare},
-    server_metrics::prometheus::Queries,
     terminal,
+    workload::runner_group::{GroupOptions, prepare},
 };
 
 /// Validates the file of `request`, and returns a short description of it. With `show`, prints the normal form of

@@ -15,8 +15,8 @@ use super::{
     simulation::{PreparedLoad, SEED},
 };
 use crate::{
-    load_driver::{generator_request_source::WeightedGenerator, phases::supports_sharding},
     process::exit_code::ExitError,
+    workload::load::{generator_request_source::WeightedGenerator, phases::supports_sharding},
 };
 
 const MAX_REQUESTS: u32 = 10_000;

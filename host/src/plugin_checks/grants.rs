@@ -5,7 +5,7 @@ use kperf_runtime::PluginManifest;
 use serde_json::Value;
 
 use super::Outcome;
-use crate::load_driver::{declared_grants, required_grants::format_flags};
+use crate::workload::load::{declared_grants, required_grants::format_flags};
 
 const MAX_LISTED_PATHS: usize = 5;
 

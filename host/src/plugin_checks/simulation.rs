@@ -9,12 +9,11 @@ use kperf_sim::SimConfig;
 use serde_json::Value;
 
 use crate::{
-    benchmark::{self, Benchmark},
     input::{
         common_keys::SetupEntry,
         profile::{self, ClientCount, Profile},
     },
-    load_driver::{phases::PreparedPhase, setup::Setup},
+    monitoring::server_metrics::ServerMetrics,
     output::live_progress::LiveView,
     plugins::{Plugins, file_access::FileAccess},
     process::exit_code::{Exit, ExitError, OrExit as _},
@@ -22,11 +21,15 @@ use crate::{
         self, FinishedRun,
         cleanup::CleanupOptions,
         prepared_run::{self, Job},
+        run_id,
+        setup::Setup,
         signals,
+        target::TargetChoice,
     },
-    run_id,
-    server_metrics::ServerMetrics,
-    target::TargetChoice,
+    workload::{
+        benchmark::{self, Benchmark},
+        load::phases::PreparedPhase,
+    },
 };
 
 pub(super) const SEED: u64 = 1;

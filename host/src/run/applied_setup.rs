@@ -16,13 +16,15 @@ use super::{
     signals::{self, CleanupGuard},
 };
 use crate::{
-    load_driver::setup::{Setup, SetupListener},
     output::live_progress::LiveView,
     process::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _},
     },
-    target::RunTarget,
+    run::{
+        setup::{Setup, SetupListener},
+        target::RunTarget,
+    },
 };
 
 /// Applies a set-up in a session. After an error, deletes the objects that were already created.

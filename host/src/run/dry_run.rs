@@ -5,16 +5,16 @@ use kperf_engine::StopSignal;
 use super::prepared_run::Job;
 use crate::{
     input::common_keys::substitute_run_scope,
-    load_driver::{
+    output::run_exporters::ExportTarget,
+    process::exit_code::{Exit, ExitError},
+    run::target::{RunTarget, TargetChoice},
+    terminal::warn,
+    workload::load::{
         dry_run_preview::{self, Preview},
         kind_discovery::{self, UnknownKind},
         phases::{PreparedPhase, check_shards},
         required_grants,
     },
-    output::run_exporters::ExportTarget,
-    process::exit_code::{Exit, ExitError},
-    target::{RunTarget, TargetChoice},
-    terminal::warn,
 };
 
 /// Validates a load without contacting a cluster or opening an output.

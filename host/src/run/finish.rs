@@ -9,9 +9,9 @@ use kperf_results::overall_result::{self, ConclusionInputs};
 
 use super::{Run, evaluate_thresholds, prepared_run::RunOutcome, server_warnings};
 use crate::{
+    monitoring::server_metrics::prometheus::QueryThresholds,
     output::{live_progress::LiveView, run_exporters::Exporters},
     process::{exit_code::Exit, shutdown},
-    server_metrics::prometheus::QueryThresholds,
     terminal::summary::Summary,
 };
 

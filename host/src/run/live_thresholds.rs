@@ -10,7 +10,7 @@ use kperf_results::{
 };
 use parking_lot::Mutex;
 
-use crate::server_metrics::request_labels::SeriesClasses;
+use crate::monitoring::server_metrics::request_labels::SeriesClasses;
 
 /// The thresholds of a run. Its clones share their state.
 #[derive(Clone, Debug)]

@@ -19,20 +19,23 @@ use kperf_results::{
 
 use super::{AppliedSetup, FinishedRun, LiveThresholds, LoadFeed, Run};
 use crate::{
-    load_driver::{
+    monitoring::server_metrics::{
+        self, ClientRequests, Observer, ServerResults, request_labels::SeriesClasses,
+    },
+    output::{live_progress::LiveView, run_exporters::IntervalSender},
+    process::exit_code::{Exit, ExitError},
+    run::{
+        prepared_run::Job,
+        signals,
+        target::{self, RunTarget, TargetChoice},
+    },
+    workload::load::{
         concurrent_loads::ConcurrentLoads,
         dry_run_preview::countdown,
         kind_discovery::{self, UnknownKind},
         phases::{PhaseListener, PreparedPhase},
         preflight, required_grants,
     },
-    output::{live_progress::LiveView, run_exporters::IntervalSender},
-    process::exit_code::{Exit, ExitError},
-    run::{prepared_run::Job, signals},
-    server_metrics::{
-        self, ClientRequests, Observer, ServerResults, request_labels::SeriesClasses,
-    },
-    target::{self, RunTarget, TargetChoice},
 };
 
 /// Returns an error only if nothing was measured.

@@ -12,9 +12,11 @@ use tokio::task::JoinSet;
 
 use super::{LiveThresholds, Run};
 use crate::{
-    observe::{Observer, Period, Work},
+    monitoring::{
+        observe::{Observer, Period, Work},
+        server_metrics::request_labels::SeriesClasses,
+    },
     output::{run_exporters::ExportTarget, sink::Destination},
-    server_metrics::request_labels::SeriesClasses,
     terminal,
 };
 

@@ -11,14 +11,17 @@ use kperf_results::threshold::ThresholdSpec;
 
 use crate::{
     input::profile::Profile,
-    load_driver::{phases::PreparedPhase, prepare_phases::prepare_phases, setup::Setup},
+    monitoring::server_metrics::{ServerMetrics, prometheus::PrometheusSource},
     output::{live_progress::LiveView, run_exporters::ExportTarget},
     plugins::Plugins,
     process::exit_code::{Exit, ExitError, OrExit as _},
-    run::cleanup::CleanupOptions,
-    run_id,
-    server_metrics::{ServerMetrics, prometheus::PrometheusSource},
-    target::{RunTarget, TargetChoice},
+    run::{
+        cleanup::CleanupOptions,
+        run_id,
+        setup::Setup,
+        target::{RunTarget, TargetChoice},
+    },
+    workload::load::{phases::PreparedPhase, prepare_phases::prepare_phases},
 };
 
 /// How far a run goes.

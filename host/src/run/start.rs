@@ -11,15 +11,11 @@ use kperf_runtime::Plugin;
 
 use crate::{
     input::common_keys::substitute_run_scope,
-    load_driver::phases::LoadSettings,
-    load_driver::required_grants,
-    observe::Observer,
+    monitoring::{observe::Observer, server_metrics::ServerMetrics},
     output::{live_progress::LiveView, run_exporters::Exporters},
     process::exit_code::{Exit, ExitError, OrExit as _},
-    run::{Observation, prepared_run::Job},
-    run_id,
-    server_metrics::ServerMetrics,
-    target::RunTarget,
+    run::{Observation, prepared_run::Job, run_id, target::RunTarget},
+    workload::load::{phases::LoadSettings, required_grants},
 };
 
 pub struct Run {

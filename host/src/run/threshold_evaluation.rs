@@ -6,7 +6,7 @@ use kperf_results::{
     threshold::{self, ThresholdSpec},
 };
 
-use crate::server_metrics::prometheus::QueryThresholds;
+use crate::monitoring::server_metrics::prometheus::QueryThresholds;
 
 /// Evaluates the run's thresholds and the thresholds of its Prometheus queries, and stores the results in `report`. A failed
 /// warn-only threshold becomes a finding. Results from during the load, which the report already has, take precedence.

@@ -28,12 +28,12 @@ use kperf_results::{
 
 pub(crate) use self::components::component_problem;
 use crate::{
-    load_driver::{
+    run::run_id,
+    terminal::did_you_mean::closest_match,
+    workload::load::{
         generator_request_source::{self, PhaseContext},
         phases::PreparedPhase,
     },
-    run_id,
-    terminal::did_you_mean::closest_match,
 };
 
 const REFERENCE: &str = "docs/reference/metrics.md lists all metrics";

@@ -28,15 +28,18 @@ use crate::{
         },
         output_flags::{self, OutputArgs},
     },
-    network_benchmark::Measurement,
     output::live_progress::LiveView,
     plugins::Plugins,
     process::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     },
-    run::signals::{self, CleanupGuard},
-    run_id, terminal,
+    run::{
+        run_id,
+        signals::{self, CleanupGuard},
+    },
+    terminal,
+    workload::network_benchmark::Measurement,
 };
 
 mod launch_spec;

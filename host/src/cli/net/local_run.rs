@@ -22,15 +22,14 @@ use crate::{
         },
         output_flags::{self, OutputArgs},
     },
-    network_benchmark::PreparedMeasurement,
     output::live_progress::LiveView,
     plugins::Plugins,
     process::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _},
     },
-    run::signals,
-    run_id,
+    run::{run_id, signals},
+    workload::network_benchmark::PreparedMeasurement,
 };
 
 pub fn run(args: &RunArgs, live: &LiveView) -> Result<Exit, ExitError> {

@@ -14,8 +14,8 @@ use serde_json::Value;
 use crate::{
     cli::common_flags::parse_each,
     input::overrides::Overrides,
-    network_benchmark::{Axis, Measurement},
     process::exit_code::{Exit, ExitError, OrExit as _},
+    workload::network_benchmark::{Axis, Measurement},
 };
 
 /// Help text for the tolerance syntax.

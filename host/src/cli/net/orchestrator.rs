@@ -26,15 +26,14 @@ use crate::{
         },
         output_flags::{self, OutputArgs},
     },
-    network_benchmark::{self, Measurement, PreparedMeasurement, ProgressSender},
     output::live_progress::LiveView,
     plugins::Plugins,
     process::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _},
     },
-    run::signals,
-    run_id,
+    run::{run_id, signals},
+    workload::network_benchmark::{self, Measurement, PreparedMeasurement, ProgressSender},
 };
 
 mod publish;

@@ -13,10 +13,10 @@ use kperf_text::file::{self, Kind};
 use serde_json::{Map, Value, json};
 
 use crate::{
-    network_benchmark::{load_tool, result_name},
     plugins::Plugins,
     process::exit_code::{Exit, ExitError, OrExit as _},
     terminal,
+    workload::network_benchmark::{load_tool, result_name},
 };
 
 pub(super) fn run(args: &ParseArgs) -> Result<Exit, ExitError> {

@@ -6,9 +6,9 @@ use kperf_network::{TaskRecord, orchestrator::Progress};
 use kperf_text::Amount;
 
 use crate::{
-    network_benchmark::progress_line,
     output::live_progress::{Bar, LiveView},
     terminal::print_message,
+    workload::network_benchmark::progress_line,
 };
 
 /// Called by the orchestrator for each progress event.

@@ -21,10 +21,10 @@ use crate::{
         },
         output_flags::{self, OutputArgs},
     },
-    network_benchmark::{PassCriteria, PluginTool, load_tool, result_name},
     plugins::Plugins,
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    run_id,
+    run::run_id,
+    workload::network_benchmark::{PassCriteria, PluginTool, load_tool, result_name},
 };
 
 pub fn run(args: &ReportArgs) -> Result<Exit, ExitError> {

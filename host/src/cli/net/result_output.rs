@@ -9,13 +9,13 @@ use kperf_results::report_builder::RunMetadata;
 use kperf_runtime::Plugin;
 
 use crate::{
-    network_benchmark::{self, PassCriteria},
     output::{
         live_progress::LiveView,
         run_exporters::{ExportTarget, Exporters},
     },
     process::exit_code::{Exit, ExitError},
     terminal,
+    workload::network_benchmark::{self, PassCriteria},
 };
 
 /// Reports the results of a run whose exporters have been started.

@@ -31,7 +31,8 @@ use crate::{
         exit_code::{Exit, ExitError, OrExit as _, bail_usage},
         shutdown,
     },
-    run_id, terminal,
+    run::run_id,
+    terminal,
 };
 
 pub(super) fn run(args: &TestArgs) -> Result<Exit, ExitError> {

@@ -13,7 +13,7 @@ use crate::{
     output::live_progress::LiveView,
     plan::{GroupRequest, Input},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    runner_group::{GroupOptions, Launcher, Site, Supervision},
+    workload::runner_group::{GroupOptions, Launcher, Site, Supervision},
 };
 
 pub(super) fn run(args: RunArgs, live: &LiveView) -> Result<Exit, ExitError> {

@@ -8,8 +8,8 @@ use super::StatusArgs;
 use crate::{
     cli::table,
     process::exit_code::{Exit, ExitError},
-    runner_group::find_groups,
     terminal::warn,
+    workload::runner_group::find_groups,
 };
 
 pub(super) fn run(args: &StatusArgs) -> Result<Exit, ExitError> {

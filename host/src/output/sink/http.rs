@@ -23,7 +23,7 @@ use kperf_text::with_causes;
 use thiserror::Error;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
-use crate::http_client::{HttpsClient, build_client, connect};
+use crate::process::http_client::{HttpsClient, build_client, connect};
 
 mod destination;
 mod redactor;

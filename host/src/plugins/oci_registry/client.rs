@@ -13,7 +13,7 @@ use thiserror::Error;
 
 use self::transport::{RegistryRequest, RegistryResponse};
 use super::{Reference, ca_certs, digest as digest_of};
-use crate::http_client::{HttpsClient, Trust, build_client};
+use crate::process::http_client::{HttpsClient, Trust, build_client};
 
 /// Size limit for manifests, and for responses that carry no blob. The specification recommends that registries accept
 /// manifests of this size.

@@ -12,9 +12,9 @@ use serde_json::{Value, json};
 use super::LaunchArgs;
 use crate::{
     cli::common_flags::parse_each,
-    network_benchmark::{Measurement, PreparedMeasurement},
     plugins,
     process::exit_code::{Exit, ExitError, OrExit as _},
+    workload::network_benchmark::{Measurement, PreparedMeasurement},
 };
 
 /// Placeholder for private keys until they are generated at launch.

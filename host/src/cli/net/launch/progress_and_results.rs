@@ -10,13 +10,13 @@ use kperf_text::flag;
 use super::with_target_context;
 use crate::{
     cli::net::result_output::RunReporter,
-    network_benchmark::PreparedMeasurement,
     output::live_progress::LiveView,
     process::{
         atomic_file::write_private,
         exit_code::{Exit, ExitError, OrExit as _},
     },
     run::cleanup::print_cleanup_report,
+    workload::network_benchmark::PreparedMeasurement,
 };
 
 /// Formats a launch event as a progress line.

@@ -7,12 +7,12 @@ use kperf_text::flag;
 
 use crate::{
     cli::TargetArgs,
-    network_benchmark::ProgressPublisher,
     process::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     },
-    target,
+    run::target,
+    workload::network_benchmark::ProgressPublisher,
 };
 
 /// Starts publishing progress.

@@ -13,10 +13,12 @@ use serde_json::Value;
 
 use crate::{
     input::{benchmark_file, overrides::Overrides, units},
-    load_driver::{declared_grants, generator_request_source::WeightedGenerator, required_grants},
     plan::generator_config,
     plugins::file_access::FileAccess,
     process::exit_code::{Exit, ExitError, OrExit as _},
+    workload::load::{
+        declared_grants, generator_request_source::WeightedGenerator, required_grants,
+    },
 };
 
 /// Resolves the configuration from `--config` and `--set` as a run does. Returns `None` if neither flag is given.

@@ -13,7 +13,7 @@ use kperf_runtime::Receipt;
 use percent_encoding::percent_decode_str;
 
 use super::{SendError, redactor::Redactor};
-use crate::{http_client::Trust, output::sink::DestinationError};
+use crate::{output::sink::DestinationError, process::http_client::Trust};
 
 /// An `http://` or `https://` destination.
 #[derive(Clone, PartialEq, Eq)]

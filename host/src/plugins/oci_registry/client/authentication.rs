@@ -7,8 +7,8 @@ use serde_json::Value;
 
 use super::{Client, MAX_MANIFEST_BYTES, RegistryError};
 use crate::{
-    http_client::form_encode,
     plugins::oci_registry::credentials::{self, Credentials},
+    process::http_client::form_encode,
 };
 
 impl Client {

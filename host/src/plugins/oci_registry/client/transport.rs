@@ -9,7 +9,7 @@ use kperf_cluster::api::{Idempotent, retry_transient, transient_status};
 use kperf_text::with_causes;
 
 use super::{Client, RegistryError};
-use crate::http_client::is_non_tls_response;
+use crate::process::http_client::is_non_tls_response;
 
 /// Timeout for a request, including the whole response.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(300);

@@ -1,0 +1,60 @@
+//! Accumulates the scrapes of a reading, including background scrapes for thresholds on peaks.
+
+use std::{sync::Arc, time::Instant};
+
+use kperf_cluster::server_metrics::{Scrape, ScrapeDelta, Scraper};
+use tokio::{sync::Mutex, task::JoinHandle};
+
+use crate::monitoring::server_metrics::Observations;
+
+pub(super) struct Sampler {
+    started: Instant,
+    /// Locked for the duration of a scrape, which keeps the scrapes in order.
+    state: Arc<Mutex<State>>,
+    task: JoinHandle<()>,
+}
+
+struct State {
+    observations: Observations,
+    last: Scrape,
+}
+
+impl Sampler {
+    /// `observations` has the first scrape and the schedule.
+    pub(super) fn start(scraper: Scraper, observations: Observations) -> Self {
+        let (started, mode) = (Instant::now(), observations.mode);
+        let last = observations.before.clone();
+        let state = Arc::new(Mutex::new(State { observations, last }));
+        let shared = Arc::clone(&state);
+        let task = tokio::spawn(async move {
+            while let Some(interval) = mode.interval(started.elapsed()) {
+                tokio::time::sleep(interval).await;
+                let mut state = shared.lock().await;
+                let changes = ScrapeDelta::advance(&mut state.last, scraper.scrape().await);
+                state.observations.add_interval(&changes, started.elapsed());
+            }
+        });
+        Self {
+            started,
+            state,
+            task,
+        }
+    }
+
+    /// Returns the observations from the start until `scrape`. Sampling continues.
+    pub(super) async fn until<E>(
+        &self,
+        scrape: impl Future<Output = Result<Scrape, E>>,
+    ) -> Result<Observations, E> {
+        let state = self.state.lock().await;
+        let mut observations = state.observations.clone();
+        observations.finish(&state.last, scrape.await?, self.started.elapsed());
+        Ok(observations)
+    }
+}
+
+impl Drop for Sampler {
+    fn drop(&mut self) {
+        self.task.abort();
+    }
+}

@@ -1,0 +1,598 @@
+//! Loads sent by runner groups: pods in the cluster, or local processes.
+//!
+//! Each load has its own group. The runners' measurements are added to the run's report as if this process had recorded
+//! them. The group is deleted when the load or the run ends.
+//!
+//! Runners' requests bypass this process, so its gate cannot deny them. A group therefore starts only if the
+//! benchmark's grants cover every permission that the profile needs, and pods get a service account with exactly those
+//! permissions.
+
+use std::{sync::Arc, time::Duration};
+
+use kperf_cluster::{OUTER_RUN_LABEL, RunId, Session, session::cleanup::CleanupReport};
+use kperf_engine::{StopSignal, histogram::TimeHistogram};
+use kperf_formats::report_names::MetricName;
+use kperf_pods::{Command, runner_group::delete_namespace};
+use kperf_report::{self as report, EndState, LoadGeneratorStatus, Severity};
+use kperf_results::{
+    names::{code, metric},
+    report_builder::{MeasuredPhase, PLUGIN_FAILURE_PREFIX},
+    threshold::{ThresholdSpec, load_distributions},
+    workflow_results,
+};
+use kperf_runtime::{Failure, benchmark::LoadOutcome, failure};
+use serde_json::json;
+use tokio::sync::oneshot;
+
+use super::{
+    LoadRequest,
+    handle::load_outcome,
+    invalid_load,
+    limits::{LoadPermit, Senders},
+    phase_name,
+    standby::{SpawnedGroup, StartHandshake},
+    to_second,
+};
+use crate::{
+    input::{
+        overrides::Overrides,
+        profile::{self, ResolvedProfile},
+    },
+    monitoring::server_metrics::request_labels::SeriesClasses,
+    output::live_progress::LiveView,
+    process::exit_code::{Exit, ExitError},
+    run::cleanup::print_cleanup_report,
+    workload::{
+        benchmark::{
+            host_state::{Host, to_plugin_failure},
+            progress::ProgressDisplay,
+            result_recorder::{Recorder, RunnerGroupInfo},
+        },
+        runner_group::{
+            Coordinator, Group, GroupOptions, GroupResult, KindSource, LOST_INTERVALS, PhaseEvent,
+            Placement, RunningGroup, StreamSummary, describe_kept_group, prepare, unique_name,
+        },
+    },
+};
+
+/// Maximum number of raw exchanges to record, as (all runners, one runner). The kperf result needs them to list errors.
+/// Longer loads only count errors by class, unless the user requests raw data.
+const MAX_RAW_EXCHANGES: (u64, u64) = (1_000_000, 100_000);
+/// This many exchanges always fit into one part of a runner's report.
+const EXCHANGES_PER_PART: u64 = 20_000;
+
+/// The time that runners on standby usually need to receive the start command.
+const COMMAND_DELAY: Duration = Duration::from_millis(50);
+
+/// The result of cleaning up a group after its load.
+pub(super) struct GroupCleanup {
+    run: RunId,
+    report: CleanupReport,
+    /// The group's name, if the user chose to keep the group.
+    retained_group: Option<String>,
+}
+
+impl Host {
+    /// Creates the runners of a load in the background.
+    pub(super) async fn spawn_group(
+        &self,
+        placement: &Placement,
+        request: &LoadRequest,
+    ) -> Result<SpawnedGroup, Failure> {
+        let senders = Senders::for_placement(placement);
+        let limits = &self.loads.limits;
+        let permit = limits.acquire(
+            &request.name,
+            self.benchmark.split_between.unwrap_or(request.runners),
+            senders,
+        )?;
+        let mut group = self.prepare(placement, request).await?;
+        self.configure_streaming(&mut group, request);
+        self.check_load_grants(&request.name, &request.profile, group.phases())?;
+        let is_builtin = group
+            .phases()
+            .iter()
+            .flat_map(|phase| &phase.generators)
+            .all(|generator| generator.is_builtin);
+        for grant in &group.grants {
+            // Only the runners' service account gets this permission; their generators have the grants of the run.
+            if self.benchmark.has_user_profile
+                && (is_builtin || grant.to_string() == "impersonate:users")
+            {
+                continue;
+            }
+            self.session
+                .authorize_grant(grant)
+                .map_err(to_plugin_failure)?;
+        }
+        let (ready_tx, ready_rx) = oneshot::channel();
+        let (release_tx, release_rx) = oneshot::channel();
+        let stop = StopSignal::new();
+        let (started_tx, started_rx) = oneshot::channel();
+        let (outcome_tx, outcome_rx) = oneshot::channel();
+        let load = GroupLoad {
+            name: request.name.clone(),
+            is_released: false,
+            classes: Arc::clone(&self.loads.classes),
+            group,
+            placement: placement.clone(),
+            session: Arc::clone(&self.session),
+            recorder: Arc::clone(&self.recorder),
+            progress: Arc::clone(&self.progress),
+            keep: self.cleanup.keep,
+            cleanup_timeout: self.cleanup.timeout,
+            stop: stop.clone(),
+            permit: Some(permit),
+        };
+        let handshake = StartHandshake {
+            ready_tx,
+            release_rx,
+            started_tx,
+        };
+        let task = tokio::spawn(load.run(self.event_recorder(&stop), handshake, outcome_tx));
+        self.loads.groups.lock().push((stop.clone(), task));
+        Ok(SpawnedGroup {
+            stop,
+            ready_rx: Some(ready_rx),
+            release_tx,
+            started_rx,
+            outcome_rx,
+        })
+    }
+
+    /// A benchmark whose loads the user has split expects them to behave like loads of this process.
+    fn configure_streaming(&self, group: &mut Group, request: &LoadRequest) {
+        let is_split = self.benchmark.split_between.is_some();
+        if !is_split && !self.loads.thresholds.needs_classes() {
+            return;
+        }
+        // The run does not have the thresholds of a load on standby yet.
+        group.stream_intervals(
+            &[self.loads.thresholds.specs(), request.thresholds.clone()].concat(),
+        );
+        let (plan, phases) = (&mut group.bundle.plan, &request.resolved.phases);
+        plan.is_on_standby = is_split;
+        for (index, phase) in phases.iter().enumerate() {
+            let name = phase_name(
+                &request.name,
+                explicit_name(&phase.name, index),
+                index,
+                phases.len() > 1,
+            );
+            plan.phase_names.insert(phase.name.clone(), name);
+        }
+    }
+
+    /// Returns a function that records the summed intervals of a group. `stop` ends the load.
+    fn event_recorder(&self, stop: &StopSignal) -> impl FnMut(&str, PhaseEvent) + Send + use<> {
+        let (recorder, request_log) = (
+            Arc::clone(&self.recorder),
+            Arc::clone(&self.loads.request_log),
+        );
+        let (exporters, thresholds) = (self.loads.feed.clone(), self.loads.thresholds.clone());
+        let (stop, epoch, mut feed) = (stop.clone(), self.epoch, None);
+        move |phase, event| {
+            event.apply_to(feed.get_or_insert_with(|| thresholds.feed(&stop)), phase);
+            match event {
+                PhaseEvent::Start => {}
+                PhaseEvent::Interval(interval) => {
+                    exporters.send(&interval);
+                    request_log.add(&interval);
+                    recorder.add_second(&phase.into(), to_second(&interval, epoch));
+                }
+                PhaseEvent::End => recorder.expect_phase(phase),
+            }
+        }
+    }
+
+    async fn prepare(
+        &self,
+        placement: &Placement,
+        request: &LoadRequest,
+    ) -> Result<Group, Failure> {
+        let LoadRequest { name, runners, .. } = request;
+        let invalid = |reason: &dyn std::fmt::Display| invalid_load(name, reason);
+        let (index, seed) = self.loads.next_seed();
+        let parts = report_parts(&request.resolved, *runners);
+        let wants_raw = self.loads.engine.config.raw;
+        let options = GroupOptions {
+            seed: Some(seed),
+            engine: Some(self.loads.engine.config.clone()),
+            total_load: self.benchmark.split_between.map(|_| *runners),
+            count: self.benchmark.split_between,
+            access: Some(self.session.gate().access()),
+            raw_data: wants_raw || parts.is_some(),
+            kinds: KindSource::Benchmark(self.loads.engine.target.clone()),
+            ..placement.options()
+        };
+        let run = self.session.run().as_str();
+        let profile = profile::yaml_to_json(&request.text).map_err(|error| invalid(&error))?;
+        let mut file = json!({
+            "count": runners,
+            "loadProfile": profile,
+            // If this process is killed, the run's cleanup finds the group's objects by this label.
+            "labels": {OUTER_RUN_LABEL: run},
+        });
+        if let Some(parts) = parts.filter(|_| !wants_raw) {
+            file["reportParts"] = parts.into();
+        }
+        let file = profile::parse_group(
+            &file.to_string(),
+            &request.base_path,
+            false,
+            &Overrides::default(),
+        );
+        let mut file = file.map_err(|error| invalid(&error))?;
+        file.profile.files.clone_from(&request.profile.files);
+        // The run evaluates the thresholds of its loads.
+        file.profile.common.thresholds.clear();
+        if let phases @ [_, _, ..] = &request.resolved.phases[..] {
+            // These thresholds only make the runners report the latency of the workflows of each phase.
+            let by_phase = phases.iter().flat_map(|phase| {
+                ThresholdSpec::parse("workflow count >= 0")?.in_load(&phase.name)
+            });
+            file.profile.common.thresholds.extend(by_phase);
+        }
+        file.profile.scope = request.profile.resolved_scope();
+        let group_name = unique_name(name, run, index);
+        let plugins = Arc::clone(&self.loads.plugins);
+        // Blocking: this compiles plugins and may run them.
+        let prepared = tokio::task::spawn_blocking(move || {
+            prepare(file, &group_name, options, &mut plugins.lock())
+        });
+        let group = match prepared.await {
+            Ok(group) => group.map_err(|failed| invalid(&failed))?,
+            Err(error) => return Err(failure("failed", format!("load `{name}`: {error}"))),
+        };
+        self.session
+            .gate()
+            .load_objects()
+            .runner_grants
+            .extend(group.grants.clone());
+        for warning in &group.warnings {
+            let message = format!("{name}: {warning}");
+            self.recorder
+                .add_finding(Severity::Warning, code::LOAD_PROFILE, message);
+        }
+        Ok(group)
+    }
+
+    /// Stops the groups that are still running and prints what was deleted. Returns whether there are unintended
+    /// leftovers.
+    pub(super) async fn finish_groups(&self, placement: &Placement, live: &LiveView) -> bool {
+        let started = std::mem::take(&mut *self.loads.groups.lock());
+        if started.is_empty()
+            && self.benchmark.split_between.is_some()
+            && !self.benchmark.is_dry_run()
+        {
+            live.warn("no runner was started, because the benchmark sent no load");
+        }
+        for (stop, _) in &started {
+            stop.stop();
+        }
+        let mut has_leftovers = false;
+        let mut any_retained = false;
+        for (_, task) in started {
+            let cleanup = match task.await {
+                Ok(cleanup) => cleanup,
+                Err(error) => {
+                    live.print_message(&format!(
+                        "internal error while managing a runner group: {error}"
+                    ));
+                    has_leftovers = true;
+                    continue;
+                }
+            };
+            print_cleanup_report(&cleanup.report, &cleanup.run, live);
+            has_leftovers |= !cleanup.report.is_complete();
+            if let Some(group) = cleanup.retained_group {
+                any_retained = true;
+                let message = describe_kept_group(&group);
+                self.recorder
+                    .add_final_finding(Severity::Info, code::CLEANUP_KEPT, message);
+            }
+        }
+        if let Placement::Cluster { namespace, .. } = placement
+            && !any_retained
+        {
+            let cluster = self.session.cluster();
+            let timeout = self.cleanup.timeout;
+            match delete_namespace(cluster, namespace, timeout).await {
+                Ok(true) => live.print_message(&format!("deleted namespace {namespace}")),
+                Ok(false) => {}
+                Err(error) => {
+                    live.print_message(&error.to_string());
+                    has_leftovers = true;
+                }
+            }
+        }
+        if has_leftovers {
+            let message =
+                "a runner group has leftover objects; run `kperf-host rg delete` to retry";
+            let recorder = &self.recorder;
+            recorder.add_final_finding(Severity::Error, code::CLEANUP_LEFT, message.to_owned());
+        }
+        has_leftovers
+    }
+}
+
+/// Returns the number of report parts that a runner needs for all raw exchanges, or `None` if there may be too many
+/// exchanges.
+fn report_parts(resolved: &ResolvedProfile, runners: u32) -> Option<u64> {
+    let totals: Option<Vec<u64>> = resolved.phases.iter().map(|phase| phase.total).collect();
+    let per_runner = totals?
+        .iter()
+        .fold(0_u64, |sum, total| sum.saturating_add(*total));
+    let overall = per_runner.saturating_mul(runners.into());
+    let fits = overall <= MAX_RAW_EXCHANGES.0 && per_runner <= MAX_RAW_EXCHANGES.1;
+    fits.then_some(1 + per_runner / EXCHANGES_PER_PART)
+}
+
+fn exit_to_failure(failed: &ExitError) -> Failure {
+    let code = match failed.exit {
+        Exit::Usage => "invalid",
+        Exit::Target => "unreachable",
+        Exit::Interrupted => "interrupted",
+        _ => "failed",
+    };
+    failure(code, failed.to_string())
+}
+
+/// A load that a runner group sends.
+struct GroupLoad {
+    name: String,
+    group: Group,
+    is_released: bool,
+    classes: Arc<SeriesClasses>,
+    placement: Placement,
+    session: Arc<Session>,
+    recorder: Arc<Recorder>,
+    progress: Arc<ProgressDisplay>,
+    keep: bool,
+    cleanup_timeout: Duration,
+    stop: StopSignal,
+    /// `None` once the runners have been released for other loads.
+    permit: Option<LoadPermit>,
+}
+
+impl GroupLoad {
+    async fn run(
+        mut self,
+        mut on_event: impl FnMut(&str, PhaseEvent) + Send,
+        handshake: StartHandshake,
+        outcome_tx: oneshot::Sender<Result<LoadOutcome, Failure>>,
+    ) -> GroupCleanup {
+        let mut cleanup = GroupCleanup {
+            run: self.group.run().clone(),
+            report: CleanupReport::default(),
+            retained_group: None,
+        };
+        let cluster = self.session.cluster();
+        let started = self.placement.start(&self.group, cluster, &self.stop).await;
+        let mut running = match started {
+            Ok(running) => running,
+            Err(failed) => {
+                if failed.exit == Exit::Leftovers {
+                    cleanup.report.errors.push(failed.to_string());
+                }
+                // The receiver may have been dropped.
+                outcome_tx.send(Err(exit_to_failure(&failed))).ok();
+                return cleanup;
+            }
+        };
+        let (ended, stream) = self.supervise(&mut running, &mut on_event, handshake).await;
+        // Thresholds on the whole run no longer wait for this load.
+        drop(on_event);
+        let result = ended.and_then(|outcome| self.record_outcome(outcome, &stream));
+        let is_unused =
+            self.group.bundle.plan.is_on_standby && !self.is_released && self.stop.is_stopped();
+        if let Err(failed) = &result
+            && !is_unused
+        {
+            let message = format!("{}: {failed}", self.name);
+            self.recorder
+                .add_finding(Severity::Error, code::LOAD_RUNNERS, message);
+        }
+        if result.is_ok() {
+            // All runners have exited, so the plugin may start as many new runners as soon as it has the outcome. After
+            // a failure, some runners may remain until they are deleted.
+            self.permit = None;
+        }
+        outcome_tx
+            .send(result.map_err(|failed| exit_to_failure(&failed)))
+            .ok();
+        if self.keep && matches!(self.placement, Placement::Cluster { .. }) {
+            cleanup.retained_group = Some(self.group.name.clone());
+        } else {
+            cleanup.report = running.delete(self.cleanup_timeout).await;
+        }
+        cleanup
+    }
+
+    /// Starts runners on standby when they are released, waits for the runners, and merges their reports.
+    async fn supervise(
+        &mut self,
+        running: &mut RunningGroup,
+        on_event: &mut (dyn FnMut(&str, PhaseEvent) + Send),
+        handshake: StartHandshake,
+    ) -> (Result<GroupResult, ExitError>, StreamSummary) {
+        let plan = &self.group.bundle.plan;
+        let coordinator = Coordinator {
+            store: running.store(),
+            plan,
+            classes: &self.classes,
+            stop: &self.stop,
+        };
+        let (mut ready_tx, mut started_tx) = (Some(handshake.ready_tx), Some(handshake.started_tx));
+        let started = async {
+            handshake.release_rx.await.ok()?;
+            self.is_released = true;
+            if plan.is_on_standby {
+                coordinator.send(Command::Start).await;
+                tokio::time::sleep(COMMAND_DELAY).await;
+            }
+            started_tx.take().map(|started_tx| started_tx.send(()))
+        };
+        let on_status = |text: &str| self.progress.set_step(text, 0, 0);
+        let mut on_ready = || {
+            if let Some(ready_tx) = ready_tx.take() {
+                ready_tx.send(()).ok();
+            }
+        };
+        let finished = running.supervise(None, &self.stop, &mut on_ready, &on_status);
+        let (status, stream) = coordinator.run(started, finished, on_event).await;
+        let result = match status {
+            Ok(is_finished) => running.merge_reports(is_finished, &StopSignal::new()).await,
+            Err(error) => Err(error),
+        };
+        // The load may have been shorter than the poll interval.
+        if let Some(started_tx) = started_tx
+            && result.as_ref().is_ok_and(|result| result.start.is_some())
+        {
+            started_tx.send(()).ok();
+        }
+        (result, stream)
+    }
+
+    /// Adds the runners' measurements to the report of the run.
+    fn record_outcome(
+        &self,
+        group_outcome: GroupResult,
+        stream: &StreamSummary,
+    ) -> Result<LoadOutcome, ExitError> {
+        let count = group_outcome.plan.count;
+        for excerpt in group_outcome.log_excerpts() {
+            self.progress.print_message(excerpt);
+        }
+        let missing: Vec<String> = group_outcome
+            .missing()
+            .map(|line| {
+                let reason = line.missing.as_deref().unwrap_or_default();
+                format!("{}: {reason}", line.name)
+            })
+            .collect();
+        let report = group_outcome.into_report()?;
+        let mut merged = report.report;
+        merged.findings.extend(stream.finding());
+        if self.group.bundle.plan.streams_intervals && !stream.covers(&merged) {
+            let message = format!("{}: {LOST_INTERVALS}", self.name);
+            self.recorder
+                .add_final_finding(Severity::Error, code::LOAD_RUNNERS, message);
+        }
+        // The report derives the results of workflows from the phases of the whole run.
+        merged
+            .metrics
+            .retain(|metric| !workflow_results::is_derived_from_phases(&metric.name));
+        merged
+            .findings
+            .retain(|finding| !workflow_results::is_workflow_finding(finding));
+        // The server's warnings belong to the run, so that several loads do not repeat them.
+        for warning in merged
+            .findings
+            .extract_if(.., |finding| finding.code == code::TARGET_SERVER_WARNING)
+        {
+            self.recorder.add_finding(
+                Severity::Warning,
+                code::TARGET_SERVER_WARNING,
+                warning.message,
+            );
+        }
+        let phases = to_run_phases(&self.name, &merged);
+        let mut outcome = load_outcome(&phases);
+        if !missing.is_empty() && EndState::parse(&outcome.ended) == Some(EndState::Completed) {
+            outcome.ended = EndState::Failed.to_string();
+            outcome.reason = format!(
+                "no report from {} of {count} runners: {}",
+                missing.len(),
+                missing.join("; ")
+            );
+            let message = format!("{}: {}", self.name, outcome.reason);
+            self.recorder
+                .add_final_finding(Severity::Error, code::LOAD_RUNNERS, message);
+        }
+        self.recorder.add_runner_group(RunnerGroupInfo {
+            load: self.name.clone(),
+            placement: self.placement.as_str(),
+            count,
+            reported: count as usize - missing.len(),
+            start_skew_seconds: merged.metric(metric::START_SKEW),
+        });
+        let is_multi_phase = phases.len() > 1;
+        for phase in phases {
+            self.recorder.add_phase(phase);
+        }
+        for finding in merged.findings {
+            if is_multi_phase && !finding.code.starts_with(PLUGIN_FAILURE_PREFIX) {
+                let message = format!("{}: {}", self.name, finding.message);
+                let severity = finding.severity().unwrap_or(Severity::Info);
+                self.recorder.add_finding(severity, &finding.code, message);
+            }
+        }
+        for metric in merged.metrics {
+            // The report computes these metrics for the whole run.
+            if matches!(
+                &MetricName(&metric.name),
+                metric::ACHIEVED_RATE | metric::RECEIVED_RATE | metric::REQUEST_THROUGHPUT
+            ) {
+                continue;
+            }
+            let mut labels = metric.labels;
+            labels.insert("load".to_owned(), self.name.clone());
+            self.recorder
+                .add_metric(metric.name, metric.value, metric.unit, labels);
+        }
+        Ok(outcome)
+    }
+}
+
+/// Returns the phase's name, if the profile sets one.
+fn explicit_name(phase: &str, index: usize) -> Option<&str> {
+    let is_default = phase == "load" || phase == format!("load-{}", index + 1);
+    (!is_default).then_some(phase)
+}
+
+/// Converts the phases of a merged report to phases of the run, named after their load.
+fn to_run_phases(load: &str, merged: &report::Report) -> Vec<MeasuredPhase> {
+    let is_multi_phase = merged.phases.len() > 1;
+    let phases = merged.phases.iter().enumerate();
+    phases
+        .map(|(index, phase)| MeasuredPhase {
+            report: report::Phase {
+                name: phase_name(
+                    load,
+                    explicit_name(&phase.name, index),
+                    index,
+                    is_multi_phase,
+                ),
+                ..phase.clone()
+            },
+            generator_status: merged
+                .load_generator_status()
+                .unwrap_or(LoadGeneratorStatus::Degraded),
+            findings: {
+                // In a load with several phases, only failures can be attributed to a phase.
+                let phase_findings = merged.findings.iter().filter(|finding| {
+                    match finding.code.starts_with(PLUGIN_FAILURE_PREFIX) {
+                        true => phase.end_state() == Some(EndState::Failed),
+                        false => !is_multi_phase,
+                    }
+                });
+                phase_findings.cloned().collect()
+            },
+            watch_delivery: TimeHistogram::default(),
+            users: Vec::new(),
+            workflows: if is_multi_phase {
+                load_distributions(merged, &phase.name)
+            } else {
+                let distributions = merged.distributions.iter();
+                distributions
+                    .filter(|distribution| distribution.name == metric::WORKFLOW)
+                    .cloned()
+                    .collect()
+            },
+        })
+        .collect()
+}
+
+#[cfg(test)]
+mod tests;

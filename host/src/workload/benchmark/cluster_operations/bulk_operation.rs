@@ -1,0 +1,216 @@
+//! A benchmark's bulk operation: validates and forwards its operations, and reports its measurements as a phase.
+
+use std::sync::Arc;
+
+use kperf_cluster::{
+    Operation as ApiOperation, OperationType,
+    api::Code,
+    session::bulk::{self, Bulk},
+};
+use kperf_engine::{
+    measure::{Finding, SelfCheckResult, SelfCheckStatus, Severity},
+    phase_result::counter,
+};
+use kperf_results::{names::code, report_builder::MeasuredPhase};
+use kperf_runtime::{
+    Failure, async_trait,
+    benchmark::{Action, BulkHandle, BulkOptions, BulkOutcome, Operation},
+    failure,
+};
+
+use super::{bulk_intervals::BulkIntervals, parse_patch_type};
+use crate::{
+    run::LiveThresholds,
+    workload::benchmark::{
+        host_state::{Host, to_plugin_failure},
+        result_recorder::Recorder,
+    },
+};
+
+/// Maximum number of error messages that are returned to the plugin.
+const MAX_ERROR_MESSAGES: usize = 20;
+/// The ratio of late actions at which the load generator counts as degraded.
+const DEGRADED_LATE_RATIO: f64 = 0.01;
+
+pub(super) struct RunningBulk {
+    bulk: Bulk,
+    options: bulk::BulkOptions,
+    recorder: Arc<Recorder>,
+    thresholds: LiveThresholds,
+    _intervals: Option<Arc<BulkIntervals>>,
+}
+
+impl RunningBulk {
+    pub(super) fn start(host: &Host, options: BulkOptions) -> Result<Self, Failure> {
+        let session_options = bulk::BulkOptions {
+            name: options.name.clone(),
+            rate_per_sec: options.rate_per_second,
+            burst: options.burst,
+            in_flight: options.in_flight,
+            scheduled: options.scheduled,
+            stop_on_failure: options.stop_on_failure,
+        };
+        let bulk = Bulk::start(&host.session, &session_options).map_err(to_plugin_failure)?;
+        host.progress.add_bulk(&options.name, bulk.unfinished());
+        Ok(Self {
+            thresholds: host.loads.thresholds.clone(),
+            _intervals: BulkIntervals::start(&bulk, &options.name, &host.loads.thresholds),
+            bulk,
+            options: session_options,
+            recorder: Arc::clone(&host.recorder),
+        })
+    }
+}
+
+pub(super) fn to_api_operation(operation: Operation) -> Result<ApiOperation, Failure> {
+    let change = match operation.verb.as_str() {
+        "create" => OperationType::Create,
+        "apply" => OperationType::Apply,
+        "update" => OperationType::Update,
+        "delete" => OperationType::Delete,
+        "get" => OperationType::Get,
+        "patch" => OperationType::Patch(parse_patch_type(&operation.patch_type)?),
+        other => {
+            return Err(failure(
+                "invalid",
+                format!(
+                    "unknown operation `{other}`; expected create, apply, update, patch, delete or get"
+                ),
+            ));
+        }
+    };
+    Ok(ApiOperation {
+        op_type: change,
+        api_version: operation.of.api_version,
+        kind: operation.of.kind,
+        namespace: operation.namespace,
+        name: operation.name,
+        subresource: operation.subresource,
+        body: operation.body,
+    })
+}
+
+#[async_trait]
+impl BulkHandle for RunningBulk {
+    async fn push(&mut self, actions: Vec<Action>) -> Result<(), Failure> {
+        let actions = actions
+            .into_iter()
+            .map(|action| {
+                let operations = action.operations.into_iter().map(to_api_operation);
+                Ok(bulk::Action {
+                    at_ns: action.at_ns,
+                    operations: operations.collect::<Result<_, Failure>>()?,
+                })
+            })
+            .collect::<Result<_, Failure>>()?;
+        self.bulk.push(actions).await.map_err(to_plugin_failure)
+    }
+
+    async fn cancel(self: Box<Self>) {
+        // The report of an interrupted run keeps the requests so far.
+        if self.bulk.is_interrupted() {
+            self.finish().await.ok();
+        }
+    }
+
+    async fn finish(self: Box<Self>) -> Result<BulkOutcome, Failure> {
+        let mut outcome = self.bulk.finish().await;
+        // Actions are queued before they are due. The run has already failed, so they must not fail other thresholds.
+        if self.thresholds.has_aborted() {
+            outcome.phase.counters.insert(counter::DROPPED, 0);
+        }
+        self.recorder.add_phase(to_phase(&self.options, &outcome));
+        match outcome.error {
+            Some(error) => Err(to_plugin_failure(error)),
+            None => Ok(to_plugin_outcome(&outcome)),
+        }
+    }
+}
+
+fn to_plugin_outcome(outcome: &bulk::BulkOutcome) -> BulkOutcome {
+    let phase = &outcome.phase;
+    let seconds = phase.length.as_secs_f64();
+    let errors = phase.series.iter().flat_map(|series| &series.errors);
+    // The class `http/409` covers both AlreadyExists and Conflict, so AlreadyExists is also counted separately.
+    let existing = (Code::AlreadyExists.to_string(), outcome.already_existing);
+    let errors = errors
+        .map(|(class, count)| (class.clone(), *count))
+        .chain((outcome.already_existing > 0).then_some(existing));
+    // Plugins may tolerate AlreadyExists, so the messages of all other errors come first.
+    let mut classes: Vec<_> = outcome.messages.iter().collect();
+    classes.sort_by_key(|(class, _)| outcome.already_existing > 0 && *class == "http/409");
+    let messages = classes.into_iter().flat_map(|(_, messages)| messages);
+    BulkOutcome {
+        actions: outcome.actions,
+        succeeded: outcome.succeeded,
+        failed: outcome.failed,
+        errors: errors
+            .map(|(class, count)| (class, count.to_string()).into())
+            .collect(),
+        messages: messages.take(MAX_ERROR_MESSAGES).cloned().collect(),
+        length_ns: u64::try_from(phase.length.as_nanos()).unwrap_or(u64::MAX),
+        achieved_rate: if seconds > 0.0 {
+            (outcome.succeeded + outcome.failed) as f64 / seconds
+        } else {
+            0.0
+        },
+        late: outcome.late,
+    }
+}
+
+pub(in crate::workload::benchmark) fn to_phase(
+    options: &bulk::BulkOptions,
+    outcome: &bulk::BulkOutcome,
+) -> MeasuredPhase {
+    MeasuredPhase::new(
+        &outcome.phase,
+        &phase_settings(options, outcome),
+        &self_check(outcome),
+    )
+}
+
+fn phase_settings(
+    options: &bulk::BulkOptions,
+    outcome: &bulk::BulkOutcome,
+) -> Vec<(String, String)> {
+    let rate = match options.scheduled {
+        true => "scheduled".to_owned(),
+        false => options.rate_per_sec.to_string(),
+    };
+    let mut settings = vec![
+        ("kind", "bulk".to_owned()),
+        ("rate", rate),
+        ("burst", options.burst.max(1).to_string()),
+        ("actions", outcome.actions.to_string()),
+    ];
+    if options.in_flight > 0 {
+        settings.push(("in_flight", options.in_flight.to_string()));
+    }
+    settings
+        .into_iter()
+        .map(|(name, value)| (name.to_owned(), value))
+        .collect()
+}
+
+/// The load generator is degraded if too many actions had to wait for in-flight actions.
+fn self_check(outcome: &bulk::BulkOutcome) -> SelfCheckResult {
+    let late_ratio = outcome.late as f64 / outcome.actions.max(1) as f64;
+    if late_ratio < DEGRADED_LATE_RATIO {
+        return SelfCheckResult {
+            status: SelfCheckStatus::Ok,
+            findings: Vec::new(),
+        };
+    }
+    SelfCheckResult {
+        status: SelfCheckStatus::Degraded,
+        findings: vec![Finding {
+            severity: Severity::Warning,
+            code: code::SELF_CHECK_BULK_LATE,
+            message: format!(
+                "{:.1} % of the bulk operation's actions started late because the in-flight limit was reached; the server cannot keep up with the rate, \
+                 or the in-flight limit is too low",
+                late_ratio * 100.0
+            ),
+        }],
+    }
+}

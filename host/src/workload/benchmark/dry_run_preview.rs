@@ -1,0 +1,381 @@
+//! The preview of a benchmark, for its dry run and for the countdown.
+//!
+//! In a dry run a plugin declares a change by attempting it: the host denies the call and records it. The host also
+//! records what the plugin lists and watches, and the loads that it validates.
+
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use kperf_cluster::{
+    Operation,
+    access::grant::{Grant, Verb},
+    observe::ComponentSpec,
+    run_preview::Intents,
+};
+use kperf_engine::StopSignal;
+use kperf_runtime::{
+    Failure,
+    benchmark::{BenchmarkHost, Kind},
+};
+use tracing::subscriber::NoSubscriber;
+
+use super::{
+    Benchmark,
+    host_state::Host,
+    plugin_execution::{self, PluginOutcome},
+};
+use crate::{
+    output::live_progress::LiveView,
+    plugins::Plugins,
+    process::{
+        blocking_runtime::BlockingRuntime,
+        exit_code::{Exit, ExitError, OrExit as _, bail_usage},
+    },
+    run::{
+        Run,
+        prepared_run::{Job, Mode},
+        setup::Setup,
+        target::{self, RunTarget, TargetChoice},
+    },
+    workload::load::{
+        dry_run_preview::{self, Coverage, Preview, countdown},
+        kind_discovery::{self, UnknownKind},
+        phases::{PreparedPhase, planned_seconds},
+    },
+};
+
+/// Timeout for the plugin's dry run when the user did not request the preview.
+const SILENT_DRY_RUN_TIMEOUT: Duration = Duration::from_secs(60);
+pub(super) const WRITE_DENIED: &str = "cannot modify the cluster in a dry run";
+const MAX_LOADS: usize = 32;
+/// Bounds the memory that such findings use.
+const MAX_FAILURES: usize = 20;
+
+/// The changes and loads that a plugin has declared in a dry run.
+#[derive(Default)]
+pub(super) struct Declarations {
+    pub(super) intents: Intents,
+    /// The plugin's own components, if they need more than its grants.
+    pub(super) components: Vec<ComponentSpec>,
+    loads: Vec<(String, Vec<PreparedPhase>)>,
+    /// Whether the plugin passed a silent dry run.
+    has_passed: bool,
+    /// The error of a plugin that rejected its configuration in a silent dry run.
+    config_error: Option<String>,
+}
+
+impl Host {
+    /// Like [`Host::check_can_modify`], but also records the operation in a dry run.
+    pub(super) fn check_can_perform(
+        &self,
+        operation: impl FnOnce() -> Operation,
+    ) -> Result<(), Failure> {
+        if self.benchmark.is_dry_run() {
+            self.declared.lock().intents.add_operation(&operation());
+        }
+        self.check_can_modify()
+    }
+
+    pub(super) fn declare_access(&self, verbs: &[Verb], gvk: &Kind, namespace: &str) {
+        if self.benchmark.is_dry_run() {
+            let intents = &mut self.declared.lock().intents;
+            for &verb in verbs {
+                intents.add_access(verb, &gvk.api_version, &gvk.kind, namespace);
+            }
+        }
+    }
+
+    pub(super) fn declare_load(&self, name: String, specs: Vec<PreparedPhase>) {
+        if !self.benchmark.is_dry_run() {
+            return;
+        }
+        let mut declared = self.declared.lock();
+        if declared.loads.len() < MAX_LOADS {
+            declared.loads.push((name, specs));
+        } else {
+            let caveat =
+                format!("the dry run examined only the benchmark's first {MAX_LOADS} loads");
+            declared.intents.add_caveat(caveat);
+        }
+    }
+
+    pub(super) fn declare_incomplete(&self, reason: &str) {
+        let intents = &mut self.declared.lock().intents;
+        if !intents.has_failed() || intents.caveats().len() < MAX_FAILURES {
+            intents.add_failure(kperf_text::one_line(reason, 1000));
+        }
+    }
+
+    fn take_declared(&self) -> Declarations {
+        std::mem::take(&mut *self.declared.lock())
+    }
+}
+
+/// Resolves the target of the run. Before a real run, also shows the countdown if it is required.
+pub(super) fn prepare(
+    job: &mut Job,
+    benchmark: &Benchmark,
+    stop: &StopSignal,
+    live: &LiveView,
+) -> Result<(RunTarget, Option<DryRun>), ExitError> {
+    if benchmark.is_dry_run() {
+        let (target, dry_run) = DryRun::prepare(job, benchmark, stop, live)?;
+        return Ok((
+            target,
+            (benchmark.mode != Mode::Validate).then_some(dry_run),
+        ));
+    }
+    let target = target::resolve(&job.target)?;
+    job.assign_run_id(&target)?;
+    if countdown::is_required(&job.target) {
+        let declared = silent_dry_run(job, benchmark, &target, stop, live)?;
+        let mut intents = declared.intents;
+        for (_, specs) in &declared.loads {
+            discover_kinds(specs, &target, &job.setup);
+            intents.merge(&dry_run_preview::sample_intents(specs, Coverage::Writers));
+        }
+        job.setup.print_plan();
+        countdown::confirm(&target, &intents, stop)?;
+    }
+    Ok((target, None))
+}
+
+/// Makes the checks of a dry run on the simulator. Returns the planned seconds of the longest load.
+pub fn validate_silently(
+    mut job: Job,
+    benchmark: &Benchmark,
+    warn: &mut dyn FnMut(String),
+) -> Result<f64, ExitError> {
+    let live = &LiveView::silent();
+    super::check_thresholds(&job, benchmark, &job.thresholds).or_exit(Exit::Usage)?;
+    super::grant_preflight::check(&job, benchmark, live)?;
+    job.target = TargetChoice::Sim(Box::default()).with_simulator_addons();
+    let target = target::resolve(&job.target)?;
+    let declared = silent_dry_run(&job, benchmark, &target, &StopSignal::new(), live)?;
+    if let Some(error) = declared.config_error {
+        bail_usage!("{error}");
+    }
+    // The benchmark may need objects that only the real target has. It need not support dry runs.
+    for caveat in declared
+        .intents
+        .caveats()
+        .iter()
+        .filter(|caveat| !declared.has_passed && !caveat.contains(WRITE_DENIED))
+    {
+        warn(format!("on the simulator, {caveat}"));
+    }
+    Ok(declared
+        .loads
+        .iter()
+        .map(|(_, phases)| planned_seconds(phases))
+        .fold(0.0, f64::max))
+}
+
+/// The part of a dry run that concerns the cluster.
+pub(super) struct DryRun {
+    cluster: Option<RunTarget>,
+    /// The declarations for `cluster`, if the dry run itself uses a different target.
+    cluster_declarations: Option<Declarations>,
+    grants: Vec<Grant>,
+}
+
+impl DryRun {
+    /// A context that the user did not select explicitly must not fail a dry run. A silent dry run therefore tries that
+    /// context first, and the simulator is the fallback.
+    fn prepare(
+        job: &mut Job,
+        benchmark: &Benchmark,
+        stop: &StopSignal,
+        live: &LiveView,
+    ) -> Result<(RunTarget, Self), ExitError> {
+        let mut dry_run = Self {
+            cluster: None,
+            cluster_declarations: None,
+            grants: job.access.policy.grants.clone(),
+        };
+        if !matches!(&job.target, TargetChoice::Cluster(cluster) if cluster.is_implicit) {
+            let target = target::resolve(&job.target)?;
+            dry_run.cluster = (!target.in_process_server()).then(|| target.clone());
+            return Ok((target, dry_run));
+        }
+        if let Some(mut cluster) = dry_run_preview::dry_run_cluster(&job.target)? {
+            match silent_dry_run(job, benchmark, &cluster, stop, live) {
+                Ok(declared) if declared.has_passed => {
+                    // The warnings have been printed.
+                    cluster.warnings.clear();
+                    dry_run.cluster = Some(cluster.clone());
+                    return Ok((cluster, dry_run));
+                }
+                Ok(declared) => {
+                    live.print_message("dry run: the benchmark fails in the current context, so it runs against the simulator; use --context to see the failure");
+                    (dry_run.cluster, dry_run.cluster_declarations) =
+                        (Some(cluster), Some(declared));
+                }
+                Err(failed) if failed.exit == Exit::Target => live.warn(failed),
+                Err(failed) => return Err(failed),
+            }
+        }
+        job.target = TargetChoice::Sim(Box::default()).with_simulator_addons();
+        Ok((target::resolve(&job.target)?, dry_run))
+    }
+
+    /// Prints the plans of the declared loads, the affected objects and the missing permissions.
+    pub(super) fn report(
+        self,
+        host: &Host,
+        components: &[ComponentSpec],
+        stop: &StopSignal,
+    ) -> Result<(), ExitError> {
+        let Declarations {
+            mut intents,
+            loads,
+            components: own_components,
+            ..
+        } = self
+            .cluster_declarations
+            .unwrap_or_else(|| host.take_declared());
+        host.setup.print_plan();
+        for (name, specs) in &loads {
+            if let Some(cluster) = &self.cluster {
+                discover_kinds(specs, cluster, &host.setup);
+            }
+            let heading = format!("plan of load {name}:");
+            intents.merge(&dry_run_preview::print_plan(
+                &heading,
+                specs,
+                self.cluster.is_some(),
+            ));
+        }
+        if !host.cleanup.keep {
+            intents.add_cleanup();
+        }
+        if intents.is_empty() && self.cluster.is_some() {
+            add_grants(&mut intents, &self.grants);
+        }
+        host.setup.add_intents(&mut intents);
+        let components = [components, &own_components].concat();
+        dry_run_preview::print_components(&components, &mut intents);
+        let preview = self
+            .cluster
+            .as_ref()
+            .map(|cluster| Preview::query(cluster, &intents, &host.setup, &components, stop));
+        dry_run_preview::print_dry_run(preview.transpose()?.as_ref(), &intents);
+        Ok(())
+    }
+}
+
+/// Resolves the kinds of a load for its preview. A failure recurs when the load is sampled, and is reported then.
+fn discover_kinds(specs: &[PreparedPhase], target: &RunTarget, setup: &Setup) {
+    kind_discovery::connect(
+        specs,
+        &target.server,
+        setup.defined_kinds(),
+        UnknownKind::Guess,
+    )
+    .ok();
+}
+
+/// For a plugin that declares nothing, its grants are the best estimate. Wildcards show that they are only an upper bound.
+fn add_grants(intents: &mut Intents, grants: &[Grant]) {
+    // The run's namespaces do not exist yet, so RBAC cannot be checked in them.
+    let grants = grants.iter().filter(|grant| !grant.is_run_scoped());
+    let requests: Vec<_> = grants.flat_map(Grant::requests).collect();
+    let has_wildcard = requests
+        .iter()
+        .any(|request| [request.group, request.resource, request.subresource].contains(&"*"));
+    let mut caveat = "the benchmark does not declare which objects it would change".to_owned();
+    if !has_wildcard && !requests.is_empty() {
+        caveat.push_str(", so only the RBAC permissions for its grants were checked");
+        for request in &requests {
+            intents.add_permission(request);
+        }
+    }
+    intents.add_caveat(caveat);
+}
+
+/// Runs a silent dry run in a separate plugin instance, with its own run ID and no outputs.
+fn silent_dry_run(
+    job: &Job,
+    benchmark: &Benchmark,
+    target: &RunTarget,
+    stop: &StopSignal,
+    live: &LiveView,
+) -> Result<Declarations, ExitError> {
+    let (access, load) = (job.access.clone(), job.load.clone());
+    let job = Job {
+        labels: job.labels.clone(),
+        setup: job.setup.clone(),
+        ..Job::new(job.target.clone(), access, load, job.seed)
+    };
+    let (plugin, config) = (Arc::clone(&benchmark.plugin), benchmark.config.clone());
+    let dry_run_benchmark = Benchmark {
+        mode: if benchmark.is_dry_run() {
+            benchmark.mode
+        } else {
+            Mode::Preview
+        },
+        allowed_programs: benchmark.allowed_programs.clone(),
+        allowed_urls: benchmark.allowed_urls.clone(),
+        allowed_tokens: benchmark.allowed_tokens.clone(),
+        runners: benchmark.runners.clone(),
+        has_user_profile: benchmark.has_user_profile,
+        ..Benchmark::new(
+            plugin,
+            config,
+            benchmark.files.clone(),
+            benchmark.is_builtin,
+        )
+    };
+    let mut target = target.clone();
+    target.warnings.clear();
+    let run = Run::start(job, target, None, live)?;
+    let plugins = Plugins::new()
+        .or_exit(Exit::Failure)?
+        .sending_load(!benchmark.is_dry_run());
+    let runtime = BlockingRuntime::with_threads(2).or_exit(Exit::Failure)?;
+    let _runtime_guard = runtime.enter();
+    let host = Host::new(
+        &run,
+        dry_run_benchmark,
+        plugins,
+        &runtime,
+        (Instant::now(), stop),
+        live,
+    )?;
+    let host = Arc::new(host);
+    let plugin_run = benchmark.plugin.run_benchmark(
+        plugin_execution::run_context(&run, true),
+        &benchmark.config,
+        Arc::clone(&host) as Arc<dyn BenchmarkHost>,
+    );
+    let outcome = tracing::subscriber::with_default(NoSubscriber::new(), || {
+        runtime.block_on(async {
+            tokio::select! {
+                result = plugin_run => result.map_or_else(PluginOutcome::Failed, PluginOutcome::Returned),
+                () = stop.stopped() => PluginOutcome::Interrupted,
+                () = tokio::time::sleep(SILENT_DRY_RUN_TIMEOUT) => PluginOutcome::TimedOut(SILENT_DRY_RUN_TIMEOUT),
+            }
+        })
+    });
+    let reason = match &outcome {
+        // The run itself reports an invalid configuration.
+        PluginOutcome::Failed(error) if !outcome.is_invalid_config() => Some(error.to_string()),
+        PluginOutcome::TimedOut(timeout) => Some(format!(
+            "the benchmark timed out after {} s",
+            timeout.as_secs()
+        )),
+        _ => None,
+    };
+    let mut declared = host.take_declared();
+    declared.has_passed = outcome.is_pass();
+    if let (PluginOutcome::Failed(error), true) = (&outcome, outcome.is_invalid_config()) {
+        declared.config_error = Some(plugin_execution::describe_error(error, benchmark));
+    }
+    if let Some(reason) = reason {
+        let reason = format!("the preview is incomplete: {reason}");
+        declared.intents.add_failure(reason);
+    }
+    Ok(declared)
+}

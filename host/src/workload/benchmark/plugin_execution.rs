@@ -1,0 +1,218 @@
+//! Runs the benchmark plugin and reports how it ended.
+
+use std::{
+    sync::Arc,
+    time::{Duration, UNIX_EPOCH},
+};
+
+use kperf_cluster::access::grant::Grant;
+use kperf_engine::{StopSignal, phase_result::EndReason, request::SourceError};
+use kperf_report::Severity;
+use kperf_results::names::code;
+use kperf_runtime::{
+    PluginError,
+    benchmark::{BenchmarkHost, RunContext, Verdict},
+};
+
+use super::{
+    Benchmark,
+    host_state::Host,
+    run_namespace::{NAMESPACE_LABEL, RUN_NAMESPACE_LABEL},
+    stalled_waits::PODS_CANNOT_START,
+};
+use crate::{run::Run, workload::load::required_grants};
+
+/// How long a plugin may take to return after the run is stopped.
+const GRACE_PERIOD: Duration = Duration::from_secs(5);
+
+pub(super) enum PluginOutcome {
+    Returned(Verdict),
+    Failed(PluginError),
+    TimedOut(Duration),
+    Interrupted,
+}
+
+/// Runs the plugin until it returns, times out or is interrupted, then terminates the programs that it started.
+pub(super) async fn run_plugin(host: &Arc<Host>, run: &Run, stop: &StopSignal) -> PluginOutcome {
+    let benchmark = &host.benchmark;
+    let plugin = benchmark.plugin.run_benchmark(
+        run_context(run, benchmark.is_dry_run()),
+        &benchmark.config,
+        Arc::clone(host) as Arc<dyn BenchmarkHost>,
+    );
+    let outcome = tokio::select! {
+        outcome = wait_for_plugin(plugin, stop, run.job.timeout) => outcome,
+        () = host.progress.show() => PluginOutcome::Interrupted,
+        () = host.warn_if_unschedulable() => PluginOutcome::Interrupted,
+        () = host.monitor_stalled_waits() => PluginOutcome::Interrupted,
+    };
+    host.programs.terminate_all().await;
+    outcome
+}
+
+pub(super) fn run_context(run: &Run, dry_run: bool) -> RunContext {
+    let since_epoch = run.start.duration_since(UNIX_EPOCH).unwrap_or_default();
+    let mut labels = run.job.labels.clone();
+    let namespace = run.job.setup.existing_namespace();
+    labels.extend(namespace.map(|name| (NAMESPACE_LABEL.to_owned(), name.to_owned())));
+    let namespace = run.job.setup.namespace();
+    labels.extend(namespace.map(|name| (RUN_NAMESPACE_LABEL.to_owned(), name.to_owned())));
+    RunContext {
+        run_id: run.id.clone(),
+        seed: run.seed,
+        start_unix_us: u64::try_from(since_epoch.as_micros()).unwrap_or(0),
+        dry_run,
+        labels: labels.into_iter().map(Into::into).collect(),
+    }
+}
+
+async fn wait_for_plugin(
+    plugin: impl Future<Output = Result<Verdict, PluginError>>,
+    stop: &StopSignal,
+    timeout: Option<Duration>,
+) -> PluginOutcome {
+    tokio::pin!(plugin);
+    let timer = async {
+        match timeout {
+            Some(timeout) => {
+                tokio::time::sleep(timeout).await;
+                timeout
+            }
+            None => std::future::pending().await,
+        }
+    };
+    let outcome = tokio::select! {
+        result = &mut plugin => return match result {
+            _ if stop.is_stopped() => PluginOutcome::Interrupted,
+            Ok(verdict) => PluginOutcome::Returned(verdict),
+            Err(error) => PluginOutcome::from_error(error),
+        },
+        () = stop.stopped() => PluginOutcome::Interrupted,
+        timeout = timer => {
+            // As after a signal, in-flight requests are awaited and reported.
+            stop.stop();
+            PluginOutcome::TimedOut(timeout)
+        }
+    };
+    tokio::select! {
+        // Ignore the plugin's result, which would only report that the run was stopped.
+        _ = &mut plugin => {}
+        () = stop.aborted() => {}
+        () = tokio::time::sleep(GRACE_PERIOD) => {}
+    }
+    outcome
+}
+
+/// Returns `FILE:LINE:COLUMN` of the configuration key that an error names.
+fn config_location(error: &PluginError, benchmark: &Benchmark) -> Option<String> {
+    let key = error
+        .details()
+        .config_key
+        .as_deref()
+        .filter(|key| !key.is_empty())?;
+    let document = benchmark.document.as_ref()?;
+    // A value that the file lacks comes from `--set` or is a default.
+    let pointer = format!("/{}", key.replace('.', "/"));
+    if benchmark.config.pointer(&pointer).is_some() && document.position(key).is_none() {
+        return None;
+    }
+    let problem = document.problem(key, "");
+    let (line, column) = problem.position?;
+    Some(format!("{}:{line}:{column}", problem.file?.display()))
+}
+
+pub(super) fn describe_error(error: &PluginError, benchmark: &Benchmark) -> String {
+    match config_location(error, benchmark) {
+        Some(location) => format!("{location}: {error}"),
+        None => error.to_string(),
+    }
+}
+
+impl PluginOutcome {
+    /// Pods that cannot start fail the benchmark, as the timeout of its wait would. They are not a plugin error.
+    fn from_error(error: PluginError) -> Self {
+        let details = error.details();
+        match (details.plugin_code.as_deref(), &details.plugin_message) {
+            (Some(PODS_CANNOT_START), Some(message)) => Self::Returned(Verdict {
+                passed: false,
+                message: message.clone(),
+            }),
+            _ => Self::Failed(error),
+        }
+    }
+
+    pub(super) fn is_pass(&self) -> bool {
+        matches!(self, Self::Returned(verdict) if verdict.passed)
+    }
+
+    /// Returns whether the plugin rejected its configuration, in which case nothing was run.
+    pub(super) fn is_invalid_config(&self) -> bool {
+        matches!(self, Self::Failed(error)
+            if error.details().plugin_code.as_deref() == Some("invalid-config"))
+    }
+
+    /// Adds a finding for this outcome to the report.
+    pub(super) fn report(&self, host: &Host) -> EndReason {
+        let failed = |code: &str, message: String| {
+            EndReason::Failed(SourceError {
+                code: code.to_owned(),
+                message,
+            })
+        };
+        let add_finding = |severity, code: &str, message| {
+            host.recorder.add_final_finding(severity, code, message)
+        };
+        let info = host.benchmark.plugin.manifest();
+        let name = &info.name;
+        match self {
+            Self::Returned(verdict) => {
+                let (severity, code, default_message) = match verdict.passed {
+                    true => (
+                        Severity::Info,
+                        code::BENCHMARK_PASSED,
+                        "the benchmark passed",
+                    ),
+                    false => (
+                        Severity::Error,
+                        code::BENCHMARK_FAILED,
+                        "the benchmark failed",
+                    ),
+                };
+                let message = match &*verdict.message {
+                    "" => default_message,
+                    message => message,
+                };
+                add_finding(severity, code, format!("{name}: {message}"));
+                EndReason::Completed
+            }
+            Self::Failed(error) => {
+                let message = describe_error(error, &host.benchmark);
+                let details = error.details();
+                let code = format!("plugin/{}", details.code);
+                add_finding(Severity::Error, &code, message.clone());
+                let requested_grants: Vec<Grant> = info
+                    .wanted_grants
+                    .iter()
+                    .filter_map(|text| text.parse().ok())
+                    .collect();
+                if details.plugin_code.as_deref() == Some("denied") && !requested_grants.is_empty()
+                {
+                    let flags = required_grants::format_flags(&requested_grants);
+                    let message =
+                        format!("to give {name} all the access that it declares, use {flags}");
+                    add_finding(Severity::Info, code::ACCESS_WANTED, message);
+                }
+                failed(details.code, message)
+            }
+            Self::TimedOut(timeout) => {
+                let message = format!(
+                    "{name} timed out after {:.0} s (--timeout)",
+                    timeout.as_secs_f64()
+                );
+                add_finding(Severity::Error, code::PLUGIN_TIMEOUT, message.clone());
+                failed("timeout", message)
+            }
+            Self::Interrupted => EndReason::Interrupted,
+        }
+    }
+}

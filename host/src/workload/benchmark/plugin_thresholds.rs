@@ -1,0 +1,148 @@
+//! The thresholds that a plugin passes to the host: those of a part of the run, and those of its loads.
+
+use std::sync::Arc;
+
+use kperf_report::{Metric, Threshold};
+use kperf_results::{report_builder, threshold::ThresholdSpec};
+use kperf_runtime::{Failure, benchmark::Judged, failure};
+
+use super::{result_recorder::Recorder, threshold_validation::PlannedBenchmark};
+use crate::{
+    monitoring::server_metrics::prometheus::QueryThresholds,
+    run::{LiveThresholds, evaluate_thresholds},
+};
+
+/// The host stores these thresholds until the run ends.
+const MAX_THRESHOLDS: usize = 4096;
+/// The report truncates longer names of phases.
+const MAX_PART_BYTES: usize = 256;
+
+#[derive(Clone)]
+pub(super) struct PluginThresholds {
+    pub(super) planned: PlannedBenchmark,
+    pub(super) live: LiveThresholds,
+    pub(super) recorder: Arc<Recorder>,
+}
+
+impl PluginThresholds {
+    /// Fails if the host cannot evaluate or store the thresholds.
+    pub(super) fn check(&self, specs: &[ThresholdSpec]) -> Result<(), Failure> {
+        if self.live.specs().len() + specs.len() > MAX_THRESHOLDS {
+            return Err(too_many());
+        }
+        self.planned
+            .check_thresholds(specs)
+            .map_err(|error| failure("invalid", error.to_string()))
+    }
+
+    /// Fails if a threshold of the run names this load instead of one of its phases.
+    pub(super) fn check_phase_names(&self, load: &str, phases: &[String]) -> Result<(), Failure> {
+        let specs = self.live.run_specs();
+        match specs.iter().find(|spec| spec.load() == Some(load)) {
+            Some(spec) if phases.iter().all(|phase| phase != load) => {
+                let message = format!(
+                    "the threshold `{}` can never pass: `in` selects a phase; write one of \"{}\"",
+                    spec.expression(),
+                    phases.join("\", \"")
+                );
+                Err(failure("invalid", message))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    pub(super) fn monitor(&self, part: String, expressions: &[String]) -> Result<(), Failure> {
+        if part.len() > MAX_PART_BYTES {
+            return Err(failure(
+                "invalid",
+                format!("the name of a part exceeds the limit of {MAX_PART_BYTES} bytes"),
+            ));
+        }
+        let mut specs = parse(expressions)?;
+        specs.retain(|spec| !spec.options().is_empty() || spec.needs_api_calls());
+        self.check(&specs)?;
+        if !specs.is_empty() {
+            self.live.add_part(part, specs);
+        }
+        Ok(())
+    }
+
+    /// Evaluates thresholds on the recorded results of a part, plus `extra_metrics` that are not in the report yet. Plugins
+    /// use the empty name to validate their thresholds.
+    pub(super) fn evaluate(
+        &self,
+        part: &str,
+        expressions: &[String],
+        extra_metrics: Vec<Metric>,
+    ) -> Result<Vec<Judged>, Failure> {
+        let specs = parse(expressions)?;
+        let (phases, mut results) = self.recorder.part(part);
+        results.metrics.extend(extra_metrics);
+        let mut report = report_builder::build_part(&phases, results);
+        self.live.add_distributions(&mut report, &phases, &specs);
+        let monitored = self.live.add_part_results(part, &mut report);
+        if part.is_empty() {
+            self.check(&specs)?;
+        } else if let Some(spec) = specs
+            .iter()
+            .find(|spec| !spec.options().is_empty() && !monitored.contains(spec))
+        {
+            let expression = spec.expression();
+            return Err(failure(
+                "invalid",
+                format!(
+                    "threshold `{expression}` has options, so it requires `run.monitor` before the part starts"
+                ),
+            ));
+        }
+        evaluate_thresholds(&mut report, &specs, QueryThresholds::default());
+        // A preset has several results.
+        let worst_results = specs.iter().filter_map(|spec| {
+            let expanded = spec.expand(&report);
+            let results = report.thresholds.iter();
+            results
+                .filter(|result| {
+                    expanded
+                        .iter()
+                        .any(|spec| spec.expression() == result.expression)
+                })
+                .max_by(|a, b| {
+                    b.passed
+                        .cmp(&a.passed)
+                        .then(limit_ratio(a).total_cmp(&limit_ratio(b)))
+                })
+        });
+        let judged = worst_results.map(|result| Judged {
+            measured: result.measured,
+            unit: result.unit.clone(),
+            passed: result.passed,
+        });
+        Ok(judged.collect())
+    }
+}
+
+fn limit_ratio(result: &Threshold) -> f64 {
+    result.measured.unwrap_or(0.0) / result.limit
+}
+
+fn parse(expressions: &[String]) -> Result<Vec<ThresholdSpec>, Failure> {
+    if expressions.len() > MAX_THRESHOLDS {
+        return Err(too_many());
+    }
+    let parse = |expression: &String| match ThresholdSpec::parse_with_optional_limit(expression) {
+        Ok(spec) if spec.load().is_none() => Ok(spec),
+        Ok(_) => Err(format!(
+            "threshold `{expression}` already applies to one load or step; remove `in`"
+        )),
+        Err(error) => Err(error.to_string()),
+    };
+    let specs: Result<_, _> = expressions.iter().map(parse).collect();
+    specs.map_err(|message| failure("invalid", message))
+}
+
+fn too_many() -> Failure {
+    failure(
+        "invalid",
+        format!("too many thresholds: the limit is {MAX_THRESHOLDS}"),
+    )
+}

@@ -1,0 +1,305 @@
+//! Shows what a run would do before it starts: in a dry run, and before the countdown.
+//!
+//! ```text
+//! generators → sample ─┐
+//!                      ├→ Intents → cluster → affected objects, missing permissions
+//! benchmark's dry run ─┘
+//! ```
+//!
+//! All output goes to standard error.
+
+mod components;
+pub mod countdown;
+mod plan;
+mod request_sampling;
+mod workflow_intents;
+
+use std::{collections::BTreeMap, sync::mpsc, time::Duration};
+
+use anyhow::{Context as _, anyhow};
+pub use components::print_components;
+use kperf_cluster::{
+    TargetSource,
+    api::{Code, json_accessors::full_name},
+    observe::ComponentSpec,
+    run_preview::{AffectedObject, Effect, Evidence, Inspector, Intents},
+};
+use kperf_engine::StopSignal;
+use parking_lot::Mutex;
+pub use request_sampling::Coverage;
+
+use crate::{
+    process::{
+        blocking_runtime::BlockingRuntime,
+        exit_code::{Exit, ExitError, OrExit as _},
+    },
+    run::{
+        setup::{EXISTING_OBJECT_HINT, Setup},
+        target::{self, RunTarget, TargetChoice},
+    },
+    terminal::{print_message, warn},
+    workload::load::phases::PreparedPhase,
+};
+
+/// Timeout for credentials and the first response, if the user did not name the context.
+const IMPLICIT_TIMEOUT: Duration = Duration::from_secs(5);
+/// Timeout for the first response, if the user named the target.
+const EXPLICIT_TIMEOUT: Duration = Duration::from_secs(30);
+/// Timeout for finding the objects, and again for reviewing the permissions.
+const INSPECTION_TIMEOUT: Duration = Duration::from_secs(20);
+const MAX_OBJECTS: usize = 30;
+const MAX_PERMISSIONS: usize = 30;
+const MAX_CAVEATS: usize = 10;
+const UNKNOWN_OBJECTS: &str =
+    "cannot determine which existing objects the run would modify or delete";
+
+/// Samples the requests of a load and returns their intents.
+pub fn sample_intents(phases: &[PreparedPhase], coverage: Coverage) -> Intents {
+    request_sampling::merge(&request_sampling::sample_all(phases, coverage))
+}
+
+/// Prints the plan of a load below a heading, and returns the intents of the load.
+pub fn print_plan(heading: &str, phases: &[PreparedPhase], has_cluster: bool) -> Intents {
+    let coverage = if has_cluster {
+        Coverage::All
+    } else {
+        Coverage::Plan
+    };
+    let samples = request_sampling::sample_all(phases, coverage);
+    print_message(format_list(heading, plan::format_phases(phases, &samples)));
+    request_sampling::merge(&samples)
+}
+
+/// Returns the cluster that a dry run queries. Returns `None` for the simulator. Also returns `None`, with a warning,
+/// if the implicit context is unreachable.
+pub fn dry_run_cluster(choice: &TargetChoice) -> Result<Option<RunTarget>, ExitError> {
+    let context = match choice {
+        TargetChoice::Sim(_) => return Ok(None),
+        TargetChoice::Cluster(cluster) if !cluster.is_implicit => {
+            return resolve_and_probe(choice).map(Some);
+        }
+        TargetChoice::Cluster(cluster) => match &cluster.source {
+            TargetSource::Kubeconfig { context, .. } => context.clone(),
+            _ => None,
+        },
+    };
+    // If one command makes several dry runs in a context, only the first waits for the timeout.
+    static UNREACHABLE: Mutex<Vec<Option<String>>> = Mutex::new(Vec::new());
+    if UNREACHABLE.lock().contains(&context) {
+        return Ok(None);
+    }
+    // Neither a DNS lookup nor an exec credential plugin can be cancelled, so a detached thread waits for them.
+    let (sender, receiver) = mpsc::channel();
+    let choice = choice.clone();
+    std::thread::Builder::new()
+        .name("preview".to_owned())
+        .spawn(move || sender.send(resolve_and_probe(&choice)).ok())
+        .context("cannot start a thread")
+        .or_exit(Exit::Failure)?;
+    let reason = match receiver.recv_timeout(IMPLICIT_TIMEOUT) {
+        Ok(Err(error)) if error.exit == Exit::Target => error.to_string(),
+        Ok(result) => return result.map(Some),
+        Err(_) => format!("no response within {} s", IMPLICIT_TIMEOUT.as_secs()),
+    };
+    UNREACHABLE.lock().push(context);
+    warn(format_args!(
+        "the cluster of the current kubeconfig context is unreachable: {reason}"
+    ));
+    Ok(None)
+}
+
+fn resolve_and_probe(choice: &TargetChoice) -> Result<RunTarget, ExitError> {
+    let target = target::resolve(choice)?;
+    for warning in &target.warnings {
+        warn(warning);
+    }
+    let runtime = BlockingRuntime::new().or_exit(Exit::Failure)?;
+    let cluster = target.cluster(&runtime).or_exit(Exit::Target)?;
+    let cluster = cluster.with_timeout(EXPLICIT_TIMEOUT);
+    match runtime.block_on(cluster.resolve_kind("v1", "Namespace")) {
+        // A user who is denied discovery may still be permitted to send the load.
+        Err(failure) if failure.code != Code::Forbidden => {
+            Err(anyhow!("cannot use {}: {failure}", target.description)).or_exit(Exit::Target)
+        }
+        _ => Ok(target),
+    }
+}
+
+/// The cluster's responses about the intents of a dry run.
+#[derive(Debug)]
+pub struct Preview {
+    target: String,
+    objects: Vec<AffectedObject>,
+    /// The objects of the set-up that already exist.
+    conflicts: Vec<String>,
+    /// The error is the reason why the permissions could not be checked.
+    missing_permissions: Result<Vec<String>, String>,
+}
+
+impl Preview {
+    pub fn query(
+        target: &RunTarget,
+        intents: &Intents,
+        setup: &Setup,
+        components: &[ComponentSpec],
+        stop: &StopSignal,
+    ) -> Result<Self, ExitError> {
+        let objects = inspect(target, stop, async |inspector| {
+            inspector.affected_objects(intents).await
+        })?;
+        let conflicts = inspect(target, stop, async |inspector| {
+            components::check_accounts(components, setup, inspector).await;
+            setup.find_conflicts(inspector).await
+        })?;
+        let missing = inspect(target, stop, async |inspector| {
+            inspector.missing_permissions(intents).await
+        })?;
+        Ok(Self {
+            target: format!("{} at {}", target.description, target.server.url()),
+            objects,
+            conflicts,
+            missing_permissions: missing.map_err(|failure| match failure.code {
+                Code::NotFound => "the server does not serve SelfSubjectAccessReview".to_owned(),
+                _ => failure.to_string(),
+            }),
+        })
+    }
+}
+
+/// Prints the final part of a dry run. `preview` is `None` if no cluster was queried.
+pub fn print_dry_run(preview: Option<&Preview>, intents: &Intents) {
+    let Some(preview) = preview else {
+        print_message(
+            "dry run: no cluster was queried, so existing objects and permissions were not checked",
+        );
+        return print_caveats(intents);
+    };
+    print_message(format_args!("dry run: queried {}", preview.target));
+    if !preview.objects.is_empty() {
+        print_objects(&preview.objects);
+    } else if intents.has_failed() {
+        warn(UNKNOWN_OBJECTS);
+    } else {
+        print_message("found no existing object that the run would modify or delete");
+    }
+    if !preview.conflicts.is_empty() {
+        let mut lines = truncated(preview.conflicts.clone(), MAX_OBJECTS);
+        lines.push(EXISTING_OBJECT_HINT.to_owned());
+        warn(format_list(
+            "the run would fail, because objects of the set-up already exist:",
+            lines,
+        ));
+    }
+    match &preview.missing_permissions {
+        Ok(_) if intents.is_empty() => {
+            warn(
+                "RBAC permissions were not checked: the dry run could not determine which API requests the run would send",
+            );
+        }
+        Ok(missing) if missing.is_empty() => print_message("found no missing RBAC permission"),
+        Ok(missing) => warn(format_list(
+            "missing RBAC permissions:",
+            truncated(missing.clone(), MAX_PERMISSIONS),
+        )),
+        Err(reason) => warn(format_args!("RBAC permissions were not checked: {reason}")),
+    }
+    print_caveats(intents);
+}
+
+/// Runs queries until they are finished or the user aborts.
+fn inspect<T>(
+    target: &RunTarget,
+    stop: &StopSignal,
+    queries: impl AsyncFnOnce(&mut Inspector) -> T,
+) -> Result<T, ExitError> {
+    let runtime = BlockingRuntime::new().or_exit(Exit::Failure)?;
+    let cluster = target.cluster(&runtime).or_exit(Exit::Target)?;
+    let mut inspector = Inspector::new(cluster, INSPECTION_TIMEOUT);
+    runtime.block_on(async {
+        tokio::select! {
+            result = queries(&mut inspector) => Ok(result),
+            () = stop.stopped() => Err(countdown::aborted()),
+        }
+    })
+}
+
+fn print_objects(objects: &[AffectedObject]) {
+    let mut lines: Vec<String> = objects.iter().take(MAX_OBJECTS).map(describe).collect();
+    let mut omitted: BTreeMap<(Effect, &str), u64> = BTreeMap::new();
+    for object in objects.iter().skip(MAX_OBJECTS) {
+        *omitted
+            .entry((object.effect, &object.resource))
+            .or_default() += 1;
+    }
+    if !omitted.is_empty() {
+        let counts = omitted.into_iter().map(|((effect, resource), count)| {
+            format!(
+                "{} {}",
+                verb(effect),
+                kperf_cluster::api::count_objects(count, resource)
+            )
+        });
+        let counts = truncated(counts.collect(), MAX_CAVEATS).join(", ");
+        lines.push(format!(
+            "and {} more: {counts}",
+            objects.len() - MAX_OBJECTS
+        ));
+    }
+    let is_certain = objects
+        .iter()
+        .all(|object| object.evidence == Evidence::Addressed);
+    let heading = format!(
+        "the run would modify or delete {}{}:",
+        if is_certain { "" } else { "up to " },
+        kperf_text::count(objects.len(), "existing object")
+    );
+    warn(format_list(&heading, lines));
+}
+
+fn describe(object: &AffectedObject) -> String {
+    let name = full_name(&object.namespace, &object.name);
+    let mut line = format!("{} {} {name}", verb(object.effect), object.resource);
+    if object.effect == Effect::Delete && object.resource == "namespaces" {
+        line.push_str(", with everything in it");
+    }
+    match &object.evidence {
+        Evidence::Addressed => line,
+        Evidence::SimilarName => {
+            format!(
+                "{line} (possibly affected: its name resembles the names in the sampled requests)"
+            )
+        }
+        Evidence::Unverified(reason) => format!("{line} (if it exists; cannot check: {reason})"),
+    }
+}
+
+fn verb(effect: Effect) -> &'static str {
+    match effect {
+        Effect::Delete => "delete",
+        Effect::Modify => "modify",
+    }
+}
+
+fn print_caveats(intents: &Intents) {
+    for caveat in truncated(intents.caveats(), MAX_CAVEATS) {
+        print_message(format_args!("note: {}", kperf_text::line(&caveat)));
+    }
+}
+
+/// Names in the lines come from plugins and servers, so they must not be able to start a new line.
+fn format_list(heading: &str, lines: Vec<String>) -> String {
+    let mut text = kperf_text::line(heading);
+    for line in lines {
+        text.push_str("\n  ");
+        text.push_str(&kperf_text::line(&line));
+    }
+    text
+}
+
+/// Keeps the first `max` items, and appends the number of omitted items.
+fn truncated(mut items: Vec<String>, max: usize) -> Vec<String> {
+    let omitted = items.len().saturating_sub(max);
+    items.truncate(max);
+    items.extend((omitted > 0).then(|| format!("and {omitted} more")));
+    items
+}

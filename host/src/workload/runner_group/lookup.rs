@@ -1,0 +1,75 @@
+//! Finds runner groups in a cluster.
+
+use kperf_pods::runner_group::{GroupRef, list_groups};
+use tokio::task::JoinSet;
+
+use crate::{
+    process::{
+        blocking_runtime::BlockingRuntime,
+        exit_code::{Exit, ExitError, OrExit as _, bail_usage},
+    },
+    run::target::{ClusterConnection, TargetChoice},
+};
+
+pub fn connect(target: &TargetChoice) -> Result<ClusterConnection, ExitError> {
+    if matches!(target, TargetChoice::Sim(_)) {
+        bail_usage!(
+            "the simulator does not run pods; use --sim with `kperf-host rg run --local N`, or start `kperf-host sim` and pass its kubeconfig"
+        );
+    }
+    ClusterConnection::open(
+        target,
+        BlockingRuntime::with_threads(2).or_exit(Exit::Failure)?,
+    )
+}
+
+/// Returns the named groups, or all groups if `names` is empty.
+pub fn find_groups(
+    connection: &ClusterConnection,
+    namespace: &str,
+    names: &[String],
+) -> Result<Vec<GroupRef>, ExitError> {
+    let existing = connection
+        .runtime
+        .block_on(list_groups(&connection.cluster, namespace))?;
+    if names.is_empty() {
+        return Ok(existing);
+    }
+    select_groups(&existing, namespace, names)
+}
+
+/// Fails if a named group does not exist.
+pub(super) fn select_groups(
+    existing: &[GroupRef],
+    namespace: &str,
+    names: &[String],
+) -> Result<Vec<GroupRef>, ExitError> {
+    let mut groups = Vec::with_capacity(names.len());
+    for name in names {
+        let Some(group) = existing.iter().find(|group| group.name == *name) else {
+            let available: Vec<&str> = existing.iter().map(|group| group.name.as_str()).collect();
+            let available = match available.as_slice() {
+                [] => "none".to_owned(),
+                available => available.join(", "),
+            };
+            bail_usage!(
+                "runner group {name} not found in namespace {namespace}; available groups: {available}"
+            );
+        };
+        groups.push(group.clone());
+    }
+    Ok(groups)
+}
+
+/// Runs all futures concurrently and returns their outputs in the original order.
+pub(super) async fn join_ordered<T: Send + 'static>(
+    futures: impl IntoIterator<Item = impl Future<Output = T> + Send + 'static>,
+) -> Vec<T> {
+    let mut tasks = JoinSet::new();
+    for (index, future) in futures.into_iter().enumerate() {
+        tasks.spawn(async move { (index, future.await) });
+    }
+    let mut outputs = tasks.join_all().await;
+    outputs.sort_by_key(|(index, _)| *index);
+    outputs.into_iter().map(|(_, value)| value).collect()
+}
