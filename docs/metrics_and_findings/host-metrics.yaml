@@ -1,4 +1,4 @@
-# The metrics that the host reports. tests/sim/reference/metrics_and_findings/model.rs describes the keys.
+# The metrics that the host reports. tests/sim/project/reference/metrics_and_findings/model.rs describes the keys.
 
 - title: Latency and errors
   reported_in: load tests

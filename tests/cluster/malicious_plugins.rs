@@ -1,4 +1,4 @@
-//! Attacks by malicious plugins against a real API server. The other attacks are in `tests/sim/attacks.rs`.
+//! Attacks by malicious plugins against a real API server. The other attacks are in `tests/sim/plugins/attacks.rs`.
 
 use kperf_tests::{kperf, plugin_build::scripted};
 use serde_json::json;

@@ -3,7 +3,7 @@
 //! Each kubelet registers its node, lists and then watches its node, its pods and the services, renews its lease every
 //! ten seconds and reports its status every five minutes, as in Kubernetes 1.34 (`pkg/kubelet/kubelet.go`,
 //! `pkg/kubelet/kubelet_node_status.go` and `k8s.io/component-helpers/apimachinery/lease`). No pods run on these nodes.
-//! `tests/sim/kubelet_trace.rs` compares the requests with those of a real kubelet, and lists the omitted requests.
+//! `tests/sim/workload/load/kubelet_trace.rs` compares the requests with those of a real kubelet, and lists the omitted requests.
 //!
 //! A kubelet's next request is scheduled when the previous response arrives, because lease updates and watches require
 //! the resource version of that response.

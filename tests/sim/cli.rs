@@ -1,0 +1,10 @@
+//! Commands and flags that are not specific to one kind of run.
+
+mod audit_log_users;
+mod completions_and_man;
+mod data_command;
+pub(crate) mod help_pages;
+mod node_pools;
+mod target_flags;
+mod usage_error_hints;
+mod virtual_node_warnings;

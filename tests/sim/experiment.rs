@@ -1,0 +1,8 @@
+//! Experiments, their tables, and the comparison of stored reports.
+
+mod compare_command;
+mod compare_stored_runs;
+mod experiment_input;
+mod experiment_outputs;
+mod experiment_runs;
+mod report_tables;

@@ -1,0 +1,12 @@
+//! Input files: their formats, limits and errors, and `validate`.
+
+mod file_encodings;
+mod file_types;
+mod inline_manifests;
+mod input_limits;
+mod invalid_input;
+mod large_inputs;
+mod validate_json;
+mod validation_consistency;
+mod variables;
+mod workload_files;

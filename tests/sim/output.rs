@@ -1,0 +1,13 @@
+//! The summary, the exporters, and the commands that read stored reports.
+
+mod breakdown_outputs;
+mod component_outputs;
+mod exporters;
+pub(crate) mod golden_output;
+mod markdown_output;
+mod merge_command;
+mod output_url_redaction;
+mod report_command;
+mod terminal_sanitising;
+mod terminal_summary;
+mod workflow_outputs;

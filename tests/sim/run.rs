@@ -1,0 +1,15 @@
+//! The lifecycle of a run: preview, set-up, thresholds, signals, cleanup and result.
+
+mod benchmark_thresholds;
+mod cleanup_list;
+mod cleanup_ownership;
+mod common_features;
+mod live_thresholds;
+mod load_cleanup;
+mod load_interruptions;
+mod load_setup;
+mod result_consistency;
+mod safeguards;
+mod server_warnings;
+mod shutdown;
+mod unfinished_work;

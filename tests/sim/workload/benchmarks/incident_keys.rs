@@ -1,0 +1,69 @@
+//! The aliases of an incident's keys, and the `stages` of a disruption.
+
+use kperf_tests::kperf;
+
+use crate::workload::load::concurrent_loads::run;
+
+const INCIDENT: &str = "\
+incident: ramps
+periods: {before: 8s, during: 8s, after: 8s}
+loads:
+  - name: reads
+    rate: 5
+    requests: &requests [{request: {path: /api/v1/nodes}}]
+    thresholds: ['errors ratio < 50%']
+disruptions:
+  - {name: short, stages: [{duration: 2s, rate: 10}], requests: *requests}
+  - {name: long, stages: [{duration: 80s, rate: 100}], requests: *requests}
+";
+
+#[test]
+fn aliases_work_in_files_overrides_and_errors() {
+    let kperf = kperf!();
+    let with_aliases = INCIDENT
+        .replace("periods", "times")
+        .replace("loads", "quiet")
+        .replace("thresholds", "limits")
+        .replace("disruptions", "happens");
+    for (file, key) in [
+        (INCIDENT, "loads[0].thresholds"),
+        (&with_aliases, "quiet[0].limits"),
+    ] {
+        kperf.write("i.yaml", file);
+        let command = "run i.yaml --sim --dry-run --set times.during=9s --set periods.after=10s";
+        let output = run(&kperf, command).assert_exit_code(0);
+        assert!(
+            output
+                .text()
+                .contains("8 s before, 9 s during and 10 s after"),
+            "{}",
+            output.stdout
+        );
+        kperf.write("i.yaml", &file.replace("50%", ""));
+        let stderr = run(&kperf, "validate i.yaml").assert_exit_code(2).stderr;
+        assert!(
+            stderr.contains("i.yaml:7:") && stderr.contains(key),
+            "{stderr}"
+        );
+    }
+    kperf.write("i.yaml", &format!("{INCIDENT}happens: [{{}}]"));
+    let stderr = run(&kperf, "validate i.yaml").assert_exit_code(2).stderr;
+    assert!(stderr.contains("alias of `disruptions`"), "{stderr}");
+}
+
+#[test]
+fn disruption_ends_with_its_last_stage_or_with_the_incident() {
+    let kperf = kperf!();
+    kperf.write("i.yaml", &INCIDENT.replace("periods", "times"));
+    // On a busy machine, the result may be inconclusive.
+    run(&kperf, "run i.yaml --sim --output json=r.json");
+    let report = kperf.json("r.json");
+    let phases = report["phases"].as_array().unwrap();
+    for (name, stages, max_sent) in [("short", "2s:10", 10), ("long", "8s:10", 40)] {
+        let phase = phases.iter().find(|phase| phase["name"] == name).unwrap();
+        assert_eq!(phase["settings"]["stages"], stages);
+        assert!((1..=max_sent).contains(&phase["overall"]["sent"].as_u64().unwrap()));
+    }
+    // `compare` matches settings by their standard keys.
+    assert!(report["environment"]["setting/periods"].is_string());
+}

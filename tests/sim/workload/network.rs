@@ -1,0 +1,5 @@
+//! Network benchmarks, without measurement programs or nodes.
+
+mod network_benchmarks;
+mod network_launch;
+mod network_tool_parsers;
