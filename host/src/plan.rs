@@ -35,7 +35,7 @@ pub use self::{
     runner_groups::GroupRequest,
     search::SearchOptions,
 };
-pub use crate::run::prepared_run::Mode;
+pub use crate::run::job::Mode;
 use crate::{
     input::{
         common_keys::{CommonKeys, Components},
@@ -46,7 +46,7 @@ use crate::{
     output::live_progress::LiveView,
     plugins::{Plugins, file_access::FileAccess, suggest_only},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    run::{prepared_run::Job, setup::Setup},
+    run::{job::Job, setup::Setup},
     workload::benchmark::Benchmark,
 };
 

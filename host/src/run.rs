@@ -8,13 +8,13 @@
 
 mod applied_setup;
 pub mod cleanup;
+mod conclusion;
 mod dry_run;
-mod finish;
+pub mod job;
 pub mod leftovers;
 mod live_thresholds;
 mod load_test;
 mod observation;
-pub mod prepared_run;
 mod protected_contexts;
 mod remaining_objects;
 pub mod run_id;
@@ -24,16 +24,14 @@ pub mod signals;
 mod start;
 pub mod target;
 mod threshold_evaluation;
-pub mod threshold_validation;
 
 pub use self::{
     applied_setup::{AppliedSetup, apply_setup},
+    conclusion::{FinishedRun, conclude_and_export, print_and_export},
     dry_run::{preview_load, validate_load},
-    finish::{FinishedRun, conclude_and_export, print_and_export},
     live_thresholds::{LiveThresholds, LoadFeed},
     load_test::{GroupMember, Role, run_load, run_load_with, timeout_finding},
     observation::{Observation, add_work},
     start::{Run, describe_plugins, environment},
     threshold_evaluation::evaluate_thresholds,
-    threshold_validation::PlannedLoad,
 };

@@ -4,3 +4,4 @@ pub mod benchmark;
 pub mod load;
 pub mod network_benchmark;
 pub mod runner_group;
+pub mod threshold_validation;

@@ -34,7 +34,7 @@ use crate::{
     run::{
         FinishedRun,
         cleanup::CleanupOptions,
-        prepared_run::Job,
+        job::Job,
         target::{self, RunTarget},
     },
     workload::{

@@ -31,9 +31,8 @@ use crate::{
         shutdown,
     },
     run::{
-        leftovers,
-        prepared_run::{RunOutcome, Supervisor},
-        server_warnings, signals,
+        job::{RunOutcome, Supervisor},
+        leftovers, server_warnings, signals,
         target::TargetChoice,
     },
 };

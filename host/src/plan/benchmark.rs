@@ -11,7 +11,7 @@ use super::{Resolver, RunPlan, Workload, input_file::PluginInput};
 use crate::{
     input::benchmark_file::{self, BenchmarkFile},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    run::{prepared_run::Job, setup::Setup},
+    run::{job::Job, setup::Setup},
     workload::benchmark::Benchmark,
 };
 

@@ -20,7 +20,7 @@ use crate::{
     output::live_progress::LiveView,
     plugins::Plugins,
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    run::{self, PlannedLoad, prepared_run::Job, run_id, setup::Setup},
+    run::{self, job::Job, run_id, setup::Setup},
     workload::{
         load::{
             phases::{PreparedPhase, planned_seconds},
@@ -28,6 +28,7 @@ use crate::{
             required_grants,
         },
         runner_group::{Placement, check_split, run_distributed},
+        threshold_validation::PlannedLoad,
     },
 };
 

@@ -20,11 +20,11 @@ use crate::{
     output::selection::OutputSelection,
     plugins::Plugins,
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    run::{cleanup::CleanupOptions, prepared_run::Mode, target::TargetChoice},
+    run::{cleanup::CleanupOptions, job::Mode, target::TargetChoice},
     workload::{benchmark::PoolPlacement, runner_group::Placement},
 };
 
-/// Most fields hold the flag of the same name, and end up in the [`Job`](crate::run::prepared_run::Job).
+/// Most fields hold the flag of the same name, and end up in the [`Job`](crate::run::job::Job).
 #[derive(Clone)]
 pub struct RunRequest {
     pub input: Input,

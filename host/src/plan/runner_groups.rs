@@ -14,13 +14,14 @@ use crate::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     },
-    run::{PlannedLoad, prepared_run::Job, setup::Setup},
+    run::{job::Job, setup::Setup},
     workload::{
         load::required_grants,
         runner_group::{
             Group, GroupOptions, Launcher, Site, SpecUri, Supervision, connect, find_groups,
             report_results,
         },
+        threshold_validation::PlannedLoad,
     },
 };
 

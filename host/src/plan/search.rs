@@ -23,9 +23,12 @@ use crate::{
     },
     plugins::{file_access::FileAccess, shorthands},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    run::{PlannedLoad, prepared_run::Job, setup::Setup},
-    workload::load::{
-        kind_discovery, object_hints, phases::check_shards, prepare_phases::prepare_phases,
+    run::{job::Job, setup::Setup},
+    workload::{
+        load::{
+            kind_discovery, object_hints, phases::check_shards, prepare_phases::prepare_phases,
+        },
+        threshold_validation::PlannedLoad,
     },
 };
 

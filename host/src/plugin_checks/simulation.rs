@@ -20,7 +20,7 @@ use crate::{
     run::{
         self, FinishedRun,
         cleanup::CleanupOptions,
-        prepared_run::{self, Job},
+        job::{self, Job},
         run_id,
         setup::Setup,
         signals,
@@ -148,7 +148,7 @@ impl Simulation {
     fn prepare(&self, profile: &Profile, plugins: &mut Plugins) -> Result<PreparedLoad, ExitError> {
         let (engine, live) = (self.engine.clone(), LiveView::silent());
         let (job, phases) =
-            prepared_run::from_profile(profile, engine, Some(SEED), self.target(), plugins, &live)?;
+            job::from_profile(profile, engine, Some(SEED), self.target(), plugins, &live)?;
         let job = self.bound(job);
         Ok(PreparedLoad { job, phases })
     }

@@ -2,7 +2,7 @@
 
 use kperf_engine::StopSignal;
 
-use super::prepared_run::Job;
+use super::job::Job;
 use crate::{
     input::common_keys::substitute_run_scope,
     output::run_exporters::ExportTarget,

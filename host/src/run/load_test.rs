@@ -25,7 +25,7 @@ use crate::{
     output::{live_progress::LiveView, run_exporters::IntervalSender},
     process::exit_code::{Exit, ExitError},
     run::{
-        prepared_run::Job,
+        job::Job,
         signals,
         target::{self, RunTarget, TargetChoice},
     },

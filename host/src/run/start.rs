@@ -14,7 +14,7 @@ use crate::{
     monitoring::{observe::Observer, server_metrics::ServerMetrics},
     output::{live_progress::LiveView, run_exporters::Exporters},
     process::exit_code::{Exit, ExitError, OrExit as _},
-    run::{Observation, prepared_run::Job, run_id, target::RunTarget},
+    run::{Observation, job::Job, run_id, target::RunTarget},
     workload::load::{phases::LoadSettings, required_grants},
 };
 

@@ -12,7 +12,7 @@ mod checkpoints;
 mod cleanup;
 mod cluster_operations;
 mod component_observer;
-mod dry_run_preview;
+mod dry_run;
 mod grant_preflight;
 mod host_state;
 mod impact_and_diagnosis;
@@ -48,7 +48,7 @@ use kperf_runtime::Plugin;
 use serde_json::Value;
 
 pub use self::{
-    dry_run_preview::validate_silently,
+    dry_run::validate_silently,
     kperf_bench_output::KperfResult,
     virtual_nodes::{PoolPlacement, eks},
 };
@@ -65,7 +65,7 @@ use crate::{
     },
     run::{
         FinishedRun, Run,
-        prepared_run::{Job, Mode},
+        job::{Job, Mode},
         signals::{self, CleanupGuard},
     },
     workload::{load::required_grants, runner_group::Placement},
@@ -148,7 +148,7 @@ pub fn run(
     let stop = StopSignal::new();
     signals::install(&stop);
     let setup = signals::SetupGuard::start();
-    let (target, dry_run) = dry_run_preview::prepare(&mut job, &benchmark, &stop, live)?;
+    let (target, dry_run) = dry_run::prepare(&mut job, &benchmark, &stop, live)?;
     if benchmark.is_dry_run() {
         // A dry run has no samples to evaluate.
         job.thresholds.clear();

@@ -16,7 +16,7 @@ use crate::{
     output::live_progress::LiveView,
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     run::{
-        prepared_run::{Job, Mode},
+        job::{Job, Mode},
         run_id,
         target::TargetChoice,
     },

@@ -26,7 +26,7 @@ use super::{
     background_load::BackgroundLoads,
     cluster_operations::{background_call::CallLimits, webhook::WebhookLimits},
     component_observer::MAX_OBSERVERS,
-    dry_run_preview::Declarations,
+    dry_run::Declarations,
     is_own_simulator,
     plugin_thresholds::PluginThresholds,
     progress::ProgressDisplay,
@@ -161,7 +161,7 @@ impl Host {
 
     pub(super) fn check_can_modify(&self) -> Result<(), Failure> {
         if self.benchmark.is_dry_run() {
-            return Err(failure("denied", super::dry_run_preview::WRITE_DENIED));
+            return Err(failure("denied", super::dry_run::WRITE_DENIED));
         }
         self.has_started.store(true, Relaxed);
         Ok(())

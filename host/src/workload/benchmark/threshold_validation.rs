@@ -12,11 +12,9 @@ use kperf_results::{
 use kperf_runtime::Plugin;
 
 use crate::{
-    run::{
-        prepared_run::Job,
-        threshold_validation::{component_problem, distributions, window_problem},
-    },
+    run::job::Job,
     terminal::did_you_mean::closest_match,
+    workload::threshold_validation::{component_problem, distributions, window_problem},
 };
 
 /// The metrics that the host adds to a benchmark's report, other than those of loads and servers.

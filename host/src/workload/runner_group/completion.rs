@@ -28,7 +28,7 @@ use crate::{
         exit_code::{Exit, ExitError},
     },
     run::{
-        LiveThresholds, Observation, Run, prepared_run::Job, signals, target::ClusterConnection,
+        LiveThresholds, Observation, Run, job::Job, signals, target::ClusterConnection,
         timeout_finding,
     },
     terminal,

@@ -27,7 +27,7 @@ use crate::{
     run::{
         Run,
         cleanup::print_cleanup_report,
-        prepared_run::Job,
+        job::Job,
         run_id, signals,
         target::{self, ClusterConnection, TargetChoice},
     },

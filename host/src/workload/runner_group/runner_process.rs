@@ -39,7 +39,7 @@ use crate::{
     },
     run::{
         self, GroupMember, Role,
-        prepared_run::{self, Job},
+        job::{self, Job},
         setup::Setup,
         signals,
         target::{self, TargetChoice},
@@ -272,7 +272,7 @@ fn build_job(
     let seed = Some(plan.runner_seed(runner.index));
     let target = runner.target.clone();
     let (mut job, mut phases) =
-        prepared_run::from_profile(&profile, load, seed, target, &mut plugins, live)?;
+        job::from_profile(&profile, load, seed, target, &mut plugins, live)?;
     interleave(&mut phases, plan, runner.index);
     for entry in phases.iter_mut().flat_map(|phase| &mut phase.generators) {
         entry.runner = Some((runner.index, plan.count));

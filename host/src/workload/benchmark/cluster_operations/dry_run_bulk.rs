@@ -9,7 +9,7 @@ use kperf_runtime::{
 use parking_lot::Mutex;
 
 use super::bulk_operation::to_api_operation;
-use crate::workload::benchmark::dry_run_preview::Declarations;
+use crate::workload::benchmark::dry_run::Declarations;
 
 pub(super) struct DryRunBulk {
     pub(super) declared: Arc<Mutex<Declarations>>,

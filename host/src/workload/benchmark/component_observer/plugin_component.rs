@@ -10,7 +10,7 @@ use serde_json::Value;
 use crate::{
     input::common_keys::{read_component, substitute_run_scope},
     plugins::file_access::FileAccess,
-    run::prepared_run::Mode,
+    run::job::Mode,
     workload::benchmark::{
         cluster_operations::url_fetch::UrlFetch,
         host_state::{Host, to_plugin_failure},

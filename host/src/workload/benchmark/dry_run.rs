@@ -35,7 +35,7 @@ use crate::{
     },
     run::{
         Run,
-        prepared_run::{Job, Mode},
+        job::{Job, Mode},
         setup::Setup,
         target::{self, RunTarget, TargetChoice},
     },

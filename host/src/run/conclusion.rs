@@ -7,7 +7,7 @@ use kperf_engine::StopSignal;
 use kperf_report::{EndState, Metric, Report};
 use kperf_results::overall_result::{self, ConclusionInputs};
 
-use super::{Run, evaluate_thresholds, prepared_run::RunOutcome, server_warnings};
+use super::{Run, evaluate_thresholds, job::RunOutcome, server_warnings};
 use crate::{
     monitoring::server_metrics::prometheus::QueryThresholds,
     output::{live_progress::LiveView, run_exporters::Exporters},
@@ -23,7 +23,7 @@ pub struct FinishedRun {
     pub metrics: Vec<Metric>,
     /// The requests that were allowed only because the target is a simulator.
     pub missing_grants: MissingGrants,
-    /// Set if the job has [`returns_report`](super::prepared_run::Job::returns_report).
+    /// Set if the job has [`returns_report`](super::job::Job::returns_report).
     pub report: Option<Report>,
 }
 
