@@ -46,7 +46,7 @@ use crate::{
     output::live_progress::LiveView,
     plugins::{Plugins, file_access::FileAccess, suggest_only},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    run::{job::Job, setup::Setup},
+    run::{FinishedRun, job::Job, setup::Setup},
     workload::benchmark::Benchmark,
 };
 
@@ -57,7 +57,7 @@ pub fn run(request: &RunRequest, live: LiveView) -> Result<Exit, ExitError> {
     let kind = resolver.detect_input()?;
     match multiple_runs::split(request, kind.as_ref())? {
         Some(runs) => multiple_runs::run(runs, &live),
-        None => resolver.resolve(kind)?.run(live),
+        None => Ok(resolver.resolve(kind)?.run(live)?.exit),
     }
 }
 
@@ -104,12 +104,11 @@ impl RunPlan {
     }
 
     /// Goes as far as the [`Mode`] of the request.
-    pub fn run(self, live: LiveView) -> Result<Exit, ExitError> {
+    pub fn run(self, live: LiveView) -> Result<FinishedRun, ExitError> {
         match self.workload {
             Workload::Load(load) => load.run(self.job, self.plugins, live),
             Workload::Benchmark(benchmark) => {
-                crate::workload::benchmark::run(self.job, *benchmark, self.plugins, &live)
-                    .map(|finished| finished.exit)
+                crate::workload::benchmark::run(self.job, *benchmark, self.plugins, live)
             }
         }
     }

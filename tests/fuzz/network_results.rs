@@ -15,7 +15,7 @@ fuzz_target!(|bytes: &[u8]| {
         PassCriteria::new(&[], Vec::new()).expect("an empty list of thresholds should be valid");
     let facts = run_facts("run".to_owned(), SystemTime::UNIX_EPOCH, None, "a file");
     let _ = (
-        conclude(&facts, &file.to_run(), &criteria),
+        conclude(&facts, &file.to_run(), &criteria, false),
         file.is_foreign(),
     );
 });

@@ -99,6 +99,7 @@ fn to_request(
         kwok_image: flags.kwok_image.clone(),
         timeout: flags.nodes_timeout,
         eks: flags.eks,
+        removes_eks_tolerations: false,
     };
     Ok(request)
 }
@@ -118,7 +119,7 @@ fn run_scenario(
         plan.job.summary_on_stderr = result.destination.is_stdout();
         benchmark.kperf = Some(result);
     }
-    plan.run(live)
+    Ok(plan.run(live)?.exit)
 }
 
 /// Flags common to all scenarios. They may appear before or after the scenario name.

@@ -186,11 +186,7 @@ fn finish(
     let is_printed = view.print(exports.uses_stdout(), live);
     let (report, runs) = build_report(run_id, now);
     let is_delivered = exports.finish_comparison(report, runs).print_failures();
-    Ok(Exit::for_measurement(
-        view.outcome.into(),
-        is_printed && is_delivered,
-        false,
-    ))
+    Ok(Exit::from(view.outcome).with_outputs(is_printed && is_delivered))
 }
 
 #[derive(Debug, Args)]

@@ -58,7 +58,7 @@ pub fn run(command: RunnerCommand, live: LiveView) -> Result<Exit, ExitError> {
         destination: args.result.map_or(Destination::Stdout, Destination::File),
         is_builtin: true,
     }];
-    plan.run(live)
+    Ok(plan.run(live)?.exit)
 }
 
 fn run_pod(args: RunnerPodArgs, live: LiveView) -> Result<Exit, ExitError> {

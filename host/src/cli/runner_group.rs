@@ -129,9 +129,15 @@ pub struct RunArgs {
     /// A group that cannot start, or that ends without any report, is deleted.
     #[arg(long)]
     pub wait: bool,
+    /// Print the plan without changing anything.
+    ///
+    /// Also prints the existing objects that would be modified or deleted, and missing permissions.
+    #[arg(long)]
+    pub dry_run: bool,
     /// Maximum time to wait, 0 = no limit.
     ///
-    /// After the timeout, groups in a cluster keep running; local runners are stopped and report partial results.
+    /// After the timeout, groups in a cluster keep running, unless they have a set-up, a cleanup or an aborting
+    /// threshold. Those groups and local runners are stopped, and report partial results.
     #[arg(long, value_name = "TIME", default_value = "1h", value_parser = super::parse_seconds_or_duration)]
     pub timeout: Duration,
     /// Node affinity of the runners: KEY=VALUE[,VALUE].

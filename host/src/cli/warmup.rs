@@ -9,37 +9,35 @@ use std::{
     time::{Duration, Instant},
 };
 
-use anyhow::anyhow;
 use clap::Args;
-use kperf_cluster::{
-    access::authorization_gate::Access, provisioning::nodepool::KWOK_IMAGE, server_metrics::Scraper,
-};
+use kperf_cluster::{provisioning::nodepool::KWOK_IMAGE, server_metrics::Scraper};
 use kperf_results::names::metric;
 use kperf_text::TextBuilder;
 use serde_json::{Value, json};
 
 use crate::{
     cli::{
-        EngineArgs, TargetArgs, node_affinity_flags,
+        EngineArgs, LoadArgs, TargetArgs, node_affinity_flags,
+        run_flags::{CommonArgs, defaults},
         runner_placement_flags::RunnersArgs,
         table::{self, ListFormat},
     },
+    input::overrides::Override,
+    monitoring::server_metrics::ServerMetrics,
     output::live_progress::LiveView,
-    plan,
-    plugins::{Plugins, file_access::FileAccess, shorthands},
+    plan::{self, Input},
+    plugins::shorthands,
     process::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _},
     },
     run::{
         FinishedRun,
-        cleanup::CleanupOptions,
-        job::Job,
         target::{self, RunTarget},
     },
     workload::{
-        benchmark::{self, Benchmark, PoolPlacement, eks},
-        runner_group::Placement,
+        benchmark::PoolPlacement,
+        runner_group::{LocalTarget, Placement},
     },
 };
 
@@ -63,14 +61,7 @@ pub fn run(args: &WarmupArgs, live: &LiveView) -> Result<Exit, ExitError> {
         run: None,
     };
     if !result.ready {
-        if args.eks {
-            let cluster = resolved.cluster(&runtime).or_exit(Exit::Target)?;
-            runtime
-                .block_on(eks::remove_daemon_set_tolerations(&cluster))
-                .map_err(|error| anyhow!("--eks: {error}"))
-                .or_exit(Exit::Failure)?;
-        }
-        let finished = args.run_benchmark(target.choice().clone(), runners, live)?;
+        let finished = args.run_benchmark(&target, runners, live)?;
         result.after = scrape();
         result.ready = args.is_ready(&result.after);
         result.run = Some(finished);
@@ -128,7 +119,7 @@ pub struct WarmupArgs {
     /// Container image of the KWOK controllers.
     #[arg(long, value_name = "IMAGE", default_value = KWOK_IMAGE, hide_short_help = true)]
     pub kwok_image: String,
-    /// On EKS: keep its DaemonSets off the virtual nodes, and give those nodes the provider ID of a real node.
+    /// On EKS: keep its DaemonSets off the virtual nodes during the warm-up, and give those nodes the provider ID of a real node.
     #[arg(long, hide = true)]
     pub eks: bool,
     /// Maximum time to wait for the virtual nodes to become ready, and again for their deletion.
@@ -183,39 +174,39 @@ impl WarmupArgs {
 
     fn run_benchmark(
         &self,
-        target: target::TargetChoice,
+        target: &LocalTarget,
         runners: Option<Placement>,
         live: &LiveView,
     ) -> Result<FinishedRun, ExitError> {
-        let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
-        let plugin = plugins.load(shorthands::WARMUP).or_exit(Exit::Plugin)?;
-        let config = plugin
-            .resolve_config(Some(json!({
-                "rate": self.rate, "total": self.total, "runners": self.runners,
-                "nodes": self.nodes, "pods": self.pods, "parallelism": self.parallelism,
-            })))
-            .or_exit(Exit::Usage)?;
-        let access = Access::for_user_profile(plan::declared_grants(&plugin)?);
-        let load = self.engine.to_engine_config(None)?;
-        let job = Job {
-            cleanup: CleanupOptions {
-                keep: false,
-                timeout: self.timeout,
-            },
-            summary_on_stderr: self.output != ListFormat::Table,
-            ..Job::new(target, access, load, self.engine.seed()?)
+        let input = Input::Plugin {
+            name: shorthands::WARMUP.to_owned(),
+            config: None,
         };
-        let benchmark = Benchmark {
-            pools: PoolPlacement {
-                affinity: node_affinity_flags::to_map(&self.vc_affinity),
-                kwok_image: self.kwok_image.clone(),
-                timeout: self.timeout,
-                eks: self.eks,
-            },
-            runners,
-            ..Benchmark::new(plugin, config, FileAccess::new(None, None, true), true)
+        let mut request =
+            defaults::<CommonArgs>()?.to_request(input, &LoadArgs::default(), &self.engine)?;
+        let settings = [
+            ("rate", json!(self.rate)),
+            ("total", json!(self.total)),
+            ("runners", json!(self.runners)),
+            ("nodes", json!(self.nodes)),
+            ("pods", json!(self.pods)),
+            ("parallelism", json!(self.parallelism)),
+        ];
+        let overrides = settings.map(|(key, value)| Override::new(key, value, format!("--{key}")));
+        request.parameters.sets.0.extend(overrides);
+        request.target.choice = Ok(target.choice().clone());
+        request.placement = runners;
+        request.server = ServerMetrics::Off;
+        request.cleanup.timeout = self.timeout;
+        request.summary_on_stderr = self.output != ListFormat::Table;
+        request.pools = PoolPlacement {
+            affinity: node_affinity_flags::to_map(&self.vc_affinity),
+            kwok_image: self.kwok_image.clone(),
+            timeout: self.timeout,
+            eks: self.eks,
+            removes_eks_tolerations: self.eks,
         };
-        benchmark::run(job, benchmark, plugins, live)
+        plan::resolve(&request, &mut |warning| live.warn(warning))?.run(live.detached())
     }
 }
 

@@ -294,7 +294,7 @@ impl<'a> Execution<'a> {
             plan::resolve(&request, &mut |warning| self.live.warn(warning)).and_then(|mut plan| {
                 plan.job.supervisor = Some(Arc::clone(&recorder) as Arc<dyn Supervisor>);
                 plan.job.measure(&self.experiment.columns);
-                plan.run(LiveView::new(self.live.is_plain()))
+                Ok(plan.run(self.live.detached())?.exit)
             });
         let Some(result) = recorder.result.lock().take() else {
             let error = exit

@@ -13,7 +13,10 @@ use crate::{
         exit_code::{Exit, ExitError, OrExit as _, bail_usage},
         shutdown,
     },
-    run::target::{ClusterConnection, TargetChoice, protected_contexts},
+    run::{
+        protected_contexts,
+        target::{ClusterConnection, TargetChoice},
+    },
     terminal::print_message,
 };
 

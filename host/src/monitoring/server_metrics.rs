@@ -33,7 +33,7 @@ use crate::monitoring::diagnosis::{Breakdown, Diagnosis, Load, Window};
 
 pub use client_request_stats::ClientRequests;
 pub(crate) use report_metrics::build as to_report_metrics;
-pub use scraper::{Observations, Observer, Point};
+pub use scraper::{Observations, Observer, ObserverHandle, Point};
 
 const MIN_INTERVAL: Duration = Duration::from_millis(100);
 const THRESHOLD_INTERVAL: Duration = Duration::from_secs(1);
@@ -105,6 +105,15 @@ pub struct ServerResults {
 }
 
 impl ServerResults {
+    /// The client's findings stay first: if all requests were rejected, that also explains a rejected scrape.
+    pub fn add_to(&self, report: &mut report::Report) {
+        report.metrics.extend_from_slice(&self.metrics);
+        report.findings.extend_from_slice(&self.findings);
+        for (key, value) in self.environment.clone() {
+            report.environment.entry(key).or_insert(value);
+        }
+    }
+
     /// Adds the breakdown of the whole latency of a load that has no baseline.
     pub fn add_latency_breakdown<'a>(
         &mut self,

@@ -80,6 +80,15 @@ impl LiveView {
         }
     }
 
+    /// Returns a view with the same style, for another run.
+    #[must_use]
+    pub fn detached(&self) -> Self {
+        Self {
+            is_silent: self.is_silent,
+            ..Self::new(self.is_plain())
+        }
+    }
+
     /// Shows later phases as a full-screen dashboard, if there is a terminal.
     pub fn enable_dashboard(&mut self) {
         self.wants_dashboard = self.on_terminal;

@@ -20,9 +20,10 @@ use crate::{
     output::live_progress::LiveView,
     plugins::Plugins,
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    run::{self, job::Job, run_id, setup::Setup},
+    run::{FinishedRun, driver, job::Job, run_id, setup::Setup},
     workload::{
         load::{
+            self, Role,
             phases::{PreparedPhase, planned_seconds},
             prepare_phases::prepare_phases,
             required_grants,
@@ -70,29 +71,34 @@ impl Load {
         job: Job,
         plugins: Plugins,
         mut live: LiveView,
-    ) -> Result<Exit, ExitError> {
-        match (self.mode, self.senders) {
-            (Mode::Validate, _) => {}
-            (Mode::Preview, _) => run::preview_load(&job, &self.phases)?,
-            (
-                Mode::Execute,
-                Senders::Runners {
-                    profile,
-                    placement,
-                    count,
-                },
-            ) => {
-                return run_distributed(job, *profile, placement, count, plugins, &live);
-            }
-            (Mode::Execute, Senders::ThisProcess { has_dashboard }) => {
+    ) -> Result<FinishedRun, ExitError> {
+        let (mode, messages) = (self.mode, live.detached());
+        let finished = match self.senders {
+            _ if mode == Mode::Validate => FinishedRun::default(),
+            Senders::Runners {
+                profile,
+                placement,
+                count,
+            } => run_distributed(job, *profile, placement, count, mode, plugins, live)?,
+            Senders::ThisProcess { has_dashboard } => {
                 if has_dashboard {
                     live.enable_dashboard();
                 }
-                return run::run_load(job, &self.phases, live);
+                // The other modes have made this check with the plan.
+                if mode == Mode::Execute && !job.access.targets_simulator {
+                    required_grants::check_grants(&self.phases, &job.access)?;
+                }
+                let load = load::Load {
+                    phases: self.phases,
+                    role: Role::Standalone,
+                };
+                driver::run(vec![(job, load)], mode, live)?
             }
+        };
+        if mode != Mode::Execute {
+            messages.print_message("dry run: the load is valid and was not started");
         }
-        live.print_message("dry run: the load is valid and was not started");
-        Ok(Exit::Success)
+        Ok(finished)
     }
 }
 
@@ -283,7 +289,7 @@ impl Resolver<'_> {
         if mode == Mode::Execute {
             return Ok(());
         }
-        run::validate_load(job, phases)?;
+        load::preview::validate(job, phases)?;
         if !job.access.targets_simulator {
             match required_grants::check_grants(phases, &job.access) {
                 // `validate` has no `--grant`; the command line of `run` may add the grants.

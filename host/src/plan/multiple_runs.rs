@@ -16,7 +16,7 @@ use crate::{
 };
 
 /// Executes the runs in order, each with its own result files. A failed threshold does not stop later runs. Returns the
-/// highest exit code.
+/// exit code that takes precedence.
 pub(super) fn run(runs: Vec<(String, RunRequest)>, live: &LiveView) -> Result<Exit, ExitError> {
     let mut worst = Exit::Success;
     let has_siblings = runs.len() > 1;
@@ -25,10 +25,10 @@ pub(super) fn run(runs: Vec<(String, RunRequest)>, live: &LiveView) -> Result<Ex
             request.outputs = request.outputs.for_run(number, &name);
         }
         live.print_message(&format!("{name}:"));
-        let exit = super::run(&request, LiveView::new(live.is_plain()))?;
-        worst = worst.max(exit);
+        let exit = super::run(&request, live.detached())?;
+        worst = worst.combine(exit);
         if shutdown::is_requested() && has_siblings {
-            return Ok(worst.max(Exit::Interrupted));
+            return Ok(worst.combine(Exit::Interrupted));
         }
         if !matches!(exit, Exit::Success | Exit::NotPassed | Exit::Output) {
             break;

@@ -5,7 +5,7 @@ use std::cell::LazyCell;
 use anyhow::{Context as _, bail};
 use kperf_cluster::access::grant::Grant;
 
-use super::{Resolver, RunRequest, Warning, load::check_thresholds};
+use super::{Mode, Resolver, RunRequest, Warning, load::check_thresholds};
 use crate::{
     input::{common_keys::CommonKeys, profile::GroupFile},
     output::{live_progress::LiveView, selection::OutputSelection, url_redaction::redact_urls},
@@ -39,32 +39,35 @@ impl GroupRequest {
         &self,
         uris: &[(SpecUri, String)],
         options: &GroupOptions,
-        launcher: &Launcher,
+        launcher: Launcher,
         live: &LiveView,
     ) -> Result<Exit, ExitError> {
         self.check_destinations(uris.len())?;
         let overrides = self.run.parameters.to_overrides().or_exit(Exit::Usage)?;
         let is_local = matches!(launcher.site, Site::Local(_));
         let is_untrusted = |uri: &SpecUri| matches!(uri, SpecUri::ConfigMap { .. });
-        let needs_cluster = !is_local || uris.iter().any(|(uri, _)| is_untrusted(uri));
-        let connection = needs_cluster
-            .then(|| connect(&launcher.target))
-            .transpose()?;
+        let target = self.run.target()?;
+        let creates_pods = !is_local && launcher.mode == Mode::Execute;
+        let needs_cluster = creates_pods || uris.iter().any(|(uri, _)| is_untrusted(uri));
+        let connection = needs_cluster.then(|| connect(&target)).transpose()?;
         let (runtime, cluster) = match connection {
             Some(connection) => (connection.runtime, Some(connection.cluster)),
             None => (BlockingRuntime::new().or_exit(Exit::Failure)?, None),
         };
         // The launcher sends no load, but local runners share its cache.
-        let plugins = self.run.new_plugins()?.sending_load(is_local);
+        let plugins = self
+            .run
+            .new_plugins()?
+            .sending_load(is_local && launcher.mode == Mode::Execute);
         let warn = &mut |warning: Warning| live.warn(warning);
         let mut resolver = Resolver::new(&self.run, plugins, warn);
-        let launch_id = LazyCell::new(|| launcher.launch_id());
-        let (mut groups, mut jobs) = (Vec::<Group>::new(), Vec::new());
+        let launch_id = LazyCell::new(|| launcher.launch_id(&target));
+        let mut groups = Vec::<(Job, Group)>::new();
         for (uri, text) in uris {
             let reading = uri.read(cluster.as_ref(), self.run.load.lenient, &overrides);
             let mut file = runtime.block_on(reading).or_exit(Exit::Usage)?;
             let name = file.name.clone().unwrap_or_else(|| uri.default_name());
-            if groups.iter().any(|other| other.name == name) {
+            if groups.iter().any(|(_, other)| other.name == name) {
                 bail_usage!(
                     "duplicate runner group name {name}; set a different `name` in one of the files"
                 );
@@ -95,10 +98,14 @@ impl GroupRequest {
             check_thresholds(&job, group.phases(), true).or_exit(Exit::Usage)?;
             live.warn_all(&PlannedLoad::new(group.phases()).abort_warnings(&job.thresholds));
             live.warn_all(&group.warnings);
-            groups.push(group);
-            jobs.push(job);
+            groups.push((job, group));
         }
-        launcher.launch(groups, jobs, live)
+        let mode = launcher.mode;
+        let exit = launcher.launch(groups, live.detached())?.exit;
+        if mode == Mode::Preview {
+            live.print_message("dry run: the runner groups are valid and were not started");
+        }
+        Ok(exit)
     }
 
     /// Reports the results of the named groups, or of all groups in the namespace.
@@ -124,7 +131,7 @@ impl GroupRequest {
             let job = self.job(&mut resolver, &group.name, &common, &files)?;
             jobs.push((group, job));
         }
-        report_results(&connection, jobs, live)
+        report_results(&connection.resolved, jobs, live)
     }
 
     fn job(

@@ -57,7 +57,7 @@ pub fn validate(
         }
         FileKind::Workload(workload) => {
             let name = workload.file_type.name.clone();
-            check(&name, resolver.resolve(Some(kind))?.run(dry_run_view)?)?;
+            check(&name, resolver.resolve(Some(kind))?.run(dry_run_view)?.exit)?;
             Ok(with_article(&name))
         }
     }

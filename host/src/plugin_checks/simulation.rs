@@ -18,17 +18,17 @@ use crate::{
     plugins::{Plugins, file_access::FileAccess},
     process::exit_code::{Exit, ExitError, OrExit as _},
     run::{
-        self, FinishedRun,
+        FinishedRun,
         cleanup::CleanupOptions,
-        job::{self, Job},
+        driver,
+        job::{Job, Mode},
         run_id,
         setup::Setup,
-        signals,
         target::TargetChoice,
     },
     workload::{
         benchmark::{self, Benchmark},
-        load::phases::PreparedPhase,
+        load::{Load, Role, job_from_profile, phases::PreparedPhase},
     },
 };
 
@@ -73,14 +73,11 @@ pub(super) struct PreparedLoad {
 
 impl PreparedLoad {
     pub(super) fn run(self) -> Result<FinishedRun, ExitError> {
-        let stop = signals::new_stop();
-        run::run_load_with(
-            self.job,
-            &self.phases,
-            LiveView::silent(),
-            &stop,
-            run::Role::Standalone,
-        )
+        let load = Load {
+            phases: self.phases,
+            role: Role::Standalone,
+        };
+        driver::run(vec![(self.job, load)], Mode::Execute, LiveView::silent())
     }
 }
 
@@ -142,13 +139,13 @@ impl Simulation {
         };
         let is_builtin = plugins.is_builtin(plugin);
         let benchmark = Benchmark::new(Arc::clone(plugin), config.clone(), files, is_builtin);
-        benchmark::run(self.bound(job), benchmark, plugins, &LiveView::silent())
+        benchmark::run(self.bound(job), benchmark, plugins, LiveView::silent())
     }
 
     fn prepare(&self, profile: &Profile, plugins: &mut Plugins) -> Result<PreparedLoad, ExitError> {
         let (engine, live) = (self.engine.clone(), LiveView::silent());
         let (job, phases) =
-            job::from_profile(profile, engine, Some(SEED), self.target(), plugins, &live)?;
+            job_from_profile(profile, engine, Some(SEED), self.target(), plugins, &live)?;
         let job = self.bound(job);
         Ok(PreparedLoad { job, phases })
     }

@@ -7,9 +7,10 @@ use kperf_pods::LaunchError;
 use kperf_report::Outcome;
 
 /// See [`Exit::TABLE`] for the meaning of each code.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[repr(u8)]
 pub enum Exit {
+    #[default]
     Success = 0,
     Failure = 1,
     Usage = 2,
@@ -61,15 +62,33 @@ impl Exit {
         ),
     ];
 
-    /// Selects the exit code of a measurement that may have several problems. In order of precedence: an error or an
-    /// interruption (`result`); leftover objects, which the user must remove; a failed threshold (`result`); unwritten
-    /// outputs.
+    /// Selects the code that takes precedence, if a command has several problems or several runs.
     #[must_use]
-    pub fn for_measurement(result: Exit, is_written: bool, has_leftovers: bool) -> Exit {
-        match result {
-            Exit::Success | Exit::NotPassed if has_leftovers => Exit::Leftovers,
-            Exit::Success if !is_written => Exit::Output,
-            result => result,
+    pub fn combine(self, other: Exit) -> Exit {
+        std::cmp::max_by_key(self, other, |exit| exit.precedence())
+    }
+
+    fn precedence(self) -> u8 {
+        match self {
+            Exit::Success => 0,
+            Exit::Output => 1,
+            Exit::NotPassed | Exit::NoResult => 2,
+            Exit::Leftovers => 3,
+            Exit::Interrupted => 4,
+            Exit::Failure => 5,
+            Exit::Target => 6,
+            Exit::Plugin => 7,
+            Exit::Usage => 8,
+        }
+    }
+
+    /// Adds [`Exit::Output`] unless all outputs were written.
+    #[must_use]
+    pub fn with_outputs(self, are_written: bool) -> Exit {
+        if are_written {
+            self
+        } else {
+            self.combine(Exit::Output)
         }
     }
 

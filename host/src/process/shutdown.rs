@@ -9,8 +9,9 @@ use kperf_engine::StopSignal;
 
 static SHUTDOWN: LazyLock<StopSignal> = LazyLock::new(StopSignal::new);
 
-pub fn request() {
-    SHUTDOWN.stop();
+/// Stopped by the first signal, and aborted by the second. For work that a timeout or a threshold must not end.
+pub fn signal() -> &'static StopSignal {
+    &SHUTDOWN
 }
 
 pub fn is_requested() -> bool {

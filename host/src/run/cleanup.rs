@@ -1,9 +1,9 @@
-//! Deletes the objects that a load or a benchmark created, and reports leftovers.
+//! The cleanup stage: deletes what a run created, and reports leftovers.
 
 use std::time::Duration;
 
 use kperf_cluster::{
-    RunId, Session,
+    RunId,
     access::load_objects::LoadObjects,
     session::cleanup::{self, CleanupProgress, CleanupReport},
 };
@@ -12,7 +12,8 @@ use kperf_report::Finding;
 use kperf_results::names::code;
 use tokio::{sync::watch, time::Instant};
 
-use crate::{output::live_progress::LiveView, process::blocking_runtime::BlockingRuntime};
+use super::{Run, workload::ActiveRun};
+use crate::{output::live_progress::LiveView, process::exit_code::ExitError};
 
 /// Most cleanups end before their progress is first shown.
 const PROGRESS_DELAY: Duration = Duration::from_secs(2);
@@ -46,8 +47,31 @@ pub struct CleanupOutcome {
 }
 
 impl CleanupOutcome {
+    /// The outcome of a step that could not remove its objects. The message must name the next step.
+    pub fn leftovers(message: impl Into<String>) -> Self {
+        Self {
+            findings: vec![Finding::error(code::CLEANUP_LEFT, message)],
+            has_leftovers: true,
+            ..Self::default()
+        }
+    }
+
+    /// The outcome of a step that has kept its objects on purpose. The message must say how to delete them.
+    pub fn kept(message: impl Into<String>) -> Self {
+        Self {
+            findings: vec![Finding::info(code::CLEANUP_KEPT, message)],
+            ..Self::default()
+        }
+    }
+
+    pub fn add(&mut self, other: Self) {
+        self.findings.extend(other.findings);
+        self.has_leftovers |= other.has_leftovers;
+        self.load_object_count = self.load_object_count.or(other.load_object_count);
+    }
+
     /// Prints the next steps, for a run without a report.
-    pub fn print(&self, live: &LiveView) {
+    fn print(&self, live: &LiveView) {
         for finding in &self.findings {
             if matches!(
                 &FindingCode(&finding.code),
@@ -59,26 +83,84 @@ impl CleanupOutcome {
     }
 }
 
-/// Deletes the objects of the session and, if requested, those of the loads.
-pub fn delete_objects(
-    session: &Session,
-    loads: LoadObjects,
-    options: CleanupOptions,
-    runtime: &BlockingRuntime,
+/// Deletes the runners, then the objects, then the nodes. Adds the outcome to the report, or else prints it.
+pub(super) fn clean_up(active: &mut ActiveRun<'_>, live: &LiveView) {
+    let ActiveRun {
+        run, measurement, ..
+    } = active;
+    let guard = active.cleanup_guard.take();
+    let mut report = match &mut active.measured {
+        Ok(Some(measured)) => Some(&mut measured.report),
+        _ => None,
+    };
+    if let (Some(_), Some(report)) = (&guard, &report) {
+        // The cleanup of a cluster may take minutes.
+        if run.target.in_process_server() {
+            run.keep_provisional_summary(report, "the cleanup");
+        } else {
+            run.checkpoint(report, "the cleanup");
+        }
+    }
+    let mut outcome = measurement.delete_runners(run, live);
+    let loads = measurement.load_objects(run);
+    if guard.is_some() {
+        // The loads of a run whose set-up has failed have created nothing.
+        let loads = active.is_set_up.then(|| loads.clone());
+        outcome.add(
+            delete_objects(run, loads, live).unwrap_or_else(|error| run.failed_cleanup(&error)),
+        );
+    }
+    outcome.add(measurement.delete_infrastructure(run, live));
+    drop(guard);
+    active.has_leftovers = outcome.has_leftovers;
+    let Some(report) = report.take() else {
+        return outcome.print(live);
+    };
+    if loads.is_deletion_requested {
+        // Runners report the objects that they have left to this cleanup.
+        report
+            .findings
+            .retain(|finding| finding.code != code::CLEANUP_REMAINING);
+    }
+    report.findings.append(&mut outcome.findings);
+    run.report_load_objects(&loads, &outcome, report);
+}
+
+impl Run {
+    /// Waits for a step of the cleanup.
+    pub fn clean_up_with(&self, step: impl Future<Output = CleanupOutcome>) -> CleanupOutcome {
+        self.runtime().map_or_else(
+            |error| self.failed_cleanup(&error),
+            |runtime| runtime.block_on(step),
+        )
+    }
+
+    fn failed_cleanup(&self, error: &ExitError) -> CleanupOutcome {
+        let flag = kperf_text::flag("--run", &self.id);
+        CleanupOutcome::leftovers(format!(
+            "cannot clean up: {error}; run `kperf-host cleanup {flag}` to retry"
+        ))
+    }
+}
+
+/// Deletes the objects of the run's session and, if requested, those of the loads.
+fn delete_objects(
+    run: &Run,
+    loads: Option<LoadObjects>,
     live: &LiveView,
-) -> CleanupOutcome {
-    let objects = session.objects().with_loads(loads);
-    if objects.is_empty() {
-        return CleanupOutcome::default();
+) -> Result<CleanupOutcome, ExitError> {
+    let (session, runtime, options) = (run.session()?, run.runtime()?, run.job.cleanup);
+    // The server has rejected the whole set-up, and would probably reject the cleanup too.
+    let is_rejected = loads.is_none() && !session.objects().may_exist();
+    let objects = session.objects().with_loads(loads.unwrap_or_default());
+    if objects.is_empty() || is_rejected {
+        return Ok(CleanupOutcome::default());
     }
     let run = session.run();
     let cleanup_command = cleanup_command(run, objects.only_namespace());
     if options.keep {
         let message = format!("cleanup skipped; run {cleanup_command} to delete the run's objects");
-        return CleanupOutcome {
-            findings: vec![Finding::info(code::CLEANUP_KEPT, message)],
-            ..CleanupOutcome::default()
-        };
+        return Ok(CleanupOutcome::kept(message));
     }
     let deletion = with_progress(options.timeout, live.is_plain(), |on_progress| {
         cleanup::clean_up(
@@ -90,7 +172,13 @@ pub fn delete_objects(
         )
     });
     let report = runtime.block_on(deletion);
-    conclude_cleanup(&report, run, &cleanup_command, options.timeout, live)
+    Ok(conclude_cleanup(
+        &report,
+        run,
+        &cleanup_command,
+        options.timeout,
+        live,
+    ))
 }
 
 type ProgressCallback = Box<dyn FnMut(&CleanupProgress) + Send>;

@@ -1,21 +1,28 @@
-//! Finishes a run: evaluates thresholds, determines the result, and writes the summary and the outputs.
+//! The last stages of a run: evaluates thresholds, determines the result, and writes the summary and the outputs.
 
-use std::time::SystemTime;
-
-use kperf_cluster::access::authorization_gate::MissingGrants;
-use kperf_engine::StopSignal;
 use kperf_report::{EndState, Metric, Report};
-use kperf_results::overall_result::{self, ConclusionInputs};
+use kperf_results::{
+    overall_result::{self, ConclusionInputs},
+    threshold::ThresholdSpec,
+};
 
-use super::{Run, evaluate_thresholds, job::RunOutcome, server_warnings};
+use super::{
+    Measured, Run, evaluate_thresholds, job::RunOutcome, server_warnings, signals,
+    workload::ActiveRun,
+};
 use crate::{
     monitoring::server_metrics::prometheus::QueryThresholds,
     output::{live_progress::LiveView, run_exporters::Exporters},
-    process::{exit_code::Exit, shutdown},
+    process::{
+        exit_code::{Exit, ExitError},
+        shutdown,
+    },
     terminal::summary::Summary,
 };
+use kperf_cluster::access::authorization_gate::MissingGrants;
 
-#[derive(Debug)]
+/// The result of a command's runs. Except for `exit`, the fields describe the last run.
+#[derive(Debug, Default)]
 pub struct FinishedRun {
     pub exit: Exit,
     /// Number of requests that the run's loads sent.
@@ -27,46 +34,94 @@ pub struct FinishedRun {
     pub report: Option<Report>,
 }
 
+/// Concludes and exports each run. Returns the most severe error of the runs without a report, if there are any.
+pub(super) fn conclude_runs(
+    runs: Vec<ActiveRun<'_>>,
+    live: &LiveView,
+) -> Result<FinishedRun, ExitError> {
+    let has_several = runs.len() > 1;
+    let (mut finished, mut exit, mut errors) = (FinishedRun::default(), Exit::Success, Vec::new());
+    for active in runs {
+        let title = active.measurement.title();
+        if active.has_leftovers {
+            exit = exit.combine(Exit::Leftovers);
+        }
+        match active.measured {
+            Ok(Some(measured)) => {
+                if has_several {
+                    live.print_message(&format!("--- {title}"));
+                }
+                drop(active.measurement);
+                finished = active.run.finish(measured, active.has_leftovers, live);
+                exit = exit.combine(finished.exit);
+            }
+            Ok(None) => {}
+            Err(error) => {
+                exit = exit.combine(error.exit);
+                errors.push((title, error));
+            }
+        }
+    }
+    // The caller prints one error.
+    let reported = errors.iter().position(|(_, error)| error.exit == exit);
+    let reported = reported.map(|index| errors.remove(index).1);
+    for (title, error) in errors {
+        live.print_message(&format!("{title}: {error}"));
+    }
+    reported.map_or(Ok(FinishedRun { exit, ..finished }), Err)
+}
+
+/// Evaluates a report that the final report will replace. Its result is `incomplete`.
+fn to_provisional(mut report: Report, thresholds: &[ThresholdSpec], pending: &str) -> Report {
+    server_warnings::copy_to(&mut report);
+    evaluate_thresholds(&mut report, thresholds, QueryThresholds::default());
+    let inputs = ConclusionInputs {
+        missing: Some(format!(
+            "this is a provisional report, saved before {pending}; the run is still in progress or was killed"
+        )),
+        ..ConclusionInputs::default()
+    };
+    overall_result::conclude(&mut report, &inputs);
+    report
+}
+
 impl Run {
-    /// Saves the measured data to the output files before a wait that a SIGKILL may cut short. The result in these files is
-    /// `incomplete` until the final report replaces them.
-    pub fn checkpoint(&self, report: &Report, pending: &str) {
-        self.exporters.checkpoint(|| {
-            let mut report = report.clone();
-            server_warnings::copy_to(&mut report);
-            evaluate_thresholds(
-                &mut report,
-                &self.job.thresholds,
-                QueryThresholds::default(),
-            );
-            let inputs = ConclusionInputs {
-                missing: Some(format!(
-                    "this is a provisional report, saved before {pending}; the run is still in progress or was killed"
-                )),
-                ..ConclusionInputs::default()
-            };
-            overall_result::conclude(&mut report, &inputs);
-            report
-        });
+    /// Saves the measured data before a wait that a SIGKILL or the third signal may cut short.
+    pub(super) fn checkpoint(&self, report: &Report, pending: &'static str) {
+        self.exporters
+            .checkpoint(|| to_provisional(report.clone(), &self.job.thresholds, pending));
+        self.keep_provisional_summary(report, pending);
     }
 
-    /// Evaluates thresholds and exports the report. Prometheus is queried for the time from `start` to `end`.
-    #[must_use]
-    pub fn finish(
-        self,
-        mut report: Report,
-        (start, end): (SystemTime, SystemTime),
-        inputs: &ConclusionInputs,
-        stop: &StopSignal,
-        live: &LiveView,
-    ) -> FinishedRun {
+    /// Makes the third signal print the summary of the report.
+    pub(super) fn keep_provisional_summary(&self, report: &Report, pending: &'static str) {
+        let (report, thresholds) = (report.clone(), self.job.thresholds.clone());
+        let on_stderr = self.job.summary_on_stderr;
+        let render =
+            move || Summary::from_report(&to_provisional(report, &thresholds, pending), on_stderr);
+        signals::set_provisional_summary(&self.id, Box::new(render));
+    }
+
+    /// Queries Prometheus, evaluates the thresholds and exports the report. This follows the cleanup, which gives Prometheus
+    /// time to scrape the end of the run.
+    fn finish(self, measured: Measured, has_leftovers: bool, live: &LiveView) -> FinishedRun {
+        let mut report = measured.report;
+        let inputs = &ConclusionInputs {
+            missing: measured.missing,
+            has_leftovers,
+            ..ConclusionInputs::default()
+        };
+        let (start, end) = self.period.bounds();
         let prometheus = self.job.prometheus.as_ref();
         if prometheus.is_some_and(|source| !source.queries.queries.is_empty()) {
             self.checkpoint(&report, "the Prometheus queries");
         }
         let query_results = self.job.prometheus.map_or_else(Default::default, |source| {
-            source.query_run(start, end, stop, |text| live.print_message(text))
+            source.query_run(start, end, shutdown::signal(), |text| {
+                live.print_message(text)
+            })
         });
+        signals::discard_provisional_summary(&self.id);
         let query_thresholds = query_results.add_to_report(&mut report);
         evaluate_thresholds(&mut report, &self.job.thresholds, query_thresholds);
         let (requests, metrics) = (report.overall.sent, report.metrics.clone());
@@ -97,18 +152,20 @@ impl Run {
             (exit, None)
         };
         FinishedRun {
-            exit,
+            exit: exit.combine(measured.exit),
             requests,
             metrics,
-            missing_grants: MissingGrants::default(),
+            missing_grants: measured.missing_grants,
             report,
         }
     }
 }
 
+/// Determines the result of a report whose thresholds have been evaluated, and returns its exit code.
+///
 /// A signal interrupts the run even if it arrives after the measurement, for example during the cleanup. Leftover
 /// objects then keep their exit code, on which scripts run `cleanup`.
-fn conclude(report: &mut Report, inputs: &ConclusionInputs) -> Exit {
+pub fn conclude(report: &mut Report, inputs: &ConclusionInputs) -> Exit {
     if shutdown::is_requested() && report.is_completed() && !inputs.has_leftovers {
         report.ended = EndState::Interrupted.to_string();
     }
@@ -133,11 +190,13 @@ pub fn conclude_and_export(
 #[must_use]
 pub fn print_and_export(report: Report, exit: Exit, exporters: Exporters, on_stderr: bool) -> Exit {
     let summary = Summary::from_report(&report, on_stderr);
+    exit.with_outputs(export(report, summary, exporters))
+}
+
+/// Passes the report to the exporters, and prints the summary. Returns whether both succeeded.
+#[must_use]
+pub fn export(report: Report, summary: Summary, exporters: Exporters) -> bool {
     let export_result = exporters.finish(report);
     let is_printed = summary.print();
-    let is_exported = export_result.print_failures();
-    match exit {
-        Exit::Success if !is_printed || !is_exported => Exit::Output,
-        exit => exit,
-    }
+    export_result.print_failures() && is_printed
 }

@@ -6,22 +6,21 @@ use kperf_cluster::{
     access::{authorization_gate::Access, load_objects::Containers},
     observe::ComponentSpec,
 };
-use kperf_engine::config::EngineConfig;
+use kperf_engine::{StopSignal, config::EngineConfig};
 use kperf_results::threshold::ThresholdSpec;
 
+use super::{
+    cleanup::CleanupOptions,
+    run_id,
+    setup::Setup,
+    target::{RunTarget, TargetChoice},
+};
 use crate::{
-    input::profile::Profile,
-    monitoring::server_metrics::{ServerMetrics, prometheus::PrometheusSource},
-    output::{live_progress::LiveView, run_exporters::ExportTarget},
-    plugins::Plugins,
-    process::exit_code::{Exit, ExitError, OrExit as _},
-    run::{
-        cleanup::CleanupOptions,
-        run_id,
-        setup::Setup,
-        target::{RunTarget, TargetChoice},
+    monitoring::server_metrics::{
+        ServerMetrics, prometheus::PrometheusSource, request_labels::SeriesClasses,
     },
-    workload::load::{phases::PreparedPhase, prepare_phases::prepare_phases},
+    output::run_exporters::ExportTarget,
+    process::exit_code::ExitError,
 };
 
 /// How far a run goes.
@@ -34,8 +33,10 @@ pub enum Mode {
     Execute,
 }
 
-/// The settings that loads and benchmarks have in common.
+/// The settings that all kinds of run have in common.
 pub struct Job {
+    /// `None` selects the ID of the set-up, or else a new ID.
+    pub id: Option<String>,
     pub description: String,
     pub labels: Vec<(String, String)>,
     /// The file's variables, as entries of the report's `environment`.
@@ -71,6 +72,10 @@ pub struct Job {
     pub measured: Vec<ThresholdSpec>,
     /// Gets the outcome, instead of the summary.
     pub supervisor: Option<Arc<dyn Supervisor>>,
+    /// Ends the measurement early. Signals and thresholds trigger it.
+    pub stop: StopSignal,
+    /// Receives the classes of the requests that the run sends.
+    pub classes: Arc<SeriesClasses>,
 }
 
 /// Follows a run that is a part of an experiment.
@@ -101,6 +106,7 @@ impl Job {
         seed: Option<u64>,
     ) -> Self {
         Self {
+            id: None,
             description: String::new(),
             labels: Vec::new(),
             variable_facts: Vec::new(),
@@ -122,6 +128,8 @@ impl Job {
             returns_report: false,
             measured: Vec::new(),
             supervisor: None,
+            stop: StopSignal::new(),
+            classes: Arc::default(),
         }
     }
 
@@ -151,34 +159,4 @@ impl Job {
         }
         Ok(id)
     }
-}
-
-/// Builds the job for a profile: applies defaults, loads plugins and validates their configurations. The caller adds
-/// the settings that a profile does not have: outputs, labels, server metrics and Prometheus.
-pub fn from_profile(
-    profile: &Profile,
-    mut config: EngineConfig,
-    seed: Option<u64>,
-    target: TargetChoice,
-    plugins: &mut Plugins,
-    live: &LiveView,
-) -> Result<(Job, Vec<PreparedPhase>), ExitError> {
-    let mut profile = profile.clone();
-    profile.scope.run.get_or_insert_with(run_id::generate);
-    let profile = &profile;
-    let setup = Setup::from_profile(profile)?;
-    let resolved = profile.resolve().or_exit(Exit::Usage)?;
-    live.warn_all(&resolved.warnings);
-    let phases = prepare_phases(profile, &resolved, plugins)?;
-    resolved.configure(&mut config);
-    let access = Access::for_user_profile(profile.common.grants.clone())
-        .with_run_namespace(profile.created_namespace());
-    let job = Job {
-        description: profile.description.clone(),
-        setup,
-        deletes_load_objects: profile.cleanup,
-        thresholds: profile.common.thresholds.clone(),
-        ..Job::new(target, access, config, seed)
-    };
-    Ok((job, phases))
 }

@@ -52,8 +52,8 @@ impl Observation {
         }
     }
 
-    /// Starts the measured period. Work with a `scheduled` start does not wait for this call, and may even end first.
-    pub async fn begin(&self, thresholds: &LiveThresholds, scheduled: Option<Instant>) {
+    /// Starts the observation. Work with a `scheduled` start does not wait for this call, and may even end first.
+    pub(super) async fn begin(&self, thresholds: &LiveThresholds, scheduled: Option<Instant>) {
         *self.profilers.lock() = self.observer.profile(&self.pprof_directory, &self.end);
         let period = match scheduled {
             Some(at) => self.observer.start_period(at),
@@ -80,19 +80,17 @@ impl Observation {
             let _ = thresholds.observe_components(metrics, None, start.elapsed());
         });
     }
+
+    /// Ends the observation, without waiting for its last values.
+    pub(super) fn end(&self) {
+        self.end.stop();
+        self.period.lock().iter().for_each(Period::stop);
+    }
 }
 
 impl Run {
-    /// Ends the measured period, without waiting for its last values.
-    pub fn end_observation(&self) {
-        if let Some(observation) = &self.observation {
-            observation.end.stop();
-            observation.period.lock().iter().for_each(Period::stop);
-        }
-    }
-
     /// Waits for the last values. The cleanup must follow later, because it may delete the components.
-    pub fn add_observation(&self, report: &mut Report, classes: &SeriesClasses) {
+    pub(super) fn add_observation(&self, report: &mut Report) {
         let Some(observation) = &self.observation else {
             return;
         };
@@ -102,7 +100,7 @@ impl Run {
         self.checkpoint(report, "the last values of the observed components");
         let warm_ups = *observation.warm_ups.lock();
         let mut work = warm_ups.map_or_else(Work::default, |work| {
-            add_work(work, &report.series, classes)
+            add_work(work, &report.series, &self.classes)
         });
         work.objects = observation.objects.lock().unwrap_or(work.objects);
         let runtime = observation.observer.runtime();

@@ -15,7 +15,6 @@ use super::{
     Run,
     cleanup::{CleanupOutcome, cleanup_command},
 };
-use crate::process::blocking_runtime::BlockingRuntime;
 
 /// Counting must not delay the report for long.
 const COUNT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -23,7 +22,7 @@ const MAX_LISTED_RESOURCES: usize = 10;
 
 impl Run {
     /// Adds the objects of the run's loads that remain after the cleanup to the report.
-    pub fn report_load_objects(
+    pub(super) fn report_load_objects(
         &self,
         objects: &LoadObjects,
         cleanup: &CleanupOutcome,
@@ -39,23 +38,16 @@ impl Run {
         if objects.is_deletion_requested {
             return add_missing(objects, cleanup.load_object_count, report);
         }
-        let connection = BlockingRuntime::with_threads(1)
-            .and_then(|runtime| Ok((self.target.cluster(&runtime)?, runtime)));
-        let Ok((cluster, runtime)) = connection else {
+        let (Ok(session), Ok(runtime)) = (self.session(), self.runtime()) else {
             return add_created(&run, objects, report);
         };
-        let found = runtime.block_on(add_remaining(&cluster, &run, objects, report));
+        let found = runtime.block_on(add_remaining(session.cluster(), &run, objects, report));
         add_missing(objects, found, report);
     }
 
     /// Like [`Self::report_load_objects`], for a runner. It sends no request, because all runners of a group share one
     /// label, and because the launcher deletes the objects.
-    pub(super) fn report_runner_objects(
-        &self,
-        objects: &LoadObjects,
-        run: &str,
-        report: &mut Report,
-    ) {
+    pub fn report_runner_objects(&self, objects: &LoadObjects, run: &str, report: &mut Report) {
         if let Some(run) = self.label_value().and(run.parse().ok()) {
             add_untracked(objects, report);
             if objects.may_outlive_setup
@@ -69,8 +61,7 @@ impl Run {
 
     /// Returns `None` if the target is a simulator of the run, whose objects end with it.
     fn label_value(&self) -> Option<RunId> {
-        let is_temporary = self.target.in_process_server() || self.job.access.targets_simulator;
-        self.id.parse().ok().filter(|_| !is_temporary)
+        self.id.parse().ok().filter(|_| !self.has_own_simulator())
     }
 }
 

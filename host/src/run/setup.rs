@@ -8,6 +8,7 @@ mod apply;
 mod documents;
 mod object_template;
 mod readiness;
+mod stage;
 
 use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
 
@@ -22,6 +23,7 @@ use kperf_variables::Variables;
 use serde_json::{Map, Value};
 
 pub use self::apply::SetupListener;
+pub(super) use self::stage::set_up;
 use self::{
     documents::Document,
     object_template::{CRD_KIND, ObjectTemplate, Renderer},
@@ -46,7 +48,7 @@ const MAX_PLAN_STEPS: usize = 50;
 /// A dry run checks whether this many objects exist, and at most `MAX_CHECKED_COPIES` of each manifest.
 const MAX_CHECKED_OBJECTS: usize = 200;
 const MAX_CHECKED_COPIES: u64 = 10;
-pub(crate) const EXISTING_OBJECT_HINT: &str = "the set-up never changes an existing object: delete the object, remove it from the file, or put `$run` into its name";
+pub(super) const EXISTING_OBJECT_HINT: &str = "the set-up never changes an existing object: delete the object, remove it from the file, or put `$run` into its name";
 
 /// A validated set-up. The default does nothing.
 #[derive(Clone, Debug, Default)]
@@ -353,7 +355,7 @@ impl Setup {
     }
 
     /// Describes the existing objects that would fail the set-up. Skips objects that the user may not get.
-    pub(crate) async fn find_conflicts(&self, inspector: &mut Inspector) -> Vec<String> {
+    pub(super) async fn find_conflicts(&self, inspector: &mut Inspector) -> Vec<String> {
         let mut objects = Vec::new();
         for index in 0..MAX_CHECKED_COPIES {
             let templates = self.templates().filter(|template| {

@@ -2,6 +2,7 @@
 //! and the third ends the process.
 
 use std::{
+    collections::BTreeMap,
     io,
     mem::MaybeUninit,
     ptr,
@@ -19,75 +20,95 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::{
     process::{blocking_runtime::BlockingRuntime, exit_code::Exit, shutdown},
-    terminal::{self, print_message},
+    terminal::{self, print_message, summary::Summary},
 };
 
-/// The stop handle of the current run.
-static CURRENT_RUN: Mutex<Option<StopSignal>> = Mutex::new(None);
-static IS_IN_SETUP: AtomicBool = AtomicBool::new(false);
+/// The stop signals of the current runs.
+static STOPS: Mutex<Vec<StopSignal>> = Mutex::new(Vec::new());
+static EXITS_EARLY: AtomicBool = AtomicBool::new(false);
 static MAY_EXIT_EARLY: AtomicBool = AtomicBool::new(true);
-/// The ID of the run whose objects are being deleted.
-static CLEANUP_RUN_ID: Mutex<Option<String>> = Mutex::new(None);
+/// The IDs of the runs whose objects are not deleted yet.
+static OWNING_RUNS: Mutex<Vec<String>> = Mutex::new(Vec::new());
+/// The results that the process prints if the third signal ends it, by run ID.
+static PROVISIONAL_SUMMARIES: Mutex<BTreeMap<String, RenderSummary>> = Mutex::new(BTreeMap::new());
 
-/// How long the setup of a run may take to stop by itself after a signal.
-const SETUP_GRACE: Duration = Duration::from_secs(3);
+type RenderSummary = Box<dyn FnOnce() -> Summary + Send>;
 
-/// Held until a run starts to measure or to change the cluster. Until then there is nothing to save or clean up, so a
-/// signal ends the process even if the setup is waiting for a server or an exec credential plugin.
+/// How long the start of a run may take to stop by itself after a signal.
+const START_GRACE: Duration = Duration::from_secs(3);
+
+/// Until a run starts to measure or to change the cluster, there is nothing to save or clean up. While this guard
+/// exists, a signal therefore ends the process even if it is waiting for a server or an exec credential plugin.
 #[derive(Debug)]
-pub struct SetupGuard(());
+pub struct EarlyExit(());
 
-impl SetupGuard {
-    pub fn start() -> Self {
-        IS_IN_SETUP.store(MAY_EXIT_EARLY.load(Ordering::Relaxed), Ordering::Relaxed);
+impl EarlyExit {
+    pub fn allow() -> Self {
+        EXITS_EARLY.store(MAY_EXIT_EARLY.load(Ordering::Relaxed), Ordering::Relaxed);
         Self(())
     }
 }
 
-impl Drop for SetupGuard {
+impl Drop for EarlyExit {
     fn drop(&mut self) {
-        IS_IN_SETUP.store(false, Ordering::Relaxed);
+        disable_early_exit();
     }
 }
 
-/// Ends the effect of a [`SetupGuard`] early, because the run is about to create objects.
+/// Ends the effect of an [`EarlyExit`], because the run is about to measure or to create objects.
 pub fn disable_early_exit() {
-    IS_IN_SETUP.store(false, Ordering::Relaxed);
+    EXITS_EARLY.store(false, Ordering::Relaxed);
 }
 
-/// Disables every later [`SetupGuard`], because the process has work to do after an interrupted run.
+/// Disables every later [`EarlyExit`], because the process has work to do after an interrupted run.
 pub fn forbid_early_exit() {
     MAY_EXIT_EARLY.store(false, Ordering::Relaxed);
 }
 
-/// Held during cleanup. If a signal ends the process meanwhile, a message warns of leftover objects.
+/// Held until a run has deleted its objects. If a signal ends the process meanwhile, a message warns of leftover objects.
 #[derive(Debug)]
-pub struct CleanupGuard(());
+pub struct CleanupGuard(Option<String>);
 
 impl CleanupGuard {
     pub fn for_run(run_id: &str) -> Self {
-        *CLEANUP_RUN_ID.lock() = Some(run_id.to_owned());
-        Self(())
+        OWNING_RUNS.lock().push(run_id.to_owned());
+        Self(Some(run_id.to_owned()))
+    }
+
+    /// For objects that end with this process.
+    pub fn without_warning() -> Self {
+        Self(None)
     }
 }
 
 impl Drop for CleanupGuard {
     fn drop(&mut self) {
-        *CLEANUP_RUN_ID.lock() = None;
+        OWNING_RUNS.lock().retain(|id| Some(id) != self.0.as_ref());
     }
 }
 
-/// Creates a [`StopSignal`] that signals trigger from now on.
+pub(super) fn set_provisional_summary(run_id: &str, render: RenderSummary) {
+    PROVISIONAL_SUMMARIES
+        .lock()
+        .insert(run_id.to_owned(), render);
+}
+
+pub(super) fn discard_provisional_summary(run_id: &str) {
+    PROVISIONAL_SUMMARIES.lock().remove(run_id);
+}
+
+/// Creates a [`StopSignal`] that signals trigger from now on, instead of those of earlier runs.
 pub fn new_stop() -> StopSignal {
+    STOPS.lock().clear();
     let stop = StopSignal::new();
     install(&stop);
     stop
 }
 
-/// Makes signals trigger `stop` from now on. A thread listens for signals until the process ends.
+/// Makes signals also trigger `stop`. A thread listens for signals until the process ends.
 pub fn install(stop: &StopSignal) {
     static START_LISTENER: Once = Once::new();
-    *CURRENT_RUN.lock() = Some(stop.clone());
+    STOPS.lock().push(stop.clone());
     // A signal also stops all later runs.
     if shutdown::is_requested() {
         stop.stop();
@@ -110,17 +131,22 @@ fn listen() {
         let Ok(mut signals) = Signals::new() else {
             return std::future::pending().await;
         };
-        let current_run = || CURRENT_RUN.lock().clone().unwrap_or_default();
         signals.next().await;
-        shutdown::request();
-        current_run().stop();
-        tokio::spawn(exit_if_setup_hangs());
+        shutdown::signal().stop();
+        STOPS.lock().iter().for_each(StopSignal::stop);
+        tokio::spawn(exit_if_start_hangs());
         print_message("stopping: waiting for any in-flight requests and cleanup; interrupt again to abort the requests (results are still saved)");
         signals.next().await;
-        current_run().abort();
-        print_message("aborting in-flight requests; interrupt again to exit without results");
+        shutdown::signal().abort();
+        STOPS.lock().iter().for_each(StopSignal::abort);
+        print_message("aborting in-flight requests; interrupt again to exit immediately, without the cleanup");
         signals.next().await;
-        if let Some(run) = &*CLEANUP_RUN_ID.lock() {
+        terminal::full_screen::leave();
+        for render in std::mem::take(&mut *PROVISIONAL_SUMMARIES.lock()).into_values() {
+            // The exit code is that of the signal, even if the summary cannot be written.
+            let _ = render().print();
+        }
+        for run in &*OWNING_RUNS.lock() {
             print_message(format_args!(
                 "run {run}: cleanup was interrupted, so leftover objects may remain; delete them with `kperf-host cleanup {}`",
                 kperf_text::flag("--run", run)
@@ -130,10 +156,10 @@ fn listen() {
     });
 }
 
-async fn exit_if_setup_hangs() {
+async fn exit_if_start_hangs() {
     loop {
-        tokio::time::sleep(SETUP_GRACE).await;
-        if IS_IN_SETUP.load(Ordering::Relaxed) {
+        tokio::time::sleep(START_GRACE).await;
+        if EXITS_EARLY.load(Ordering::Relaxed) {
             print_message("interrupted before the run started; nothing was measured");
             exit();
         }

@@ -1,7 +1,17 @@
 //! Starts a run: assigns its ID, and sets up its target and outputs. No request of the run is sent yet.
 
-use std::{num::NonZero, sync::Arc, time::SystemTime};
+use std::{
+    cell::OnceCell,
+    num::NonZero,
+    sync::Arc,
+    time::{Instant, SystemTime},
+};
 
+use kperf_cluster::{
+    RunId, Session,
+    access::{authorization_gate::Access, grant::Grant},
+    api::RetryPolicy,
+};
 use kperf_report as report;
 use kperf_results::{
     report_builder::RunMetadata,
@@ -9,13 +19,20 @@ use kperf_results::{
 };
 use kperf_runtime::Plugin;
 
+use super::{
+    LiveThresholds, Observation, Period, Timeout, job::Job, run_id, signals, target::RunTarget,
+};
 use crate::{
     input::common_keys::substitute_run_scope,
-    monitoring::{observe::Observer, server_metrics::ServerMetrics},
+    monitoring::{
+        observe::Observer,
+        server_metrics::{ServerMetrics, request_labels::SeriesClasses},
+    },
     output::{live_progress::LiveView, run_exporters::Exporters},
-    process::exit_code::{Exit, ExitError, OrExit as _},
-    run::{Observation, job::Job, run_id, target::RunTarget},
-    workload::load::{phases::LoadSettings, required_grants},
+    process::{
+        blocking_runtime::BlockingRuntime,
+        exit_code::{Exit, ExitError, OrExit as _},
+    },
 };
 
 pub struct Run {
@@ -23,6 +40,8 @@ pub struct Run {
     pub id: String,
     pub seed: u64,
     pub start: SystemTime,
+    /// The origin of the timestamps of the run's objects.
+    pub epoch: Instant,
     pub target: RunTarget,
     /// The settings of the run, without the outputs, which have moved to `exporters`.
     pub job: Job,
@@ -31,23 +50,27 @@ pub struct Run {
     pub observation: Option<Arc<Observation>>,
     /// The user's grants to plugins, formatted for display.
     pub granted: Option<String>,
+    pub classes: Arc<SeriesClasses>,
+    pub thresholds: LiveThresholds,
+    pub period: Period,
+    pub timeout: Timeout,
+    /// Records the objects that the run owns. Most loads need neither a session nor a runtime.
+    session: OnceCell<Arc<Session>>,
+    runtime: OnceCell<BlockingRuntime>,
 }
 
 impl Run {
-    /// Opens the outputs. Generates a run ID if `id` is `None`.
-    pub fn start(
-        mut job: Job,
-        target: RunTarget,
-        id: Option<String>,
-        live: &LiveView,
-    ) -> Result<Self, ExitError> {
+    /// Opens the outputs.
+    pub fn start(mut job: Job, target: RunTarget, live: &LiveView) -> Result<Self, ExitError> {
+        signals::install(&job.stop);
+        let epoch = Instant::now();
         let start = SystemTime::now();
         let seed = job.seed.unwrap_or_else(run_id::random_seed);
-        let id = id.or_else(|| job.setup.run_id().map(str::to_owned));
+        let id = job.id.as_deref().or(job.setup.run_id()).map(str::to_owned);
         let id = id.unwrap_or_else(|| run_id::new(start, seed));
         substitute_run_scope(&mut job.observe, job.setup.namespace(), &id)?;
         job.setup.set_pod_security(&job.access.policy)?;
-        let granted = required_grants::format_grants(&job.access.policy.grants);
+        let granted = format_grants(&job.access.policy.grants);
         // Respect `disable-compression` in the kubeconfig.
         job.load.gzip &= !target.config.disable_compression;
         live.warn_all(&target.warnings);
@@ -64,7 +87,16 @@ impl Run {
         }
         let outputs = std::mem::take(&mut job.outputs);
         job.summary_on_stderr |= outputs.iter().any(|output| output.destination.is_stdout());
+        let classes = Arc::clone(&job.classes);
+        let thresholds = LiveThresholds::new(
+            &job.thresholds,
+            job.load.interval,
+            Arc::clone(&classes),
+            &job.stop,
+        );
         Ok(Self {
+            period: Period::new(thresholds.clone(), observation.clone()),
+            timeout: Timeout::new(job.timeout),
             exporters: Exporters::start_with_labels(outputs, &id, &job.labels)?,
             id,
             seed,
@@ -73,7 +105,46 @@ impl Run {
             job,
             observation,
             granted,
+            epoch,
+            classes,
+            thresholds,
+            session: OnceCell::new(),
+            runtime: OnceCell::new(),
         })
+    }
+
+    /// Whether the target is a simulator that was started for this run, or for its local runners.
+    pub fn has_own_simulator(&self) -> bool {
+        self.target.in_process_server() || self.job.access.targets_simulator
+    }
+
+    /// Returns the runtime for the requests outside the measurement. Its tasks make progress in the background.
+    pub fn runtime(&self) -> Result<&BlockingRuntime, ExitError> {
+        if let Some(runtime) = self.runtime.get() {
+            return Ok(runtime);
+        }
+        let runtime = BlockingRuntime::with_threads(2).or_exit(Exit::Failure)?;
+        Ok(self.runtime.get_or_init(|| runtime))
+    }
+
+    /// Returns the session whose objects the cleanup deletes.
+    pub fn session(&self) -> Result<&Arc<Session>, ExitError> {
+        match self.session.get() {
+            Some(session) => Ok(session),
+            None => self.open_session(None),
+        }
+    }
+
+    /// Opens the run's session. A benchmark plugin shares it, and passes its `access`.
+    pub fn open_session(&self, access: Option<Access>) -> Result<&Arc<Session>, ExitError> {
+        let id: RunId = self.id.parse().or_exit(Exit::Failure)?;
+        let cluster = self.target.cluster(self.runtime()?).or_exit(Exit::Target)?;
+        let mut session = Session::new(cluster, id, Vec::new(), self.epoch, self.job.stop.clone())
+            .with_retry_policy(RetryPolicy::for_benchmarks());
+        if let Some(access) = access {
+            session = session.with_access(access);
+        }
+        Ok(self.session.get_or_init(|| Arc::new(session)))
     }
 
     /// Collects the run's metadata for the report. `environment` is added to the facts about the machine and the
@@ -113,17 +184,13 @@ impl Run {
             start: self.start,
         }
     }
+}
 
-    pub fn load_settings(&self) -> LoadSettings {
-        LoadSettings {
-            target: self.target.server.clone(),
-            description: self.target.description.clone(),
-            in_process_server: self.target.in_process_server(),
-            config: self.job.load.clone(),
-            run_id: self.id.clone(),
-            seed: self.seed,
-        }
-    }
+/// Formats grants for display. Returns `None` if there are none.
+#[must_use]
+pub fn format_grants(grants: &[Grant]) -> Option<String> {
+    let texts: Vec<String> = grants.iter().map(ToString::to_string).collect();
+    (!texts.is_empty()).then(|| texts.join(", "))
 }
 
 pub fn environment(target: &str) -> Vec<(String, String)> {

@@ -106,7 +106,7 @@ pub fn finish(exit: Exit) -> Exit {
     if print(exit, on_stderr) {
         return exit;
     }
-    let exit = Exit::for_measurement(exit, false, false);
+    let exit = exit.combine(Exit::Output);
     print(exit, true);
     exit
 }
@@ -123,6 +123,7 @@ fn reconcile(result: ResultLine, exit: Exit) -> ResultLine {
         (Exit::Failure | Exit::NoResult, _) => error(""),
         (Exit::Usage, _) => error("invalid input"),
         (Exit::Target, _) => error("cannot use the target"),
+        (Exit::Plugin, RunResult::Error) if !result.reason.is_empty() => result,
         (Exit::Plugin, _) => error("a plugin failed"),
         (Exit::Output, _) => error("an output could not be written"),
         (Exit::Leftovers, _) => error("objects are left over"),

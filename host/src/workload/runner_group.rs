@@ -7,30 +7,32 @@
 //! in each pod or process: pod (unpack, connect, wait for the others, run, deliver the report)
 //! ```
 //!
-//! `kperf_pods` defines the messages between runners and their Kubernetes objects. A [`Launcher`] drives these steps
-//! for a load test, and blocks. A benchmark calls them itself, from async code; only [`prepare`] blocks, because it compiles plugins.
+//! `kperf_pods` defines the messages between runners and their Kubernetes objects. A [`Launcher`] makes a group the
+//! workload of a run. A benchmark starts its groups itself. In both cases, a [`Supervisor`] follows the runners.
 
-mod completion;
 mod coordination;
 mod deletion;
-mod group_setup;
+mod existing_group;
 mod launcher;
 mod load_split;
 mod local_processes;
 mod lookup;
+mod measurement;
 mod placement;
 mod prepare_group;
+mod report;
 mod resources;
 mod result;
 pub mod runner_process;
 mod running_group;
 mod spec_uri;
+mod supervisor;
 mod tombstone;
 
-pub use completion::{Supervision, report_results};
-pub use coordination::{Coordinator, LOST_INTERVALS, PhaseEvent, StreamSummary};
-pub use deletion::{delete_groups, describe_kept_group};
-pub use launcher::{Launcher, MAX_LOCAL_RUNNERS, Site, run_distributed};
+pub use coordination::{LOST_INTERVALS, PhaseEvent, StreamSummary};
+pub use deletion::{clean_up_namespace, delete_groups, dispose};
+pub use existing_group::report_results;
+pub use launcher::{Launcher, MAX_LOCAL_RUNNERS, Site, Supervision, run_distributed};
 pub use load_split::check_split;
 pub use local_processes::{LocalTarget, start_locally};
 pub use lookup::{connect, find_groups};
@@ -38,8 +40,9 @@ pub use placement::Placement;
 pub use prepare_group::{Group, GroupOptions, KindSource, prepare};
 pub use resources::{ResourceList, ResourceOverrides};
 pub use result::{GroupResult, RunnerStatus};
-pub use running_group::{RunningGroup, delete_group, start_in_cluster};
+pub use running_group::{RunningGroup, start_in_cluster};
 pub use spec_uri::{SpecUri, SpecUriError};
+pub use supervisor::{Callbacks, Collected, OnInterrupt, Supervisor};
 
 /// A group name has at most 40 bytes. The remaining bytes identify the run and the load.
 const MAX_NAME_PREFIX_BYTES: usize = 26;

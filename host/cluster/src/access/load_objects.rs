@@ -155,6 +155,8 @@ pub struct LoadObjects {
     pub runner_grants: Vec<Grant>,
     /// Whether the objects are deleted at the end of the run.
     pub is_deletion_requested: bool,
+    /// Whether the deletion omits the objects of the runner group that has sent the loads, which have the run label too.
+    pub keeps_runner_group: bool,
 }
 
 impl LoadObjects {

@@ -8,7 +8,7 @@ use serde_json::Value;
 use crate::{
     access::{
         load_objects::LoadObjects,
-        run_id::{CREATED_BY_LABEL, GROUP_LABEL},
+        run_id::{CREATED_BY_LABEL, GROUP_LABEL, RunId},
     },
     api::Resource,
     object_tracking::request_timing::RequestTimings,
@@ -32,6 +32,8 @@ pub struct RunObjects {
     may_lose_label: bool,
     /// Loads bypass the session, and record only their collections.
     loads: LoadObjects,
+    /// Whether only the objects of a runner group count. The set-up and the load of the group have the same run label.
+    is_runner_group: bool,
 }
 
 /// Resource, namespace and name of a requested object. The name is empty if the server generates it.
@@ -47,6 +49,25 @@ impl RunObjects {
         Self {
             created: Some(created),
             ..Self::default()
+        }
+    }
+
+    /// Restricts the objects to those of a runner group.
+    #[must_use]
+    pub fn of_runner_group(self) -> Self {
+        Self {
+            is_runner_group: true,
+            ..self
+        }
+    }
+
+    /// Returns a label selector for the objects, which may also match objects that the run does not own.
+    pub(crate) fn selector(&self, run: &RunId) -> String {
+        let label = run.selector();
+        if self.is_runner_group {
+            format!("{label},{GROUP_LABEL}")
+        } else {
+            label
         }
     }
 
@@ -81,9 +102,14 @@ impl RunObjects {
         &self.loads
     }
 
-    /// Returns whether an object with the run label belongs to a load whose objects remain after the run.
+    /// Returns whether an object with the run label must remain, for example because it belongs to a load.
     pub(crate) fn excludes(&self, resource: &Resource, metadata: &Value) -> bool {
         let namespace = metadata["namespace"].as_str().unwrap_or_default();
+        let is_of_group = !metadata["labels"][GROUP_LABEL].is_null();
+        if (self.is_runner_group && !is_of_group) || (self.loads.keeps_runner_group && is_of_group)
+        {
+            return true;
+        }
         !self.loads.is_deletion_requested
             && (!metadata["labels"][CREATED_BY_LABEL].is_null()
                 || (self.loads.covers(resource, namespace) && !self.owns(resource, metadata)))

@@ -103,7 +103,7 @@ pub async fn create(
     match create_group(&session, spec).await {
         Ok(()) => Ok(()),
         Err(error) => {
-            let recorded = session.objects().owned_by_label();
+            let recorded = session.objects().owned_by_label().of_runner_group();
             let report =
                 cleanup::clean_up(cluster, &spec.run, Some(&recorded), CLEANUP_TIMEOUT, |_| {})
                     .await;
@@ -330,7 +330,7 @@ pub async fn delete(
             }
         }
     }
-    let objects = RunObjects::from_kinds(kinds);
+    let objects = RunObjects::from_kinds(kinds).of_runner_group();
     let report = cleanup::clean_up(cluster, &group.run, Some(&objects), timeout, on_progress).await;
     if !report.is_complete() {
         return report;
@@ -385,7 +385,7 @@ async fn delete_config_maps(
         .await?;
     }
     let namespaces = BTreeSet::from([group.namespace.clone()]);
-    let objects = RunObjects::from_kinds([(config_maps, namespaces)]);
+    let objects = RunObjects::from_kinds([(config_maps, namespaces)]).of_runner_group();
     let mut report = cleanup::clean_up(cluster, &group.run, Some(&objects), timeout, |_| {}).await;
     if report.is_complete() && !existing.is_empty() {
         // The report lacks ConfigMaps that were already gone when the cleanup started, so correct the count.

@@ -1,6 +1,6 @@
 //! Evaluates thresholds on a merged report.
 
-use kperf_report::{Finding, Metric, Report, Threshold};
+use kperf_report::{Finding, Report, Threshold};
 
 use super::{Merged, RunnerSummary, runner_summaries};
 use crate::{
@@ -88,15 +88,6 @@ impl EvaluatedReport {
     pub fn into_parts(mut self) -> (Report, Vec<ThresholdSpec>) {
         self.report.thresholds = self.stored;
         (self.report, self.specs)
-    }
-
-    /// Adds the server metrics that were scraped during the run, and evaluates the thresholds again, because some may
-    /// refer to these metrics.
-    pub fn add_server_metrics(&mut self, metrics: &[Metric], findings: &[Finding]) {
-        let report = &mut self.report;
-        report.metrics.extend_from_slice(metrics);
-        report.findings.extend_from_slice(findings);
-        self.evaluate();
     }
 
     /// Removes the thresholds on server metrics, for runs in which the server was not scraped. These thresholds neither

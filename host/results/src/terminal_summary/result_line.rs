@@ -4,6 +4,7 @@ use kperf_report::{Outcome, Report};
 use run_result::{RunResult, ThresholdStatus};
 
 use super::layout::{Style, Tone};
+use crate::names::code;
 
 /// The result of a run or a comparison, and its reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,6 +36,8 @@ impl ResultLine {
         if let Some(table) = run_result::experiment::Table::from_report(report) {
             return Self::new(kind, super::experiment::result_reason(&table, kind));
         }
+        let mut findings = report.findings.iter();
+        let has_timed_out = findings.any(|finding| finding.code == code::PLUGIN_TIMEOUT);
         let reason = match kind {
             RunResult::Pass => thresholds(ThresholdStatus::Passed, "passed"),
             RunResult::Inconclusive => thresholds(ThresholdStatus::NotEvaluated, "not evaluated"),
@@ -43,6 +46,7 @@ impl ResultLine {
             RunResult::Error if report.answer.outcome() == Some(Outcome::Incomplete) => {
                 Some("results are missing".to_owned())
             }
+            RunResult::Error if has_timed_out => Some("timed out".to_owned()),
             RunResult::Completed | RunResult::Error => None,
         };
         Self::new(kind, reason.unwrap_or_default())

@@ -51,7 +51,7 @@ pub fn run(args: &RunArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let run = measure(args, prepared, stop, live)?;
     let is_written = write_results(&run, args.results.as_deref(), live);
     let exit = reporter.finish(&run, &thresholds);
-    Ok(Exit::for_measurement(exit, is_written, false))
+    Ok(exit.with_outputs(is_written))
 }
 
 #[derive(Debug, Args)]

@@ -122,7 +122,7 @@ fn measure(
     let run = result_output::run_or_failure(result, &benchmark, &main_metric)?;
     let is_written = result_output::write_results(&run, args.results.as_deref(), live);
     let exit = reporter.finish(&run, &limits);
-    Ok((run, Exit::for_measurement(exit, is_written, false)))
+    Ok((run, exit.with_outputs(is_written)))
 }
 
 #[derive(Debug, Args)]

@@ -14,7 +14,8 @@ use crate::{
         run_exporters::{ExportTarget, Exporters},
     },
     process::exit_code::{Exit, ExitError},
-    terminal,
+    run,
+    terminal::summary::Summary,
     workload::network_benchmark::{self, PassCriteria},
 };
 
@@ -22,6 +23,7 @@ use crate::{
 pub struct RunReporter {
     facts: RunMetadata,
     exports: Exporters,
+    has_leftovers: bool,
 }
 
 impl RunReporter {
@@ -36,7 +38,11 @@ impl RunReporter {
     ) -> Result<Self, ExitError> {
         let exports = Exporters::start(outputs, &run_id)?;
         let facts = network_benchmark::run_facts(run_id, start, tool, location);
-        Ok(Self { facts, exports })
+        Ok(Self {
+            facts,
+            exports,
+            has_leftovers: false,
+        })
     }
 
     /// Records the image of the workers in the report.
@@ -46,14 +52,22 @@ impl RunReporter {
         self
     }
 
+    /// Records whether the cleanup has failed.
+    pub fn with_leftovers(self, has_leftovers: bool) -> Self {
+        Self {
+            has_leftovers,
+            ..self
+        }
+    }
+
     /// Prints the summary, passes the report to the exporters, and returns the exit code.
     #[must_use]
     pub fn finish(self, run: &NetworkRun, thresholds: &PassCriteria) -> Exit {
-        let conclusion = network_benchmark::conclude(&self.facts, run, thresholds);
-        let is_printed =
-            terminal::summary::print_report(&conclusion.displayed, self.exports.uses_stdout());
-        let is_delivered = self.exports.finish(conclusion.summary).print_failures();
-        Exit::for_measurement(conclusion.exit, is_printed && is_delivered, false)
+        let conclusion =
+            network_benchmark::conclude(&self.facts, run, thresholds, self.has_leftovers);
+        let summary = Summary::from_report(&conclusion.displayed, self.exports.uses_stdout());
+        let is_exported = run::export(conclusion.summary, summary, self.exports);
+        conclusion.exit.with_outputs(is_exported)
     }
 }
 

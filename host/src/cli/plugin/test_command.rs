@@ -75,11 +75,7 @@ pub(super) fn run(args: &TestArgs) -> Result<Exit, ExitError> {
         &ConclusionInputs::default(),
     ));
     let is_delivered = exports.finish(report).print_failures();
-    Ok(Exit::for_measurement(
-        exit,
-        is_printed && is_delivered,
-        false,
-    ))
+    Ok(exit.with_outputs(is_printed && is_delivered))
 }
 
 #[derive(Debug, Args)]

@@ -11,9 +11,9 @@ use crate::{
         run_flags::{CommonArgs, defaults},
     },
     output::live_progress::LiveView,
-    plan::{GroupRequest, Input},
-    process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    workload::runner_group::{GroupOptions, Launcher, Site, Supervision},
+    plan::{GroupRequest, Input, Mode},
+    process::exit_code::{Exit, ExitError, bail_usage},
+    workload::runner_group::{GroupOptions, Launcher, Placement, Site, Supervision},
 };
 
 pub(super) fn run(args: RunArgs, live: &LiveView) -> Result<Exit, ExitError> {
@@ -36,10 +36,18 @@ pub(super) fn run(args: RunArgs, live: &LiveView) -> Result<Exit, ExitError> {
         count: runner_count(&args)?,
         ..GroupOptions::default()
     };
+    let local = args
+        .local
+        .map(|_| args.place.target.for_local_runners().map(Arc::new))
+        .transpose()?;
     let launcher = Launcher {
-        target: args.place.target.choice().or_exit(Exit::Usage)?,
-        site: match args.local {
-            Some(_) => Site::Local(Arc::new(args.place.target.for_local_runners()?)),
+        mode: if args.dry_run {
+            Mode::Preview
+        } else {
+            Mode::Execute
+        },
+        site: match &local {
+            Some(target) => Site::Local(Arc::clone(target)),
             None => Site::Cluster {
                 namespace: args.place.namespace.clone(),
             },
@@ -56,6 +64,7 @@ pub(super) fn run(args: RunArgs, live: &LiveView) -> Result<Exit, ExitError> {
         thresholds: args.thresholds,
         output: with_flat_kperf_json(args.output),
         labels: args.labels,
+        dry_run: args.dry_run,
         timeout: Some(args.timeout),
         cleanup: args.cleanup,
         server: args.server,
@@ -64,7 +73,8 @@ pub(super) fn run(args: RunArgs, live: &LiveView) -> Result<Exit, ExitError> {
     };
     let mut request = to_request(&common, args.seed)?;
     request.run.load.lenient = args.lenient;
-    request.launch(&uris, &options, &launcher, live)
+    request.run.placement = local.map(Placement::Local);
+    request.launch(&uris, &options, launcher, live)
 }
 
 pub(super) fn result(args: ResultArgs, live: &LiveView) -> Result<Exit, ExitError> {

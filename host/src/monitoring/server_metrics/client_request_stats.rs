@@ -5,11 +5,9 @@ use std::collections::BTreeMap;
 use kperf_cluster::server_metrics::RequestKey;
 use kperf_engine::histogram::TimeHistogram;
 use kperf_report as report;
+use kperf_results::{histogram::decode, response_counts::ResponseCounts};
 
-use super::request_labels::{SeriesClass, SeriesClasses, classify_by_name};
-use kperf_results::{
-    histogram::decode, report_builder::MeasuredPhase, response_counts::ResponseCounts,
-};
+use super::request_labels::SeriesClasses;
 
 #[derive(Debug, Default)]
 pub struct ClientRequests(pub(super) BTreeMap<RequestKey, ClientStats>);
@@ -25,19 +23,10 @@ pub(super) struct ClientStats {
 }
 
 impl ClientRequests {
-    /// Adds the requests of this process. Series with mixed request types are skipped.
-    pub fn add_phases(&mut self, phases: &[MeasuredPhase], classes: &SeriesClasses) {
-        for series in phases.iter().flat_map(|phase| &phase.report.series) {
-            if let Some(SeriesClass::Uniform(key)) = classes.get(&series.name) {
-                self.add(key, series);
-            }
-        }
-    }
-
-    /// Adds the runners' requests from their report. Series whose names do not have kperf's form are skipped.
-    pub fn add_report(&mut self, report: &report::Report) {
+    /// Skips the series that have no single request type.
+    pub fn add_report(&mut self, report: &report::Report, classes: &SeriesClasses) {
         for series in &report.series {
-            if let Some(key) = classify_by_name(&series.name) {
+            if let Some(key) = classes.key(&series.name) {
                 self.add(key, series);
             }
         }

@@ -1,7 +1,11 @@
 //! Scrapes the API servers' metrics from a dedicated thread, off the measured path.
 
 use std::{
-    sync::mpsc::{Receiver, Sender, channel},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+        mpsc::{Receiver, Sender, channel},
+    },
     thread::JoinHandle,
     time::{Duration, Instant, SystemTime},
 };
@@ -9,8 +13,12 @@ use std::{
 use kperf_cluster::server_metrics::{Buckets, InstanceDelta, Scrape, ScrapeDelta, Scraper};
 use kperf_engine::{StopSignal, config::Target};
 use kperf_results::threshold::ThresholdSpec;
+use parking_lot::Mutex;
 use run_result::time_series;
-use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use tokio::sync::{
+    mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel},
+    oneshot,
+};
 
 use super::ServerMetrics;
 use crate::process::{blocking_runtime::BlockingRuntime, shutdown};
@@ -83,7 +91,7 @@ pub struct Observations {
     /// Whether the server is an in-process simulator, which shares the memory of this process.
     pub in_process: bool,
     pub mode: ServerMetrics,
-    /// Whether [`Observer::reset_baseline`] failed, so that the metrics include the setup of the runners.
+    /// Whether [`ObserverHandle::reset_baseline`] failed, so that the metrics include the setup of the runners.
     pub includes_setup: bool,
 }
 
@@ -160,9 +168,17 @@ impl Observations {
 #[derive(Debug)]
 pub struct Observer {
     ready: Option<Receiver<()>>,
-    points: Receiver<Vec<Point>>,
-    commands: UnboundedSender<ObserverCommand>,
+    handle: ObserverHandle,
     thread: JoinHandle<Observations>,
+}
+
+/// Controls a running [`Observer`].
+#[derive(Clone, Debug)]
+pub struct ObserverHandle {
+    points: Arc<Mutex<Receiver<Vec<Point>>>>,
+    commands: UnboundedSender<ObserverCommand>,
+    /// If several runs share the observer, only the start of the first counts.
+    has_reset: Arc<AtomicBool>,
 }
 
 #[derive(Debug)]
@@ -171,7 +187,7 @@ enum ObserverCommand {
     ResetBaseline {
         deadline: Instant,
         /// Dropped when the scrape has ended.
-        done: Sender<()>,
+        done: oneshot::Sender<()>,
     },
     /// Take the last scrape, with an optional timeout.
     Finish(Option<Duration>),
@@ -219,8 +235,11 @@ impl Observer {
         match thread {
             Ok(thread) => Some(Self {
                 ready: Some(ready),
-                points,
-                commands,
+                handle: ObserverHandle {
+                    points: Arc::new(Mutex::new(points)),
+                    commands,
+                    has_reset: Arc::default(),
+                },
                 thread,
             }),
             Err(error) => {
@@ -239,38 +258,49 @@ impl Observer {
         }
     }
 
-    /// Replaces the first scrape once all runners are ready, so that their setup is not counted. If the new scrape
-    /// misses the `deadline` or covers fewer instances, the first scrape remains and the report has a finding.
-    pub fn reset_baseline(&self, deadline: Instant) {
-        self.send_reset(deadline);
-    }
-
-    /// Replaces the first scrape after a warm-up, and waits for the new scrape.
-    pub fn exclude_earlier_requests(&self) {
-        let deadline = Instant::now() + MAX_RESET_WAIT;
-        self.send_reset(deadline).recv_timeout(MAX_RESET_WAIT).ok();
-    }
-
-    fn send_reset(&self, deadline: Instant) -> Receiver<()> {
-        let (done, is_done) = channel();
-        self.commands
-            .send(ObserverCommand::ResetBaseline { deadline, done })
-            .ok();
-        is_done
-    }
-
-    /// Returns the intervals that have ended since the last call.
-    pub fn take_intervals(&self) -> Vec<Vec<Point>> {
-        self.points.try_iter().collect()
+    pub fn handle(&self) -> ObserverHandle {
+        self.handle.clone()
     }
 
     /// Takes the last scrape, with a short timeout if the run is being stopped.
     pub fn finish(mut self, stop: &StopSignal) -> Observations {
         self.wait_until_ready();
         let timeout = stop.is_stopped().then_some(SHUTDOWN_SCRAPE_TIMEOUT);
-        self.commands.send(ObserverCommand::Finish(timeout)).ok();
+        self.handle
+            .commands
+            .send(ObserverCommand::Finish(timeout))
+            .ok();
         // If the thread panicked, the panic was already printed. The run continues without server metrics.
         self.thread.join().unwrap_or_default()
+    }
+}
+
+impl ObserverHandle {
+    /// Replaces the first scrape once all runners are ready, so that their setup is not counted. If the new scrape
+    /// misses the `deadline` or covers fewer instances, the first scrape remains and the report has a finding.
+    pub fn reset_baseline(&self, deadline: Instant) {
+        self.send_reset(deadline);
+    }
+
+    /// Replaces the first scrape after a warm-up or a set-up, and waits for the new scrape.
+    pub async fn exclude_earlier_requests(&self) {
+        let is_done = self.send_reset(Instant::now() + MAX_RESET_WAIT);
+        tokio::time::timeout(MAX_RESET_WAIT, is_done).await.ok();
+    }
+
+    fn send_reset(&self, deadline: Instant) -> oneshot::Receiver<()> {
+        let (done, is_done) = oneshot::channel();
+        if !self.has_reset.swap(true, Ordering::Relaxed) {
+            self.commands
+                .send(ObserverCommand::ResetBaseline { deadline, done })
+                .ok();
+        }
+        is_done
+    }
+
+    /// Returns the intervals that have ended since the last call.
+    pub fn take_intervals(&self) -> Vec<Vec<Point>> {
+        self.points.lock().try_iter().collect()
     }
 }
 

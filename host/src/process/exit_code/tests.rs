@@ -26,17 +26,18 @@ fn error_message_omits_repeated_causes() {
 }
 
 #[test]
-fn exit_code_ranks_errors_leftovers_failed_thresholds_then_output_errors() {
-    let exit_code = Exit::for_measurement;
-    for result in [Exit::Failure, Exit::Plugin, Exit::Interrupted] {
-        assert_eq!(exit_code(result, false, true), result);
+fn combined_code_follows_documented_precedence() {
+    let by_code = |code: u8| {
+        let mut exits = Exit::TABLE.iter().map(|(exit, _)| *exit);
+        exits.find(|exit| *exit as u8 == code).unwrap()
+    };
+    let order = [2, 5, 4, 1, 130, 7, 3, 6, 0].map(by_code);
+    for (index, &higher) in order.iter().enumerate() {
+        for &lower in &order[index..] {
+            assert_eq!(higher.combine(lower), higher);
+            assert_eq!(lower.combine(higher), higher);
+        }
     }
-    for result in [Exit::Success, Exit::NotPassed] {
-        assert_eq!(exit_code(result, false, true), Exit::Leftovers);
-    }
-    assert_eq!(exit_code(Exit::NotPassed, false, false), Exit::NotPassed);
-    assert_eq!(exit_code(Exit::Success, false, false), Exit::Output);
-    assert_eq!(exit_code(Exit::Success, true, false), Exit::Success);
 }
 
 #[test]

@@ -40,7 +40,7 @@ use tokio::sync::oneshot;
 use self::{
     handle::{RunningLoad, load_outcome},
     limits::{LoadLimits, Senders},
-    runner_groups::GroupCleanup,
+    runner_groups::GroupTask,
     standby::StandbyLoads,
 };
 use super::{
@@ -51,7 +51,7 @@ use super::{
 use crate::{
     input::profile::{self, PluginRef, Profile, ResolvedProfile},
     monitoring::{diagnosis::StageTimes, server_metrics::request_labels::SeriesClasses},
-    output::{live_progress::LiveView, run_exporters::IntervalSender},
+    output::run_exporters::IntervalSender,
     plugins::Plugins,
     process::{blocking_runtime::BlockingRuntime, exit_code::Exit},
     run::{LiveThresholds, LoadFeed, Observation, Run, add_work},
@@ -83,7 +83,7 @@ pub(super) struct BackgroundLoads {
     started: AtomicU32,
     threads: Mutex<Vec<(StopSignal, JoinHandle<()>)>>,
     standby: Mutex<StandbyLoads>,
-    groups: Mutex<Vec<(StopSignal, tokio::task::JoinHandle<GroupCleanup>)>>,
+    groups: Mutex<Vec<GroupTask>>,
 }
 
 /// A load that the plugin has requested.
@@ -248,9 +248,8 @@ impl Host {
             .await
     }
 
-    /// Stops the loads that are still running, waits for them, and deletes their runners. Returns whether a runner
-    /// group has unintended leftovers.
-    pub(super) fn finish_loads(&self, runtime: &BlockingRuntime, live: &LiveView) -> bool {
+    /// Stops the loads that are still running, and waits for their results.
+    pub(super) fn stop_loads(&self, runtime: &BlockingRuntime) {
         let threads = std::mem::take(&mut *self.loads.threads.lock());
         for (stop, _) in &threads {
             handle::cancel(stop, self.session.stop());
@@ -259,26 +258,19 @@ impl Host {
             // If the thread panicked, the panic was already printed and its phase is lost.
             thread.join().ok();
         }
-        let placement = self.benchmark.runners.as_ref();
-        placement.is_some_and(|placement| runtime.block_on(self.finish_groups(placement, live)))
+        runtime.block_on(self.stop_groups());
     }
 }
 
 impl BackgroundLoads {
-    pub(super) fn new(run: &Run, plugins: Plugins, stop: &StopSignal) -> Self {
-        let classes = Arc::default();
+    pub(super) fn new(run: &Run, plugins: Plugins) -> Self {
         Self {
-            engine: run.load_settings(),
+            engine: LoadSettings::from_run(run),
             feed: run.exporters.interval_sender(),
             plugins: Arc::new(Mutex::new(plugins)),
             limits: LoadLimits::default(),
-            thresholds: LiveThresholds::new(
-                &run.job.thresholds,
-                run.job.load.interval,
-                Arc::clone(&classes),
-                stop,
-            ),
-            classes,
+            thresholds: run.thresholds.clone(),
+            classes: Arc::clone(&run.classes),
             request_log: Arc::default(),
             diagnosed_stages: Mutex::default(),
             started: AtomicU32::new(0),

@@ -3,10 +3,7 @@
 //! In a dry run a plugin declares a change by attempting it: the host denies the call and records it. The host also
 //! records what the plugin lists and watches, and the loads that it validates.
 
-use std::{
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{rc::Rc, sync::Arc, time::Duration};
 
 use kperf_cluster::{
     Operation,
@@ -14,7 +11,6 @@ use kperf_cluster::{
     observe::ComponentSpec,
     run_preview::Intents,
 };
-use kperf_engine::StopSignal;
 use kperf_runtime::{
     Failure,
     benchmark::{BenchmarkHost, Kind},
@@ -24,23 +20,28 @@ use tracing::subscriber::NoSubscriber;
 use super::{
     Benchmark,
     host_state::Host,
+    measurement::BenchmarkWorkload,
     plugin_execution::{self, PluginOutcome},
+    virtual_nodes::eks,
 };
 use crate::{
+    input::common_keys::substitute_run_scope,
+    monitoring::server_metrics::ServerMetrics,
     output::live_progress::LiveView,
     plugins::Plugins,
-    process::{
-        blocking_runtime::BlockingRuntime,
-        exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    },
+    process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     run::{
-        Run,
+        Run, driver,
         job::{Job, Mode},
+        preview::{DryRun, Plan, dry_run_cluster},
+        run_id,
         setup::Setup,
+        signals::{self, EarlyExit},
         target::{self, RunTarget, TargetChoice},
     },
+    terminal,
     workload::load::{
-        dry_run_preview::{self, Coverage, Preview, countdown},
+        self,
         kind_discovery::{self, UnknownKind},
         phases::{PreparedPhase, planned_seconds},
     },
@@ -108,38 +109,28 @@ impl Host {
         }
     }
 
-    fn take_declared(&self) -> Declarations {
+    pub(super) fn take_declared(&self) -> Declarations {
         std::mem::take(&mut *self.declared.lock())
     }
 }
 
-/// Resolves the target of the run. Before a real run, also shows the countdown if it is required.
-pub(super) fn prepare(
-    job: &mut Job,
+/// Returns the writes that the plugin declares in a silent dry run, and those of its loads.
+pub(super) fn writes(
+    job: &Job,
     benchmark: &Benchmark,
-    stop: &StopSignal,
+    target: &RunTarget,
     live: &LiveView,
-) -> Result<(RunTarget, Option<DryRun>), ExitError> {
-    if benchmark.is_dry_run() {
-        let (target, dry_run) = DryRun::prepare(job, benchmark, stop, live)?;
-        return Ok((
-            target,
-            (benchmark.mode != Mode::Validate).then_some(dry_run),
-        ));
+) -> Result<Intents, ExitError> {
+    let declared = silent_dry_run(job, benchmark, target, live)?;
+    let mut intents = declared.intents;
+    for (_, specs) in &declared.loads {
+        discover_kinds(specs, target, &job.setup);
+        intents.merge(&load::preview::writes(specs));
     }
-    let target = target::resolve(&job.target)?;
-    job.assign_run_id(&target)?;
-    if countdown::is_required(&job.target) {
-        let declared = silent_dry_run(job, benchmark, &target, stop, live)?;
-        let mut intents = declared.intents;
-        for (_, specs) in &declared.loads {
-            discover_kinds(specs, &target, &job.setup);
-            intents.merge(&dry_run_preview::sample_intents(specs, Coverage::Writers));
-        }
-        job.setup.print_plan();
-        countdown::confirm(&target, &intents, stop)?;
+    if benchmark.pools.removes_eks_tolerations {
+        eks::add_intents(&mut intents);
     }
-    Ok((target, None))
+    Ok(intents)
 }
 
 /// Makes the checks of a dry run on the simulator. Returns the planned seconds of the longest load.
@@ -153,7 +144,7 @@ pub fn validate_silently(
     super::grant_preflight::check(&job, benchmark, live)?;
     job.target = TargetChoice::Sim(Box::default()).with_simulator_addons();
     let target = target::resolve(&job.target)?;
-    let declared = silent_dry_run(&job, benchmark, &target, &StopSignal::new(), live)?;
+    let declared = silent_dry_run(&job, benchmark, &target, live)?;
     if let Some(error) = declared.config_error {
         bail_usage!("{error}");
     }
@@ -173,96 +164,117 @@ pub fn validate_silently(
         .fold(0.0, f64::max))
 }
 
-/// The part of a dry run that concerns the cluster.
-pub(super) struct DryRun {
-    cluster: Option<RunTarget>,
-    /// The declarations for `cluster`, if the dry run itself uses a different target.
-    cluster_declarations: Option<Declarations>,
-    grants: Vec<Grant>,
+/// Runs the plugin with all its writes denied, and returns what it has declared.
+pub(super) fn run(
+    mut job: Job,
+    workload: BenchmarkWorkload,
+    live: &LiveView,
+) -> Result<DryRun, ExitError> {
+    signals::new_stop();
+    let _early_exit = EarlyExit::allow();
+    let targets = Targets::choose(&mut job, &workload.benchmark, live)?;
+    // A dry run has no samples to evaluate.
+    job.thresholds.clear();
+    job.server = ServerMetrics::Off;
+    // Its empty report must not replace the results of a real run on a server.
+    job.outputs.retain(|output| !output.destination.is_remote());
+    let id = job
+        .setup
+        .run_id()
+        .map_or_else(run_id::generate, str::to_owned);
+    let mut components = std::mem::take(&mut job.observe);
+    substitute_run_scope(&mut components, job.setup.namespace(), &id)?;
+    job.id = Some(id);
+    let (setup, grants, keep) = (
+        job.setup.clone(),
+        job.access.policy.grants.clone(),
+        job.cleanup.keep,
+    );
+    let (mode, declarations) = (workload.benchmark.mode, Rc::clone(&workload.declarations));
+
+    let exit = driver::execute(vec![(job, workload)], &targets.plugin, live.detached())?.exit;
+    terminal::summary::discard_results();
+    let declared = Rc::into_inner(declarations).and_then(|cell| cell.into_inner());
+    let Some(declared) = declared.filter(|_| mode == Mode::Preview) else {
+        return Ok(DryRun { exit, plan: None });
+    };
+
+    let Targets {
+        cluster,
+        cluster_declarations,
+        ..
+    } = targets;
+    let declared = cluster_declarations.unwrap_or(declared);
+    let (mut intents, mut description) = (declared.intents, Vec::new());
+    for (name, specs) in &declared.loads {
+        if let Some(cluster) = &cluster {
+            discover_kinds(specs, cluster, &setup);
+        }
+        let heading = format!("plan of load {name}:");
+        let (text, load_intents) = load::preview::describe(&heading, specs, cluster.is_some());
+        description.push(text);
+        intents.merge(&load_intents);
+    }
+    if !keep {
+        intents.add_cleanup();
+    }
+    if intents.is_empty() && cluster.is_some() {
+        add_grants(&mut intents, &grants);
+    }
+    components.extend(declared.components);
+    let plan = Some(Plan {
+        cluster,
+        setup,
+        description,
+        intents,
+        components,
+    });
+    Ok(DryRun { exit, plan })
 }
 
-impl DryRun {
+struct Targets {
+    /// The target of the plugin's calls.
+    plugin: RunTarget,
+    /// The cluster that the preview queries.
+    cluster: Option<RunTarget>,
+    /// The declarations for `cluster`, if the plugin has a different target.
+    cluster_declarations: Option<Declarations>,
+}
+
+impl Targets {
     /// A context that the user did not select explicitly must not fail a dry run. A silent dry run therefore tries that
     /// context first, and the simulator is the fallback.
-    fn prepare(
-        job: &mut Job,
-        benchmark: &Benchmark,
-        stop: &StopSignal,
-        live: &LiveView,
-    ) -> Result<(RunTarget, Self), ExitError> {
-        let mut dry_run = Self {
-            cluster: None,
+    fn choose(job: &mut Job, benchmark: &Benchmark, live: &LiveView) -> Result<Self, ExitError> {
+        let same = |target: RunTarget| Self {
+            cluster: (!target.in_process_server()).then(|| target.clone()),
+            plugin: target,
             cluster_declarations: None,
-            grants: job.access.policy.grants.clone(),
         };
         if !matches!(&job.target, TargetChoice::Cluster(cluster) if cluster.is_implicit) {
-            let target = target::resolve(&job.target)?;
-            dry_run.cluster = (!target.in_process_server()).then(|| target.clone());
-            return Ok((target, dry_run));
+            return target::resolve(&job.target).map(same);
         }
-        if let Some(mut cluster) = dry_run_preview::dry_run_cluster(&job.target)? {
-            match silent_dry_run(job, benchmark, &cluster, stop, live) {
+        let (mut cluster, mut cluster_declarations) = (None, None);
+        if let Some(mut context) = dry_run_cluster(&job.target)? {
+            match silent_dry_run(job, benchmark, &context, live) {
                 Ok(declared) if declared.has_passed => {
                     // The warnings have been printed.
-                    cluster.warnings.clear();
-                    dry_run.cluster = Some(cluster.clone());
-                    return Ok((cluster, dry_run));
+                    context.warnings.clear();
+                    return Ok(same(context));
                 }
                 Ok(declared) => {
                     live.print_message("dry run: the benchmark fails in the current context, so it runs against the simulator; use --context to see the failure");
-                    (dry_run.cluster, dry_run.cluster_declarations) =
-                        (Some(cluster), Some(declared));
+                    (cluster, cluster_declarations) = (Some(context), Some(declared));
                 }
                 Err(failed) if failed.exit == Exit::Target => live.warn(failed),
                 Err(failed) => return Err(failed),
             }
         }
         job.target = TargetChoice::Sim(Box::default()).with_simulator_addons();
-        Ok((target::resolve(&job.target)?, dry_run))
-    }
-
-    /// Prints the plans of the declared loads, the affected objects and the missing permissions.
-    pub(super) fn report(
-        self,
-        host: &Host,
-        components: &[ComponentSpec],
-        stop: &StopSignal,
-    ) -> Result<(), ExitError> {
-        let Declarations {
-            mut intents,
-            loads,
-            components: own_components,
-            ..
-        } = self
-            .cluster_declarations
-            .unwrap_or_else(|| host.take_declared());
-        host.setup.print_plan();
-        for (name, specs) in &loads {
-            if let Some(cluster) = &self.cluster {
-                discover_kinds(specs, cluster, &host.setup);
-            }
-            let heading = format!("plan of load {name}:");
-            intents.merge(&dry_run_preview::print_plan(
-                &heading,
-                specs,
-                self.cluster.is_some(),
-            ));
-        }
-        if !host.cleanup.keep {
-            intents.add_cleanup();
-        }
-        if intents.is_empty() && self.cluster.is_some() {
-            add_grants(&mut intents, &self.grants);
-        }
-        host.setup.add_intents(&mut intents);
-        let components = [components, &own_components].concat();
-        dry_run_preview::print_components(&components, &mut intents);
-        let preview = self
-            .cluster
-            .as_ref()
-            .map(|cluster| Preview::query(cluster, &intents, &host.setup, &components, stop));
-        dry_run_preview::print_dry_run(preview.transpose()?.as_ref(), &intents);
-        Ok(())
+        Ok(Self {
+            plugin: target::resolve(&job.target)?,
+            cluster,
+            cluster_declarations,
+        })
     }
 }
 
@@ -300,7 +312,6 @@ fn silent_dry_run(
     job: &Job,
     benchmark: &Benchmark,
     target: &RunTarget,
-    stop: &StopSignal,
     live: &LiveView,
 ) -> Result<Declarations, ExitError> {
     let (access, load) = (job.access.clone(), job.load.clone());
@@ -330,21 +341,12 @@ fn silent_dry_run(
     };
     let mut target = target.clone();
     target.warnings.clear();
-    let run = Run::start(job, target, None, live)?;
+    let run = Run::start(job, target, live)?;
     let plugins = Plugins::new()
         .or_exit(Exit::Failure)?
         .sending_load(!benchmark.is_dry_run());
-    let runtime = BlockingRuntime::with_threads(2).or_exit(Exit::Failure)?;
-    let _runtime_guard = runtime.enter();
-    let host = Host::new(
-        &run,
-        dry_run_benchmark,
-        plugins,
-        &runtime,
-        (Instant::now(), stop),
-        live,
-    )?;
-    let host = Arc::new(host);
+    let (runtime, stop) = (run.runtime()?, &run.job.stop);
+    let host = Arc::new(Host::new(&run, dry_run_benchmark, plugins, live)?);
     let plugin_run = benchmark.plugin.run_benchmark(
         plugin_execution::run_context(&run, true),
         &benchmark.config,

@@ -10,11 +10,7 @@ use std::{
 };
 
 use anyhow::{Context as _, anyhow};
-use kperf_cluster::{
-    RunId, Session,
-    access::authorization_gate::Access,
-    api::{ApiFailure, Cluster, RetryPolicy},
-};
+use kperf_cluster::{RunId, Session, access::authorization_gate::Access, api::ApiFailure};
 use kperf_engine::{StopSignal, config::Target};
 use kperf_runtime::{Failure, benchmark::UnsupportedCalls, failure};
 use parking_lot::Mutex;
@@ -27,7 +23,6 @@ use super::{
     cluster_operations::{background_call::CallLimits, webhook::WebhookLimits},
     component_observer::MAX_OBSERVERS,
     dry_run::Declarations,
-    is_own_simulator,
     plugin_thresholds::PluginThresholds,
     progress::ProgressDisplay,
     result_recorder::Recorder,
@@ -42,11 +37,8 @@ use crate::{
     monitoring::server_metrics::prometheus::{Client, ClientError},
     output::live_progress::LiveView,
     plugins::Plugins,
-    process::{
-        blocking_runtime::BlockingRuntime,
-        exit_code::{Exit, ExitError, OrExit as _},
-    },
-    run::{Observation, Run, cleanup::CleanupOptions, setup::Setup},
+    process::exit_code::{Exit, ExitError, OrExit as _},
+    run::{Observation, Period, Run, cleanup::CleanupOptions, setup::Setup},
 };
 
 pub(super) struct Host {
@@ -78,6 +70,7 @@ pub(super) struct Host {
     pub(super) programs: Programs,
     pub(super) servers: Arc<Servers>,
     pub(super) observation: Option<Arc<Observation>>,
+    pub(super) period: Period,
     pub(super) observers: Arc<Semaphore>,
     pub(super) probes: Probes,
     pub(super) prometheus: Option<Client>,
@@ -91,10 +84,10 @@ impl Host {
         run: &Run,
         benchmark: Benchmark,
         plugins: Plugins,
-        runtime: &BlockingRuntime,
-        (epoch, stop): (Instant, &StopSignal),
         live: &LiveView,
     ) -> Result<Self, ExitError> {
+        let (runtime, stop) = (run.runtime()?, &run.job.stop);
+        let _runtime_guard = runtime.enter();
         let prometheus = run
             .job
             .prometheus
@@ -102,23 +95,28 @@ impl Host {
             .map(|source| Client::new(&source.client_config))
             .transpose()
             .map_err(ClientError::into_failed)?;
-        let cluster = connect_to_cluster(run, runtime)?;
         let id: RunId = run.id.parse().or_exit(Exit::Failure)?;
         let grants = run.job.access.policy.grants.clone();
-        let targets_simulator = is_own_simulator(run, &benchmark);
+        let targets_simulator = run.has_own_simulator();
         let mut access = Access {
             targets_simulator,
             ..Access::for_benchmark(grants, &id, benchmark.is_builtin)
         };
         access.policy.enforces_baseline = run.job.access.policy.enforces_baseline;
+        let session = Arc::clone(run.open_session(Some(access))?);
+        let cluster = session.cluster();
+        runtime
+            .block_on(cluster.resolve_kind("v1", "Namespace"))
+            .map_err(|error| anyhow!("cannot use {}: {error}", run.target.description))
+            .or_exit(Exit::Target)?;
         let target = run.target.server.clone();
         let recorder = Arc::new(Recorder::default());
-        let server_version = runtime.block_on(server_version::fetch_fact(&cluster));
+        let server_version = runtime.block_on(server_version::fetch_fact(cluster));
         let allowed = benchmark.allowed_programs.clone();
         let programs = Programs::new(allowed, &run.target.config, stop.clone())
             .context("cannot write a kubeconfig for the programs permitted by --allow")
             .or_exit(Exit::Failure)?;
-        let loads = BackgroundLoads::new(run, plugins, stop);
+        let loads = BackgroundLoads::new(run, plugins);
         let thresholds = PluginThresholds {
             planned: PlannedBenchmark::new(&benchmark.plugin, &run.job),
             live: loads.thresholds.clone(),
@@ -126,13 +124,11 @@ impl Host {
         };
         let servers = Servers::new(target.clone(), stop.clone(), thresholds.clone());
         let probes = Probes::new(cluster.client().clone());
-        // Pass no grants here: `with_access` sets the gate.
-        let session = Session::new(cluster, id, Vec::new(), epoch, stop.clone())
-            .with_retry_policy(RetryPolicy::for_benchmarks());
         Ok(Self {
             observation: run.observation.clone().filter(|_| !benchmark.is_dry_run()),
             benchmark,
-            session: Arc::new(session.with_access(access)),
+            session,
+            period: run.period.clone(),
             setup: run.job.setup.clone(),
             deferred_setup: OnceCell::new(),
             cleanup: run.job.cleanup,
@@ -142,7 +138,7 @@ impl Host {
             stalls: Arc::default(),
             target,
             targets_simulator,
-            epoch,
+            epoch: run.epoch,
             server_version,
             has_started: AtomicBool::new(false),
             webhook_limits: WebhookLimits::default(),
@@ -174,15 +170,6 @@ impl Host {
     ) -> Result<T, Failure> {
         unless_stopped(self.session.stop(), work).await
     }
-}
-
-fn connect_to_cluster(run: &Run, runtime: &BlockingRuntime) -> Result<Cluster, ExitError> {
-    let cluster = run.target.cluster(runtime).or_exit(Exit::Target)?;
-    runtime
-        .block_on(cluster.resolve_kind("v1", "Namespace"))
-        .map_err(|error| anyhow!("cannot use {}: {error}", run.target.description))
-        .or_exit(Exit::Target)?;
-    Ok(cluster)
 }
 
 pub(super) async fn unless_stopped<T>(

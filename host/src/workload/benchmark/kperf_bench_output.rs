@@ -3,11 +3,13 @@
 //! The `kperf_json` exporter writes `result`, so that kperf's metrics are computed in one place. `result` covers only
 //! the loads, not the changes that the benchmark makes to the cluster meanwhile.
 
-use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
+use std::{collections::BTreeMap, net::SocketAddr, sync::Arc, time::Duration};
 
 use anyhow::{Context as _, anyhow};
 use kperf_cluster::server_metrics::Scraper;
+use kperf_engine::config::Target;
 use kperf_report as report;
+use kperf_results::report_builder::{self, ExtraResults, MeasuredPhase, RunMetadata};
 use kperf_runtime::{
     BeginContext, BoxFuture, Delivery, Failure, OpenFile, Plugin, Receipt, Reports, Sinks, failure,
 };
@@ -15,7 +17,10 @@ use parking_lot::Mutex;
 use serde_json::{Map, Value, json};
 
 use super::result_recorder::{RunInfo, fact_name};
-use crate::output::sink::{Destination, ExporterSink};
+use crate::{
+    output::sink::{Destination, ExporterSink},
+    process::shutdown,
+};
 
 /// Settings for writing a result in kperf's format, in addition to the other outputs.
 pub struct KperfResult {
@@ -32,32 +37,49 @@ pub struct KperfResult {
 const APISERVER_KEY: &str = "apiserver";
 
 /// CPU cores of each API server instance, by address. `None` if no instance reports them.
-pub(super) type Cores = Option<BTreeMap<String, u32>>;
+type Cores = Option<BTreeMap<String, u32>>;
 
-pub(super) async fn scrape_cores(scraper: &Scraper) -> Cores {
-    let by_address: BTreeMap<String, u32> = scraper
-        .scrape()
-        .await
-        .cores()
-        .into_iter()
-        .filter_map(|(instance, cores)| {
-            let address = instance
-                .parse::<SocketAddr>()
-                .map_or(instance, |address| address.ip().to_string());
-            Some((address, cores?))
-        })
-        .collect();
+/// The cores before the benchmark, and the scraper for the cores after it.
+pub(super) struct CoreCounts {
+    scraper: Scraper,
+    before: Cores,
+}
+
+impl CoreCounts {
+    pub(super) async fn scrape(target: &Target) -> Self {
+        let scraper = Scraper::discover(target).await;
+        let before = scrape_cores(&scraper).await;
+        Self { scraper, before }
+    }
+}
+
+async fn scrape_cores(scraper: &Scraper) -> Cores {
+    let by_address: BTreeMap<String, u32> =
+        shutdown::with_grace(Duration::from_secs(2), scraper.scrape())
+            .await?
+            .cores()
+            .into_iter()
+            .filter_map(|(instance, cores)| {
+                let address = instance
+                    .parse::<SocketAddr>()
+                    .map_or(instance, |address| address.ip().to_string());
+                Some((address, cores?))
+            })
+            .collect();
     (!by_address.is_empty()).then_some(by_address)
 }
 
 impl KperfResult {
-    /// Writes the document. `load_report` contains only the load phases.
     pub(super) async fn write(
         &self,
-        load_report: report::Report,
+        facts: &RunMetadata,
+        mut phases: Vec<MeasuredPhase>,
         run_info: &RunInfo,
-        cores: (&Cores, &Cores),
+        cores: CoreCounts,
     ) -> anyhow::Result<()> {
+        let cores = (&cores.before, &scrape_cores(&cores.scraper).await);
+        phases.retain(MeasuredPhase::is_load);
+        let load_report = report_builder::build(facts, &phases, ExtraResults::default());
         let result = self.render_result(load_report).await?;
         let text = render_document(
             &run_info.description,

@@ -20,7 +20,10 @@ use super::{
     run_namespace::{NAMESPACE_LABEL, RUN_NAMESPACE_LABEL},
     stalled_waits::PODS_CANNOT_START,
 };
-use crate::{run::Run, workload::load::required_grants};
+use crate::{
+    run::{Run, StopReason},
+    workload::load::required_grants,
+};
 
 /// How long a plugin may take to return after the run is stopped.
 const GRACE_PERIOD: Duration = Duration::from_secs(5);
@@ -33,7 +36,8 @@ pub(super) enum PluginOutcome {
 }
 
 /// Runs the plugin until it returns, times out or is interrupted, then terminates the programs that it started.
-pub(super) async fn run_plugin(host: &Arc<Host>, run: &Run, stop: &StopSignal) -> PluginOutcome {
+pub(super) async fn run_plugin(host: &Arc<Host>, run: &Run) -> PluginOutcome {
+    let _timer = run.timeout.start(&run.job.stop);
     let benchmark = &host.benchmark;
     let plugin = benchmark.plugin.run_benchmark(
         run_context(run, benchmark.is_dry_run()),
@@ -41,10 +45,16 @@ pub(super) async fn run_plugin(host: &Arc<Host>, run: &Run, stop: &StopSignal) -
         Arc::clone(host) as Arc<dyn BenchmarkHost>,
     );
     let outcome = tokio::select! {
-        outcome = wait_for_plugin(plugin, stop, run.job.timeout) => outcome,
+        outcome = wait_for_plugin(plugin, &run.job.stop) => outcome,
         () = host.progress.show() => PluginOutcome::Interrupted,
         () = host.warn_if_unschedulable() => PluginOutcome::Interrupted,
         () = host.monitor_stalled_waits() => PluginOutcome::Interrupted,
+    };
+    let outcome = match (outcome, run.stop_reason()) {
+        (PluginOutcome::Interrupted, Some(StopReason::Timeout(limit))) => {
+            PluginOutcome::TimedOut(limit)
+        }
+        (outcome, _) => outcome,
     };
     host.programs.terminate_all().await;
     outcome
@@ -69,38 +79,23 @@ pub(super) fn run_context(run: &Run, dry_run: bool) -> RunContext {
 async fn wait_for_plugin(
     plugin: impl Future<Output = Result<Verdict, PluginError>>,
     stop: &StopSignal,
-    timeout: Option<Duration>,
 ) -> PluginOutcome {
     tokio::pin!(plugin);
-    let timer = async {
-        match timeout {
-            Some(timeout) => {
-                tokio::time::sleep(timeout).await;
-                timeout
-            }
-            None => std::future::pending().await,
-        }
-    };
-    let outcome = tokio::select! {
+    tokio::select! {
         result = &mut plugin => return match result {
             _ if stop.is_stopped() => PluginOutcome::Interrupted,
             Ok(verdict) => PluginOutcome::Returned(verdict),
             Err(error) => PluginOutcome::from_error(error),
         },
-        () = stop.stopped() => PluginOutcome::Interrupted,
-        timeout = timer => {
-            // As after a signal, in-flight requests are awaited and reported.
-            stop.stop();
-            PluginOutcome::TimedOut(timeout)
-        }
-    };
+        () = stop.stopped() => {}
+    }
     tokio::select! {
         // Ignore the plugin's result, which would only report that the run was stopped.
         _ = &mut plugin => {}
         () = stop.aborted() => {}
         () = tokio::time::sleep(GRACE_PERIOD) => {}
     }
-    outcome
+    PluginOutcome::Interrupted
 }
 
 /// Returns `FILE:LINE:COLUMN` of the configuration key that an error names.

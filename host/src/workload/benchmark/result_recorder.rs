@@ -277,11 +277,6 @@ impl Recorder {
         self.0.lock().results.findings.push(finding);
     }
 
-    /// The findings that were added after [`Self::take`].
-    pub(crate) fn take_findings(&self) -> Vec<report::Finding> {
-        std::mem::take(&mut self.0.lock().results.findings)
-    }
-
     pub(crate) fn add_phase(&self, mut phase: MeasuredPhase) {
         phase.report.name = truncate(phase.report.name, MAX_NAME_BYTES);
         let mut state = self.0.lock();

@@ -12,11 +12,8 @@ use super::{
 use crate::{
     input::profile::{Profile, RunScope},
     output::live_progress::{LiveView, StepProgress},
-    process::{
-        blocking_runtime::BlockingRuntime,
-        exit_code::{Exit, ExitError},
-    },
-    run::{self, Run, setup::SetupListener},
+    process::exit_code::{Exit, ExitError},
+    run::{Opening, Run, setup::SetupListener},
 };
 
 /// The label of the run context that names the namespace of `--namespace`.
@@ -26,15 +23,8 @@ pub(super) const RUN_NAMESPACE_LABEL: &str = "kperf-host.io/run-namespace";
 
 impl Host {
     /// Applies the user's set-up before the plugin starts, or only validates a deferred set-up.
-    pub(super) fn start_setup(
-        &self,
-        run: &Run,
-        runtime: &BlockingRuntime,
-        live: &LiveView,
-    ) -> Result<(), ExitError> {
-        if self.setup.namespace().is_none() {
-            return Ok(());
-        }
+    pub(super) fn start_setup(&self, run: &Run, live: &LiveView) -> Result<(), ExitError> {
+        let runtime = run.runtime()?;
         for (entry, manifest) in self.setup.manifests() {
             self.settings.add_file(&format!(
                 "{} {} {manifest}",
@@ -58,14 +48,7 @@ impl Host {
             host: self,
             progress: Some(live.step_progress()),
         };
-        run::apply_setup(
-            &self.setup,
-            &self.session,
-            (&run.target, runtime),
-            self.cleanup,
-            reporter,
-            live,
-        )?;
+        run.apply_setup(reporter, live)?;
         if self.is_setup_protected() {
             self.session
                 .gate()
@@ -100,7 +83,7 @@ impl Host {
             self.setup
                 .apply(&self.session, self.targets_simulator, &reporter)
                 .await?;
-            self.begin_observation().await;
+            self.open_period(Opening::AfterPreparation).await;
             Ok::<_, ExitError>(())
         };
         match self.deferred_setup.get_or_try_init(apply).await {
@@ -110,10 +93,10 @@ impl Host {
         }
     }
 
-    /// Follows the set-up, which may install the components.
-    pub(super) async fn begin_observation(&self) {
-        if let Some(observation) = &self.observation {
-            observation.begin(&self.loads.thresholds, None).await;
+    /// Follows the set-up, which may install the observed components.
+    pub(super) async fn open_period(&self, opening: Opening) {
+        if !self.benchmark.is_dry_run() {
+            self.period.open(opening).await;
         }
     }
 

@@ -4,7 +4,7 @@
 //! has its own service account. The plugin therefore specifies only the number and size of the nodes; the host chooses
 //! names, images and permissions.
 
-pub mod eks;
+pub(super) mod eks;
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -13,8 +13,6 @@ use kperf_cluster::{
     provisioning::nodepool::{self, KWOK_IMAGE, PoolError, PoolEvent, PoolOptions, PoolSpec},
 };
 use kperf_engine::StopSignal;
-use kperf_report::Severity;
-use kperf_results::names::code;
 use kperf_runtime::{
     Failure, async_trait,
     benchmark::{NodePool, NodesHost},
@@ -23,7 +21,7 @@ use kperf_runtime::{
 use parking_lot::Mutex;
 
 use super::host_state::{Host, interrupted, to_plugin_failure};
-use crate::output::live_progress::LiveView;
+use crate::{output::live_progress::LiveView, run::cleanup::CleanupOutcome};
 
 /// The user's settings for node pools. The plugin does not see them.
 #[derive(Clone, Debug)]
@@ -35,6 +33,8 @@ pub struct PoolPlacement {
     pub timeout: Duration,
     /// Whether virtual nodes get the provider ID of a real node.
     pub eks: bool,
+    /// Whether the DaemonSets of EKS lose their tolerations for as long as the run has virtual nodes.
+    pub removes_eks_tolerations: bool,
 }
 
 impl Default for PoolPlacement {
@@ -44,13 +44,17 @@ impl Default for PoolPlacement {
             kwok_image: KWOK_IMAGE.to_owned(),
             timeout: PoolOptions::default().timeout,
             eks: false,
+            removes_eks_tolerations: false,
         }
     }
 }
 
-/// Names of the pools that the run added.
+/// What the run has added for its virtual nodes.
 #[derive(Default)]
-pub(super) struct AddedPools(Mutex<Vec<String>>);
+pub(super) struct AddedPools {
+    names: Mutex<Vec<String>>,
+    tolerations: eks::RemovedTolerations,
+}
 
 fn pool_error_to_failure(error: PoolError) -> Failure {
     match &error {
@@ -104,12 +108,16 @@ impl NodesHost for Host {
             ..PoolOptions::default()
         };
         let (run, stop) = (self.session.run(), self.session.stop());
+        if placement.removes_eks_tolerations {
+            let removed = self.pools.tolerations.remove(cluster, stop).await;
+            removed.map_err(to_plugin_failure)?;
+        }
         // Claim the name first. `add` would adopt an existing pool of the same name and size, which may belong to
         // another user, and the cleanup would delete it.
         let claimed = nodepool::claim(cluster, &spec, run, &options, stop).await;
         claimed.map_err(pool_error_to_failure)?;
         // Record the pool before it is complete, so that the nodes of a failed attempt are deleted too.
-        self.pools.0.lock().push(spec.name.clone());
+        self.pools.names.lock().push(spec.name.clone());
         let on_event = |event: &PoolEvent| self.show_pool_progress(&spec.name, event);
         let added = nodepool::add(cluster, &spec, &options, stop, &on_event).await;
         added.map(drop).map_err(pool_error_to_failure)
@@ -117,7 +125,7 @@ impl NodesHost for Host {
 
     async fn delete_pool(&self, name: String) -> Result<(), Failure> {
         self.check_can_modify()?;
-        if !self.pools.0.lock().contains(&name) {
+        if !self.pools.names.lock().contains(&name) {
             return Err(failure(
                 "denied",
                 format!("cannot delete node pool {name:?}: this run did not create it"),
@@ -128,16 +136,16 @@ impl NodesHost for Host {
         let deleted =
             nodepool::delete(cluster, &name, &PoolOptions::default(), stop, &on_event).await;
         deleted.map_err(pool_error_to_failure)?;
-        self.pools.0.lock().retain(|pool| *pool != name);
+        self.pools.names.lock().retain(|pool| *pool != name);
         Ok(())
     }
 }
 
 impl Host {
-    /// Deletes the run's node pools. Returns whether there are unintended leftovers.
-    pub(super) async fn delete_pools(&self, live: &LiveView) -> bool {
-        let added = std::mem::take(&mut *self.pools.0.lock());
-        let mut has_leftovers = false;
+    /// Deletes the run's node pools, and restores the DaemonSets that were kept off them.
+    pub(super) async fn delete_pools(&self, live: &LiveView) -> CleanupOutcome {
+        let added = std::mem::take(&mut *self.pools.names.lock());
+        let mut outcome = CleanupOutcome::default();
         for name in added {
             let delete_command = format!(
                 "`kperf-host vc nodepool delete {}`",
@@ -147,8 +155,7 @@ impl Host {
                 let message = format!(
                     "cleanup of node pool {name} skipped; run {delete_command} to delete it"
                 );
-                self.recorder
-                    .add_final_finding(Severity::Info, code::CLEANUP_KEPT, message);
+                outcome.add(CleanupOutcome::kept(message));
                 continue;
             }
             let options = PoolOptions {
@@ -162,14 +169,17 @@ impl Host {
                 Ok(_) => live.print_message(&format!("deleted node pool {name}")),
                 Err(error) => {
                     let message = format!("{error}; run {delete_command} to retry");
-                    live.print_message(&message);
-                    self.recorder
-                        .add_final_finding(Severity::Error, code::CLEANUP_LEFT, message);
-                    has_leftovers = true;
+                    outcome.add(CleanupOutcome::leftovers(message));
                 }
             }
         }
-        has_leftovers
+        outcome.add(
+            self.pools
+                .tolerations
+                .restore(self.session.cluster(), live)
+                .await,
+        );
+        outcome
     }
 
     async fn provider_id(&self) -> Result<String, Failure> {

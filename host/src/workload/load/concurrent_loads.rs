@@ -20,20 +20,21 @@ use crate::process::exit_code::ExitError;
 const STOP_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Loads whose connections are open.
-pub struct ConcurrentLoads<'a>(Vec<(PhaseRunner, &'a [PreparedPhase])>);
+#[derive(Default)]
+pub struct ConcurrentLoads(Vec<(PhaseRunner, Vec<PreparedPhase>)>);
 
-impl<'a> ConcurrentLoads<'a> {
+impl ConcurrentLoads {
     /// Opens the connections of all loads, so that the loads can start together.
     pub fn connect(
         settings: &LoadSettings,
-        phases: &'a [PreparedPhase],
+        phases: &[PreparedPhase],
         gate: &Arc<Gate>,
         stop: &StopSignal,
     ) -> Result<Self, ExitError> {
         let loads = split_into_loads(phases).zip(0..).map(|(phases, index)| {
             let runner =
                 PhaseRunner::connect(&settings.for_load(index), phases, Arc::clone(gate), stop)?;
-            Ok((runner, phases))
+            Ok((runner, phases.to_vec()))
         });
         loads.collect::<Result<_, _>>().map(Self)
     }

@@ -22,6 +22,7 @@ use crate::{
     input::profile::{Connections, ContentType, arrivals_name},
     monitoring::server_metrics::request_labels::{self, SeriesClasses},
     process::exit_code::{Exit, ExitError, OrExit as _},
+    run::Run,
     terminal::{print_message, warn},
     workload::load::generator_request_source::{self, PhaseContext, WeightedGenerator},
 };
@@ -89,6 +90,17 @@ pub struct LoadSettings {
 }
 
 impl LoadSettings {
+    pub fn from_run(run: &Run) -> Self {
+        Self {
+            target: run.target.server.clone(),
+            description: run.target.description.clone(),
+            in_process_server: run.target.in_process_server(),
+            config: run.job.load.clone(),
+            run_id: run.id.clone(),
+            seed: run.seed,
+        }
+    }
+
     /// Each load has its own seed, so that it does not repeat the object names of another load.
     #[must_use]
     pub fn for_load(&self, index: u32) -> Self {

@@ -268,13 +268,6 @@ pub fn format_flags<'a>(grants: impl IntoIterator<Item = &'a Grant>) -> String {
     }
 }
 
-/// Formats grants as a comma-separated list. Returns `None` if there are no grants.
-#[must_use]
-pub fn format_grants(grants: &[Grant]) -> Option<String> {
-    let texts: Vec<String> = grants.iter().map(ToString::to_string).collect();
-    (!texts.is_empty()).then(|| texts.join(", "))
-}
-
 /// A finding about requests that were allowed only because the target was the run's own simulator. `None` if there were
 /// no such requests.
 #[must_use]

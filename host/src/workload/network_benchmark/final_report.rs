@@ -31,7 +31,12 @@ pub struct Conclusion {
 
 /// Evaluates a run and builds its report. Each tolerance becomes one threshold per pair, as a ratio to the reference:
 /// `pod within 10% of host` passes at 0.9 and above.
-pub fn conclude(facts: &RunMetadata, run: &net::NetworkRun, criteria: &PassCriteria) -> Conclusion {
+pub fn conclude(
+    facts: &RunMetadata,
+    run: &net::NetworkRun,
+    criteria: &PassCriteria,
+    has_leftovers: bool,
+) -> Conclusion {
     let mut results = collect_results(facts, run);
     let checks: Vec<net::ToleranceCheck> = criteria
         .tolerances
@@ -67,9 +72,10 @@ pub fn conclude(facts: &RunMetadata, run: &net::NetworkRun, criteria: &PassCrite
             Some(error) => Some(explain_missing_program(error, &summary)),
             None => is_incomplete.then(|| missing.to_owned()),
         },
+        has_leftovers,
         ..ConclusionInputs::default()
     };
-    let exit = overall_result::conclude(&mut summary, &inputs).into();
+    let exit = crate::run::conclude(&mut summary, &inputs);
     let mut displayed = explain_tolerances(summary.clone(), &checks);
     // The result names the missing program, which the findings would repeat for every pair.
     let not_installed = format!("network/{}", net::ToolError::NOT_INSTALLED);

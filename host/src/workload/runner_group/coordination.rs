@@ -16,7 +16,8 @@ mod message;
 
 use std::time::Duration;
 
-pub use coordinator::{Coordinator, StreamSummary};
+pub(super) use coordinator::Coordinator;
+pub use coordinator::StreamSummary;
 use kperf_engine::phase_result::Interval;
 use kperf_pods::Store;
 pub(super) use launcher_link::LauncherLink;

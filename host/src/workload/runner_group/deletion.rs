@@ -1,19 +1,22 @@
-//! `rg delete`: deletes runner groups and their objects, and the namespace with the last group. A failed `rg run`
-//! does the same.
+//! Deletes runner groups and their objects, and the namespace with the last group: for `rg delete`, and in the cleanup
+//! of a run.
 
 use std::time::Duration;
 
+use kperf_cluster::{api::Cluster, session::cleanup::CleanupReport};
 use kperf_pods::runner_group::{self, GroupRef};
 
 use super::{
-    delete_group,
     lookup::{find_groups, join_ordered, select_groups},
     tombstone::Tombstone,
 };
 use crate::{
     output::live_progress::LiveView,
     process::exit_code::{Exit, ExitError, OrExit as _},
-    run::{cleanup::print_cleanup_report, target::ClusterConnection},
+    run::{
+        cleanup::{CleanupOptions, CleanupOutcome, print_cleanup_report, with_progress},
+        target::{ClusterConnection, RunTarget},
+    },
 };
 
 /// The timeout for each deletion of a failed `rg run`.
@@ -32,7 +35,7 @@ pub fn delete_groups(
         let (deleted, names): (Vec<String>, Vec<String>) =
             names.iter().cloned().partition(|name| {
                 groups.iter().all(|group| group.name != *name)
-                    && Tombstone::new(connection, namespace, name)
+                    && Tombstone::new(&connection.resolved, namespace, name)
                         .is_some_and(|tombstone| tombstone.exists())
             });
         groups = select_groups(&groups, namespace, &names)?;
@@ -61,52 +64,120 @@ pub fn delete_groups(
     if !reports.iter().all(|(_, report)| report.is_complete()) {
         return Ok(Exit::Leftovers);
     }
-    delete_empty_namespace(connection, namespace, timeout, live)?;
+    runtime.block_on(delete_empty_namespace(cluster, namespace, timeout, live))?;
     Ok(Exit::Success)
 }
 
+/// Prints the progress as lines, because several groups may be deleted concurrently.
+async fn delete_group(cluster: &Cluster, group: &GroupRef, timeout: Duration) -> CleanupReport {
+    with_progress(timeout, true, |on_progress| {
+        runner_group::delete(cluster, group, timeout, on_progress)
+    })
+    .await
+}
+
 /// Deletes a namespace that was created for runner groups, unless it still has one.
-pub(super) fn delete_empty_namespace(
-    connection: &ClusterConnection,
+async fn delete_empty_namespace(
+    cluster: &Cluster,
     namespace: &str,
     timeout: Duration,
     live: &LiveView,
 ) -> Result<(), ExitError> {
-    let deletion = runner_group::delete_namespace(&connection.cluster, namespace, timeout);
-    if connection
-        .runtime
-        .block_on(deletion)
-        .or_exit(Exit::Leftovers)?
-    {
+    let deletion = runner_group::delete_namespace(cluster, namespace, timeout);
+    if deletion.await.or_exit(Exit::Leftovers)? {
         live.print_message(&format!("deleted namespace {namespace}"));
     }
     Ok(())
 }
 
-/// Deletes a group without results. Keeps a group with stored reports that this process could not read or merge.
-pub(super) fn delete_failed_group(
-    connection: &ClusterConnection,
-    group: &GroupRef,
+/// [`delete_empty_namespace`] as a step of a cleanup.
+pub async fn clean_up_namespace(
+    cluster: &Cluster,
+    namespace: &str,
+    timeout: Duration,
     live: &LiveView,
-) -> Result<(), ExitError> {
-    let (runtime, cluster) = (&connection.runtime, &connection.cluster);
-    let namespace = &group.namespace;
-    let listing = runner_group::list_statuses(cluster, namespace, Some(&group.name));
-    let statuses = runtime.block_on(listing)?;
-    if statuses.iter().any(|status| status.may_have_reports()) {
-        return Ok(());
+) -> CleanupOutcome {
+    match delete_empty_namespace(cluster, namespace, timeout, live).await {
+        Ok(()) => CleanupOutcome::default(),
+        Err(error) => CleanupOutcome::leftovers(format!(
+            "{error}; run {} to retry",
+            command("delete", None, namespace)
+        )),
     }
-    let report = runtime.block_on(delete_group(cluster, group, DELETE_TIMEOUT));
-    print_cleanup_report(&report, &group.run, live);
-    if let Some(tombstone) = Tombstone::new(connection, namespace, &group.name) {
-        tombstone.write();
-    }
-    Ok(())
 }
 
-pub fn describe_kept_group(name: &str) -> String {
-    format!(
-        "cleanup of runner group {name} skipped; run `kperf-host rg delete {}` to delete it",
-        kperf_text::shell_quote(name)
-    )
+/// Deletes a group that belongs to a run, unless the user keeps it or it has the only copy of its reports.
+pub async fn dispose(
+    cluster: &Cluster,
+    group: &GroupRef,
+    options: CleanupOptions,
+    has_unread_reports: bool,
+    live: &LiveView,
+) -> CleanupOutcome {
+    if has_unread_reports {
+        let command = |verb| command(verb, Some(&group.name), &group.namespace);
+        return CleanupOutcome::leftovers(format!(
+            "runner group {} was not deleted, because its reports could not be read; run {} to get them, and then {}",
+            group.name,
+            command("result"),
+            command("delete")
+        ));
+    }
+    if options.keep {
+        return keep(group);
+    }
+    let report = delete_group(cluster, group, options.timeout).await;
+    print_cleanup_report(&report, &group.run, live);
+    if report.is_complete() {
+        return CleanupOutcome::default();
+    }
+    CleanupOutcome::leftovers(format!(
+        "runner group {} has leftover objects; run {} to retry",
+        group.name,
+        command("delete", Some(&group.name), &group.namespace)
+    ))
+}
+
+pub(super) fn keep(group: &GroupRef) -> CleanupOutcome {
+    CleanupOutcome::kept(format!(
+        "cleanup of runner group {} skipped; run {} to delete it",
+        group.name,
+        command("delete", Some(&group.name), &group.namespace)
+    ))
+}
+
+/// Deletes a group without results. Keeps a group with stored reports that this process could not merge.
+pub(super) async fn delete_failed_group(
+    target: &RunTarget,
+    cluster: &Cluster,
+    group: &GroupRef,
+    live: &LiveView,
+) -> CleanupOutcome {
+    let statuses = runner_group::list_statuses(cluster, &group.namespace, Some(&group.name)).await;
+    let options = match statuses {
+        Ok(statuses) if statuses.iter().any(|status| status.may_have_reports()) => {
+            return CleanupOutcome::default();
+        }
+        statuses => CleanupOptions {
+            keep: statuses.is_err(),
+            timeout: DELETE_TIMEOUT,
+        },
+    };
+    let outcome = dispose(cluster, group, options, false, live).await;
+    if let Some(tombstone) =
+        Tombstone::new(target, &group.namespace, &group.name).filter(|_| !options.keep)
+    {
+        tombstone.write();
+    }
+    outcome
+}
+
+/// Formats a subcommand of `rg`.
+fn command(verb: &str, group: Option<&str>, namespace: &str) -> String {
+    let mut words = vec![verb.to_owned()];
+    words.extend(group.map(|name| kperf_text::shell_quote(name).to_string()));
+    if namespace != runner_group::NAMESPACE {
+        words.push(kperf_text::flag("--namespace", namespace));
+    }
+    format!("`kperf-host rg {}`", words.join(" "))
 }

@@ -1,50 +1,48 @@
-//! Runs a load test in runner groups: set-up, start, wait, cleanup, result.
+//! Prepares the runner groups of a load test, and passes them to the driver.
 
-use std::sync::Arc;
-
-use anyhow::anyhow;
-use kperf_engine::StopSignal;
-use kperf_pods::runner_group::{check_permissions, namespace_exists};
+use std::{rc::Rc, sync::Arc};
 
 use super::{
-    Group, GroupOptions, KindSource, LocalTarget, Placement, RunningGroup, Supervision,
-    completion::{self, MergedGroup, PendingGroup},
-    delete_group,
-    deletion::{DELETE_TIMEOUT, delete_empty_namespace, delete_failed_group, describe_kept_group},
-    group_setup,
-    lookup::{connect, join_ordered},
-    prepare, start_in_cluster, start_locally, unique_name,
+    Group, GroupOptions, KindSource, LocalTarget, Placement, lookup::reject_simulator,
+    measurement::GroupWorkload, prepare, unique_name,
 };
 use crate::{
-    input::{
-        common_keys::substitute_run_scope,
-        profile::{GroupFile, Profile},
-    },
-    monitoring::server_metrics::Observer,
+    input::profile::{GroupFile, Profile},
+    monitoring::server_metrics::ServerMetrics,
     output::live_progress::LiveView,
     plugins::Plugins,
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     run::{
-        Run,
-        cleanup::print_cleanup_report,
-        job::Job,
-        run_id, signals,
-        target::{self, ClusterConnection, TargetChoice},
+        FinishedRun, driver,
+        job::{Job, Mode},
+        run_id,
+        target::{self, TargetChoice},
     },
-    workload::load::{dry_run_preview::countdown, required_grants},
 };
 
 /// Maximum number of local processes per group.
 pub const MAX_LOCAL_RUNNERS: u32 = 1000;
 
 /// Where the runners run.
+#[derive(Clone)]
 pub enum Site {
     Local(Arc<LocalTarget>),
     Cluster { namespace: String },
 }
 
+/// How a command is tied to its runner groups.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Supervision {
+    /// The command only creates the groups.
+    Detached,
+    /// The command waits for the result. The groups remain afterwards.
+    Attached,
+    /// The command waits for the result, and deletes the groups.
+    Owned,
+}
+
 pub struct Launcher {
-    pub target: TargetChoice,
+    pub mode: Mode,
     pub site: Site,
     pub supervision: Supervision,
 }
@@ -55,19 +53,20 @@ pub fn run_distributed(
     mut profile: Profile,
     placement: Placement,
     runners: u32,
+    mode: Mode,
     mut plugins: Plugins,
-    live: &LiveView,
-) -> Result<Exit, ExitError> {
+    live: LiveView,
+) -> Result<FinishedRun, ExitError> {
     let options = placement.options();
     let launcher = Launcher {
-        target: job.target.clone(),
+        mode,
         site: match placement {
             Placement::Local(target) => Site::Local(target),
             Placement::Cluster { namespace, .. } => Site::Cluster { namespace },
         },
         supervision: Supervision::Owned,
     };
-    let id = launcher.launch_id();
+    let id = launcher.launch_id(&job.target);
     let name = unique_name("load", &id, 0);
     let options = GroupOptions {
         total_load: Some(1),
@@ -87,7 +86,7 @@ pub fn run_distributed(
     )?;
     live.warn_all(&group.warnings[printed_warnings..]);
     job.announce_run_id(group.run().as_str())?;
-    launcher.launch(vec![group], vec![job], live)
+    launcher.launch(vec![(job, group)], live)
 }
 
 impl Launcher {
@@ -96,8 +95,9 @@ impl Launcher {
     }
 
     /// Returns an ID with the server's time. An invalid target is reported later, after the errors in the files.
-    pub fn launch_id(&self) -> String {
-        let target = (!self.is_simulator()).then(|| target::resolve(&self.target).ok());
+    pub fn launch_id(&self, target: &TargetChoice) -> String {
+        let creates_objects = self.mode == Mode::Execute && !self.is_simulator();
+        let target = creates_objects.then(|| target::resolve(target).ok());
         target
             .flatten()
             .as_ref()
@@ -128,7 +128,11 @@ impl Launcher {
             engine: Some(job.load.clone()),
             seed: job.seed,
             is_simulator: self.is_simulator(),
-            kinds: KindSource::Flags(self.target.clone()),
+            kinds: match self.mode {
+                Mode::Execute => KindSource::Flags(job.target.clone()),
+                // The preview resolves the kinds, if the target is reachable.
+                Mode::Validate | Mode::Preview => KindSource::None,
+            },
             ..options
         };
         let mut group = prepare(file, name, options, plugins)?;
@@ -147,228 +151,26 @@ impl Launcher {
         Ok(group)
     }
 
-    /// Runs the groups concurrently. Each group has one job.
+    /// Runs the groups concurrently.
     pub fn launch(
-        &self,
-        mut groups: Vec<Group>,
-        jobs: Vec<Job>,
-        live: &LiveView,
-    ) -> Result<Exit, ExitError> {
-        let connection = connect(match &self.site {
-            Site::Local(local) => local.choice(),
-            Site::Cluster { .. } => &self.target,
-        })?;
-        let mut runs = Vec::with_capacity(jobs.len());
-        for (group, mut job) in groups.iter().zip(jobs) {
-            let namespace = group.setup.namespace();
-            substitute_run_scope(&mut job.observe, namespace, group.run().as_str())?;
-            runs.push(Run::start(
-                job,
-                connection.resolved.clone(),
-                Some(group.run().to_string()),
-                live,
-            )?);
-        }
-        // The runners have no terminal.
-        if countdown::is_required(&self.target) {
-            groups.iter().for_each(|group| group.setup.print_plan());
-            let phases: Vec<_> = groups.iter().flat_map(Group::phases).cloned().collect();
-            countdown::confirm_load(&connection.resolved, &phases, &signals::new_stop())?;
-        }
-        let Site::Cluster { namespace } = &self.site else {
-            return self.execute(&mut groups, runs, &connection, live);
-        };
-        check_cluster(namespace, &groups, &connection)?;
-        let has_namespace = connection
-            .runtime
-            .block_on(namespace_exists(&connection.cluster, namespace))?;
-        let result = self.execute(&mut groups, runs, &connection, live);
-        // `cleanup: true` deletes a group together with the objects of its load.
-        let may_be_empty = result.is_err() || groups.iter().any(|group| group.cleanup);
-        if (self.supervision == Supervision::Owned || !has_namespace && may_be_empty)
-            && let Err(error) = delete_empty_namespace(&connection, namespace, DELETE_TIMEOUT, live)
-        {
-            live.warn(error);
-        }
-        result
-    }
-
-    fn execute(
-        &self,
-        groups: &mut [Group],
-        runs: Vec<Run>,
-        connection: &ClusterConnection,
-        live: &LiveView,
-    ) -> Result<Exit, ExitError> {
-        let stop = signals::new_stop();
-        // In the order of the cleanup: a later group may use a CRD of an earlier group.
-        let mut setups = Vec::with_capacity(groups.len());
-        for (group, run) in groups.iter_mut().zip(&runs) {
-            setups.insert(0, group_setup::apply(group, run, &stop, live)?);
-        }
-        let observer = self.start_observer(&runs);
-        let running = self.start(groups, connection, &stop, live)?;
-        if self.supervision == Supervision::Detached {
-            return Ok(Exit::Success);
-        }
-        let pending = running
-            .into_iter()
-            .zip(runs)
-            .zip(groups)
-            .map(|((running, run), group)| PendingGroup {
-                running,
-                run,
-                plan: Some(group.bundle.plan.clone()),
-                live_results: None,
-            });
-        let mut merged = completion::wait(
-            pending.collect(),
-            self.supervision,
-            observer,
-            &connection.runtime,
-            &stop,
-            live,
-        );
-        for (group, setup) in merged.iter_mut().rev().zip(setups) {
-            self.delete_runners(group, connection, live);
-            if let Ok(report) = &mut group.report {
-                group.inputs.has_leftovers |= setup.finish(&group.run, report, live).has_leftovers;
+        self,
+        groups: Vec<(Job, Group)>,
+        live: LiveView,
+    ) -> Result<FinishedRun, ExitError> {
+        let launcher = Rc::new(self);
+        let mut plans = Vec::with_capacity(groups.len());
+        for (mut job, group) in groups {
+            if launcher.mode == Mode::Execute {
+                reject_simulator(&job.target)?;
             }
+            job.id = Some(group.run().to_string());
+            job.setup = group.setup.clone();
+            job.access.targets_simulator = launcher.is_simulator();
+            if launcher.supervision == Supervision::Detached {
+                job.server = ServerMetrics::Off;
+            }
+            plans.push((job, GroupWorkload::new(Rc::clone(&launcher), group)));
         }
-        completion::finish(merged, &stop, live)
-    }
-
-    /// Starts one observer for all groups.
-    fn start_observer(&self, runs: &[Run]) -> Option<Observer> {
-        let first = runs
-            .first()
-            .filter(|_| self.supervision != Supervision::Detached)?;
-        let thresholds: Vec<_> = runs
-            .iter()
-            .flat_map(|run| &run.job.thresholds)
-            .cloned()
-            .collect();
-        let mut observer = Observer::start(
-            &first.target.server,
-            self.is_simulator(),
-            first.job.server,
-            &thresholds,
-        )?;
-        observer.wait_until_ready();
-        Some(observer)
-    }
-
-    fn start(
-        &self,
-        groups: &[Group],
-        connection: &ClusterConnection,
-        stop: &StopSignal,
-        live: &LiveView,
-    ) -> Result<Vec<RunningGroup>, ExitError> {
-        let namespace = match &self.site {
-            Site::Local(target) => {
-                return groups
-                    .iter()
-                    .map(|group| start_locally(group, target))
-                    .collect();
-            }
-            Site::Cluster { namespace } => namespace,
-        };
-        let starting = groups.iter().cloned().map(|group| {
-            let (cluster, namespace, stop) =
-                (connection.cluster.clone(), namespace.clone(), stop.clone());
-            async move { start_in_cluster(&group, &cluster, &namespace, &stop).await }
-        });
-        let started = connection.runtime.block_on(join_ordered(starting));
-        report_started(groups, started, namespace, live)
-    }
-
-    /// Deletes the pods of an owned or failed group.
-    fn delete_runners(
-        &self,
-        merged: &mut MergedGroup,
-        connection: &ClusterConnection,
-        live: &LiveView,
-    ) {
-        let RunningGroup::Cluster { group, .. } = &merged.running else {
-            return;
-        };
-        let options = merged.run.job.cleanup;
-        if options.keep {
-            live.print_message(&describe_kept_group(&group.name));
-        } else if self.supervision == Supervision::Owned {
-            if let Ok(report) = &merged.report {
-                merged.run.checkpoint(report, "the cleanup");
-            }
-            let cleanup = connection.runtime.block_on(delete_group(
-                &connection.cluster,
-                group,
-                options.timeout,
-            ));
-            print_cleanup_report(&cleanup, &group.run, live);
-            merged.inputs.has_leftovers = !cleanup.is_complete();
-        } else if merged.has_failed
-            && let Err(error) = delete_failed_group(connection, group, live)
-        {
-            live.warn(format_args!(
-                "{error}; run `kperf-host rg delete` to delete runner group {}",
-                group.name
-            ));
-        }
-    }
-}
-
-/// Validates all groups and the user's permissions before anything is created.
-fn check_cluster(
-    namespace: &str,
-    groups: &[Group],
-    connection: &ClusterConnection,
-) -> Result<(), ExitError> {
-    for group in groups {
-        group.in_namespace(namespace)?;
-    }
-    let is_cluster_wide = groups
-        .iter()
-        .flat_map(|group| &group.grants)
-        .any(|grant| grant.namespace().is_none());
-    let check = check_permissions(&connection.cluster, namespace, is_cluster_wide);
-    Ok(connection.runtime.block_on(check)?)
-}
-
-/// Prints the groups that were created. Fails if any group could not be created.
-fn report_started(
-    groups: &[Group],
-    started: Vec<Result<RunningGroup, ExitError>>,
-    namespace: &str,
-    live: &LiveView,
-) -> Result<Vec<RunningGroup>, ExitError> {
-    let mut running = Vec::new();
-    let mut failure = None;
-    for (group, started) in groups.iter().zip(started) {
-        match started {
-            Ok(started) => {
-                live.print_message(&format!(
-                    "created runner group {} in namespace {namespace}: {}, run {}; service account permissions: {}",
-                    group.name,
-                    kperf_text::count(group.bundle.plan.count, "runner"),
-                    group.run(),
-                    required_grants::format_grants(&group.grants).unwrap_or_else(|| "none".to_owned())
-                ));
-                running.push(started);
-            }
-            Err(error) => {
-                live.print_message(&format!("runner group {}: {error}", group.name));
-                failure.get_or_insert(error.exit);
-            }
-        }
-    }
-    match failure {
-        None => Ok(running),
-        Some(exit) => Err(anyhow!(
-            "cannot create {} of {} runner groups; any groups that were created keep running",
-            groups.len() - running.len(),
-            groups.len()
-        ))
-        .or_exit(exit),
+        driver::run(plans, launcher.mode, live)
     }
 }

@@ -212,15 +212,13 @@ impl LocalGroup {
         &self.plan
     }
 
-    /// Waits until all runners have exited. After `timeout`, or on `stop`, the runners are terminated and report their
+    /// Waits until all runners have exited. On `stop`, the runners are terminated and report their
     /// results so far.
     pub(super) async fn wait(
         &mut self,
-        timeout: Option<Duration>,
         stop: &StopSignal,
         log: &(dyn Fn(&str) + Sync),
     ) -> Result<(), ExitError> {
-        let deadline = timeout.map(|timeout| Instant::now() + timeout);
         let (mut stop_sent_at, mut is_abort_sent) = (None, false);
         let mut last_logged = (usize::MAX, usize::MAX);
         let store = self.store();
@@ -249,16 +247,8 @@ impl LocalGroup {
             if finished == self.runners.len() {
                 return Ok(());
             }
-            let has_timed_out = deadline.is_some_and(|deadline| Instant::now() >= deadline);
             match stop_sent_at {
-                None if stop.is_stopped() || has_timed_out => {
-                    if has_timed_out {
-                        log(&format!(
-                            "{}: timed out after {} s; stopping the runners, which will report their results so far",
-                            self.plan.name,
-                            timeout.unwrap_or_default().as_secs()
-                        ));
-                    }
+                None if stop.is_stopped() => {
                     stop_sent_at = Some(Instant::now());
                     self.signal(Signal::SIGTERM);
                 }

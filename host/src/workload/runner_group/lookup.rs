@@ -11,12 +11,17 @@ use crate::{
     run::target::{ClusterConnection, TargetChoice},
 };
 
-pub fn connect(target: &TargetChoice) -> Result<ClusterConnection, ExitError> {
+pub(super) fn reject_simulator(target: &TargetChoice) -> Result<(), ExitError> {
     if matches!(target, TargetChoice::Sim(_)) {
         bail_usage!(
             "the simulator does not run pods; use --sim with `kperf-host rg run --local N`, or start `kperf-host sim` and pass its kubeconfig"
         );
     }
+    Ok(())
+}
+
+pub fn connect(target: &TargetChoice) -> Result<ClusterConnection, ExitError> {
+    reject_simulator(target)?;
     ClusterConnection::open(
         target,
         BlockingRuntime::with_threads(2).or_exit(Exit::Failure)?,

@@ -419,7 +419,7 @@ impl Group {
         &self.phases
     }
 
-    /// Makes the runners send their intervals to a [`Coordinator`](super::Coordinator), for these thresholds.
+    /// Makes the runners send their intervals to a [`Supervisor`](super::Supervisor), for these thresholds.
     pub fn stream_intervals(&mut self, thresholds: &[ThresholdSpec]) {
         let aborting = thresholds
             .iter()

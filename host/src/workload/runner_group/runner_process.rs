@@ -38,14 +38,14 @@ use crate::{
         exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     },
     run::{
-        self, GroupMember, Role,
-        job::{self, Job},
+        driver,
+        job::{Job, Mode},
         setup::Setup,
         signals,
         target::{self, TargetChoice},
     },
     terminal::print_message,
-    workload::load::phases::PreparedPhase,
+    workload::load::{GroupMember, Load, Role, job_from_profile, phases::PreparedPhase},
 };
 
 const REPORT_FILE: &str = "report.json";
@@ -177,7 +177,7 @@ fn measure(
         let (index, count) = (runner.index, plan.count);
         bail_usage!("runner index {index} is out of range for a group of size {count}");
     }
-    let (job, phases) = build_job(runner, plan, &live)?;
+    let (mut job, phases) = build_job(runner, plan, &live)?;
     status.clock_ahead_ms = runtime.block_on(store.clock_ahead_ms());
     let durations = phases
         .iter()
@@ -217,20 +217,24 @@ fn measure(
         ));
         Ok(UNIX_EPOCH + Duration::from_micros(start.start_unix_us))
     };
+    // The runs of a group start in the same second, so the index distinguishes them.
+    job.id = Some(format!("{}-{}", plan.run, runner.index));
+    job.stop = stop.clone();
+    job.classes = Arc::clone(&link.classes);
     link.serve(runtime, job.load.interval, |listener| {
         let member = GroupMember {
-            // The runs of a group start in the same second, so the index distinguishes them.
-            run_id: format!("{}-{}", plan.run, runner.index),
             environment: vec![
                 ("runner-group".to_owned(), plan.name.clone()),
                 ("node".to_owned(), runner.node.clone()),
             ],
             ready: &mut ready,
             listener: listener.map(|listener| listener as _),
-            classes: Arc::clone(&link.classes),
         };
-        run::run_load_with(job, &phases, live, stop, Role::Runner(member))
-            .map(|finished| finished.exit)
+        let load = Load {
+            phases,
+            role: Role::Runner(member),
+        };
+        Ok(driver::run(vec![(job, load)], Mode::Execute, live)?.exit)
     })
 }
 
@@ -271,8 +275,7 @@ fn build_job(
     reduce_to_share(&mut profile, plan, runner.index);
     let seed = Some(plan.runner_seed(runner.index));
     let target = runner.target.clone();
-    let (mut job, mut phases) =
-        job::from_profile(&profile, load, seed, target, &mut plugins, live)?;
+    let (mut job, mut phases) = job_from_profile(&profile, load, seed, target, &mut plugins, live)?;
     interleave(&mut phases, plan, runner.index);
     for entry in phases.iter_mut().flat_map(|phase| &mut phase.generators) {
         entry.runner = Some((runner.index, plan.count));
@@ -287,8 +290,9 @@ fn build_job(
         destination: Destination::File(report_file(&runner.work_dir)),
         is_builtin: true,
     }];
-    // The runner reports the distributions that the thresholds of single loads need.
-    job.thresholds.extend(
+    // The launcher evaluates the thresholds. The runner only reports the distributions that they need.
+    job.measured = std::mem::take(&mut job.thresholds);
+    job.measured.extend(
         plan.thresholds
             .iter()
             .chain(&plan.measured)

@@ -6,15 +6,12 @@ use std::{
 };
 
 use anyhow::anyhow;
-use kperf_cluster::{
-    api::{Cluster, DeleteOptions, Scope},
-    session::cleanup::CleanupReport,
-};
+use kperf_cluster::api::{Cluster, DeleteOptions, Scope};
 use kperf_engine::StopSignal;
 use kperf_pods::{
     ClusterStore, LaunchError, Store,
     runner_group::{
-        self, GROUP_LABEL, GroupRef, Plan, RunnerOutcome, create, delete, diagnose_missing_runners,
+        self, GROUP_LABEL, GroupRef, Plan, RunnerOutcome, create, diagnose_missing_runners,
         wait_until_finished,
     },
 };
@@ -22,7 +19,6 @@ use kperf_pods::{
 use super::{Group, GroupResult, local_processes::LocalGroup, result::MissingRunner};
 use crate::{
     process::exit_code::{Exit, ExitError},
-    run::cleanup::with_progress,
     terminal::warn,
 };
 
@@ -30,6 +26,8 @@ use crate::{
 const START_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 /// The termination grace period of pods, plus some time to collect reports.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(45);
+/// The Job of a group that was stopped early may still be creating its first pods.
+const LATE_POD_INTERVAL: Duration = Duration::from_secs(5);
 /// Intervals for polling the agreed start time, in a cluster and locally. The runners agree on a time that is several
 /// polls ahead.
 const CLUSTER_POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -46,10 +44,10 @@ pub enum RunningGroup {
 }
 
 impl RunningGroup {
-    /// Waits until all runners have finished. After `timeout`, a group in a cluster keeps running and the result is
-    /// false; local runners are stopped. `stop` also stops local runners, but for a group in a cluster it only ends the
-    /// wait. Failed runners are not an error, but a group whose pods can never start is.
-    pub async fn wait(
+    /// Waits until all runners have finished. `timeout` applies to a group in a cluster, which keeps running; the result
+    /// is then false. `stop` stops local runners, but for a group in a cluster it only ends the wait. Failed runners are not
+    /// an error, but a group whose pods can never start is.
+    pub(super) async fn wait(
         &mut self,
         timeout: Option<Duration>,
         stop: &StopSignal,
@@ -72,12 +70,12 @@ impl RunningGroup {
                     Err(error) => Err(error.into()),
                 }
             }
-            Self::Local(local) => local.wait(timeout, stop, log).await.map(|()| true),
+            Self::Local(local) => local.wait(stop, log).await.map(|()| true),
         }
     }
 
     /// Merges the reports. Unless `is_finished` is set, missing reports may still arrive.
-    pub async fn merge_reports(
+    pub(super) async fn merge_reports(
         &mut self,
         is_finished: bool,
         stop: &StopSignal,
@@ -103,18 +101,17 @@ impl RunningGroup {
         }
     }
 
-    /// Waits until all runners have finished, and calls `on_start` once they send requests. On `stop`, or `timeout` after
-    /// the start, the runners end early and report their results so far. Returns false if reports may still arrive.
-    pub async fn supervise(
+    /// Waits until all runners have finished, and calls `on_ready` at their agreed start. On `stop`, the runners end early
+    /// and report their results so far. Returns false if reports may still arrive.
+    pub(super) async fn wait_or_terminate(
         &mut self,
-        timeout: Option<Duration>,
         stop: &StopSignal,
-        on_start: &mut (dyn FnMut() + Send),
+        on_ready: &mut (dyn FnMut() + Send),
         log: &(dyn Fn(&str) + Sync),
     ) -> Result<bool, ExitError> {
         let (name, start_time) = (self.name().to_owned(), self.start_time());
         let terminate = StopSignal::new();
-        let enforce_timeouts = async {
+        let await_start = async {
             let Ok(start) = tokio::time::timeout(START_TIMEOUT, start_time).await else {
                 return anyhow!(
                     "runner group {name} did not start within {} minutes",
@@ -122,13 +119,10 @@ impl RunningGroup {
                 );
             };
             tokio::time::sleep(start.duration_since(SystemTime::now()).unwrap_or_default()).await;
-            on_start();
-            if let Some(timeout) = timeout {
-                tokio::time::sleep(timeout).await;
-                terminate.stop();
-            }
+            on_ready();
             std::future::pending().await
         };
+        // `StopSignal::end` is only a command to the runners.
         let forward_stop = async {
             stop.interrupted().await;
             terminate.stop();
@@ -136,36 +130,50 @@ impl RunningGroup {
             terminate.abort();
             std::future::pending().await
         };
-        tokio::select! {
-            finished = self.wait_or_terminate(&terminate, log) => finished,
-            error = enforce_timeouts => Err(Exit::Failure.with_error(error)),
+        let status = tokio::select! {
+            finished = self.wait_for_reports(&terminate, log) => finished,
+            error = await_start => Err(Exit::Failure.with_error(error)),
             never = forward_stop => never,
+        };
+        // Runners that cannot be followed any more must not send load during the cleanup. The pods of a group that cannot
+        // start remain for its diagnosis.
+        if let (Err(error), Self::Cluster { cluster, group }) = (&status, self)
+            && !cannot_start(error)
+        {
+            delete_pods(cluster, group).await.ok();
         }
+        status
     }
 
-    async fn wait_or_terminate(
+    async fn wait_for_reports(
         &mut self,
         stop: &StopSignal,
         log: &(dyn Fn(&str) + Sync),
     ) -> Result<bool, ExitError> {
-        if let Self::Local(_) = self {
+        let Self::Cluster { cluster, group } = self else {
             return self.wait(None, stop, log).await;
-        }
+        };
+        let (cluster, group) = (cluster.clone(), group.clone());
         // `stop` ends the runners, but their reports must still be awaited.
         let never_stop = StopSignal::new();
-        let is_finished = tokio::select! {
-            finished = self.wait(None, &never_stop, log) => finished?,
-            () = stop.stopped() => false,
-        };
-        if !is_finished && let Self::Cluster { cluster, group } = self {
-            delete_pods(cluster, group).await?;
-            tokio::select! {
-                // Runners that have not reported by then count as missing.
-                _ = self.wait(Some(REPORT_TIMEOUT), &never_stop, log) => {}
-                () = stop.aborted() => {}
-            }
+        tokio::select! {
+            finished = self.wait(None, &never_stop, log) => return finished,
+            () = stop.stopped() => {}
         }
-        Ok(is_finished)
+        delete_pods(&cluster, &group).await?;
+        let delete_late_pods = async {
+            loop {
+                tokio::time::sleep(LATE_POD_INTERVAL).await;
+                delete_pods(&cluster, &group).await.ok();
+            }
+        };
+        tokio::select! {
+            // Runners that have not reported by then count as missing.
+            _ = self.wait(Some(REPORT_TIMEOUT), &never_stop, log) => {}
+            () = delete_late_pods => {}
+            () = stop.aborted() => {}
+        }
+        Ok(false)
     }
 
     /// Waits for the start time that the runners agree on. It may be in the future or in the past.
@@ -193,7 +201,7 @@ impl RunningGroup {
         }
     }
 
-    pub fn store(&self) -> Store {
+    pub(super) fn store(&self) -> Store {
         match self {
             Self::Cluster { cluster, group } => Store::Cluster(ClusterStore::new(
                 cluster.clone(),
@@ -204,15 +212,11 @@ impl RunningGroup {
             Self::Local(local) => local.store(),
         }
     }
+}
 
-    /// Deletes all objects of the group.
-    pub async fn delete(self, timeout: Duration) -> CleanupReport {
-        match self {
-            Self::Cluster { cluster, group } => delete_group(&cluster, &group, timeout).await,
-            // Dropping a local group kills its processes and removes its files.
-            Self::Local(_) => CleanupReport::default(),
-        }
-    }
+pub(super) fn cannot_start(error: &ExitError) -> bool {
+    let cause = error.error.downcast_ref::<LaunchError>();
+    matches!(cause, Some(LaunchError::CannotStart { .. }))
 }
 
 /// Stops the runners of a group. A deleted pod reports its results so far, and the Job does not replace it.
@@ -306,12 +310,4 @@ where
         }
     }
     Ok(collector.finish(plan, start))
-}
-
-/// Prints the progress as lines, because several groups may be deleted concurrently.
-pub async fn delete_group(cluster: &Cluster, group: &GroupRef, timeout: Duration) -> CleanupReport {
-    with_progress(timeout, true, |on_progress| {
-        delete(cluster, group, timeout, on_progress)
-    })
-    .await
 }

@@ -9,7 +9,7 @@ use std::{
 
 use kperf_cluster::api::chunked_payload::sha256;
 
-use crate::{plugins, run::target::ClusterConnection};
+use crate::{plugins, run::target::RunTarget};
 
 pub(super) struct Tombstone {
     directory: PathBuf,
@@ -18,12 +18,8 @@ pub(super) struct Tombstone {
 
 impl Tombstone {
     /// Returns `None` if the cache is disabled.
-    pub(super) fn new(
-        connection: &ClusterConnection,
-        namespace: &str,
-        group: &str,
-    ) -> Option<Self> {
-        let key = format!("{} {namespace} {group}", connection.resolved.server.url());
+    pub(super) fn new(target: &RunTarget, namespace: &str, group: &str) -> Option<Self> {
+        let key = format!("{} {namespace} {group}", target.server.url());
         Some(Self {
             directory: plugins::cache_dir()?.join("deleted-runner-groups"),
             file_name: sha256(key.as_bytes()),

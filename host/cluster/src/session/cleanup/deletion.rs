@@ -28,8 +28,12 @@ impl Cleaner {
         let (by_selector, mut by_name) = self.plan_requests(resource, listing, is_due);
         let options = delete_options(resource);
         let mut first_failure = Ok(());
+        let selector = match &self.recorded {
+            Some(recorded) => recorded.selector(&self.run),
+            None => self.run.selector(),
+        };
         for (namespace, objects) in by_selector {
-            let scope = Scope::namespace(namespace).labels(self.run.selector());
+            let scope = Scope::namespace(namespace).labels(selector.clone());
             let call = self.cluster.delete_collection(resource, &scope, &options);
             let result = with_deadline(self.deadline, call).await;
             match result {

@@ -99,11 +99,13 @@ pub(super) fn conclude(
         Err(error) => format!("cannot write {}: {error}", path.display()),
     });
     let run = parse_results(&results).or_exit(Exit::Failure)?;
-    let exit = reporter.finish(&run, &prepared.criteria);
     let has_leftovers = !launched.cleanup.is_complete();
+    let exit = reporter
+        .with_leftovers(has_leftovers)
+        .finish(&run, &prepared.criteria);
     match failure {
         Some(error) => Err(error),
-        None => Ok(Exit::for_measurement(exit, written.is_ok(), has_leftovers)),
+        None => Ok(exit.with_outputs(written.is_ok())),
     }
 }
 

@@ -122,7 +122,7 @@ fn baseline_reset_discards_earlier_requests_only_if_before_deadline() {
         let mut observer = Observer::start(&target, false, mode, &[]).unwrap();
         observer.wait_until_ready();
         let now = Instant::now();
-        observer.reset_baseline(if in_time {
+        observer.handle().reset_baseline(if in_time {
             now + Duration::from_secs(60)
         } else {
             now

@@ -7,12 +7,11 @@
 //! benchmark's grants cover every permission that the profile needs, and pods get a service account with exactly those
 //! permissions.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
-use kperf_cluster::{OUTER_RUN_LABEL, RunId, Session, session::cleanup::CleanupReport};
+use kperf_cluster::{OUTER_RUN_LABEL, Session};
 use kperf_engine::{StopSignal, histogram::TimeHistogram};
 use kperf_formats::report_names::MetricName;
-use kperf_pods::{Command, runner_group::delete_namespace};
 use kperf_report::{self as report, EndState, LoadGeneratorStatus, Severity};
 use kperf_results::{
     names::{code, metric},
@@ -41,7 +40,7 @@ use crate::{
     monitoring::server_metrics::request_labels::SeriesClasses,
     output::live_progress::LiveView,
     process::exit_code::{Exit, ExitError},
-    run::cleanup::print_cleanup_report,
+    run::cleanup::{CleanupOptions, CleanupOutcome},
     workload::{
         benchmark::{
             host_state::{Host, to_plugin_failure},
@@ -49,8 +48,9 @@ use crate::{
             result_recorder::{Recorder, RunnerGroupInfo},
         },
         runner_group::{
-            Coordinator, Group, GroupOptions, GroupResult, KindSource, LOST_INTERVALS, PhaseEvent,
-            Placement, RunningGroup, StreamSummary, describe_kept_group, prepare, unique_name,
+            Callbacks, Collected, Group, GroupOptions, GroupResult, KindSource, LOST_INTERVALS,
+            OnInterrupt, PhaseEvent, Placement, RunningGroup, StreamSummary, Supervisor,
+            clean_up_namespace, dispose, prepare, unique_name,
         },
     },
 };
@@ -61,15 +61,12 @@ const MAX_RAW_EXCHANGES: (u64, u64) = (1_000_000, 100_000);
 /// This many exchanges always fit into one part of a runner's report.
 const EXCHANGES_PER_PART: u64 = 20_000;
 
-/// The time that runners on standby usually need to receive the start command.
-const COMMAND_DELAY: Duration = Duration::from_millis(50);
-
-/// The result of cleaning up a group after its load.
-pub(super) struct GroupCleanup {
-    run: RunId,
-    report: CleanupReport,
-    /// The group's name, if the user chose to keep the group.
-    retained_group: Option<String>,
+/// The task that runs a group and then deletes it.
+pub(super) struct GroupTask {
+    stop: StopSignal,
+    /// Closed once the report has the results of the group.
+    recorded_rx: Option<oneshot::Receiver<()>>,
+    cleanup: tokio::task::JoinHandle<CleanupOutcome>,
 }
 
 impl Host {
@@ -119,8 +116,7 @@ impl Host {
             session: Arc::clone(&self.session),
             recorder: Arc::clone(&self.recorder),
             progress: Arc::clone(&self.progress),
-            keep: self.cleanup.keep,
-            cleanup_timeout: self.cleanup.timeout,
+            cleanup: self.cleanup,
             stop: stop.clone(),
             permit: Some(permit),
         };
@@ -129,8 +125,18 @@ impl Host {
             release_rx,
             started_tx,
         };
-        let task = tokio::spawn(load.run(self.event_recorder(&stop), handshake, outcome_tx));
-        self.loads.groups.lock().push((stop.clone(), task));
+        let (recorded_tx, recorded_rx) = oneshot::channel();
+        let task = load.run(
+            self.event_recorder(&stop),
+            handshake,
+            outcome_tx,
+            recorded_tx,
+        );
+        self.loads.groups.lock().push(GroupTask {
+            stop: stop.clone(),
+            recorded_rx: Some(recorded_rx),
+            cleanup: tokio::spawn(task),
+        });
         Ok(SpawnedGroup {
             stop,
             ready_rx: Some(ready_rx),
@@ -257,62 +263,49 @@ impl Host {
         Ok(group)
     }
 
-    /// Stops the groups that are still running and prints what was deleted. Returns whether there are unintended
-    /// leftovers.
-    pub(super) async fn finish_groups(&self, placement: &Placement, live: &LiveView) -> bool {
-        let started = std::mem::take(&mut *self.loads.groups.lock());
-        if started.is_empty()
-            && self.benchmark.split_between.is_some()
-            && !self.benchmark.is_dry_run()
-        {
+    /// Stops the groups that are still running, and waits for their results.
+    pub(super) async fn stop_groups(&self) {
+        let mut pending = Vec::new();
+        for task in &mut *self.loads.groups.lock() {
+            task.stop.stop();
+            pending.extend(task.recorded_rx.take());
+        }
+        for recorded_rx in pending {
+            recorded_rx.await.ok();
+        }
+    }
+
+    /// Waits until the groups are deleted, and deletes their namespace.
+    pub(in crate::workload::benchmark) async fn delete_groups(
+        &self,
+        live: &LiveView,
+    ) -> CleanupOutcome {
+        let mut outcome = CleanupOutcome::default();
+        let Some(placement) = self
+            .benchmark
+            .runners
+            .as_ref()
+            .filter(|_| !self.benchmark.is_dry_run())
+        else {
+            return outcome;
+        };
+        let tasks = std::mem::take(&mut *self.loads.groups.lock());
+        if tasks.is_empty() && self.benchmark.split_between.is_some() {
             live.warn("no runner was started, because the benchmark sent no load");
         }
-        for (stop, _) in &started {
-            stop.stop();
+        for task in tasks {
+            task.stop.stop();
+            outcome.add(task.cleanup.await.unwrap_or_else(|error| {
+                CleanupOutcome::leftovers(format!(
+                    "internal error while managing a runner group: {error}; run `kperf-host rg delete` to delete the group"
+                ))
+            }));
         }
-        let mut has_leftovers = false;
-        let mut any_retained = false;
-        for (_, task) in started {
-            let cleanup = match task.await {
-                Ok(cleanup) => cleanup,
-                Err(error) => {
-                    live.print_message(&format!(
-                        "internal error while managing a runner group: {error}"
-                    ));
-                    has_leftovers = true;
-                    continue;
-                }
-            };
-            print_cleanup_report(&cleanup.report, &cleanup.run, live);
-            has_leftovers |= !cleanup.report.is_complete();
-            if let Some(group) = cleanup.retained_group {
-                any_retained = true;
-                let message = describe_kept_group(&group);
-                self.recorder
-                    .add_final_finding(Severity::Info, code::CLEANUP_KEPT, message);
-            }
+        if let Placement::Cluster { namespace, .. } = placement {
+            let (cluster, timeout) = (self.session.cluster(), self.cleanup.timeout);
+            outcome.add(clean_up_namespace(cluster, namespace, timeout, live).await);
         }
-        if let Placement::Cluster { namespace, .. } = placement
-            && !any_retained
-        {
-            let cluster = self.session.cluster();
-            let timeout = self.cleanup.timeout;
-            match delete_namespace(cluster, namespace, timeout).await {
-                Ok(true) => live.print_message(&format!("deleted namespace {namespace}")),
-                Ok(false) => {}
-                Err(error) => {
-                    live.print_message(&error.to_string());
-                    has_leftovers = true;
-                }
-            }
-        }
-        if has_leftovers {
-            let message =
-                "a runner group has leftover objects; run `kperf-host rg delete` to retry";
-            let recorder = &self.recorder;
-            recorder.add_final_finding(Severity::Error, code::CLEANUP_LEFT, message.to_owned());
-        }
-        has_leftovers
+        outcome
     }
 }
 
@@ -348,8 +341,7 @@ struct GroupLoad {
     session: Arc<Session>,
     recorder: Arc<Recorder>,
     progress: Arc<ProgressDisplay>,
-    keep: bool,
-    cleanup_timeout: Duration,
+    cleanup: CleanupOptions,
     stop: StopSignal,
     /// `None` once the runners have been released for other loads.
     permit: Option<LoadPermit>,
@@ -361,29 +353,27 @@ impl GroupLoad {
         mut on_event: impl FnMut(&str, PhaseEvent) + Send,
         handshake: StartHandshake,
         outcome_tx: oneshot::Sender<Result<LoadOutcome, Failure>>,
-    ) -> GroupCleanup {
-        let mut cleanup = GroupCleanup {
-            run: self.group.run().clone(),
-            report: CleanupReport::default(),
-            retained_group: None,
-        };
+        recorded_tx: oneshot::Sender<()>,
+    ) -> CleanupOutcome {
         let cluster = self.session.cluster();
         let started = self.placement.start(&self.group, cluster, &self.stop).await;
         let mut running = match started {
             Ok(running) => running,
             Err(failed) => {
-                if failed.exit == Exit::Leftovers {
-                    cleanup.report.errors.push(failed.to_string());
-                }
                 // The receiver may have been dropped.
                 outcome_tx.send(Err(exit_to_failure(&failed))).ok();
-                return cleanup;
+                return match failed.exit {
+                    Exit::Leftovers => CleanupOutcome::leftovers(failed.to_string()),
+                    _ => CleanupOutcome::default(),
+                };
             }
         };
-        let (ended, stream) = self.supervise(&mut running, &mut on_event, handshake).await;
+        let collected = self.supervise(&mut running, &mut on_event, handshake).await;
         // Thresholds on the whole run no longer wait for this load.
         drop(on_event);
-        let result = ended.and_then(|outcome| self.record_outcome(outcome, &stream));
+        let result = collected
+            .result
+            .and_then(|outcome| self.record_outcome(outcome, &collected.stream));
         let is_unused =
             self.group.bundle.plan.is_on_standby && !self.is_released && self.stop.is_stopped();
         if let Err(failed) = &result
@@ -401,12 +391,20 @@ impl GroupLoad {
         outcome_tx
             .send(result.map_err(|failed| exit_to_failure(&failed)))
             .ok();
-        if self.keep && matches!(self.placement, Placement::Cluster { .. }) {
-            cleanup.retained_group = Some(self.group.name.clone());
-        } else {
-            cleanup.report = running.delete(self.cleanup_timeout).await;
-        }
-        cleanup
+        drop(recorded_tx);
+        // Dropping a local group kills its processes and removes its files.
+        let RunningGroup::Cluster { cluster, group } = &running else {
+            return CleanupOutcome::default();
+        };
+        let has_unread_reports = collected.has_unread_reports && !is_unused;
+        dispose(
+            cluster,
+            group,
+            self.cleanup,
+            has_unread_reports,
+            &LiveView::new(true),
+        )
+        .await
     }
 
     /// Starts runners on standby when they are released, waits for the runners, and merges their reports.
@@ -415,43 +413,36 @@ impl GroupLoad {
         running: &mut RunningGroup,
         on_event: &mut (dyn FnMut(&str, PhaseEvent) + Send),
         handshake: StartHandshake,
-    ) -> (Result<GroupResult, ExitError>, StreamSummary) {
-        let plan = &self.group.bundle.plan;
-        let coordinator = Coordinator {
-            store: running.store(),
-            plan,
+    ) -> Collected {
+        let supervisor = Supervisor {
+            plan: &self.group.bundle.plan,
             classes: &self.classes,
             stop: &self.stop,
+            interrupt: &self.stop,
+            on_interrupt: OnInterrupt::Terminate,
+            log: &|text| self.progress.set_step(text, 0, 0),
         };
         let (mut ready_tx, mut started_tx) = (Some(handshake.ready_tx), Some(handshake.started_tx));
-        let started = async {
-            handshake.release_rx.await.ok()?;
-            self.is_released = true;
-            if plan.is_on_standby {
-                coordinator.send(Command::Start).await;
-                tokio::time::sleep(COMMAND_DELAY).await;
-            }
-            started_tx.take().map(|started_tx| started_tx.send(()))
+        let release = async {
+            self.is_released = handshake.release_rx.await.is_ok();
+            self.is_released
         };
-        let on_status = |text: &str| self.progress.set_step(text, 0, 0);
-        let mut on_ready = || {
-            if let Some(ready_tx) = ready_tx.take() {
-                ready_tx.send(()).ok();
-            }
+        let callbacks = Callbacks {
+            on_ready: &mut || notify(&mut ready_tx),
+            on_start: &mut || notify(&mut started_tx),
+            on_event,
         };
-        let finished = running.supervise(None, &self.stop, &mut on_ready, &on_status);
-        let (status, stream) = coordinator.run(started, finished, on_event).await;
-        let result = match status {
-            Ok(is_finished) => running.merge_reports(is_finished, &StopSignal::new()).await,
-            Err(error) => Err(error),
-        };
+        let supervised = supervisor.run(running, release, callbacks).await;
+        let collected = supervised.collect(running, &StopSignal::new()).await;
         // The load may have been shorter than the poll interval.
-        if let Some(started_tx) = started_tx
-            && result.as_ref().is_ok_and(|result| result.start.is_some())
+        if collected
+            .result
+            .as_ref()
+            .is_ok_and(|result| result.start.is_some())
         {
-            started_tx.send(()).ok();
+            notify(&mut started_tx);
         }
-        (result, stream)
+        collected
     }
 
     /// Adds the runners' measurements to the report of the run.
@@ -542,6 +533,13 @@ impl GroupLoad {
                 .add_metric(metric.name, metric.value, metric.unit, labels);
         }
         Ok(outcome)
+    }
+}
+
+fn notify(sender: &mut Option<oneshot::Sender<()>>) {
+    if let Some(sender) = sender.take() {
+        // The receiver may have been dropped.
+        sender.send(()).ok();
     }
 }
 

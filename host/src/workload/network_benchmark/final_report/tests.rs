@@ -62,7 +62,7 @@ fn conclude_with(run: &NetworkRun, tolerance: &str) -> Conclusion {
         thresholds: Vec::new(),
         tolerances: vec![tolerance.parse().unwrap()],
     };
-    conclude(&facts, run, &criteria)
+    conclude(&facts, run, &criteria, false)
 }
 
 fn summary_text(conclusion: &Conclusion) -> String {

@@ -23,13 +23,13 @@ const MAX_TIMELY_PERIOD: Duration = Duration::from_secs(3);
 /// The sums do not wait for a runner whose message is this long overdue, although the store works.
 const MAX_SILENCE: Duration = Duration::from_secs(4);
 
-pub struct Coordinator<'a> {
-    pub store: Store,
-    pub plan: &'a Plan,
+pub(crate) struct Coordinator<'a> {
+    pub(crate) store: Store,
+    pub(crate) plan: &'a Plan,
     /// Receives the classes of the runners' series.
-    pub classes: &'a SeriesClasses,
+    pub(crate) classes: &'a SeriesClasses,
     /// Passed on to runners that accept commands.
-    pub stop: &'a StopSignal,
+    pub(crate) stop: &'a StopSignal,
 }
 
 /// What the launcher has learned from the messages, apart from the intervals.
@@ -59,7 +59,7 @@ impl StreamSummary {
 
 impl Coordinator<'_> {
     /// Passes the events of the whole group to `on_event`, from `started` until `finished`.
-    pub async fn run(
+    pub(crate) async fn run(
         &self,
         started: impl Future,
         finished: impl Future<Output = Result<bool, ExitError>>,
@@ -118,7 +118,7 @@ impl Coordinator<'_> {
     }
 
     /// Retries until the store has the command.
-    pub async fn send(&self, command: Command) {
+    pub(crate) async fn send(&self, command: Command) {
         while let Err(error) = self.store.send_command(command).await {
             warn(format_args!("runner group {}: {error}", self.plan.name));
             sleep(MAX_TIMELY_PERIOD).await;

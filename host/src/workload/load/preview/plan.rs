@@ -6,8 +6,8 @@ use kperf_cluster::run_preview::Intents;
 use kperf_engine::config::{ArrivalProcess, Growth, Pacing};
 use kperf_text::one_line;
 
-use super::{request_sampling::Sample, truncated, workflow_intents::ExampleStep};
-use crate::workload::load::phases::PreparedPhase;
+use super::{request_sampling::Sample, workflow_intents::ExampleStep};
+use crate::{run::preview::truncated, workload::load::phases::PreparedPhase};
 
 const MAX_PHASES: usize = 20;
 const MAX_ENTRIES: usize = 20;

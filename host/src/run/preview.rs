@@ -10,14 +10,10 @@
 
 mod components;
 pub mod countdown;
-mod plan;
-mod request_sampling;
-mod workflow_intents;
 
 use std::{collections::BTreeMap, sync::mpsc, time::Duration};
 
 use anyhow::{Context as _, anyhow};
-pub use components::print_components;
 use kperf_cluster::{
     TargetSource,
     api::{Code, json_accessors::full_name},
@@ -26,19 +22,21 @@ use kperf_cluster::{
 };
 use kperf_engine::StopSignal;
 use parking_lot::Mutex;
-pub use request_sampling::Coverage;
 
+use super::{
+    FinishedRun, Workload,
+    job::Job,
+    setup::{EXISTING_OBJECT_HINT, Setup},
+    target::{self, RunTarget, TargetChoice},
+};
 use crate::{
+    output::live_progress::LiveView,
     process::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _},
-    },
-    run::{
-        setup::{EXISTING_OBJECT_HINT, Setup},
-        target::{self, RunTarget, TargetChoice},
+        shutdown,
     },
     terminal::{print_message, warn},
-    workload::load::phases::PreparedPhase,
 };
 
 /// Timeout for credentials and the first response, if the user did not name the context.
@@ -53,21 +51,56 @@ const MAX_CAVEATS: usize = 10;
 const UNKNOWN_OBJECTS: &str =
     "cannot determine which existing objects the run would modify or delete";
 
-/// Samples the requests of a load and returns their intents.
-pub fn sample_intents(phases: &[PreparedPhase], coverage: Coverage) -> Intents {
-    request_sampling::merge(&request_sampling::sample_all(phases, coverage))
+/// The result of a workload's dry run.
+pub struct DryRun {
+    pub exit: Exit,
+    /// `None` if there is nothing to show, because the dry run has failed or is only a validation.
+    pub plan: Option<Plan>,
 }
 
-/// Prints the plan of a load below a heading, and returns the intents of the load.
-pub fn print_plan(heading: &str, phases: &[PreparedPhase], has_cluster: bool) -> Intents {
-    let coverage = if has_cluster {
-        Coverage::All
-    } else {
-        Coverage::Plan
-    };
-    let samples = request_sampling::sample_all(phases, coverage);
-    print_message(format_list(heading, plan::format_phases(phases, &samples)));
-    request_sampling::merge(&samples)
+impl From<Plan> for DryRun {
+    fn from(plan: Plan) -> Self {
+        Self {
+            exit: Exit::Success,
+            plan: Some(plan),
+        }
+    }
+}
+
+/// What a run would do.
+pub struct Plan {
+    /// `None` if there is no cluster to query.
+    pub cluster: Option<RunTarget>,
+    pub setup: Setup,
+    /// The description of the workload, in paragraphs.
+    pub description: Vec<String>,
+    pub intents: Intents,
+    pub components: Vec<ComponentSpec>,
+}
+
+/// Prints the plan of each run, the existing objects that it would affect, and the permissions that it lacks.
+pub(super) fn dry_run<W: Workload>(
+    plans: Vec<(Job, W)>,
+    live: &LiveView,
+) -> Result<FinishedRun, ExitError> {
+    let mut finished = FinishedRun::default();
+    for (job, workload) in plans {
+        let dry_run = workload.dry_run(job, live)?;
+        finished.exit = finished.exit.combine(dry_run.exit);
+        let Some(mut plan) = dry_run.plan else {
+            continue;
+        };
+        plan.setup.print_plan();
+        plan.description.iter().for_each(print_message);
+        plan.setup.add_intents(&mut plan.intents);
+        components::print_components(&plan.components, &mut plan.intents);
+        let preview = plan
+            .cluster
+            .as_ref()
+            .map(|cluster| Preview::query(cluster, &plan));
+        print_dry_run(preview.transpose()?.as_ref(), &plan.intents);
+    }
+    Ok(finished)
 }
 
 /// Returns the cluster that a dry run queries. Returns `None` for the simulator. Also returns `None`, with a warning,
@@ -127,7 +160,7 @@ fn resolve_and_probe(choice: &TargetChoice) -> Result<RunTarget, ExitError> {
 
 /// The cluster's responses about the intents of a dry run.
 #[derive(Debug)]
-pub struct Preview {
+struct Preview {
     target: String,
     objects: Vec<AffectedObject>,
     /// The objects of the set-up that already exist.
@@ -137,13 +170,14 @@ pub struct Preview {
 }
 
 impl Preview {
-    pub fn query(
-        target: &RunTarget,
-        intents: &Intents,
-        setup: &Setup,
-        components: &[ComponentSpec],
-        stop: &StopSignal,
-    ) -> Result<Self, ExitError> {
+    fn query(target: &RunTarget, plan: &Plan) -> Result<Self, ExitError> {
+        let Plan {
+            intents,
+            setup,
+            components,
+            ..
+        } = plan;
+        let stop = shutdown::signal();
         let objects = inspect(target, stop, async |inspector| {
             inspector.affected_objects(intents).await
         })?;
@@ -167,7 +201,7 @@ impl Preview {
 }
 
 /// Prints the final part of a dry run. `preview` is `None` if no cluster was queried.
-pub fn print_dry_run(preview: Option<&Preview>, intents: &Intents) {
+fn print_dry_run(preview: Option<&Preview>, intents: &Intents) {
     let Some(preview) = preview else {
         print_message(
             "dry run: no cluster was queried, so existing objects and permissions were not checked",
@@ -287,7 +321,7 @@ fn print_caveats(intents: &Intents) {
 }
 
 /// Names in the lines come from plugins and servers, so they must not be able to start a new line.
-fn format_list(heading: &str, lines: Vec<String>) -> String {
+pub fn format_list(heading: &str, lines: Vec<String>) -> String {
     let mut text = kperf_text::line(heading);
     for line in lines {
         text.push_str("\n  ");
@@ -297,7 +331,7 @@ fn format_list(heading: &str, lines: Vec<String>) -> String {
 }
 
 /// Keeps the first `max` items, and appends the number of omitted items.
-fn truncated(mut items: Vec<String>, max: usize) -> Vec<String> {
+pub fn truncated(mut items: Vec<String>, max: usize) -> Vec<String> {
     let omitted = items.len().saturating_sub(max);
     items.truncate(max);
     items.extend((omitted > 0).then(|| format!("and {omitted} more")));

@@ -41,7 +41,7 @@ const DETERMINISTIC_ROUNDS: u64 = 12;
 
 /// Which requests to examine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Coverage {
+pub(super) enum Coverage {
     All,
     /// Skips generators whose templates only read.
     Writers,

@@ -14,7 +14,7 @@ use crate::{
 };
 
 /// Prints the observed components, and adds the permissions that they need to `intents`.
-pub fn print_components(specs: &[ComponentSpec], intents: &mut Intents) {
+pub(super) fn print_components(specs: &[ComponentSpec], intents: &mut Intents) {
     let mut lines = Vec::new();
     for spec in specs {
         let action = match &spec.source {

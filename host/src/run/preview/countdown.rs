@@ -6,15 +6,19 @@ use anyhow::anyhow;
 use kperf_cluster::run_preview::Intents;
 use kperf_engine::StopSignal;
 
-use super::{Coverage, UNKNOWN_OBJECTS, inspect, print_caveats, print_objects, request_sampling};
+use super::{UNKNOWN_OBJECTS, inspect, print_caveats, print_objects};
 use crate::{
+    output::live_progress::LiveView,
     process::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _},
     },
-    run::target::{RunTarget, TargetChoice},
+    run::{
+        Workload,
+        job::Job,
+        target::{RunTarget, TargetChoice},
+    },
     terminal::{self, print_message, warn},
-    workload::load::phases::PreparedPhase,
 };
 
 const COUNTDOWN_SECONDS: u32 = 5;
@@ -25,19 +29,19 @@ pub fn is_required(choice: &TargetChoice) -> bool {
         && terminal::is_stderr_terminal()
 }
 
-/// [`confirm`] for the requests of a load.
-pub fn confirm_load(
-    target: &RunTarget,
-    phases: &[PreparedPhase],
-    stop: &StopSignal,
-) -> Result<(), ExitError> {
-    let samples = request_sampling::sample_all(phases, Coverage::Writers);
-    confirm(target, &request_sampling::merge(&samples), stop)
-}
-
 /// Lists the existing objects that the run would modify or delete. Counts down if there are any, or if the preview failed.
 /// Fails if the user aborts.
-pub fn confirm(target: &RunTarget, intents: &Intents, stop: &StopSignal) -> Result<(), ExitError> {
+pub fn confirm<W: Workload>(
+    plans: &[(Job, W)],
+    target: &RunTarget,
+    stop: &StopSignal,
+    live: &LiveView,
+) -> Result<(), ExitError> {
+    let intents = &mut Intents::default();
+    for (job, workload) in plans {
+        intents.merge(&workload.writes(job, target, live)?);
+        job.setup.print_plan();
+    }
     let mut objects = Vec::new();
     if intents.may_affect_existing() {
         objects = inspect(target, stop, async |inspector| {

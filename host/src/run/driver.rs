@@ -1,0 +1,78 @@
+//! The order of the stages, for every kind of run.
+//!
+//! A command usually has one run. `rg run` has one for each group, and they pass through each stage together.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use anyhow::anyhow;
+
+use super::{
+    FinishedRun, Run, Workload, cleanup, conclusion,
+    job::{Job, Mode},
+    measurement, preview, setup,
+    signals::{self, EarlyExit},
+    target::{self, RunTarget},
+    workload::ActiveRun,
+};
+use crate::{
+    output::live_progress::LiveView,
+    process::exit_code::{Exit, ExitError},
+};
+
+/// Takes resolved runs as far as `mode` says. Returns an error only if a run has no report.
+pub fn run<W: Workload>(
+    mut plans: Vec<(Job, W)>,
+    mode: Mode,
+    live: LiveView,
+) -> Result<FinishedRun, ExitError> {
+    let Some((first, _)) = plans.first() else {
+        return Ok(FinishedRun::default());
+    };
+    let choice = first.target.clone();
+    if mode != Mode::Execute {
+        return preview::dry_run(plans, &live);
+    }
+    let stop = signals::new_stop();
+    let _early_exit = EarlyExit::allow();
+    let target = target::resolve(&choice)?;
+    for (job, workload) in &mut plans {
+        workload.check(job, &target)?;
+    }
+    if preview::countdown::is_required(&choice) {
+        preview::countdown::confirm(&plans, &target, &stop, &live)?;
+    }
+    execute(plans, &target, live)
+}
+
+/// The stages after the preview.
+pub fn execute<W: Workload>(
+    plans: Vec<(Job, W)>,
+    target: &RunTarget,
+    mut live: LiveView,
+) -> Result<FinishedRun, ExitError> {
+    let mut runs = Vec::with_capacity(plans.len());
+    for (job, workload) in plans {
+        let run = Run::start(job, target.clone(), &live)?;
+        let measurement = workload.open(&run, &live)?;
+        runs.push(ActiveRun::new(run, Box::new(measurement)));
+    }
+    // Nothing returns between the set-up and the cleanup.
+    let measured = without_unwinding(|| {
+        for active in &mut runs {
+            setup::set_up(active, &live)?;
+        }
+        measurement::measure(&mut runs, &mut live)
+    });
+    // A later run may use a CRD of an earlier run.
+    for active in runs.iter_mut().rev() {
+        cleanup::clean_up(active, &live);
+    }
+    measured?;
+    conclusion::conclude_runs(runs, &live)
+}
+
+fn without_unwinding(stages: impl FnOnce() -> Result<(), ExitError>) -> Result<(), ExitError> {
+    catch_unwind(AssertUnwindSafe(stages)).unwrap_or_else(|_| {
+        Err(Exit::Failure.with_error(anyhow!("internal error; please report the panic above")))
+    })
+}

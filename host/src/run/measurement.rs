@@ -1,0 +1,128 @@
+//! The measurement stage: runs the workloads, and meanwhile monitors the API servers and the observed components.
+
+use kperf_report::{EndState, Finding, Report};
+use kperf_results::{names::code, report_builder::MeasuredPhase};
+
+use super::{Run, StopReason, signals, workload::ActiveRun};
+use crate::{
+    monitoring::server_metrics::{
+        self, ClientRequests, Observations, Observer, ServerResults, request_labels::SeriesClasses,
+    },
+    output::{live_progress::LiveView, run_exporters},
+    process::{
+        exit_code::{Exit, ExitError},
+        shutdown,
+    },
+};
+
+/// Stores a report, or the reason why there is none, in each run. Returns an error if no run has started to measure.
+pub(super) fn measure(runs: &mut [ActiveRun<'_>], live: &mut LiveView) -> Result<(), ExitError> {
+    for active in runs.iter_mut() {
+        active.measurement.prepare(&active.run, live)?;
+    }
+    let observer = start_observer(runs);
+    signals::disable_early_exit();
+    for active in runs.iter_mut() {
+        active.measured = active.measurement.start(&active.run).map(|()| None);
+    }
+    for active in runs.iter_mut().filter(|active| active.measured.is_ok()) {
+        let ended = active.measurement.measure(&mut active.run, live);
+        active.run.period.close();
+        active.measured = ended.map(|()| None);
+    }
+    // A timeout or an abort applies only to the workload, so only a signal shortens the last scrape. The scrape precedes
+    // the requests that fetch reports or clean up.
+    let observations = observer.map(|observer| observer.finish(shutdown::signal()));
+    for active in runs.iter_mut().filter(|active| active.measured.is_ok()) {
+        active.measured = active.measurement.report(&mut active.run, live);
+    }
+    let servers = server_results(observations.as_ref(), runs);
+    for ActiveRun { run, measured, .. } in runs {
+        let Ok(Some(measured)) = measured else {
+            continue;
+        };
+        servers.add_to(&mut measured.report);
+        explain_timeout(run, &mut measured.report);
+        run.add_observation(&mut measured.report);
+        if measured.exit == Exit::Output {
+            live.print_message(&run_exporters::save_fallback_report(&measured.report));
+        }
+    }
+    Ok(())
+}
+
+/// Starts one observer of the API servers for all runs, and waits for its first scrape.
+fn start_observer(runs: &[ActiveRun<'_>]) -> Option<Observer> {
+    let first = &runs.first()?.run;
+    let thresholds: Vec<_> = runs
+        .iter()
+        .flat_map(|active| active.run.job.thresholds.clone())
+        .collect();
+    let mut observer = Observer::start(
+        &first.target.server,
+        first.has_own_simulator(),
+        first.job.server,
+        &thresholds,
+    )?;
+    observer.wait_until_ready();
+    for active in runs {
+        active.run.period.set_servers(observer.handle());
+    }
+    Some(observer)
+}
+
+/// Returns the servers' metrics for all runs together, compared with the requests that the runs have sent.
+fn server_results(observations: Option<&Observations>, runs: &[ActiveRun<'_>]) -> ServerResults {
+    let (mut reports, classes) = (Vec::new(), SeriesClasses::default());
+    let mut sent = ClientRequests::default();
+    for active in runs {
+        if let Ok(Some(measured)) = &active.measured
+            && measured.has_all_requests
+        {
+            sent.add_report(&measured.report, &active.run.classes);
+            classes.import(active.run.classes.export());
+            reports.push(&measured.report);
+        }
+    }
+    let mut results = observations
+        .map(|observations| server_metrics::results(observations, &sent))
+        .unwrap_or_default();
+    if runs.len() > 1 && !results.metrics.is_empty() {
+        results.findings.push(Finding::info(
+            code::SERVER_OF_ALL_GROUPS,
+            "server metrics cover all runner groups combined",
+        ));
+    }
+    // Without server metrics, a breakdown of several runs would only mix their clients' latencies.
+    if reports.len() == 1 || !reports.is_empty() && observations.is_some() {
+        let phases = reports.iter().flat_map(|report| &report.phases);
+        results.add_latency_breakdown(observations, phases, &classes);
+    }
+    results
+}
+
+impl Run {
+    /// Adds the results of the live thresholds, and the distributions that the other thresholds need.
+    pub fn add_threshold_data(&mut self, report: &mut Report, phases: &[MeasuredPhase]) {
+        // A benchmark may have added thresholds.
+        self.job.thresholds = self.thresholds.run_specs();
+        self.thresholds
+            .add_distributions(report, phases, &self.job.thresholds_and_measured());
+        self.thresholds.add_results(report);
+    }
+}
+
+fn explain_timeout(run: &Run, report: &mut Report) {
+    // A load may have completed just as the timeout expired. A benchmark that times out has failed, and says so itself.
+    if let Some(StopReason::Timeout(limit)) = run.stop_reason()
+        && report.end_state() == Some(EndState::Interrupted)
+    {
+        let message = format!(
+            "the load timed out after {:.0} s (--timeout)",
+            limit.as_secs_f64()
+        );
+        report
+            .findings
+            .push(Finding::error(code::RUN_TIMEOUT, message));
+    }
+}

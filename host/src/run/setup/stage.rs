@@ -1,0 +1,56 @@
+//! The set-up stage of a run.
+
+use super::SetupListener;
+use crate::{
+    output::live_progress::LiveView,
+    process::exit_code::ExitError,
+    run::{
+        Run,
+        signals::{self, CleanupGuard},
+        workload::ActiveRun,
+    },
+};
+
+/// Applies the set-up. From here on, the run may own objects, so it must reach its cleanup.
+pub(in crate::run) fn set_up(active: &mut ActiveRun<'_>, live: &LiveView) -> Result<(), ExitError> {
+    let ActiveRun {
+        run, measurement, ..
+    } = active;
+    let has_setup = run.job.setup.namespace().is_some();
+    if has_setup
+        || measurement.creates_objects()
+        || measurement.load_objects(run).is_deletion_requested
+    {
+        active.cleanup_guard = Some(if run.target.in_process_server() {
+            CleanupGuard::without_warning()
+        } else {
+            CleanupGuard::for_run(&run.id)
+        });
+    }
+    if has_setup {
+        measurement.apply_setup(run, live)?;
+        let containers = run.session()?.gate().load_objects().containers.clone();
+        run.job.containers = containers;
+    }
+    active.is_set_up = true;
+    Ok(())
+}
+
+impl Run {
+    /// Creates the run's namespace and the objects of the key `setup`.
+    pub fn apply_setup(
+        &self,
+        listener: impl SetupListener,
+        live: &LiveView,
+    ) -> Result<(), ExitError> {
+        let setup = &self.job.setup;
+        if let Some(namespace) = setup.namespace() {
+            live.print_message(&format!("run {}: using namespace {namespace}", self.id));
+        }
+        let (session, runtime) = (self.session()?, self.runtime()?);
+        signals::disable_early_exit();
+        let apply = setup.apply(session, self.target.is_simulator, &listener);
+        self.target
+            .without_scripted_responses(|| runtime.block_on(apply))
+    }
+}

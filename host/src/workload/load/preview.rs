@@ -1,0 +1,91 @@
+//! What a load would do, according to a sample of its requests.
+
+mod plan;
+mod request_sampling;
+mod workflow_intents;
+
+use kperf_cluster::run_preview::Intents;
+
+use self::request_sampling::Coverage;
+use super::{
+    kind_discovery::{self, UnknownKind},
+    phases::{PreparedPhase, check_shards},
+    required_grants,
+};
+use crate::{
+    input::common_keys::substitute_run_scope,
+    output::run_exporters::ExportTarget,
+    process::exit_code::{Exit, ExitError},
+    run::{
+        job::Job,
+        preview::{self, Plan},
+        target::{RunTarget, TargetChoice},
+    },
+    terminal::warn,
+};
+
+/// Validates a load without contacting a cluster or opening an output.
+pub fn validate(job: &Job, phases: &[PreparedPhase]) -> Result<(), ExitError> {
+    job.outputs.iter().try_for_each(ExportTarget::check)?;
+    let is_simulator = job.access.targets_simulator;
+    check_shards(job.load.shards, job.load.conns, phases, is_simulator)?;
+    required_grants::sample_generators(phases)?;
+    Ok(())
+}
+
+/// Returns the plan of a run that sends these phases. None of their requests are sent.
+pub fn plan(mut job: Job, phases: &[PreparedPhase], heading: &str) -> Result<Plan, ExitError> {
+    let cluster = match preview::dry_run_cluster(&job.target) {
+        // Only warn, because scripts check a load offline with the command line of the real run.
+        Err(error) if error.exit == Exit::Target => {
+            warn(format_args!("the target is unreachable: {error}"));
+            None
+        }
+        cluster => cluster?,
+    };
+    if let Some(cluster) = cluster.as_ref().filter(|_| kind_discovery::is_used(phases)) {
+        check_kinds(&job, phases, cluster)?;
+    }
+    let (description, intents) = describe(heading, phases, cluster.is_some());
+    let run = job.setup.run_id().unwrap_or_default();
+    substitute_run_scope(&mut job.observe, job.setup.namespace(), run)?;
+    Ok(Plan {
+        cluster,
+        setup: job.setup,
+        description: vec![description],
+        intents,
+        components: job.observe,
+    })
+}
+
+/// Returns the description of a load below a heading, and the intents of the load.
+pub fn describe(heading: &str, phases: &[PreparedPhase], has_cluster: bool) -> (String, Intents) {
+    let coverage = if has_cluster {
+        Coverage::All
+    } else {
+        Coverage::Plan
+    };
+    let samples = request_sampling::sample_all(phases, coverage);
+    let description = preview::format_list(heading, plan::format_phases(phases, &samples));
+    (description, request_sampling::merge(&samples))
+}
+
+/// Returns the intents of the generators that may write.
+pub fn writes(phases: &[PreparedPhase]) -> Intents {
+    request_sampling::merge(&request_sampling::sample_all(phases, Coverage::Writers))
+}
+
+/// Resolves the kinds of the load, and checks the grants that depend on them.
+fn check_kinds(job: &Job, phases: &[PreparedPhase], cluster: &RunTarget) -> Result<(), ExitError> {
+    let defined = job.setup.defined_kinds();
+    let checked = kind_discovery::connect(phases, &cluster.server, defined, UnknownKind::Reject)
+        .and_then(|()| required_grants::check_grants(phases, &job.access));
+    match (checked, &job.target) {
+        // The result of a dry run must not depend on a context that the user did not select explicitly.
+        (Err(error), TargetChoice::Cluster(choice)) if choice.is_implicit => {
+            warn(error);
+            Ok(())
+        }
+        (checked, _) => checked,
+    }
+}

@@ -1,0 +1,414 @@
+//! A new runner group as the workload of a run.
+
+use std::{rc::Rc, sync::Arc, time::Duration};
+
+use anyhow::anyhow;
+use kperf_cluster::{access::load_objects::LoadObjects, api::Cluster, run_preview::Intents};
+use kperf_engine::StopSignal;
+use kperf_pods::runner_group::{check_permissions, namespace_exists};
+use tokio::task::JoinHandle;
+
+use super::{
+    Callbacks, Group, Launcher, OnInterrupt, PhaseEvent, RunningGroup, Site, Supervision,
+    Supervisor,
+    deletion::{self, DELETE_TIMEOUT},
+    report::{self, LiveResults},
+    start_in_cluster, start_locally,
+    supervisor::Supervised,
+};
+use crate::{
+    monitoring::server_metrics::request_labels::SeriesClasses,
+    output::{live_progress::LiveView, run_exporters::IntervalSender},
+    process::{
+        blocking_runtime::BlockingRuntime,
+        exit_code::{Exit, ExitError, OrExit as _},
+        shutdown,
+    },
+    run::{
+        LiveThresholds, Measured, Measurement, Opening, Period, Run, Timeout, Workload,
+        cleanup::CleanupOutcome, format_grants, job::Job, preview::DryRun, signals,
+        target::RunTarget,
+    },
+    terminal,
+    workload::load,
+};
+
+/// Interval between polls for new server metrics.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// The plan of a group must fit into a ConfigMap.
+const MAX_PLAN_NAMESPACES: usize = 1000;
+
+pub(super) struct GroupWorkload {
+    launcher: Rc<Launcher>,
+    group: Group,
+    /// Whether the namespace of the pods existed before the run.
+    had_namespace: bool,
+}
+
+impl GroupWorkload {
+    pub(super) fn new(launcher: Rc<Launcher>, group: Group) -> Self {
+        Self {
+            launcher,
+            group,
+            had_namespace: true,
+        }
+    }
+
+    /// Checks that the user may create the pods. Returns whether their namespace exists.
+    fn check_cluster(&self, target: &RunTarget, namespace: &str) -> Result<bool, ExitError> {
+        let runtime = BlockingRuntime::new().or_exit(Exit::Failure)?;
+        let cluster = target.cluster(&runtime).or_exit(Exit::Target)?;
+        let is_cluster_wide = self
+            .group
+            .grants
+            .iter()
+            .any(|grant| grant.namespace().is_none());
+        runtime.block_on(check_permissions(&cluster, namespace, is_cluster_wide))?;
+        Ok(runtime.block_on(namespace_exists(&cluster, namespace))?)
+    }
+}
+
+impl Workload for GroupWorkload {
+    type Measurement = GroupMeasurement;
+
+    fn dry_run(self, mut job: Job, live: &LiveView) -> Result<DryRun, ExitError> {
+        let group_plan = &self.group.bundle.plan;
+        job.access.clone_from(&group_plan.access);
+        let heading = match group_plan.total_load {
+            Some(_) => "plan:",
+            None => "plan of each runner:",
+        };
+        let mut plan = load::preview::plan(job, self.group.phases(), heading)?;
+        let mut runners = format!(
+            "runner group {}: {}",
+            self.group.name,
+            kperf_text::count(group_plan.count, "runner")
+        );
+        match &self.launcher.site {
+            Site::Local(_) => runners.push_str(" on this machine"),
+            Site::Cluster { namespace } => {
+                self.group.in_namespace(namespace)?;
+                runners.push_str(&format!(
+                    " in namespace {namespace}; {}",
+                    describe_permissions(&self.group)
+                ));
+                if let Some(Err(error)) = plan
+                    .cluster
+                    .as_ref()
+                    .map(|cluster| self.check_cluster(cluster, namespace))
+                {
+                    live.warn(format_args!("the runners cannot be created: {error}"));
+                }
+            }
+        }
+        plan.description.insert(0, kperf_text::line(&runners));
+        Ok(plan.into())
+    }
+
+    fn check(&mut self, _: &mut Job, target: &RunTarget) -> Result<(), ExitError> {
+        if let Site::Cluster { namespace } = &self.launcher.site {
+            self.group.in_namespace(namespace)?;
+            self.had_namespace = self.check_cluster(target, namespace)?;
+        }
+        Ok(())
+    }
+
+    fn writes(&self, _: &Job, _: &RunTarget, _: &LiveView) -> Result<Intents, ExitError> {
+        Ok(load::preview::writes(self.group.phases()))
+    }
+
+    fn open(self, _: &Run, _: &LiveView) -> Result<GroupMeasurement, ExitError> {
+        Ok(GroupMeasurement {
+            workload: self,
+            task: None,
+            running: None,
+            supervised: None,
+            has_failed: false,
+            has_unread_reports: false,
+        })
+    }
+}
+
+fn describe_permissions(group: &Group) -> String {
+    let grants = format_grants(&group.grants).unwrap_or_else(|| "none".to_owned());
+    format!("service account permissions: {grants}")
+}
+
+type Launched = Result<(RunningGroup, Option<Supervised>), ExitError>;
+
+pub(super) struct GroupMeasurement {
+    workload: GroupWorkload,
+    task: Option<JoinHandle<Launched>>,
+    running: Option<RunningGroup>,
+    supervised: Option<Supervised>,
+    has_failed: bool,
+    has_unread_reports: bool,
+}
+
+impl GroupMeasurement {
+    fn supervision(&self) -> Supervision {
+        self.workload.launcher.supervision
+    }
+
+    /// Runners must outlive neither the process that would abort them, nor the objects that they use.
+    fn on_interrupt(&self, run: &Run) -> OnInterrupt {
+        let GroupWorkload {
+            launcher, group, ..
+        } = &self.workload;
+        let deletes_objects =
+            group.cleanup || (group.setup.namespace().is_some() && !run.job.cleanup.keep);
+        if launcher.supervision == Supervision::Owned
+            || matches!(launcher.site, Site::Local(_))
+            || group.bundle.plan.accepts_commands()
+            || deletes_objects
+        {
+            OnInterrupt::Terminate
+        } else {
+            OnInterrupt::Detach {
+                timeout: run.job.timeout,
+            }
+        }
+    }
+}
+
+impl Measurement for GroupMeasurement {
+    fn title(&self) -> String {
+        format!("runner group {}", self.workload.group.name)
+    }
+
+    fn creates_objects(&self) -> bool {
+        self.supervision() == Supervision::Owned
+            && matches!(self.workload.launcher.site, Site::Cluster { .. })
+    }
+
+    fn prepare(&mut self, run: &Run, _: &LiveView) -> Result<(), ExitError> {
+        if run.job.containers.namespaces.len() <= MAX_PLAN_NAMESPACES {
+            self.workload.group.bundle.plan.containers = run.job.containers.clone();
+        }
+        Ok(())
+    }
+
+    fn start(&mut self, run: &Run) -> Result<(), ExitError> {
+        let launch = Launch {
+            group: self.workload.group.clone(),
+            site: self.workload.launcher.site.clone(),
+            cluster: run.session()?.cluster().clone(),
+            on_interrupt: (self.supervision() != Supervision::Detached)
+                .then(|| self.on_interrupt(run)),
+            stop: run.job.stop.clone(),
+            timeout: run.timeout.clone(),
+            period: run.period.clone(),
+            thresholds: run.thresholds.clone(),
+            classes: Arc::clone(&run.classes),
+            exporters: run.exporters.interval_sender(),
+        };
+        let _runtime_guard = run.runtime()?.enter();
+        self.task = Some(tokio::spawn(launch.run()));
+        Ok(())
+    }
+
+    fn measure(&mut self, run: &mut Run, live: &mut LiveView) -> Result<(), ExitError> {
+        let Some(task) = self.task.take() else {
+            return Ok(());
+        };
+        let show_server_metrics = async {
+            loop {
+                for points in run.period.take_server_intervals() {
+                    live.show_server_metrics(&points);
+                }
+                tokio::time::sleep(POLL_INTERVAL).await;
+            }
+        };
+        let launched = run.runtime()?.block_on(async {
+            tokio::select! {
+                launched = task => launched,
+                never = show_server_metrics => never,
+            }
+        });
+        let (running, supervised) = launched
+            .map_err(|error| Exit::Failure.with_error(anyhow!("internal error: {error}")))??;
+        (self.running, self.supervised) = (Some(running), supervised);
+        Ok(())
+    }
+
+    fn report(&mut self, run: &mut Run, live: &LiveView) -> Result<Option<Measured>, ExitError> {
+        // The cleanup may delete the reports, so a signal must not cancel the retries for them.
+        let stop = match self.on_interrupt(run) {
+            OnInterrupt::Terminate => StopSignal::new(),
+            OnInterrupt::Detach { .. } => shutdown::signal().clone(),
+        };
+        let supervision = self.supervision();
+        let Some((running, supervised)) = self.running.as_mut().zip(self.supervised.take()) else {
+            return Ok(None);
+        };
+        let collected = run.runtime()?.block_on(supervised.collect(running, &stop));
+        (self.has_failed, self.has_unread_reports) =
+            (collected.has_failed, collected.has_unread_reports);
+        let results = LiveResults {
+            stream: self
+                .workload
+                .group
+                .bundle
+                .plan
+                .streams_intervals
+                .then_some(&collected.stream),
+            requires_server_metrics: supervision == Supervision::Owned,
+        };
+        let measured = report::build(collected.result, &results, run, live)?;
+        Ok(Some(Measured {
+            has_all_requests: true,
+            ..measured
+        }))
+    }
+
+    fn load_objects(&self, run: &Run) -> LoadObjects {
+        let group = &self.workload.group;
+        // Only the runners know the kinds, so every kind is searched. The group's own objects have the same label.
+        LoadObjects {
+            may_create: true,
+            is_partial: true,
+            runner_grants: group.grants.clone(),
+            is_deletion_requested: group.cleanup,
+            keeps_runner_group: self.has_unread_reports,
+            containers: run.job.containers.clone(),
+            ..LoadObjects::default()
+        }
+    }
+
+    fn delete_runners(&mut self, run: &Run, live: &LiveView) -> CleanupOutcome {
+        let Some(RunningGroup::Cluster { cluster, group }) = &self.running else {
+            return CleanupOutcome::default();
+        };
+        let options = run.job.cleanup;
+        match self.supervision() {
+            Supervision::Detached => CleanupOutcome::default(),
+            Supervision::Owned => run.clean_up_with(deletion::dispose(
+                cluster,
+                group,
+                options,
+                self.has_unread_reports,
+                live,
+            )),
+            Supervision::Attached if options.keep => deletion::keep(group),
+            Supervision::Attached if self.has_failed => run.clean_up_with(
+                deletion::delete_failed_group(&run.target, cluster, group, live),
+            ),
+            Supervision::Attached => CleanupOutcome::default(),
+        }
+    }
+
+    fn delete_infrastructure(&mut self, run: &Run, live: &LiveView) -> CleanupOutcome {
+        let GroupWorkload {
+            launcher,
+            group,
+            had_namespace,
+        } = &self.workload;
+        // `cleanup: true` deletes a group together with the objects of its load.
+        let may_be_empty = self.running.is_none() || self.has_failed || group.cleanup;
+        let is_temporary =
+            launcher.supervision == Supervision::Owned || (!had_namespace && may_be_empty);
+        match (&launcher.site, run.session()) {
+            (Site::Cluster { namespace }, Ok(session)) if is_temporary => run.clean_up_with(
+                deletion::clean_up_namespace(session.cluster(), namespace, DELETE_TIMEOUT, live),
+            ),
+            _ => CleanupOutcome::default(),
+        }
+    }
+}
+
+/// The background task that starts a group and supervises it.
+struct Launch {
+    group: Group,
+    site: Site,
+    cluster: Cluster,
+    /// `None` if the command only creates the group.
+    on_interrupt: Option<OnInterrupt>,
+    stop: StopSignal,
+    timeout: Timeout,
+    period: Period,
+    thresholds: LiveThresholds,
+    classes: Arc<SeriesClasses>,
+    exporters: IntervalSender,
+}
+
+impl Launch {
+    async fn run(self) -> Launched {
+        // Unlike `stop`, a threshold does not trigger this, because runners that accept commands stop by themselves.
+        let interrupt = StopSignal::new();
+        signals::install(&interrupt);
+        let mut running = self.create(&interrupt).await?;
+        let Some(on_interrupt) = self.on_interrupt else {
+            return Ok((running, None));
+        };
+        let (period, start_time) = (self.period.clone(), running.start_time());
+        let opening = tokio::spawn(async move {
+            if period.is_monitored() {
+                period.open(Opening::At(start_time.await)).await;
+            }
+        });
+        let supervised = self.supervise(&mut running, &interrupt, on_interrupt).await;
+        opening.abort();
+        self.period.close();
+        Ok((running, Some(supervised)))
+    }
+
+    async fn create(&self, stop: &StopSignal) -> Result<RunningGroup, ExitError> {
+        let group = &self.group;
+        let namespace = match &self.site {
+            Site::Local(target) => return start_locally(group, target),
+            Site::Cluster { namespace } => namespace,
+        };
+        let running = start_in_cluster(group, &self.cluster, namespace, stop).await?;
+        terminal::print_message(format_args!(
+            "created runner group {} in namespace {namespace}: {}, run {}; {}",
+            group.name,
+            kperf_text::count(group.bundle.plan.count, "runner"),
+            group.run(),
+            describe_permissions(group)
+        ));
+        Ok(running)
+    }
+
+    async fn supervise(
+        &self,
+        running: &mut RunningGroup,
+        interrupt: &StopSignal,
+        on_interrupt: OnInterrupt,
+    ) -> Supervised {
+        let plan = &self.group.bundle.plan;
+        let supervisor = Supervisor {
+            plan,
+            classes: &self.classes,
+            stop: &self.stop,
+            interrupt,
+            on_interrupt,
+            log: &|text| terminal::print_message(text),
+        };
+        let (mut timer, mut feed) = (None, self.thresholds.feed(&self.stop));
+        let callbacks = Callbacks {
+            on_ready: &mut || {
+                timer.get_or_insert_with(|| self.timeout.start_without_abort(interrupt));
+            },
+            on_start: &mut || {},
+            on_event: &mut |phase, event| {
+                if let PhaseEvent::Interval(interval) = &event {
+                    self.exporters.send(interval);
+                }
+                if event.apply_to(&mut feed, phase) {
+                    terminal::print_message(format_args!(
+                        "a threshold failed: aborting runner group {}",
+                        plan.name
+                    ));
+                }
+            },
+        };
+        let start_time = running.start_time();
+        let release = async {
+            if plan.streams_intervals {
+                start_time.await;
+            }
+            true
+        };
+        supervisor.run(running, release, callbacks).await
+    }
+}

@@ -1,0 +1,104 @@
+//! Turns the merged reports of a group into the report of its run.
+
+use std::time::{Duration, SystemTime};
+
+use kperf_report::{EndState, Finding, Report};
+use kperf_results::{names::code, threshold::ThresholdSpec};
+
+use super::{GroupResult, LOST_INTERVALS, StreamSummary};
+use crate::{
+    monitoring::server_metrics::ServerMetrics,
+    output::live_progress::LiveView,
+    process::exit_code::{Exit, ExitError},
+    run::{Measured, Run, StopReason},
+};
+
+/// What the process has learned while the runners were running.
+#[derive(Default)]
+pub(super) struct LiveResults<'a> {
+    /// `None` if the runners have not streamed their intervals to this process.
+    pub(super) stream: Option<&'a StreamSummary>,
+    /// Whether thresholds on server metrics count even if the servers were not scraped.
+    pub(super) requires_server_metrics: bool,
+}
+
+pub(super) fn build(
+    result: Result<GroupResult, ExitError>,
+    live_results: &LiveResults<'_>,
+    run: &mut Run,
+    live: &LiveView,
+) -> Result<Measured, ExitError> {
+    let is_interrupted = run.stop_reason() == Some(StopReason::Signal);
+    let mut measured = match result.and_then(|result| merge(result, live_results, run, live)) {
+        // Runners that are stopped before their start deliver no report.
+        Err(error) if is_interrupted && error.exit == Exit::Failure => {
+            return Err(Exit::Interrupted.with_error(error.error));
+        }
+        measured => measured?,
+    };
+    if let Some(missing) = &measured.missing {
+        live.print_message(missing);
+    }
+    // The signal explains the missing runners, which the findings still name.
+    if is_interrupted && measured.missing.take().is_some() && measured.report.is_completed() {
+        measured.report.ended = EndState::Interrupted.to_string();
+    }
+    Ok(measured)
+}
+
+fn merge(
+    result: GroupResult,
+    live_results: &LiveResults<'_>,
+    run: &mut Run,
+    live: &LiveView,
+) -> Result<Measured, ExitError> {
+    for excerpt in result.log_excerpts() {
+        live.print_message(&excerpt);
+    }
+    if run.job.load.raw && !result.plan.raw_data {
+        live.print_message(&format!(
+            "runner group {} ran without --raw-data, so its reports contain no per-request data",
+            result.plan.name
+        ));
+    }
+    let missing = result.describe_missing();
+    let mut evaluated = result.into_report()?;
+    if run.job.server == ServerMetrics::Off && !live_results.requires_server_metrics {
+        evaluated.skip_server_thresholds();
+    }
+    let (mut report, thresholds) = evaluated.into_parts();
+    let planned = std::mem::replace(&mut run.job.thresholds, thresholds);
+    if let Some(stream) = live_results.stream {
+        add_live_thresholds(&mut report, stream, planned, run);
+    }
+    let start = SystemTime::UNIX_EPOCH + Duration::from_micros(report.start_unix_us);
+    run.period
+        .set_bounds(start, start + Duration::from_nanos(report.length_ns));
+    Ok(Measured {
+        missing,
+        ..report.into()
+    })
+}
+
+/// Replaces the results from the reports' intervals with those from the streamed intervals, if these are complete.
+fn add_live_thresholds(
+    report: &mut Report,
+    stream: &StreamSummary,
+    planned: Vec<ThresholdSpec>,
+    run: &mut Run,
+) {
+    report.findings.extend(stream.finding());
+    if !stream.covers(report) && !run.thresholds.has_aborted() {
+        let finding = Finding::warning(code::RUNNER_GROUP_LOST_INTERVALS, LOST_INTERVALS);
+        return report.findings.push(finding);
+    }
+    report.thresholds.clear();
+    report
+        .findings
+        .retain(|finding| finding.code != code::THRESHOLD_WINDOW);
+    run.thresholds.add_results(report);
+    let live_specs = planned
+        .into_iter()
+        .filter(|spec| !spec.options().is_empty());
+    run.job.thresholds.extend(live_specs);
+}
