@@ -15,6 +15,7 @@ pub use config_maps::ClusterStore;
 pub use directory::DirectoryStore;
 use kperf_cluster::api::{
     ApiFailure, Code,
+    backoff::retry_with,
     chunked_payload::{self, ChunkedPayload},
     is_retryable,
 };
@@ -274,21 +275,20 @@ impl Store {
                 .map_or_else(String::new, |parcel| parcel.sha256.clone()),
             ..status
         };
-        let mut attempts = 1;
-        loop {
-            let result = match self {
+        let deliver = || async {
+            match self {
                 Self::Cluster(store) => store.deliver(runner, &status, parts).await,
                 Self::Directory(store) => store.deliver(runner, &status, parts),
-            };
-            match result {
-                Err(error) if attempts < DELIVERY_RETRY.0 && !error.is_entry_error => {
-                    tracing::warn!("cannot store the status and report, retrying: {error}");
-                    attempts += 1;
-                    tokio::time::sleep(DELIVERY_RETRY.1).await;
-                }
-                result => return Ok(result?),
             }
-        }
+        };
+        let delivered = retry_with(deliver, |result, attempts| match result {
+            Err(error) if attempts < DELIVERY_RETRY.0 && !error.is_entry_error => {
+                tracing::warn!("cannot store the status and report, retrying: {error}");
+                Some(DELIVERY_RETRY.1)
+            }
+            _ => None,
+        });
+        Ok(delivered.await?)
     }
 
     /// Reads the report that a status refers to. `first_part` was read together with the status.

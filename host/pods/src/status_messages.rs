@@ -87,6 +87,8 @@ pub struct AgreedStart {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Command {
+    /// Tells runners on standby that the launcher still exists. The number increases with each heartbeat.
+    Heartbeat(u64),
     /// Starts the load of runners on standby.
     Start,
     /// Ends the load, and waits for all responses.

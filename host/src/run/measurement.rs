@@ -37,13 +37,16 @@ pub(super) fn measure(runs: &mut [ActiveRun<'_>], live: &mut LiveView) -> Result
         active.measured = active.measurement.report(&mut active.run, live);
     }
     let servers = server_results(observations.as_ref(), runs);
-    for ActiveRun { run, measured, .. } in runs {
-        let Ok(Some(measured)) = measured else {
+    for active in runs {
+        let (run, Ok(Some(measured))) = (&active.run, &mut active.measured) else {
             continue;
         };
         servers.add_to(&mut measured.report);
         explain_timeout(run, &mut measured.report);
         run.add_observation(&mut measured.report);
+        if let Err(error) = active.measurement.store(measured, run) {
+            live.warn(format_args!("{error:#}"));
+        }
         if measured.exit == Exit::Output {
             live.print_message(&run_exporters::save_fallback_report(&measured.report));
         }

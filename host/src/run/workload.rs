@@ -65,6 +65,11 @@ pub trait Measurement {
     /// this process.
     fn report(&mut self, run: &mut Run, live: &LiveView) -> Result<Option<Measured>, ExitError>;
 
+    /// Receives the report with all metrics, before its thresholds are evaluated. An error is only a warning.
+    fn store(&mut self, _measured: &Measured, _run: &Run) -> anyhow::Result<()> {
+        Ok(())
+    }
+
     /// Returns the record of the objects that the loads have created so far.
     fn load_objects(&self, run: &Run) -> LoadObjects;
 

@@ -14,6 +14,7 @@ mod coordination;
 mod deletion;
 mod existing_group;
 mod launcher;
+mod launcher_results;
 mod load_split;
 mod local_processes;
 mod lookup;

@@ -18,7 +18,9 @@ use std::{
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kperf_cluster::api::{
-    ApiFailure, Cluster, Code, PatchType, Resource, retry_idempotent, try_once,
+    ApiFailure, Cluster, Code, PatchType, Resource,
+    chunked_payload::{self, ChunkedPayload},
+    retry_idempotent, try_once,
 };
 use kperf_engine::StopSignal;
 use serde_json::{Value, json};
@@ -208,6 +210,36 @@ impl ClusterStore {
         self.patch(&start_config_map_name(&self.group), &patch)
             .await
             .map(drop)
+    }
+
+    /// Stores the launcher's own results next to the start time.
+    pub async fn write_launcher_results(&self, bytes: &[u8]) -> Result<(), StoreError> {
+        let name = start_config_map_name(&self.group);
+        let payload = ChunkedPayload::pack(bytes);
+        let [part] = payload.parts.as_slice() else {
+            return Err(StoreError::new(
+                format!("cannot write ConfigMap {name}"),
+                "the results are too large",
+            ));
+        };
+        let patch = json!({
+            "data": {"results": to_json(&(payload.length, &payload.sha256))},
+            "binaryData": {"gz": STANDARD.encode(part)},
+        });
+        self.patch(&name, &patch).await.map(drop)
+    }
+
+    pub async fn read_launcher_results(&self) -> Result<Option<Vec<u8>>, StoreError> {
+        let name = start_config_map_name(&self.group);
+        let object = self.get(&name).await?;
+        let Some((length, sha256)) =
+            parse_json_value::<(u64, String)>(&name, &object["data"]["results"])?
+        else {
+            return Ok(None);
+        };
+        chunked_payload::unpack(&decode_part(&name, &object)?, length, &sha256)
+            .map(Some)
+            .map_err(|error| StoreError::for_entry(format!("cannot read ConfigMap {name}"), error))
     }
 
     /// Returns when the watch ends.

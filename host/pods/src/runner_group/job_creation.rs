@@ -65,10 +65,8 @@ async fn try_job(session: &Session, spec: &GroupSpec, job: &Value) -> Result<boo
     let scope = Scope::namespace(&spec.namespace).labels(selector);
     let deadline = Instant::now() + FIRST_POD_TIMEOUT;
     while Instant::now() < deadline {
-        tokio::select! {
-            () = session.stop().stopped() => return Err(LaunchError::Stopped),
-            () = tokio::time::sleep(POLL_INTERVAL) => {}
-        }
+        let slept = session.sleep(POLL_INTERVAL).await;
+        slept.map_err(|_| LaunchError::Stopped)?;
         let pods = list(cluster, ("v1", "Pod"), &scope, "cannot list runner pods").await?;
         if !pods.is_empty() {
             return Ok(true);

@@ -15,6 +15,8 @@ use super::engine_settings::EngineSettings;
 pub(crate) const SCHEMA: &str = "kperf-host/runner-group/v3";
 /// The version of a plan with fields that a runner must not ignore: it would send a multiple of the load, or never abort.
 pub(crate) const EXTENDED_SCHEMA: &str = "kperf-host/runner-group/v4";
+/// Twice the default of `--max-outage`, because heartbeats pass through the API server under test.
+const STANDBY_TIMEOUT_MS: u64 = 10 * 60 * 1000;
 
 /// Everything that runners, and readers of their results, need to know in addition to the profile.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -54,6 +56,10 @@ pub struct Plan {
     /// Whether the runners wait for [`Command::Start`](crate::Command::Start) once they are all ready.
     #[serde(default)]
     pub is_on_standby: bool,
+    /// How long runners on standby wait for the next [`Command::Heartbeat`](crate::Command::Heartbeat), in milliseconds.
+    /// `None` if the launcher sends none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub standby_timeout_ms: Option<u64>,
     /// Whether reports include raw per-request data.
     pub raw_data: bool,
     /// Maximum number of parts of a runner's report.
@@ -131,6 +137,7 @@ impl Plan {
             abort_thresholds: Vec::new(),
             phase_names: BTreeMap::new(),
             is_on_standby: false,
+            standby_timeout_ms: None,
             raw_data: false,
             report_parts: 1,
             access: Access::default(),
@@ -143,6 +150,15 @@ impl Plan {
             data_files: BTreeMap::new(),
             permission_scope: PermissionScope::default(),
         }
+    }
+
+    pub fn put_on_standby(&mut self) {
+        self.is_on_standby = true;
+        self.standby_timeout_ms = Some(STANDBY_TIMEOUT_MS);
+    }
+
+    pub fn standby_timeout(&self) -> Option<Duration> {
+        self.standby_timeout_ms.map(Duration::from_millis)
     }
 
     /// Returns whether the runners watch for commands of the launcher.

@@ -60,7 +60,8 @@ impl Merged {
             if known.any(|expression| expression == spec.expression()) {
                 continue;
             }
-            if spec.options().is_empty() {
+            // The load has ended, so an abort makes no difference.
+            if spec.options().window.is_none() {
                 specs.push(spec);
             } else {
                 stored.push(threshold::evaluate_stored_intervals(&mut report, &spec));

@@ -133,6 +133,11 @@ impl ThresholdSpec {
                  remove the abort",
             );
         }
+        self.stored_window_problem()
+    }
+
+    /// Explains why the window of the threshold cannot be evaluated on stored intervals.
+    pub(crate) fn stored_window_problem(&self) -> Option<&'static str> {
         let needs_full_intervals =
             self.is_latency() || self.metric_name().is_some_and(is_workflow_result);
         (self.options.window.is_some() && (needs_full_intervals || self.needs_api_calls())).then_some(

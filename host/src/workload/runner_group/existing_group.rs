@@ -2,10 +2,13 @@
 
 use kperf_cluster::{access::load_objects::LoadObjects, run_preview::Intents};
 use kperf_pods::runner_group::GroupRef;
+use kperf_report::Report;
 
 use super::{
     RunningGroup,
+    launcher_results::LauncherResults,
     report::{self, LiveResults},
+    running_group::cluster_store,
 };
 use crate::{
     monitoring::server_metrics::ServerMetrics,
@@ -72,6 +75,20 @@ struct Waiting {
     is_finished: bool,
 }
 
+impl Waiting {
+    fn add_launcher_results(&self, report: &mut Report, run: &mut Run) -> anyhow::Result<()> {
+        let RunningGroup::Cluster { cluster, group } = &self.running else {
+            return Ok(());
+        };
+        let store = cluster_store(cluster, group, &run.job.stop);
+        let runtime = run.runtime().map_err(|failed| failed.error)?;
+        match runtime.block_on(LauncherResults::read(&store))? {
+            Some(results) => results.apply(report, &mut run.job.thresholds),
+            None => Ok(()),
+        }
+    }
+}
+
 impl Measurement for Waiting {
     fn title(&self) -> String {
         format!("runner group {}", self.running.name())
@@ -97,7 +114,14 @@ impl Measurement for Waiting {
     fn report(&mut self, run: &mut Run, live: &LiveView) -> Result<Option<Measured>, ExitError> {
         let merging = self.running.merge_reports(self.is_finished, &run.job.stop);
         let result = run.runtime()?.block_on(merging);
-        report::build(result, &LiveResults::default(), run, live).map(Some)
+        let mut measured = report::build(result, &LiveResults::default(), run, live)?;
+        if let Err(error) = self.add_launcher_results(&mut measured.report, run) {
+            live.warn(format_args!(
+                "{}: {error:#}; using only the reports of the runners",
+                self.title()
+            ));
+        }
+        Ok(Some(measured))
     }
 
     fn load_objects(&self, _: &Run) -> LoadObjects {

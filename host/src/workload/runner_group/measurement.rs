@@ -2,7 +2,7 @@
 
 use std::{rc::Rc, sync::Arc, time::Duration};
 
-use anyhow::anyhow;
+use anyhow::{Context as _, anyhow};
 use kperf_cluster::{access::load_objects::LoadObjects, api::Cluster, run_preview::Intents};
 use kperf_engine::StopSignal;
 use kperf_pods::runner_group::{check_permissions, namespace_exists};
@@ -12,7 +12,9 @@ use super::{
     Callbacks, Group, Launcher, OnInterrupt, PhaseEvent, RunningGroup, Site, Supervision,
     Supervisor,
     deletion::{self, DELETE_TIMEOUT},
+    launcher_results::LauncherResults,
     report::{self, LiveResults},
+    running_group::cluster_store,
     start_in_cluster, start_locally,
     supervisor::Supervised,
 };
@@ -195,6 +197,7 @@ impl Measurement for GroupMeasurement {
             cluster: run.session()?.cluster().clone(),
             on_interrupt: (self.supervision() != Supervision::Detached)
                 .then(|| self.on_interrupt(run)),
+            is_timed_from_launch: self.supervision() == Supervision::Attached,
             stop: run.job.stop.clone(),
             timeout: run.timeout.clone(),
             period: run.period.clone(),
@@ -261,6 +264,21 @@ impl Measurement for GroupMeasurement {
         }))
     }
 
+    fn store(&mut self, measured: &Measured, run: &Run) -> anyhow::Result<()> {
+        let remains = !self.workload.group.cleanup
+            && (self.supervision() == Supervision::Attached || run.job.cleanup.keep);
+        let (Some(RunningGroup::Cluster { cluster, group }), true) = (&self.running, remains)
+        else {
+            return Ok(());
+        };
+        let results = LauncherResults::new(&measured.report, &run.job.thresholds);
+        let store = cluster_store(cluster, group, shutdown::signal());
+        let runtime = run.runtime().map_err(|failed| failed.error)?;
+        runtime.block_on(results.write(&store)).context(
+            "`rg result` will lack the live thresholds and the metrics of servers and components",
+        )
+    }
+
     fn load_objects(&self, run: &Run) -> LoadObjects {
         let group = &self.workload.group;
         // Only the runners know the kinds, so every kind is searched. The group's own objects have the same label.
@@ -323,6 +341,8 @@ struct Launch {
     cluster: Cluster,
     /// `None` if the command only creates the group.
     on_interrupt: Option<OnInterrupt>,
+    /// Whether the timeout also covers the start of the runners, as for `rg run`. Otherwise it covers only the load.
+    is_timed_from_launch: bool,
     stop: StopSignal,
     timeout: Timeout,
     period: Period,
@@ -384,10 +404,13 @@ impl Launch {
             on_interrupt,
             log: &|text| terminal::print_message(text),
         };
-        let (mut timer, mut feed) = (None, self.thresholds.feed(&self.stop));
+        let start_timer = || self.timeout.start_without_abort(interrupt);
+        let terminates = matches!(on_interrupt, OnInterrupt::Terminate);
+        let mut timer = (terminates && self.is_timed_from_launch).then(start_timer);
+        let mut feed = self.thresholds.feed(&self.stop);
         let callbacks = Callbacks {
             on_ready: &mut || {
-                timer.get_or_insert_with(|| self.timeout.start_without_abort(interrupt));
+                timer.get_or_insert_with(start_timer);
             },
             on_start: &mut || {},
             on_event: &mut |phase, event| {

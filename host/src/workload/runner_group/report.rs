@@ -34,7 +34,15 @@ pub(super) fn build(
         Err(error) if is_interrupted && error.exit == Exit::Failure => {
             return Err(Exit::Interrupted.with_error(error.error));
         }
-        measured => measured?,
+        Err(error) => {
+            return Err(match run.stop_reason() {
+                Some(StopReason::Timeout(limit)) => error.exit.with_error(error.error.context(
+                    format!("timed out after {:.0} s (--timeout)", limit.as_secs_f64()),
+                )),
+                _ => error,
+            });
+        }
+        Ok(measured) => measured,
     };
     if let Some(missing) = &measured.missing {
         live.print_message(missing);

@@ -203,7 +203,10 @@ fn measure(
         if plan.is_on_standby {
             return runtime.block_on(async {
                 tokio::select! {
-                    () = link.start.notified() => Ok(SystemTime::now()),
+                    is_started = link.wait_for_start() => is_started
+                        .then(SystemTime::now)
+                        .context("the launcher has stopped sending heartbeats, so this runner leaves its standby")
+                        .or_exit(Exit::Failure),
                     () = stop.stopped() => Err(Exit::Interrupted.with_error(BarrierError::Stopped)),
                 }
             });

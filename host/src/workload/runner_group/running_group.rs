@@ -84,7 +84,7 @@ impl RunningGroup {
             Self::Cluster { cluster, group } => {
                 let plan = group.plan(cluster).await?;
                 let (namespace, name) = (&group.namespace, &group.name);
-                let store = ClusterStore::new(cluster.clone(), namespace, name, stop.clone());
+                let store = cluster_store(cluster, group, stop);
                 let reasons = || diagnose_missing_runners(cluster, namespace, name);
                 collect_reports(&Store::Cluster(store), plan, is_finished, reasons).await
             }
@@ -203,15 +203,21 @@ impl RunningGroup {
 
     pub(super) fn store(&self) -> Store {
         match self {
-            Self::Cluster { cluster, group } => Store::Cluster(ClusterStore::new(
-                cluster.clone(),
-                &group.namespace,
-                &group.name,
-                StopSignal::new(),
-            )),
+            Self::Cluster { cluster, group } => {
+                Store::Cluster(cluster_store(cluster, group, &StopSignal::new()))
+            }
             Self::Local(local) => local.store(),
         }
     }
+}
+
+/// `stop` cancels the retries of the store.
+pub(super) fn cluster_store(
+    cluster: &Cluster,
+    group: &GroupRef,
+    stop: &StopSignal,
+) -> ClusterStore {
+    ClusterStore::new(cluster.clone(), &group.namespace, &group.name, stop.clone())
 }
 
 pub(super) fn cannot_start(error: &ExitError) -> bool {

@@ -83,7 +83,7 @@ impl Supervisor<'_> {
             stop: self.stop,
         };
         let started = async {
-            if !release.await {
+            if !coordinator.send_heartbeats_until(release).await {
                 return;
             }
             if self.plan.is_on_standby {

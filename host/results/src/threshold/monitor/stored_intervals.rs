@@ -24,7 +24,7 @@ pub(crate) fn evaluate_stored_intervals(report: &mut Report, spec: &ThresholdSpe
     let window = spec.options.window.unwrap_or(Duration::MAX);
     let median = median_length(report.intervals.iter());
     let has_concurrent_loads = has_concurrent_loads(report, median.unwrap_or_default());
-    let problem = spec.merged_reports_problem().or(match median {
+    let problem = spec.stored_window_problem().or(match median {
         None => Some("the report has no intervals"),
         Some(length) if length.saturating_sub(length / 10) > window => {
             Some("the intervals of the report are longer than the window")

@@ -157,7 +157,9 @@ impl Host {
             &[self.loads.thresholds.specs(), request.thresholds.clone()].concat(),
         );
         let (plan, phases) = (&mut group.bundle.plan, &request.resolved.phases);
-        plan.is_on_standby = is_split;
+        if is_split {
+            plan.put_on_standby();
+        }
         for (index, phase) in phases.iter().enumerate() {
             let name = phase_name(
                 &request.name,

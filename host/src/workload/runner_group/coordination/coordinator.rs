@@ -1,6 +1,6 @@
 //! The launcher's side of the coordination: it sums the runners' intervals, and stops the runners.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{collections::BTreeSet, pin::pin, time::Duration};
 
 use kperf_engine::StopSignal;
 use kperf_pods::{Command, Store, runner_group::Plan};
@@ -22,6 +22,7 @@ use crate::{
 const MAX_TIMELY_PERIOD: Duration = Duration::from_secs(3);
 /// The sums do not wait for a runner whose message is this long overdue, although the store works.
 const MAX_SILENCE: Duration = Duration::from_secs(4);
+const HEARTBEATS_PER_TIMEOUT: u32 = 20;
 
 pub(crate) struct Coordinator<'a> {
     pub(crate) store: Store,
@@ -115,6 +116,28 @@ impl Coordinator<'_> {
             self.stop.stop();
         }
         std::future::pending().await
+    }
+
+    /// Keeps runners on standby waiting until `release` is ready.
+    pub(crate) async fn send_heartbeats_until<T>(&self, release: impl Future<Output = T>) -> T {
+        let Some(limit) = self.plan.standby_timeout() else {
+            return release.await;
+        };
+        let (mut release, mut number) = (pin!(release), 0);
+        loop {
+            if let Ok(released) = timeout(limit / HEARTBEATS_PER_TIMEOUT, &mut release).await {
+                return released;
+            }
+            // A heartbeat must replace no other command, and must not conflict with the proposal of the start time.
+            if matches!(self.store.read_start().await, Ok(Some(_))) && !self.stop.is_stopped() {
+                number += 1;
+                // The next heartbeat makes up for a lost one.
+                self.store
+                    .send_command(Command::Heartbeat(number))
+                    .await
+                    .ok();
+            }
+        }
     }
 
     /// Retries until the store has the command.

@@ -10,7 +10,7 @@ use kperf_engine::{StopSignal, config::PhaseConfig, phase_result::Interval};
 use kperf_pods::{Command, Store, runner_group::Plan};
 use kperf_results::{report_builder::MeasuredPhase, threshold::ThresholdSpec};
 use tokio::{
-    sync::{Notify, mpsc},
+    sync::{Notify, mpsc, watch},
     time::{Instant, sleep, sleep_until, timeout},
 };
 
@@ -44,7 +44,9 @@ pub(crate) struct LauncherLink<'a> {
     stop: &'a StopSignal,
     pub(crate) classes: Arc<SeriesClasses>,
     /// Notified by [`Command::Start`].
-    pub(crate) start: Notify,
+    start: Notify,
+    /// The number of the latest [`Command::Heartbeat`].
+    heartbeat: watch::Sender<u64>,
     /// Triggered when a threshold fails on the runner's own requests.
     failure: StopSignal,
     /// Triggered when the queue exceeds [`MAX_UNREAD_MESSAGES`].
@@ -60,6 +62,7 @@ impl<'a> LauncherLink<'a> {
             stop,
             classes: Arc::default(),
             start: Notify::new(),
+            heartbeat: watch::Sender::new(0),
             failure: StopSignal::new(),
             abandoned: StopSignal::new(),
         }
@@ -95,8 +98,28 @@ impl<'a> LauncherLink<'a> {
         })
     }
 
+    /// Waits on standby. Returns false if the launcher has gone.
+    pub(crate) async fn wait_for_start(&self) -> bool {
+        let launcher_gone = async {
+            let Some(limit) = self.plan.standby_timeout() else {
+                return std::future::pending().await;
+            };
+            let mut heartbeats = self.heartbeat.subscribe();
+            while timeout(limit, heartbeats.changed()).await.is_ok() {}
+        };
+        tokio::select! {
+            () = self.start.notified() => true,
+            () = launcher_gone => false,
+        }
+    }
+
     async fn exchange_messages(&self, events: mpsc::Receiver<TimedEvent>) {
         let on_command = |command| match command {
+            // A renewed watch repeats the latest command.
+            Command::Heartbeat(number) => {
+                self.heartbeat
+                    .send_if_modified(|latest| std::mem::replace(latest, number) != number);
+            }
             Command::Start => self.start.notify_one(),
             Command::End => self.stop.end(),
             Command::Stop => self.stop.stop(),

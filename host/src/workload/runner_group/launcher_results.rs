@@ -1,0 +1,84 @@
+//! What only the launcher knows about a group: the results of live thresholds, and the metrics of servers and components.
+//! It is stored with the group, so that `rg result` agrees with `rg run --wait`.
+
+use anyhow::Context as _;
+use kperf_engine::request::redaction::redact_output;
+use kperf_pods::ClusterStore;
+use kperf_report::{Document, Finding, Labels, Metric, Report, Threshold};
+use kperf_results::threshold::ThresholdSpec;
+use serde::{Deserialize, Serialize};
+
+/// The parts of a report that replace those of the runners' merged report.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct LauncherResults {
+    /// The requests of the runners that the launcher has merged. A runner may have delivered its report later.
+    sent: u64,
+    ended: String,
+    environment: Labels,
+    metrics: Vec<Metric>,
+    documents: Vec<Document>,
+    findings: Vec<Finding>,
+    live_thresholds: Vec<Threshold>,
+    /// The expressions that the conclusion evaluates.
+    thresholds: Vec<String>,
+}
+
+impl LauncherResults {
+    pub(super) fn new(report: &Report, thresholds: &[ThresholdSpec]) -> Self {
+        let mut findings = report.findings.clone();
+        for finding in &mut findings {
+            finding.message = redact_output(&finding.message);
+        }
+        Self {
+            sent: report.overall.sent,
+            ended: report.ended.clone(),
+            environment: report.environment.clone(),
+            metrics: report.metrics.clone(),
+            documents: report.documents.clone(),
+            findings,
+            live_thresholds: report.thresholds.clone(),
+            thresholds: thresholds
+                .iter()
+                .map(|spec| spec.expression().to_owned())
+                .collect(),
+        }
+    }
+
+    pub(super) async fn write(&self, store: &ClusterStore) -> anyhow::Result<()> {
+        Ok(store
+            .write_launcher_results(&serde_json::to_vec(self)?)
+            .await?)
+    }
+
+    /// Returns `None` if no launcher has waited for the group.
+    pub(super) async fn read(store: &ClusterStore) -> anyhow::Result<Option<Self>> {
+        let bytes = store.read_launcher_results().await?;
+        let results = bytes.map(|bytes| serde_json::from_slice(&bytes));
+        results
+            .transpose()
+            .context("invalid results of the launcher")
+    }
+
+    /// Has no effect if the report has other requests than the launcher's.
+    pub(super) fn apply(
+        self,
+        report: &mut Report,
+        thresholds: &mut Vec<ThresholdSpec>,
+    ) -> anyhow::Result<()> {
+        if self.sent != report.overall.sent {
+            return Ok(());
+        }
+        let specs = self
+            .thresholds
+            .iter()
+            .map(|text| ThresholdSpec::parse(text));
+        *thresholds = specs.collect::<Result<_, _>>()?;
+        report.ended = self.ended;
+        report.environment = self.environment;
+        report.metrics = self.metrics;
+        report.documents = self.documents;
+        report.findings = self.findings;
+        report.thresholds = self.live_thresholds;
+        Ok(())
+    }
+}
