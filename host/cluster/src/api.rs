@@ -3,6 +3,7 @@
 //! This layer retries transient errors briefly. [`crate::session`] checks grants, and retries for longer. [`Code`] lists the
 //! possible errors.
 
+pub mod backoff;
 pub mod chunked_payload;
 pub(crate) mod client;
 mod clock_skew;
@@ -35,9 +36,9 @@ use serde_json::Value;
 
 pub use default_retry::{retry_transient, transient_status};
 pub use delete_options::{DeleteOptions, Propagation};
-pub use discovery::Resource;
 pub(crate) use discovery::root;
-pub use error::{ApiFailure, Code};
+pub use discovery::{Resource, group_version};
+pub use error::{ApiFailure, Code, retry_after};
 pub use exec::Command;
 pub use format_object_count::count_objects;
 pub use manifest::Manifest;

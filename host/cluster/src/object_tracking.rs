@@ -26,7 +26,6 @@
 //!
 //! [`ObjectStore`] implements everything except the network I/O.
 
-mod backoff;
 mod compiled_spec;
 mod error;
 mod field_extractor;

@@ -17,7 +17,11 @@ mod run_objects;
 pub mod stall_diagnosis;
 mod verbs;
 
-use std::{collections::BTreeSet, sync::Arc, time::Instant};
+use std::{
+    collections::BTreeSet,
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use kperf_engine::StopSignal;
 use parking_lot::Mutex;
@@ -250,6 +254,15 @@ impl Session {
     ) -> Result<Value, ApiFailure> {
         self.retry(|| self.cluster.get(resource, namespace, name))
             .await
+    }
+
+    /// Waits between two polls. Fails as soon as the run is stopped.
+    pub async fn sleep(&self, duration: Duration) -> Result<(), ApiFailure> {
+        tokio::select! {
+            biased;
+            () = self.stop.stopped() => Err(ApiFailure::interrupted()),
+            () = tokio::time::sleep(duration) => Ok(()),
+        }
     }
 
     /// Runs an idempotent call with retries.

@@ -4,11 +4,13 @@
 //! consist of columns and one array of bytes, so that nothing is allocated per request. The names are the same as in
 //! the WIT (`kperf:workload/requests`).
 
+mod api_path;
 mod batch;
 mod expected_statuses;
 pub mod redaction;
 mod source;
 
+pub use api_path::ApiPath;
 pub use batch::{Batch, HeaderColumn, MalformedBatch, Row, parse_path};
 pub use expected_statuses::ExpectedStatuses;
 pub use source::{

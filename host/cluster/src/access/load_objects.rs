@@ -10,6 +10,7 @@ use std::{
     sync::Arc,
 };
 
+use kperf_engine::request::ApiPath;
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -66,8 +67,7 @@ impl Effect {
         if is_dry_run || is_transient || is_review(&request) || !request.subresource.is_empty() {
             return Self::None;
         }
-        let version_index = if request.group.is_empty() { 2 } else { 3 };
-        let version = path.split('/').nth(version_index).unwrap_or_default();
+        let version = ApiPath::parse(path).map_or("", |path| path.version);
         let is_valid = is_resource_name(request.resource)
             && is_resource_name(version)
             && (request.group.is_empty() || request.group.split('.').all(is_resource_name))

@@ -8,8 +8,9 @@ use http::{HeaderMap, StatusCode};
 use tokio::time::Instant;
 
 use super::{
+    backoff::{random_fraction, retry_with},
     error::{ApiFailure, Code},
-    retry::{BRIEF_RETRIES, Idempotent, RetryPolicy, random_fraction},
+    retry::{BRIEF_RETRIES, Idempotent, RetryPolicy},
 };
 
 /// The same as in client-go.
@@ -40,22 +41,17 @@ fn effective_deadline(deadline: Instant) -> Instant {
 /// Repeats `call` while `failure_of` finds a transient failure in its result.
 pub async fn retry_transient<F: Future>(
     idempotent: Idempotent,
-    mut call: impl FnMut() -> F,
+    call: impl FnMut() -> F,
     failure_of: impl Fn(&F::Output) -> Option<ApiFailure>,
 ) -> F::Output {
     let deadline = effective_deadline(Instant::now() + MAX_DURATION);
-    let mut retry = 0;
-    loop {
-        let result = call().await;
-        retry += 1;
-        let delay = failure_of(&result).and_then(|failure| backoff(&failure, idempotent, retry));
-        let Some(delay) = delay.filter(|delay| Instant::now() + *delay < deadline) else {
-            return result;
-        };
-        drop(result);
+    retry_with(call, move |result, retry| {
+        let delay = backoff(&failure_of(result)?, idempotent, retry)
+            .filter(|delay| Instant::now() + *delay < deadline)?;
         tracing::debug!(retry, ?delay, "retrying after a transient error");
-        tokio::time::sleep(delay).await;
-    }
+        Some(delay)
+    })
+    .await
 }
 
 /// Classifies the response of any HTTP server for [`retry_transient`].

@@ -78,7 +78,8 @@ impl fmt::Display for Resource {
     }
 }
 
-fn group_version(group: &str, version: &str) -> String {
+/// `v1` or `apps/v1`.
+pub fn group_version(group: &str, version: &str) -> String {
     if group.is_empty() {
         version.to_owned()
     } else {

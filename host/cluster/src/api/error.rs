@@ -165,12 +165,11 @@ impl ApiFailure {
                 format!("{request}: HTTP {status}: {}", truncate(redact(text), 200))
             }
         };
-        let retry_after = headers
-            .get(RETRY_AFTER)
-            .and_then(|value| value.to_str().ok())
-            .and_then(|text| text.trim().parse().ok())
-            .or_else(|| value["details"]["retryAfterSeconds"].as_u64())
-            .map(Duration::from_secs);
+        let retry_after = retry_after(headers).or_else(|| {
+            value["details"]["retryAfterSeconds"]
+                .as_u64()
+                .map(Duration::from_secs)
+        });
         let is_transient = match code {
             Code::Forbidden => WAITING_FOR_CONTROLLER
                 .iter()
@@ -274,6 +273,12 @@ fn io_error_class(kind: io::ErrorKind) -> Option<&'static str> {
         K::InvalidData => "connection/tls",
         _ => return None,
     })
+}
+
+/// Reads the header `Retry-After`. A date is not supported.
+pub fn retry_after(headers: &HeaderMap) -> Option<Duration> {
+    let seconds = headers.get(RETRY_AFTER)?.to_str().ok()?.trim().parse();
+    seconds.ok().map(Duration::from_secs)
 }
 
 fn truncate(mut text: String, max_bytes: usize) -> String {

@@ -5,6 +5,7 @@ use std::time::Duration;
 use kperf_engine::StopSignal;
 
 use super::{
+    backoff::{Backoff, random_fraction, with_jitter},
     default_retry,
     error::{ApiFailure, Code},
 };
@@ -145,13 +146,8 @@ impl RetryPolicy {
         {
             return None;
         }
-        let doubled = self
-            .initial_backoff
-            .saturating_mul(1 << (retry - 1).min(20));
-        let delay = doubled.min(self.max_backoff);
-        // Randomise half of the delay, so that calls that failed together do not retry together.
-        let delay = delay.mul_f64(0.5 + 0.5 * jitter.clamp(0.0, 1.0));
-        Some(delay.max(retry_after.unwrap_or_default()))
+        let delay = Backoff::new(self.initial_backoff, self.max_backoff).delay_after(retry);
+        Some(with_jitter(delay, jitter).max(retry_after.unwrap_or_default()))
     }
 }
 
@@ -227,13 +223,6 @@ where
         outcome.result = default_retry::disabled(call()).await;
     }
     outcome
-}
-
-/// Returns a random number from 0 to 1. It is not seeded, because it is only used for jitter.
-pub(crate) fn random_fraction() -> f64 {
-    use std::hash::{BuildHasher as _, RandomState};
-    let bits = RandomState::new().hash_one(0u8) >> 11;
-    bits as f64 / (1u64 << 53) as f64
 }
 
 #[cfg(test)]

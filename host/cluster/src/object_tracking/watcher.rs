@@ -15,10 +15,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use http::{
-    Request, Response, StatusCode,
-    header::{CONTENT_TYPE, RETRY_AFTER},
-};
+use http::{Request, Response, StatusCode, header::CONTENT_TYPE};
 use http_body_util::{BodyExt, LengthLimitError, Limited};
 use kperf_engine::non_api_response::ExpectedContent;
 use kperf_text::with_causes;
@@ -26,7 +23,6 @@ use kube::client::Body;
 use tokio::time::timeout;
 
 use super::{
-    backoff::Backoff,
     error::TrackError,
     field_extractor,
     line_splitter::{LineSplitter, LineTooLong},
@@ -37,8 +33,11 @@ use super::{
     shared_state::SharedState,
     watch_reader::{Chunk, read_batch},
 };
-use crate::api::retry::random_fraction;
-use crate::api::transport::{JSON, non_api_response_error};
+use crate::api::{
+    backoff::{Backoff, random_fraction},
+    retry_after,
+    transport::{JSON, non_api_response_error},
+};
 
 /// A watch that ends sooner than this without advancing the resource version counts as a failure.
 const MIN_WATCH_DURATION: Duration = Duration::from_secs(1);
@@ -180,7 +179,7 @@ impl Watcher {
                 }
                 Err(WatchFailure::Connection(reason)) => (reason, None),
             };
-            let wait = self.backoff.next_delay(retry_after);
+            let wait = self.backoff.next_delay_with_jitter(retry_after);
             tracing::debug!(track = self.name, reason, ?wait, "list or watch failed");
             self.shared.update_counts(|counts| {
                 counts.failures += 1;
@@ -479,11 +478,7 @@ impl Watcher {
             }
             return Ok(response);
         }
-        let retry_after = response
-            .headers()
-            .get(RETRY_AFTER)
-            .and_then(|value| value.to_str().ok()?.parse().ok())
-            .map(Duration::from_secs);
+        let retry_after = retry_after(response.headers());
         let body = Limited::new(response.into_body(), MAX_STATUS_BYTES)
             .collect()
             .await

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use kperf_engine::request::ApiPath;
 use percent_encoding::percent_decode_str;
 
 use super::{affected_objects::Effect, describe_namespaces, request_options};
@@ -172,8 +173,7 @@ impl Intents {
             }
             return;
         };
-        let version_segment = if request.group.is_empty() { 2 } else { 3 };
-        let version = decoded.split('/').nth(version_segment).unwrap_or_default();
+        let version = ApiPath::parse(&decoded).map_or("", |path| path.version);
         let parameter = |key| request_options::parameter(query, key);
         let intent = Intent::from_request(&request, version);
         if intent.is_write() && request_options::is_dry_run(&request, query, body) {

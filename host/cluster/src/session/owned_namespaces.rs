@@ -155,10 +155,7 @@ impl Session {
                     ),
                 ));
             }
-            tokio::select! {
-                () = self.stop.stopped() => return Err(ApiFailure::interrupted()),
-                () = tokio::time::sleep(POLL_INTERVAL.min(timeout)) => {}
-            }
+            self.sleep(POLL_INTERVAL.min(timeout)).await?;
         }
     }
 }

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use kperf_engine::request::ApiPath;
 use kperf_formats::report_names::MetricName;
 use kperf_report::{Metric, Report};
 
@@ -155,28 +156,16 @@ impl<'a> RequestType<'a> {
     /// Parses a name such as `LIST /apis/apps/v1/deployments?limit=500`.
     fn from_series_name(name: &'a str) -> Option<Self> {
         let (verb, target) = name.split_once(' ')?;
-        let path = target.split(['?', ' ']).next()?;
-        let segments: Vec<&str> = path.split('/').collect();
-        let (group, rest) = match segments.as_slice() {
-            ["", "api", _, rest @ ..] => ("", rest),
-            ["", "apis", group, _, rest @ ..] => (*group, rest),
-            _ => return None,
-        };
-        let rest = match rest {
-            // These are subresources of a namespace, not resources in it.
-            ["namespaces", _] | ["namespaces", _, "status" | "finalize"] => rest,
-            ["namespaces", _, namespaced @ ..] => namespaced,
-            _ => rest,
-        };
-        let mut resource = (*rest.first()?).to_owned();
-        if !group.is_empty() {
-            resource.extend([".", group]);
+        let path = ApiPath::parse(target.split(' ').next()?)?;
+        let mut resource = path.resource.to_owned();
+        if !path.group.is_empty() {
+            resource.extend([".", path.group]);
         }
-        if let Some(subresource) = rest.get(2) {
-            resource.extend(["/", *subresource]);
+        if !path.subresource.is_empty() {
+            resource.extend(["/", path.subresource]);
         }
         let verb = match canonical_verb(verb) {
-            "GET" if rest.len() == 1 => "LIST",
+            "GET" if path.name.is_none() => "LIST",
             verb @ ("GET" | "LIST" | "WATCH" | "POST" | "PUT" | "PATCH" | "DELETE") => verb,
             _ => return None,
         };

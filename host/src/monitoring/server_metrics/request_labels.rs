@@ -5,8 +5,8 @@ use std::{collections::BTreeMap, sync::Arc};
 use http::Method;
 use kperf_cluster::server_metrics::RequestKey;
 use kperf_engine::request::{
-    Batch, ExchangeKind, NextStep, Outcomes, Source, SourceError, SourceFactory, StepOutcome,
-    Template,
+    ApiPath, Batch, ExchangeKind, NextStep, Outcomes, Source, SourceError, SourceFactory,
+    StepOutcome, Template,
 };
 use kperf_results::threshold::{ApiCall, Scope, SeriesKind};
 use parking_lot::Mutex;
@@ -272,34 +272,16 @@ fn classify(template: &Template, path: &str) -> Option<RequestKey> {
 }
 
 fn request_key(method: &Method, is_apply: bool, path: &str) -> Option<RequestKey> {
-    let (path, query) = path.split_once('?').unwrap_or((path, ""));
-    let parts: Vec<&str> = path.split('/').filter(|part| !part.is_empty()).collect();
-    let (group, rest) = match parts.as_slice() {
-        ["api", _, rest @ ..] => ("", rest),
-        ["apis", group, _, rest @ ..] => (*group, rest),
-        _ => return None,
-    };
-    // `status` and `finalize` are subresources of a namespace, not resources in it.
-    let rest = match rest {
-        ["namespaces", _, inner, ..] if !matches!(*inner, "status" | "finalize") => {
-            rest.get(2..).unwrap_or_default()
-        }
-        _ => rest,
-    };
-    let (resource, name, subresource) = match rest {
-        [resource] => (*resource, "", ""),
-        [resource, name] => (*resource, *name, ""),
-        [resource, name, subresource, ..] => (*resource, *name, *subresource),
-        [] => return None,
-    };
-    if PROXIED_SUBRESOURCES.contains(&subresource) {
+    let query = path.split_once('?').map_or("", |(_, query)| query);
+    let path = ApiPath::parse(path)?;
+    if PROXIED_SUBRESOURCES.contains(&path.subresource) {
         return None;
     }
     let is_watch =
         query_parameter(query, "watch").is_some_and(|value| !matches!(value, "0" | "false"));
     let verb = match *method {
         Method::GET | Method::HEAD if is_watch => "WATCH",
-        Method::GET | Method::HEAD if name.is_empty() => "LIST",
+        Method::GET | Method::HEAD if path.name.is_none() => "LIST",
         Method::GET | Method::HEAD => "GET",
         Method::POST => "POST",
         Method::PUT => "PUT",
@@ -311,9 +293,9 @@ fn request_key(method: &Method, is_apply: bool, path: &str) -> Option<RequestKey
     };
     let mut key = RequestKey {
         verb: verb.to_owned(),
-        group: group.to_owned(),
-        resource: resource.to_owned(),
-        subresource: subresource.to_owned(),
+        group: path.group.to_owned(),
+        resource: path.resource.to_owned(),
+        subresource: path.subresource.to_owned(),
     };
     // The handler of custom resources derives the verb from the scope, which a selected name narrows to one object.
     if verb == "LIST" && key.is_extension() && selects_name(query) {
@@ -331,16 +313,9 @@ fn selects_name(query: &str) -> bool {
 
 /// Returns the objects that the path of a resource request addresses.
 fn scope(path: &str) -> Scope {
-    let path = path.split('?').next().unwrap_or_default();
-    let parts: Vec<&str> = path.split('/').filter(|part| !part.is_empty()).collect();
-    match parts.as_slice() {
-        ["api", _, rest @ ..] | ["apis", _, _, rest @ ..] => match rest {
-            [_] => Scope::Cluster,
-            ["namespaces", _, inner] if !matches!(*inner, "status" | "finalize") => {
-                Scope::Namespace
-            }
-            _ => Scope::Resource,
-        },
+    match ApiPath::parse(path) {
+        Some(path) if path.name.is_some() => Scope::Resource,
+        Some(path) if path.namespace.is_some() => Scope::Namespace,
         _ => Scope::Cluster,
     }
 }

@@ -7,21 +7,22 @@
 //! Each attempt has a timeout, and so do all attempts together. Retries use exponential backoff with jitter. A request
 //! is only retried if the plugin allows it, and only after a failure that was not caused by the request itself.
 
-use std::{
-    sync::OnceLock,
-    time::{Duration, SystemTime},
-};
+use std::{sync::OnceLock, time::Duration};
 
 use ::http::{
-    HeaderMap, HeaderName, HeaderValue, Method, Request, StatusCode,
-    header::{self, AUTHORIZATION, RETRY_AFTER, USER_AGENT},
+    HeaderName, HeaderValue, Method, Request, StatusCode,
+    header::{self, AUTHORIZATION, USER_AGENT},
 };
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
+use kperf_cluster::api::{
+    backoff::{Backoff, random_fraction, retry_with, with_jitter},
+    retry_after,
+};
 use kperf_runtime::{Delivery, Failure, Label, Receipt, failure};
 use kperf_text::with_causes;
 use thiserror::Error;
-use tokio::time::{Instant, sleep, timeout, timeout_at};
+use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::process::http_client::{HttpsClient, build_client, connect};
 
@@ -159,45 +160,42 @@ impl Client {
             attempts: 0,
         })?;
         let deadline = Instant::now() + self.limits.total_timeout;
-        let mut attempts = 0;
-        loop {
-            attempts += 1;
+        let attempt = || async {
             let attempt_deadline = deadline.min(Instant::now() + self.limits.attempt_timeout);
-            let failed = match timeout_at(attempt_deadline, self.attempt(client, request.clone()))
-                .await
-            {
-                Ok(Ok(receipt)) => return Ok(receipt),
-                Ok(Err(failed)) => failed,
-                Err(_) => FailedAttempt::no_response("timed out waiting for a response".to_owned()),
-            };
+            let result = timeout_at(attempt_deadline, self.attempt(client, request.clone())).await;
+            result.map_err(|_| {
+                FailedAttempt::no_response("timed out waiting for a response".to_owned())
+            })?
+        };
+        let mut attempts = 0;
+        let result = retry_with(attempt, |result, attempt| {
+            attempts = attempt;
+            let failed = result.as_ref().err()?;
             let delay = failed.retry_after.unwrap_or_else(|| self.backoff(attempts));
             let remaining = deadline.saturating_duration_since(Instant::now());
             if attempts >= max_attempts || delay >= remaining {
-                return failed.receipt.ok_or(SendError::Unreachable {
-                    last_error: failed.reason,
-                    attempts,
-                });
+                return None;
             }
             tracing::warn!(
                 "{destination}: attempt {attempts} failed, retrying in {} ms: {}",
                 delay.as_millis(),
                 failed.reason
             );
-            sleep(delay).await;
-        }
+            Some(delay)
+        })
+        .await;
+        result.or_else(|failed| {
+            failed.receipt.ok_or(SendError::Unreachable {
+                last_error: failed.reason,
+                attempts,
+            })
+        })
     }
 
-    /// Exponential backoff with jitter (50 % to 100 %), so that many clients do not retry at the same time.
     fn backoff(&self, attempts: u32) -> Duration {
-        let full_backoff = self
-            .limits
-            .initial_backoff
-            .saturating_mul(1 << attempts.saturating_sub(1).min(10));
-        let clock = SystemTime::now()
-            .duration_since(SystemTime::UNIX_EPOCH)
-            .unwrap_or_default();
-        let jitter = f64::from(clock.subsec_micros() % 1_000) / 1_000.0;
-        full_backoff.mul_f64(0.5 + jitter / 2.0)
+        let initial = self.limits.initial_backoff;
+        let delay = Backoff::new(initial, initial.saturating_mul(1024)).delay_after(attempts);
+        with_jitter(delay, random_fraction())
     }
 
     async fn attempt(
@@ -257,17 +255,6 @@ impl Client {
             _ => Ok(receipt),
         }
     }
-}
-
-fn retry_after(headers: &HeaderMap) -> Option<Duration> {
-    headers
-        .get(RETRY_AFTER)?
-        .to_str()
-        .ok()?
-        .trim()
-        .parse()
-        .ok()
-        .map(Duration::from_secs)
 }
 
 /// Headers that belong to the connection or that the host sets.

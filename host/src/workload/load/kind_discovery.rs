@@ -11,7 +11,7 @@ use std::{
 };
 
 use anyhow::{Context as _, anyhow};
-use kperf_cluster::api::{Cluster, Code, Resource};
+use kperf_cluster::api::{Cluster, Code, Resource, backoff::retry_with};
 use kperf_engine::config::Target;
 use kperf_runtime::{ApiResource, Discovery};
 use parking_lot::Mutex;
@@ -99,28 +99,32 @@ async fn query(
     unknown: UnknownKind,
     deadline: Instant,
 ) -> anyhow::Result<Result<ApiResource, String>> {
-    loop {
-        let failure = match cluster.resolve_kind(api_version, kind).await {
-            Ok(resource) => return Ok(Ok(to_api_resource(&resource))),
-            Err(failure) => failure,
-        };
-        match (failure.code, unknown) {
+    let resolve = || cluster.resolve_kind(api_version, kind);
+    let resolved = retry_with(resolve, |result, _| {
+        match (result.as_ref().err()?.code, unknown) {
             (Code::NoSuchKind, UnknownKind::Wait) if Instant::now() < deadline => {
-                tokio::time::sleep(POLL_INTERVAL).await;
+                Some(POLL_INTERVAL)
             }
-            (Code::NoSuchKind, UnknownKind::Guess) => return Ok(Ok(ApiResource::guess(kind))),
-            (Code::NoSuchKind | Code::Invalid, _) => return Ok(Err(failure.message)),
-            // A user who is denied discovery may still be permitted to send the load.
-            (Code::Forbidden, _) => {
-                let guess = ApiResource::guess(kind);
-                warn(kperf_text::line(&format!(
-                    "API discovery of {api_version} is forbidden; assuming that {kind} is the namespaced resource `{}`",
-                    guess.plural
-                )));
-                return Ok(Ok(guess));
-            }
-            _ => return Err(failure).context(format!("API discovery of {api_version} failed")),
+            _ => None,
         }
+    });
+    let failure = match resolved.await {
+        Ok(resource) => return Ok(Ok(to_api_resource(&resource))),
+        Err(failure) => failure,
+    };
+    match (failure.code, unknown) {
+        (Code::NoSuchKind, UnknownKind::Guess) => Ok(Ok(ApiResource::guess(kind))),
+        (Code::NoSuchKind | Code::Invalid, _) => Ok(Err(failure.message)),
+        // A user who is denied discovery may still be permitted to send the load.
+        (Code::Forbidden, _) => {
+            let guess = ApiResource::guess(kind);
+            warn(kperf_text::line(&format!(
+                "API discovery of {api_version} is forbidden; assuming that {kind} is the namespaced resource `{}`",
+                guess.plural
+            )));
+            Ok(Ok(guess))
+        }
+        _ => Err(failure).context(format!("API discovery of {api_version} failed")),
     }
 }
 

@@ -10,11 +10,11 @@ use anyhow::anyhow;
 use kperf_cluster::{
     access::grant::{RequestClass, Verb},
     api::{
-        Cluster, Code, Resource, Scope,
+        Cluster, Code, Resource, Scope, group_version,
         json_accessors::{array_items, string_or_empty},
     },
 };
-use kperf_engine::StopSignal;
+use kperf_engine::{StopSignal, request::ApiPath};
 use kperf_generator::SharedInstances;
 use kperf_runtime::OpenContext;
 
@@ -157,11 +157,7 @@ async fn describe_missing(cluster: &Cluster, first: &FirstRequest) -> Option<Str
     let RequestClass::Resource(request) = RequestClass::parse(method, path) else {
         return None;
     };
-    let version = match path.split('/').skip(1).collect::<Vec<_>>().as_slice() {
-        ["api", version, ..] => (*version).to_owned(),
-        ["apis", group, version, ..] => format!("{group}/{version}"),
-        _ => return None,
-    };
+    let version = group_version(request.group, ApiPath::parse(path)?.version);
     let resource = match cluster.resolve_kind(&version, request.resource).await {
         // The lookup also matches kind names, which are not valid in a path.
         Ok(found) if found.plural == request.resource => found,

@@ -1,5 +1,7 @@
 //! Classifies an HTTP request by verb, resource and namespace, in the same way as the API server.
 
+use kperf_engine::request::ApiPath;
+
 use super::{Request, Verb};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,34 +34,19 @@ impl<'a> RequestClass<'a> {
         if segments.iter().any(|segment| is_ambiguous(segment)) {
             return Self::Other;
         }
-        let (group, rest) = match segments.as_slice() {
-            ["api", _version, rest @ ..] => ("", rest),
-            ["apis", group, _version, rest @ ..] => (*group, rest),
-            _ => ("", [].as_slice()),
-        };
-        if rest.is_empty() {
+        let Some(target) = ApiPath::parse(path) else {
             return match method {
                 "GET" | "HEAD" if is_public(&segments) => Self::Public,
                 _ => Self::Other,
             };
+        };
+        if target.namespace.is_none() && matches!(target.resource, "watch" | "proxy") {
+            return Self::Other;
         }
-        let (namespace, rest) = match rest {
-            ["watch" | "proxy", ..] => return Self::Other,
-            // The Namespace object and its subresources are cluster-scoped.
-            ["namespaces", _name] | ["namespaces", _name, "status" | "finalize"] => (None, rest),
-            ["namespaces", namespace, rest @ ..] => (Some(*namespace), rest),
-            rest => (None, rest),
-        };
-        let (resource, name, subresource) = match rest {
-            [resource] => (*resource, None, ""),
-            [resource, name] => (*resource, Some(*name), ""),
-            [resource, name, subresource, ..] => (*resource, Some(*name), *subresource),
-            [] => return Self::Other,
-        };
         let Some(is_watch) = parse_watch_param(query) else {
             return Self::Other;
         };
-        let verb = match (method, name.is_some()) {
+        let verb = match (method, target.name.is_some()) {
             // A `GET` of a single object is never a watch, regardless of the query.
             ("GET" | "HEAD", true) => Verb::Get,
             ("GET" | "HEAD", false) if is_watch => Verb::Watch,
@@ -73,11 +60,11 @@ impl<'a> RequestClass<'a> {
         };
         Self::Resource(Request {
             verb,
-            group,
-            resource,
-            subresource,
-            namespace,
-            name,
+            group: target.group,
+            resource: target.resource,
+            subresource: target.subresource,
+            namespace: target.namespace,
+            name: target.name,
         })
     }
 }

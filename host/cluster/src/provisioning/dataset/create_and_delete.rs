@@ -7,7 +7,7 @@ use super::{
     manifests::{PodSecurity, manifest},
 };
 use crate::{
-    api::{ApiFailure, Cluster, Code, DeleteOptions, Scope, typed_objects},
+    api::{ApiFailure, Cluster, Code, DeleteOptions, Scope, backoff::retry_with, typed_objects},
     session::{
         Session,
         bulk::{self, BulkOptions},
@@ -261,13 +261,11 @@ async fn remove_if_empty(cluster: &Cluster, name: &str) -> Result<bool, ApiFailu
 /// controllers have created that ServiceAccount.
 async fn wait_for_service_account(session: &Session, spec: &DataSpec) {
     let first_pod = manifest(spec, 0, PodSecurity::Restricted).to_string();
-    for _ in 0..SERVICE_ACCOUNT_ATTEMPTS {
-        match session.apply(&first_pod).await {
-            Err(failure) if failure.message.contains("serviceaccount") => {
-                tokio::time::sleep(SERVICE_ACCOUNT_RETRY_DELAY).await;
-            }
-            // Other errors recur, and are reported, when the whole set is created.
-            _ => return,
-        }
-    }
+    let apply = || session.apply(&first_pod);
+    let applied = retry_with(apply, |result, attempts| {
+        let is_missing = result.as_ref().err()?.message.contains("serviceaccount");
+        (is_missing && attempts < SERVICE_ACCOUNT_ATTEMPTS).then_some(SERVICE_ACCOUNT_RETRY_DELAY)
+    });
+    // Errors recur, and are reported, when the whole set is created.
+    applied.await.ok();
 }

@@ -23,7 +23,10 @@ use super::{
     spec::PoolSpec,
 };
 use crate::{
-    api::{ApiFailure, Cluster, Code, Resource, Scope, json_accessors, security_context::PodUser},
+    api::{
+        ApiFailure, Cluster, Code, Resource, Scope, backoff::Backoff, json_accessors,
+        security_context::PodUser,
+    },
     pod_problems::diagnose_pod,
     session::{
         Session,
@@ -32,11 +35,9 @@ use crate::{
     },
 };
 
-/// The initial interval between node polls.
-const INITIAL_POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The maximum interval between node polls. Readiness is only visible in full Node objects, and serving them must not
 /// dominate the server's load.
-const MAX_POLL_INTERVAL: Duration = Duration::from_secs(3);
+const POLL_BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(3));
 /// If no node becomes ready for this long, the controller pods are inspected for the cause.
 const STALL_TIMEOUT: Duration = Duration::from_secs(15);
 const LISTING_NODES: &str = "listing nodes";
@@ -72,7 +73,7 @@ pub(super) struct PoolCreation<'a> {
     deadline: Instant,
     /// The number of ready nodes, and the time at which it last changed or a stall was last reported.
     last_progress: Mutex<(u32, Instant)>,
-    poll_interval: Mutex<Duration>,
+    poll_backoff: Mutex<Backoff>,
 }
 
 #[derive(Default)]
@@ -99,7 +100,7 @@ impl<'a> PoolCreation<'a> {
             progress,
             deadline: Instant::now() + options.timeout,
             last_progress: Mutex::new((0, Instant::now())),
-            poll_interval: Mutex::new(INITIAL_POLL_INTERVAL),
+            poll_backoff: Mutex::new(POLL_BACKOFF),
         }
     }
 
@@ -369,18 +370,9 @@ impl<'a> PoolCreation<'a> {
             let reason = self.describe_controllers().await;
             (self.progress)(&PoolEvent::Stalled { reason });
         }
-        let interval = {
-            let mut next = self.poll_interval.lock();
-            let interval = *next;
-            *next = (interval * 2).min(MAX_POLL_INTERVAL);
-            interval
-        };
-        tokio::select! {
-            () = self.session.stop().stopped() => Err(PoolError::Interrupted {
-                name: self.spec.name.clone(),
-            }),
-            () = tokio::time::sleep(interval) => Ok(()),
-        }
+        let interval = self.poll_backoff.lock().next_delay();
+        let slept = self.session.sleep(interval).await;
+        slept.map_err(|failure| self.api_error(LISTING_NODES, failure))
     }
 
     async fn not_ready_error(&self, snapshot: &NodeSnapshot) -> PoolError {

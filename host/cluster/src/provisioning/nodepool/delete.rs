@@ -27,7 +27,7 @@ use super::{
     spec::check_name,
 };
 use crate::{
-    api::{ApiFailure, Cluster, Code, DeleteOptions, Resource, Scope},
+    api::{ApiFailure, Cluster, Code, DeleteOptions, Resource, Scope, backoff::Backoff},
     session::Session,
 };
 
@@ -171,7 +171,7 @@ impl PoolDeletion<'_> {
         let resource = self.resource("v1", "Pod").await?;
         // Count by UID, because a pod that waits for a finalizer is listed more than once.
         let mut removed = HashSet::new();
-        let mut poll_interval = POLL_INTERVAL;
+        let mut backoff = Backoff::new(POLL_INTERVAL, MAX_POLL_INTERVAL);
         loop {
             self.exclude_unowned_nodes(&mut names).await?;
             let mut pods: BTreeMap<String, (String, String)> = BTreeMap::new();
@@ -195,8 +195,8 @@ impl PoolDeletion<'_> {
             self.report_progress(remaining, "pod");
             removed.extend(pods.keys().cloned());
             self.force_delete_pods(&resource, pods).await?;
-            self.wait_for(poll_interval, remaining, "pod").await?;
-            poll_interval = (poll_interval * 2).min(MAX_POLL_INTERVAL);
+            self.wait_for(backoff.next_delay(), remaining, "pod")
+                .await?;
         }
     }
 
@@ -368,11 +368,7 @@ impl PoolDeletion<'_> {
                 timeout: self.options.timeout,
             });
         }
-        tokio::select! {
-            () = self.session.stop().stopped() => Err(PoolError::Interrupted {
-                name: self.name.to_owned(),
-            }),
-            () = tokio::time::sleep(delay) => Ok(()),
-        }
+        let slept = self.session.sleep(delay).await;
+        slept.map_err(|failure| self.api_error("waiting for the deletion", failure))
     }
 }

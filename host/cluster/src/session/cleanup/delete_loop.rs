@@ -101,16 +101,16 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
     /// Waits for an unreachable server, but only briefly for single kinds, which later steps retry.
     async fn list_all_kinds(&mut self, mut targets: Vec<CleanupTarget>) {
         let (count, deadline) = (targets.len(), self.share_of_time(0.5));
-        let mut retry_deadline = deadline;
+        let (mut retry_deadline, delay) = (deadline, BACKOFF.delay_after(1));
         loop {
             targets = self.pass(Pass::ListOnly, targets, deadline).await;
             if targets.len() < count {
                 retry_deadline = retry_deadline.min(Instant::now() + MAX_LISTING_DELAY);
             }
-            if targets.is_empty() || Instant::now() + BACKOFF.0 >= retry_deadline {
+            if targets.is_empty() || Instant::now() + delay >= retry_deadline {
                 return;
             }
-            tokio::time::sleep(BACKOFF.0).await;
+            tokio::time::sleep(delay).await;
         }
     }
 
@@ -175,18 +175,18 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
     /// Returns false if the deadline passed while objects had to be kept for finalizers.
     async fn delete_in_order(&mut self) -> bool {
         let mut order = DeletionOrder::new(&self.inventory, self.share_of_time(0.5));
-        let mut delay = BACKOFF.0;
+        let mut backoff = BACKOFF;
         loop {
+            let delay = backoff.next_delay();
             match order.next_step(&self.inventory) {
                 Step::Done => return true,
                 Step::Delete(batch) => {
                     self.delete_batch(&batch).await;
-                    delay = BACKOFF.0;
+                    backoff.reset();
                 }
                 Step::Wait if Instant::now() + 2 * delay >= self.cleaner.deadline => return false,
                 Step::Wait => {
                     tokio::time::sleep(delay).await;
-                    delay = (delay * 2).min(BACKOFF.1);
                     let targets = self.inventory.targets(|state| {
                         state
                             .listing
@@ -204,7 +204,7 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
     /// A later step retries a deletion that fails here, and reports its error.
     async fn delete_batch(&mut self, batch: &Batch) {
         let cleaner = self.cleaner_until(self.share_of_time(0.5));
-        let mut delay = BACKOFF.0;
+        let mut backoff = BACKOFF;
         let mut retry_deadline = None;
         while let Some(state) = self.inventory.kinds.get(&batch.resource.to_string()) {
             let target = state.target.clone();
@@ -220,8 +220,7 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
             if !result.as_ref().is_err_and(is_transient) || Instant::now() >= retry_deadline {
                 return;
             }
-            tokio::time::sleep(delay).await;
-            delay = (delay * 2).min(BACKOFF.1);
+            tokio::time::sleep(backoff.next_delay()).await;
         }
     }
 
@@ -278,14 +277,14 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
 
     /// Repeats a pass until no target needs another, or the deadline is near.
     async fn repeat(&mut self, pass: Pass, mut targets: Vec<CleanupTarget>, deadline: Instant) {
-        let mut delay = BACKOFF.0;
+        let mut backoff = BACKOFF;
         loop {
             targets = self.pass(pass, targets, deadline).await;
+            let delay = backoff.next_delay();
             if targets.is_empty() || Instant::now() + delay >= deadline {
                 return;
             }
             tokio::time::sleep(delay).await;
-            delay = (delay * 2).min(BACKOFF.1);
         }
     }
 

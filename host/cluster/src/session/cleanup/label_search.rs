@@ -6,12 +6,16 @@ use std::time::Duration;
 use serde_json::Value;
 use tokio::{task::JoinSet, time::Instant};
 
-use crate::api::{ApiFailure, Cluster, Code, Pager, Resource, Scope, default_retry};
+use crate::api::{
+    ApiFailure, Cluster, Code, Pager, Resource, Scope,
+    backoff::{Backoff, retry_with},
+    default_retry,
+};
 
 const CONCURRENCY: usize = 16;
-/// Initial and maximum delay between two passes over the same kinds.
-pub(super) const BACKOFF: (Duration, Duration) =
-    (Duration::from_millis(200), Duration::from_secs(1));
+/// The delay between two passes over the same kinds.
+pub(super) const BACKOFF: Backoff =
+    Backoff::new(Duration::from_millis(200), Duration::from_secs(1));
 /// Matches all objects, because no object has this label.
 pub(super) const MATCH_ALL: &str = "!kperf-host.io/nobodys";
 
@@ -54,15 +58,12 @@ pub(super) async fn retry_until<T, F>(
 where
     F: Future<Output = Result<T, ApiFailure>>,
 {
-    let mut delay = BACKOFF.0;
-    loop {
-        match call().await {
-            Err(failure) if is_transient(&failure) && Instant::now() + delay < deadline => {}
-            result => return result,
-        }
-        tokio::time::sleep(delay).await;
-        delay = (delay * 2).min(BACKOFF.1);
-    }
+    retry_with(call, |result, attempts| {
+        let delay = BACKOFF.delay_after(attempts);
+        (result.as_ref().is_err_and(is_transient) && Instant::now() + delay < deadline)
+            .then_some(delay)
+    })
+    .await
 }
 
 pub(super) async fn with_deadline<T>(

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use http::{HeaderValue, Method, Request, StatusCode, Uri, header};
 use http_body_util::{BodyExt as _, Full, LengthLimitError, Limited};
 use kperf_cluster::{
-    api::{Idempotent, retry_transient, transient_status},
+    api::{Idempotent, backoff::retry_with, retry_transient, transient_status},
     target::known_credentials,
 };
 use kperf_text::{
@@ -179,14 +179,15 @@ impl Client {
         path: &str,
         form: &[(&str, String)],
     ) -> Result<QueryResponse, ClientError> {
-        match self.send_once(name, path, form).await {
-            Err(error) if !error.is_usage() => {
+        let send = || self.send_once(name, path, form);
+        retry_with(send, |result, attempts| match result {
+            Err(error) if attempts == 1 && !error.is_usage() => {
                 tracing::debug!("{error}; retrying");
-                tokio::time::sleep(RETRY_DELAY).await;
-                self.send_once(name, path, form).await
+                Some(RETRY_DELAY)
             }
-            result => result,
-        }
+            _ => None,
+        })
+        .await
     }
 
     /// Builds a request. The form is sent in the URL for GET, and in the body otherwise.

@@ -5,7 +5,7 @@ use std::sync::{
     atomic::{AtomicU32, Ordering},
 };
 
-use ::http::Response;
+use ::http::{HeaderMap, Response, header::RETRY_AFTER};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use hyper::{body::Incoming, service::service_fn};
 use hyper_util::rt::TokioIo;
