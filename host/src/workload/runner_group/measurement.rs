@@ -356,7 +356,7 @@ impl Launch {
         // Unlike `stop`, a threshold does not trigger this, because runners that accept commands stop by themselves.
         let interrupt = StopSignal::new();
         signals::install(&interrupt);
-        let mut running = self.create(&interrupt).await?;
+        let mut running = Box::pin(self.create(&interrupt)).await?;
         let Some(on_interrupt) = self.on_interrupt else {
             return Ok((running, None));
         };

@@ -59,9 +59,9 @@ impl RunningGroup {
             Self::Cluster { cluster, group } => {
                 let (namespace, name) = (&group.namespace, &group.name);
                 let on_problem = |problem: &str| warn(problem);
-                match wait_until_finished(cluster, namespace, name, timeout, stop, log, &on_problem)
-                    .await
-                {
+                let waiting =
+                    wait_until_finished(cluster, namespace, name, timeout, stop, log, &on_problem);
+                match Box::pin(waiting).await {
                     Ok(_) => Ok(true),
                     Err(error @ LaunchError::TimedOut { .. }) => {
                         log(&format!("{error}; merging the reports received so far"));
@@ -131,7 +131,7 @@ impl RunningGroup {
             std::future::pending().await
         };
         let status = tokio::select! {
-            finished = self.wait_for_reports(&terminate, log) => finished,
+            finished = Box::pin(self.wait_for_reports(&terminate, log)) => finished,
             error = await_start => Err(Exit::Failure.with_error(error)),
             never = forward_stop => never,
         };
@@ -186,7 +186,7 @@ impl RunningGroup {
         async move {
             loop {
                 // If the store cannot be read, the task that waits for completion reports the error.
-                if let Ok(Some(start)) = store.read_start().await {
+                if let Ok(Some(start)) = Box::pin(store.read_start()).await {
                     return UNIX_EPOCH + Duration::from_micros(start.start_unix_us);
                 }
                 tokio::time::sleep(poll_interval).await;
@@ -236,7 +236,7 @@ async fn delete_pods(cluster: &Cluster, group: &GroupRef) -> Result<(), ExitErro
             .delete_collection(&pods, &scope, &DeleteOptions::default())
             .await
     };
-    deleted.await.map_err(|failure| {
+    Box::pin(deleted).await.map_err(|failure| {
         ExitError::from(LaunchError::Api {
             context: action(),
             failure,

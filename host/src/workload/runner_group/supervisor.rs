@@ -109,7 +109,9 @@ impl Supervisor<'_> {
                 }
             }
         };
-        let (is_finished, stream) = coordinator.run(started, finished, on_event).await;
+        // Unoptimised builds copy nested futures on the stack, which these would overflow.
+        let (started, finished) = (Box::pin(started), Box::pin(finished));
+        let (is_finished, stream) = Box::pin(coordinator.run(started, finished, on_event)).await;
         Supervised {
             is_finished,
             was_ready,
