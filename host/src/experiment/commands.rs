@@ -6,16 +6,13 @@ use std::{
     io::Write as _,
     os::unix::fs::OpenOptionsExt as _,
     path::{Path, PathBuf, absolute},
-    process::Stdio,
     time::Duration,
 };
 
 use anyhow::{Context as _, anyhow, ensure};
 use kperf_cluster::{Environment, TargetSource, kube_config, to_kubeconfig};
-use nix::unistd::Pid;
 use serde_json::json;
 use tempfile::NamedTempFile;
-use tokio::process::Command;
 
 use super::{journal::PlannedRun, readiness::context_of, variants::Variant};
 use crate::{
@@ -127,24 +124,19 @@ impl Commands {
                 .append(true)
                 .mode(0o600)
                 .open(&self.log)?;
-            Command::new(
-                local_path(command).map_or_else(|| Ok(command.program().into()), absolute)?,
-            )
-            .args(command.words.iter().skip(1))
-            .current_dir(&command.directory)
-            .envs(self.environment.iter().cloned())
-            .stdin(Stdio::null())
-            .stdout(log.try_clone()?)
-            .stderr(log)
+            let program =
+                local_path(command).map_or_else(|| Ok(command.program().into()), absolute)?;
             // Ctrl-C must not reach a server that the cleanup still needs.
-            .process_group(0)
-            .spawn()
+            programs::detached_command(program, &log)?
+                .args(command.words.iter().skip(1))
+                .current_dir(&command.directory)
+                .envs(self.environment.iter().cloned())
+                .spawn()
         };
         // A command that survived a SIGKILL of this process would change the target during the resumed runs.
         let watchdog = Watchdog::start(self.kubeconfig.path()).ok();
         let mut child = spawn().context("cannot start")?;
-        let group = child.id().map(|id| Pid::from_raw(id.cast_signed()));
-        if let Some((watchdog, group)) = watchdog.as_ref().zip(group) {
+        if let Some((watchdog, group)) = watchdog.as_ref().zip(programs::group_of(&child)) {
             watchdog.watch(group).ok();
         }
         let error = tokio::select! {
@@ -158,9 +150,7 @@ impl Commands {
             () = stop.aborted() => anyhow!("was interrupted"),
             () = tokio::time::sleep(self.timeout) => anyhow!("did not end within {:?} (`commandTimeout`)", self.timeout),
         };
-        tokio::join!(programs::terminate(group.as_slice()), child.wait())
-            .1
-            .ok();
+        programs::terminate_child(&mut child).await;
         Err(error)
     }
 }

@@ -7,7 +7,7 @@ use std::{
     fs::File,
     num::NonZero,
     path::{Path, PathBuf},
-    process::{Child, Command, ExitStatus, Stdio},
+    process::{Child, ExitStatus},
     time::{Duration, Instant},
 };
 
@@ -27,6 +27,7 @@ use crate::{
     process::{
         atomic_file::write_private,
         exit_code::{Exit, ExitError, OrExit as _},
+        programs::detached_command,
     },
     run::target::{ALLOW_PROTECTED_FLAG, ClusterChoice, TargetChoice},
     terminal::warn,
@@ -161,8 +162,8 @@ fn start(group: &Group, target: &LocalTarget, plan: &Plan) -> anyhow::Result<Loc
     for index in 0..plan.count {
         let log = log_dir.join(format!("{index}.log"));
         let output = File::create(&log).with_context(|| log.display().to_string())?;
-        let mut command = Command::new(&program);
-        command
+        let child = detached_command(&program, &output)
+            .context("cannot redirect the runner's output to its log file")?
             .args(["runner", "pod", "--from"])
             .arg(&group_dir)
             .arg("--work")
@@ -177,17 +178,7 @@ fn start(group: &Group, target: &LocalTarget, plan: &Plan) -> anyhow::Result<Loc
             .arg(format!("-v={}", group.verbosity()))
             .args(&target.arguments)
             .envs(target.environment.iter().map(|(key, value)| (key, value)))
-            .stdin(Stdio::null())
-            .stdout(
-                output
-                    .try_clone()
-                    .context("cannot redirect the runner's output to its log file")?,
-            )
-            .stderr(output);
-        // Ctrl-C in the terminal would also reach the runners. In their own process group, they only receive signals
-        // from this process.
-        std::os::unix::process::CommandExt::process_group(&mut command, 0);
-        let child = command
+            .as_std_mut()
             .spawn()
             .with_context(|| format!("cannot start runner {index}"))?;
         local.runners.push(RunnerProcess {

@@ -5,7 +5,6 @@ use std::{
     fs::File,
     io::{self, Read as _, Seek as _, SeekFrom, Write as _},
     path::Path,
-    process::Stdio,
     time::Duration,
 };
 
@@ -19,11 +18,11 @@ use kperf_runtime::{
 use nix::unistd::Pid;
 use parking_lot::Mutex;
 use tempfile::NamedTempFile;
-use tokio::process::{Child, Command};
+use tokio::process::Child;
 
 use crate::{
     process::{
-        programs::{is_installed, terminate},
+        programs::{detached_command, group_of, is_installed, terminate, terminate_child},
         watchdog::Watchdog,
     },
     workload::benchmark::host_state::interrupted,
@@ -112,13 +111,9 @@ impl Programs {
         let (name, kubeconfig) = self.authorize(&command)?;
         let start = || {
             let output = tempfile::tempfile()?;
-            let child = Command::new(name)
+            let child = detached_command(name, &output)?
                 .args(command.iter().skip(1))
                 .env("KUBECONFIG", kubeconfig)
-                .stdin(Stdio::null())
-                .stdout(output.try_clone()?)
-                .stderr(output.try_clone()?)
-                .process_group(0)
                 .spawn()?;
             Ok((child, output))
         };
@@ -129,10 +124,7 @@ impl Programs {
             };
             failure(code, format!("cannot run `{name}`: {error}"))
         })?;
-        let group = child
-            .id()
-            .and_then(|id| i32::try_from(id).ok())
-            .map(Pid::from_raw);
+        let group = group_of(&child);
         self.groups.lock().extend(group);
         if let Some((watchdog, group)) = self.watchdog.lock().as_ref().zip(group)
             && let Err(error) = watchdog.watch(group)
@@ -141,7 +133,6 @@ impl Programs {
         }
         Ok(Program {
             child,
-            group,
             output,
             stop: self.stop.clone(),
         })
@@ -168,7 +159,6 @@ fn expand_variables(command: &[String], expand: bool) -> Vec<String> {
 
 pub(super) struct Program {
     child: Child,
-    group: Option<Pid>,
     output: File,
     stop: StopSignal,
 }
@@ -181,8 +171,7 @@ impl ProgramHandle for Program {
             status = self.child.wait() => status.ok(),
             () = self.stop.stopped() => return Err(interrupted()),
             () = tokio::time::sleep(Duration::from_millis(timeout_ms)) => {
-                // Reap the child: as a zombie it would stay in its group and appear to be alive.
-                tokio::join!(terminate(self.group.as_slice()), self.child.wait()).1.ok();
+                terminate_child(&mut self.child).await;
                 None
             }
         };
