@@ -356,13 +356,18 @@ fn current_executable() -> PathBuf {
 /// `$XDG_CACHE_HOME` or `~/.cache`. Other programs write to those two directories, and must not be able to modify
 /// compiled plugins.
 pub(crate) fn cache_dir() -> Option<PathBuf> {
-    if let Some(dir) = std::env::var_os("KPERF_CACHE_DIR") {
+    user_directory("KPERF_CACHE_DIR", "XDG_CACHE_HOME", ".cache")
+}
+
+/// Returns the value of `variable`, or `None` if it is empty. The default is `kperf-host/plugins` in an XDG base directory.
+fn user_directory(variable: &str, xdg_variable: &str, xdg_default: &str) -> Option<PathBuf> {
+    if let Some(dir) = std::env::var_os(variable) {
         return (!dir.is_empty()).then(|| PathBuf::from(dir));
     }
-    let base = std::env::var_os("XDG_CACHE_HOME")
+    let base = std::env::var_os(xdg_variable)
         .map(PathBuf::from)
         .filter(|dir| dir.is_absolute())
-        .or_else(|| std::env::home_dir().map(|home| home.join(".cache")))?;
+        .or_else(|| std::env::home_dir().map(|home| home.join(xdg_default)))?;
     Some(base.join("kperf-host").join("plugins"))
 }
 

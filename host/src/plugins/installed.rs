@@ -97,14 +97,7 @@ impl PluginDirectory {
     /// Uses `$KPERF_PLUGIN_DIR`, where an empty value disables installed plugins. The default is `kperf-host/plugins` in
     /// `$XDG_DATA_HOME` or `~/.local/share`.
     fn from_environment() -> Option<Self> {
-        if let Some(path) = std::env::var_os("KPERF_PLUGIN_DIR") {
-            return (!path.is_empty()).then(|| Self(path.into()));
-        }
-        let base = std::env::var_os("XDG_DATA_HOME")
-            .map(PathBuf::from)
-            .filter(|path| path.is_absolute())
-            .or_else(|| std::env::home_dir().map(|home| home.join(".local/share")))?;
-        Some(Self(base.join("kperf-host").join("plugins")))
+        super::user_directory("KPERF_PLUGIN_DIR", "XDG_DATA_HOME", ".local/share").map(Self)
     }
 
     pub fn path(&self) -> &Path {

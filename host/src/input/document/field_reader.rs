@@ -98,6 +98,15 @@ impl<'a> FieldReader<'a> {
         all_known
     }
 
+    /// Records that the value of a key is not of the `expected` form.
+    fn reject<T>(&mut self, path: &str, value: &Yaml, expected: &str) -> Option<T> {
+        self.add_problem(
+            path,
+            format!("must be {expected}, not {}", describe_value(value)),
+        );
+        None
+    }
+
     /// Reads a string. As in kperf, an unquoted number or boolean is read as its source text.
     pub(in crate::input) fn string(
         &mut self,
@@ -117,13 +126,7 @@ impl<'a> FieldReader<'a> {
                         .map(|text| text.trim().to_owned())
                 })
             }
-            other => {
-                self.add_problem(
-                    &path,
-                    format!("must be a string, not {}", describe_value(other)),
-                );
-                None
-            }
+            other => self.reject(&path, other, "a string"),
         }
     }
 
@@ -184,17 +187,9 @@ impl<'a> FieldReader<'a> {
             Yaml::String(text) => parse_rate(text).ok(),
             _ => None,
         };
-        let rate = rate.filter(|rate| rate.is_finite());
-        if rate.is_none() {
-            self.add_problem(
-                &source_map::key_path(path, key),
-                format!(
-                    "must be a rate such as 100, 100/s or 600/m, not {}",
-                    describe_value(value)
-                ),
-            );
-        }
-        rate
+        let path = source_map::key_path(path, key);
+        rate.filter(|rate| rate.is_finite())
+            .or_else(|| self.reject(&path, value, "a rate such as 100, 100/s or 600/m"))
     }
 
     /// Reads a number of seconds, or a duration with a unit such as `1m30s`.
@@ -210,16 +205,9 @@ impl<'a> FieldReader<'a> {
             Yaml::String(text) => parse_duration(text).ok(),
             _ => None,
         };
-        if duration.is_none() {
-            self.add_problem(
-                &source_map::key_path(path, key),
-                format!(
-                    "must be a number of seconds or a duration such as 500ms or 1m30s, from 0 to 100 years, not {}",
-                    describe_value(value)
-                ),
-            );
-        }
-        duration
+        let expected =
+            "a number of seconds or a duration such as 500ms or 1m30s, from 0 to 100 years";
+        duration.or_else(|| self.reject(&source_map::key_path(path, key), value, expected))
     }
 
     pub(in crate::input) fn boolean(
@@ -236,13 +224,7 @@ impl<'a> FieldReader<'a> {
             (Yaml::Bool(value), _) => Some(*value),
             (Yaml::String(_), Some("yes" | "on" | "y")) => Some(true),
             (Yaml::String(_), Some("no" | "off" | "n")) => Some(false),
-            _ => {
-                self.add_problem(
-                    &path,
-                    format!("must be true or false, not {}", describe_value(value)),
-                );
-                None
-            }
+            _ => self.reject(&path, value, "true or false"),
         }
     }
 }

@@ -13,7 +13,7 @@ use kperf_runtime::{
 use parking_lot::Mutex;
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore},
-    task::JoinHandle,
+    task::JoinSet,
     time::MissedTickBehavior,
 };
 
@@ -34,7 +34,8 @@ pub(in crate::workload::benchmark) struct Probes {
 
 struct Probe {
     state: Arc<Mutex<State>>,
-    task: JoinHandle<()>,
+    /// Aborts the task when dropped.
+    _task: JoinSet<()>,
     _permit: OwnedSemaphorePermit,
 }
 
@@ -68,11 +69,11 @@ impl Probes {
         let permit = acquire_handle_permit(&self.permits, MAX_PROBES, "probes")?;
         let state = Arc::new(Mutex::new(State::new()));
         Ok(Box::new(Probe {
-            task: tokio::spawn(poll_readiness(
+            _task: JoinSet::from_iter([poll_readiness(
                 self.client.clone(),
                 interval,
                 Arc::clone(&state),
-            )),
+            )]),
             state,
             _permit: permit,
         }))
@@ -158,12 +159,6 @@ impl ProbeHandle for Probe {
             state.record_outage(since.elapsed());
         }
         state.readiness
-    }
-}
-
-impl Drop for Probe {
-    fn drop(&mut self) {
-        self.task.abort();
     }
 }
 

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Instant};
 
 use kperf_cluster::server_metrics::{Scrape, ScrapeDelta, Scraper};
-use tokio::{sync::Mutex, task::JoinHandle};
+use tokio::{sync::Mutex, task::JoinSet};
 
 use crate::monitoring::server_metrics::Observations;
 
@@ -11,7 +11,8 @@ pub(super) struct Sampler {
     started: Instant,
     /// Locked for the duration of a scrape, which keeps the scrapes in order.
     state: Arc<Mutex<State>>,
-    task: JoinHandle<()>,
+    /// Aborts the task when dropped.
+    _task: JoinSet<()>,
 }
 
 struct State {
@@ -26,18 +27,18 @@ impl Sampler {
         let last = observations.before.clone();
         let state = Arc::new(Mutex::new(State { observations, last }));
         let shared = Arc::clone(&state);
-        let task = tokio::spawn(async move {
+        let task = JoinSet::from_iter([async move {
             while let Some(interval) = mode.interval(started.elapsed()) {
                 tokio::time::sleep(interval).await;
                 let mut state = shared.lock().await;
                 let changes = ScrapeDelta::advance(&mut state.last, scraper.scrape().await);
                 state.observations.add_interval(&changes, started.elapsed());
             }
-        });
+        }]);
         Self {
             started,
             state,
-            task,
+            _task: task,
         }
     }
 
@@ -50,11 +51,5 @@ impl Sampler {
         let mut observations = state.observations.clone();
         observations.finish(&state.last, scrape.await?, self.started.elapsed());
         Ok(observations)
-    }
-}
-
-impl Drop for Sampler {
-    fn drop(&mut self) {
-        self.task.abort();
     }
 }

@@ -14,7 +14,7 @@ use kperf_runtime::{
 };
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore, mpsc},
-    task::JoinHandle,
+    task::JoinSet,
 };
 
 use super::url_fetch::UrlFetch;
@@ -55,7 +55,8 @@ type BufferedReply = (Result<Reply, Failure>, OwnedSemaphorePermit);
 struct Call {
     session: Arc<Session>,
     replies: mpsc::UnboundedReceiver<BufferedReply>,
-    task: JoinHandle<Option<()>>,
+    /// Aborts the task when dropped.
+    _task: JoinSet<Option<()>>,
     _permit: OwnedSemaphorePermit,
 }
 
@@ -108,7 +109,7 @@ pub(super) fn start(
     let session = Arc::clone(&host.session);
     let in_flight = Arc::clone(&host.call_limits.in_flight);
     let buffered_kib = Arc::clone(&host.call_limits.buffered_kib);
-    let task = tokio::spawn(async move {
+    let task = JoinSet::from_iter([async move {
         let mut delay = Duration::from_millis(times.after_ms);
         loop {
             tokio::time::sleep(delay).await;
@@ -129,11 +130,11 @@ pub(super) fn start(
             }
             delay = Duration::from_millis(times.every_ms).saturating_sub(started.elapsed());
         }
-    });
+    }]);
     Ok(Box::new(Call {
         session: Arc::clone(&host.session),
         replies,
-        task,
+        _task: task,
         _permit: permit,
     }))
 }
@@ -168,11 +169,5 @@ impl CallHandle for Call {
             }
         };
         unless_stopped(self.session.stop(), next).await
-    }
-}
-
-impl Drop for Call {
-    fn drop(&mut self) {
-        self.task.abort();
     }
 }
