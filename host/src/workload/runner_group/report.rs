@@ -105,6 +105,7 @@ fn add_live_thresholds(
         .findings
         .retain(|finding| finding.code != code::THRESHOLD_WINDOW);
     run.thresholds.add_results(report);
+    run.job.thresholds.retain(|spec| spec.options().is_empty());
     let live_specs = planned
         .into_iter()
         .filter(|spec| !spec.options().is_empty());
