@@ -16,6 +16,9 @@ struct Config {
     /// A file from which the host reads `steadyLoad`.
     #[serde(rename = "file")]
     _file: Option<String>,
+    /// Traps after the load.
+    #[serde(default)]
+    trap: bool,
 }
 
 struct SteadyLoad;
@@ -27,6 +30,7 @@ impl Benchmark for SteadyLoad {
         let profile = json!({"version": 1, "specs": [config.spec]}).to_string();
         let outcome = load::Phase::start("steady", &profile, 1)?.wait()?;
         run::report_metric("steady_requests", outcome.sent as f64, "count", &[]);
+        assert!(!config.trap, "a planted failure");
         Ok(Verdict::passed("the load has ended"))
     }
 }
