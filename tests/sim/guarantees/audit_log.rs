@@ -1,6 +1,7 @@
 //! The requests in the simulator's audit log.
 
 use std::{
+    collections::BTreeSet,
     fs::File,
     io::{BufRead as _, BufReader},
     path::Path,
@@ -10,6 +11,9 @@ use std::{
 use serde_json::Value;
 
 use super::scenario::Trigger;
+
+/// The HTTP client of the test and its operator.
+const TEST_USER_AGENT: &str = "ureq/";
 
 #[derive(Debug)]
 pub(super) struct Request {
@@ -23,6 +27,12 @@ pub(super) struct Request {
     pub(super) duration: Duration,
 }
 
+impl Request {
+    pub(super) fn completed(&self) -> SystemTime {
+        self.received + self.duration
+    }
+}
+
 pub(super) struct AuditLog {
     file: BufReader<File>,
     /// The simulator may be in the middle of writing a line.
@@ -32,6 +42,9 @@ pub(super) struct AuditLog {
     pub(super) run_ids: Vec<String>,
     /// Restricts [`Self::requests`] to one run of an experiment.
     pub(super) selected_run: Option<String>,
+    created_objects: BTreeSet<String>,
+    /// The URIs of the run's writes to objects that it did not create.
+    pub(super) writes_to_existing_objects: Vec<String>,
 }
 
 impl AuditLog {
@@ -43,6 +56,8 @@ impl AuditLog {
             requests: Vec::new(),
             run_ids: Vec::new(),
             selected_run: None,
+            created_objects: BTreeSet::new(),
+            writes_to_existing_objects: Vec::new(),
         };
         log.read_new_requests();
         log.requests.clear();
@@ -55,12 +70,8 @@ impl AuditLog {
         {
             let event: Value =
                 serde_json::from_str(&std::mem::take(&mut self.partial_line)).unwrap();
-            let text = |pointer: &str| {
-                event
-                    .pointer(pointer)
-                    .and_then(Value::as_str)
-                    .unwrap_or_default()
-            };
+            self.track_writes(&event);
+            let text = |pointer: &str| text_at(&event, pointer);
             let time = |pointer: &str| humantime::parse_rfc3339(text(pointer)).unwrap();
             let received = time("/requestReceivedTimestamp");
             let resource = format!(
@@ -86,6 +97,33 @@ impl AuditLog {
                     .duration_since(received)
                     .unwrap_or_default(),
             });
+        }
+    }
+
+    fn track_writes(&mut self, event: &Value) {
+        let text = |pointer: &str| text_at(event, pointer);
+        let uri = text("/requestURI");
+        // The operator changes existing objects on purpose.
+        if text("/userAgent").starts_with(TEST_USER_AGENT) || uri.contains("dryRun=") {
+            return;
+        }
+        let object = |name: &str| match text("/objectRef/resource") {
+            "namespaces" => format!("namespaces/{name}"),
+            resource => format!("{resource}/{}/{name}", text("/objectRef/namespace")),
+        };
+        let target = object(text("/objectRef/name"));
+        match (text("/verb"), event["responseStatus"]["code"].as_u64()) {
+            // A server-side apply creates an object with a patch.
+            ("create" | "patch", Some(201)) => {
+                let name = text("/requestObject/metadata/name");
+                self.created_objects.insert(object(name));
+            }
+            ("update" | "patch" | "delete", Some(200..300))
+                if !self.created_objects.contains(&target) =>
+            {
+                self.writes_to_existing_objects.push(uri.to_owned());
+            }
+            _ => {}
         }
     }
 
@@ -115,4 +153,11 @@ impl AuditLog {
                 .any(|request| request.verb.starts_with("delete")),
         }
     }
+}
+
+fn text_at<'a>(event: &'a Value, pointer: &str) -> &'a str {
+    event
+        .pointer(pointer)
+        .and_then(Value::as_str)
+        .unwrap_or_default()
 }

@@ -1,6 +1,10 @@
 //! Runs a scenario against a simulator of its own, and collects the evidence.
 
-use std::{collections::BTreeSet, fs, time::SystemTime};
+use std::{
+    collections::BTreeSet,
+    fs,
+    time::{Duration, SystemTime},
+};
 
 use kperf_control_plane::Client;
 use kperf_sim::{Faults, Sim, SimConfig};
@@ -15,6 +19,7 @@ use super::{
     audit_log::AuditLog,
     component::Component,
     experiment::{self, Interruption},
+    pause_detector::PauseDetector,
     scenario::{Ending, Fault, MAX_LATENCY, Scenario, Trigger},
 };
 
@@ -26,6 +31,8 @@ pub(super) struct Observed {
     pub(super) before: BTreeSet<String>,
     pub(super) after: BTreeSet<String>,
     pub(super) signalled_at: Option<SystemTime>,
+    /// The longest time for which the machine did not run a thread of the test.
+    pub(super) longest_pause: Duration,
     pub(super) bearer_token: String,
     /// Whether the run received the behaviour of the component before its last request.
     pub(super) has_seen_component: bool,
@@ -61,6 +68,7 @@ pub(super) fn run(kperf: &Kperf, scenario: &Scenario) -> Observed {
             .set(format!("{faults},seed={}", scenario.seed).parse().unwrap());
     }
 
+    let pause_detector = PauseDetector::start();
     let (mut output, signalled_at) =
         disturb(kperf, &arguments, scenario, &sim, &component, &mut log);
     let mut interruption = None;
@@ -101,6 +109,7 @@ pub(super) fn run(kperf: &Kperf, scenario: &Scenario) -> Observed {
         before,
         after,
         signalled_at,
+        longest_pause: pause_detector.finish(),
         bearer_token: sim.token().to_owned(),
     }
 }

@@ -65,6 +65,7 @@ pub(super) fn violations(
     let mut violations = oracle::describe(vec![
         ("no harm", no_harm(kperf, observed)),
         ("no false pass", no_false_pass(observed)),
+        ("no false alarm", no_false_alarm(observed, &reports)),
         ("true figures", true_figures(&table, &reports)),
         ("nothing lost", nothing_lost(observed, &reports)),
     ]);
@@ -107,6 +108,18 @@ fn no_false_pass(observed: &Observed) -> Result<()> {
             "passed with unfinished runs"
         );
     }
+    Ok(())
+}
+
+fn no_false_alarm(observed: &Observed, reports: &[Value]) -> Result<()> {
+    let have_all_passed = reports
+        .iter()
+        .all(|report| report["answer"]["outcome"] == "passed");
+    ensure!(
+        observed.output.code == Some(0) || !have_all_passed,
+        "no run failed, but the exit code is {:?}",
+        observed.output.code
+    );
     Ok(())
 }
 

@@ -1,7 +1,5 @@
 //! Compares the exit code and the report of a run with the audit log and the final state of the cluster.
 
-use std::time::Duration;
-
 use anyhow::{Result, ensure};
 use kperf_tests::gadget_operator::PASSWORD;
 use serde_json::Value;
@@ -9,13 +7,10 @@ use serde_json::Value;
 use super::{
     component::{Behaviour, NORMAL_BYTES, SPIKE_BYTES},
     execution::Observed,
-    scenario::{Ending, GADGETS, Kind, MAX_LATENCY, QUERY_TOKEN, Scenario},
+    healthy_control,
+    request_figures::{self, MAX_DELIVERY_TIME, phase_requests, planned_rate, reported_creations},
+    scenario::{Ending, GADGETS, Kind, QUERY_TOKEN, SEARCH_RATES, Scenario},
 };
-
-/// How long a busy machine may take to deliver a request or a watch event.
-const MAX_DELIVERY_TIME: Duration = Duration::from_millis(1500);
-/// Histograms have three significant digits.
-const HISTOGRAM_PRECISION: f64 = 0.99;
 
 pub(super) fn violations(scenario: &Scenario, observed: &Observed) -> Vec<String> {
     let mut results = vec![
@@ -23,12 +18,21 @@ pub(super) fn violations(scenario: &Scenario, observed: &Observed) -> Vec<String
         ("no false pass", no_false_pass(scenario, observed)),
     ];
     if scenario.is_experiment || !matches!(scenario.ending, Ending::Kill(_)) {
-        results.push(("true figures", true_figures(scenario.kind, observed)));
+        results.push((
+            "true figures",
+            request_figures::check(scenario.kind, observed),
+        ));
         results.push((
             "true figures",
             component_figures(scenario.component, observed),
         ));
         results.push(("nothing lost", nothing_lost(scenario.kind, observed)));
+    }
+    if scenario.kind == Kind::Search {
+        results.push(("no false pass", no_falsely_passed_step(scenario, observed)));
+    }
+    if scenario.is_healthy() && observed.signalled_at.is_none() {
+        results.push(("no false alarm", healthy_control::check(scenario, observed)));
     }
     describe(results)
 }
@@ -36,7 +40,9 @@ pub(super) fn violations(scenario: &Scenario, observed: &Observed) -> Vec<String
 pub(super) fn describe(results: Vec<(&str, Result<()>)>) -> Vec<String> {
     results
         .into_iter()
-        .filter_map(|(guarantee, result)| Some(format!("violates {guarantee}: {}", result.err()?)))
+        .filter_map(|(guarantee, result)| {
+            Some(format!("violates {guarantee}: {:#}", result.err()?))
+        })
         .collect()
 }
 
@@ -49,6 +55,11 @@ fn no_harm(observed: &Observed) -> Result<()> {
     } = observed;
     let deleted: Vec<_> = before.difference(after).collect();
     ensure!(deleted.is_empty(), "deleted existing objects: {deleted:?}");
+    let modified = &observed.log.writes_to_existing_objects;
+    ensure!(
+        modified.is_empty(),
+        "modified existing objects: {modified:?}"
+    );
     let leftovers: Vec<_> = after.difference(before).collect();
     ensure!(leftovers.is_empty(), "left objects behind: {leftovers:?}");
     let outputs = format!("{}{report}", observed.output.text());
@@ -93,17 +104,18 @@ fn no_false_pass(scenario: &Scenario, observed: &Observed) -> Result<()> {
         finished >= GADGETS,
         "passed with {finished} of {GADGETS} Gadgets"
     );
-    for request in log
-        .requests("create", "gadgets")
-        .skip(unmeasured_requests(kind))
-    {
+    // A failed step is a result of a search.
+    if kind == Kind::Search {
+        return Ok(());
+    }
+    for request in log.requests("create", "gadgets") {
         // The operator benchmark retries its requests.
         ensure!(
             request.succeeded || kind == Kind::Operator,
             "passed despite a failed request"
         );
         ensure!(
-            request.duration < MAX_LATENCY,
+            request.duration < scenario.latency_limit(),
             "passed despite a request of {:?}",
             request.duration
         );
@@ -111,49 +123,18 @@ fn no_false_pass(scenario: &Scenario, observed: &Observed) -> Result<()> {
     Ok(())
 }
 
-fn true_figures(kind: Kind, observed: &Observed) -> Result<()> {
-    let Observed { log, report, .. } = observed;
-    let (reported, created) = (
-        reported_creations(report),
-        log.successes("create", "gadgets"),
-    );
-    ensure!(
-        reported <= created,
-        "reports {reported} creations of {created}"
-    );
-    if reported < created || created == 0 {
-        return Ok(());
-    }
-    let requests = || log.requests("create", "gadgets");
-    let slowest = requests()
-        .filter(|request| request.succeeded)
-        .map(|request| request.duration)
-        .max()
-        .unwrap_or_default();
-    let max_ns = creation_series(report)
-        .filter_map(|series| series["response_time"]["max_ns"].as_u64())
-        .max();
-    let max = Duration::from_nanos(max_ns.unwrap_or_default());
-    ensure!(
-        max >= slowest.mul_f64(HISTOGRAM_PRECISION),
-        "reports a maximum of {max:?}, but the server took {slowest:?}"
-    );
-    if matches!(kind, Kind::Load | Kind::Workflow) {
-        let mut times: Vec<_> = requests()
-            .chain(log.requests("get", "gadgets"))
-            .map(|request| request.received)
-            .collect();
-        times.sort();
-        let span = times[times.len() - 1].duration_since(times[0])?;
-        let phase = &report["phases"][0];
-        let rate = items(&phase["metrics"]).find(|metric| metric["name"] == "achieved_rate");
-        let rate = rate
-            .and_then(|metric| metric["value"].as_f64())
-            .unwrap_or_default();
-        let sent = phase["overall"]["sent"].as_f64().unwrap_or_default();
+fn no_falsely_passed_step(scenario: &Scenario, observed: &Observed) -> Result<()> {
+    let steps = items(&observed.report["metrics"]).filter(|metric| metric["name"] == "search_step");
+    for (step, phase) in steps.zip(items(&observed.report["phases"])) {
+        let requests = phase_requests(Kind::Search, phase, &observed.log);
+        let slow = requests
+            .iter()
+            .filter(|request| request.duration >= scenario.latency_limit())
+            .count();
         ensure!(
-            rate * span.saturating_sub(MAX_DELIVERY_TIME).as_secs_f64() <= sent,
-            "reports {rate} req/s for {sent} requests in {span:?}"
+            step["labels"]["result"] != "pass" || slow <= requests.len() / 2,
+            "a step passed although {slow} of {} requests were slow: {step}",
+            requests.len()
         );
     }
     Ok(())
@@ -218,7 +199,7 @@ fn nothing_lost(kind: Kind, observed: &Observed) -> Result<()> {
     );
     ensure!(created == 0 || !report.is_null(), "wrote no report");
     ensure!(
-        reported >= created.saturating_sub(unmeasured_requests(kind)),
+        reported >= created.saturating_sub(max_unmeasured_requests(kind, report)),
         "reports {reported} creations of {created}"
     );
     if let (Kind::Operator, Some(signalled_at)) = (kind, signalled_at) {
@@ -226,7 +207,8 @@ fn nothing_lost(kind: Kind, observed: &Observed) -> Result<()> {
             .requests("patch", "gadgets/status")
             .filter(|request| {
                 request.succeeded
-                    && request.received + request.duration + MAX_DELIVERY_TIME < *signalled_at
+                    && request.completed() + MAX_DELIVERY_TIME + observed.longest_pause
+                        < *signalled_at
             })
             .count() as u64;
         let samples: u64 = items(&report["distributions"])
@@ -243,27 +225,13 @@ fn nothing_lost(kind: Kind, observed: &Observed) -> Result<()> {
 }
 
 /// Returns an upper bound of the requests that a kind of run sends outside its measurement.
-fn unmeasured_requests(kind: Kind) -> usize {
-    match kind {
-        // Each step has a warm-up, and its failure is a result.
-        Kind::Search => usize::MAX,
-        _ => 0,
+fn max_unmeasured_requests(kind: Kind, report: &Value) -> usize {
+    if kind != Kind::Search {
+        return 0;
     }
-}
-
-fn creation_series(report: &Value) -> impl Iterator<Item = &Value> {
-    items(&report["phases"])
-        .flat_map(|phase| items(&phase["series"]))
-        .filter(|series| {
-            let name = series["name"].as_str().unwrap_or_default();
-            name.ends_with("create") || (name.starts_with("POST") && name.ends_with("/gadgets"))
-        })
-}
-
-fn reported_creations(report: &Value) -> usize {
-    creation_series(report)
-        .filter_map(|series| series["succeeded"].as_u64())
-        .sum::<u64>() as usize
+    // Each step has a warm-up of one second. A signal can end the search during a further warm-up.
+    let rates = items(&report["phases"]).map(|phase| planned_rate(kind, phase).ceil() as usize);
+    rates.sum::<usize>() + SEARCH_RATES[1]
 }
 
 pub(super) fn items(array: &Value) -> impl Iterator<Item = &Value> {

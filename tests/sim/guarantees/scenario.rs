@@ -12,12 +12,36 @@ use serde_json::{Value, json};
 
 use super::component::{self, Behaviour};
 
-/// The latency that the thresholds allow.
+/// The latency that the thresholds allow if the server has a fault.
 pub(super) const MAX_LATENCY: Duration = Duration::from_secs(2);
 /// The number of Gadgets that a complete run creates; a search and an incident create more.
 pub(super) const GADGETS: usize = 16;
+/// The rates of a search in which every step passes.
+pub(super) const SEARCH_RATES: [usize; 2] = [8, 16];
+const MAX_SEARCH_MEDIAN: Duration = Duration::from_millis(500);
+/// Replaces the latency thresholds and timeouts if the server is healthy, so that a busy machine cannot exceed them.
+const GENEROUS_LIMIT: Duration = Duration::from_secs(120);
 pub(super) const QUERY_TOKEN: &str = "made-up-query-token";
 const SMALL_DELAY: Fault = Fault::Injected("latency=10ms,jitter=20ms");
+const TWO_REJECTIONS: Fault = Fault::Injected("respond=403:create:gadgets:2");
+
+pub(super) const RUN_KINDS: [Kind; 7] = [
+    Kind::Incident,
+    Kind::Search,
+    Kind::Load,
+    Kind::Workflow,
+    Kind::RunnerGroup,
+    Kind::Operator,
+    Kind::ThirdPartyBenchmark,
+];
+pub(super) const EXPERIMENT_KINDS: [Kind; 6] = [
+    Kind::Load,
+    Kind::Workflow,
+    Kind::Operator,
+    Kind::ThirdPartyBenchmark,
+    Kind::Search,
+    Kind::Incident,
+];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
@@ -92,29 +116,12 @@ fn choose_trigger(random: &mut SplitMix64) -> Trigger {
 
 impl Scenario {
     pub(super) fn from_seed(seed: u64) -> Self {
-        let kinds = [
-            Kind::Incident,
-            Kind::Search,
-            Kind::Load,
-            Kind::Workflow,
-            Kind::RunnerGroup,
-            Kind::Operator,
-            Kind::ThirdPartyBenchmark,
-        ];
-        Self::choose(seed, &kinds, &mut SplitMix64::new(seed))
+        Self::choose(seed, &RUN_KINDS, &mut SplitMix64::new(seed))
     }
 
     pub(super) fn experiment_from_seed(seed: u64) -> Self {
         let random = &mut SplitMix64::new(seed);
-        let kinds = [
-            Kind::Load,
-            Kind::Workflow,
-            Kind::Operator,
-            Kind::ThirdPartyBenchmark,
-            Kind::Search,
-            Kind::Incident,
-        ];
-        let scenario = Self::choose(seed, &kinds, random);
+        let scenario = Self::choose(seed, &EXPERIMENT_KINDS, random);
         // The signal may arrive in any run or command.
         let experiment_ms = match scenario.kind {
             Kind::Incident => 50_000,
@@ -145,7 +152,7 @@ impl Scenario {
             SMALL_DELAY,
             Fault::Injected("429=0.1:0s"),
             Fault::Injected("5xx=0.05"),
-            Fault::Injected("respond=403:create:gadgets:2"),
+            TWO_REJECTIONS,
             Fault::Stall(choose_trigger(random)),
             Fault::StuckGadgets,
         ];
@@ -174,17 +181,55 @@ impl Scenario {
         }
     }
 
+    fn has_healthy_server(&self) -> bool {
+        match self.fault {
+            Fault::StuckGadgets => !matches!(self.kind, Kind::Workflow | Kind::Operator),
+            fault => [Fault::None, SMALL_DELAY].contains(&fault),
+        }
+    }
+
+    /// Whether the run must pass unless a signal ends it.
+    pub(super) fn is_healthy(&self) -> bool {
+        self.has_healthy_server() && self.component == Behaviour::Steady
+    }
+
+    /// Whether the fault fails a threshold of a complete run, or of a step of a search. Other faults depend on chance.
+    pub(super) fn has_harmful_fault(&self) -> bool {
+        match (self.kind, self.fault) {
+            // The stall starts after the warm-up, and covers most of the first step.
+            (Kind::Search, fault) => matches!(fault, Fault::Stall(Trigger::Gadget(9..=16))),
+            (_, Fault::Stall(Trigger::Gadget(count))) => count <= GADGETS / 2,
+            (Kind::Workflow | Kind::Operator, Fault::StuckGadgets) => true,
+            (_, fault) => fault == TWO_REJECTIONS,
+        }
+    }
+
     /// A failed threshold on the component would hide a false pass after another fault. In a search, it fails one step.
     pub(super) fn limits_component(&self) -> bool {
-        match (self.kind, self.fault) {
-            (Kind::Search, _) | (Kind::Workflow | Kind::Operator, Fault::StuckGadgets) => false,
-            (_, fault) => [Fault::None, SMALL_DELAY, Fault::StuckGadgets].contains(&fault),
+        self.has_healthy_server() && self.kind != Kind::Search
+    }
+
+    /// The latency that the thresholds allow: the median in a search, and otherwise the maximum.
+    pub(super) fn latency_limit(&self) -> Duration {
+        self.limit(match self.kind {
+            Kind::Search => MAX_SEARCH_MEDIAN,
+            _ => MAX_LATENCY,
+        })
+    }
+
+    fn limit(&self, with_fault: Duration) -> Duration {
+        if self.has_healthy_server() {
+            GENEROUS_LIMIT
+        } else {
+            with_fault
         }
     }
 
     /// Writes the input file, and returns the command line without a target and outputs.
     pub(super) fn prepare(&self, kperf: &Kperf) -> String {
-        let max = format!("max < {}s", MAX_LATENCY.as_secs());
+        let limit = format!("< {}ms", self.latency_limit().as_millis());
+        let max = format!("max {limit}");
+        let timeout = |seconds| format!("{}s", self.limit(Duration::from_secs(seconds)).as_secs());
         let thresholds = json!([format!("response {max}"), "errors ratio < 0.01%"]);
         let grants = ["create:gadgets.example.com", "create:secrets@default"];
         let setup = json!([{"manifest": credentials(self.namespace())}]);
@@ -195,7 +240,7 @@ impl Scenario {
         let input = match self.kind {
             Kind::Load => profile(spec),
             Kind::Workflow => {
-                command.push_str(" --drain 5s");
+                command.extend([" --drain ", &timeout(5)]);
                 let mut profile = profile(
                     json!({"rate": GADGETS / 2, "duration": 2, "requests": [self.workflow()]}),
                 );
@@ -210,11 +255,12 @@ impl Scenario {
                 json!({"count": 2, "loadProfile": profile})
             }
             Kind::Search => {
-                command =
-                    "search input.yaml --from 8 --to 16 --step 1s --precision 50 --timeout 20s"
-                        .to_owned();
+                let ([from, to], timeout) = (SEARCH_RATES, timeout(20));
+                command = format!(
+                    "search input.yaml --from {from} --to {to} --step 1s --precision 50 --timeout {timeout}"
+                );
                 let mut profile = profile(json!({"requests": creates}));
-                profile["thresholds"] = json!(["response p50 < 500ms"]);
+                profile["thresholds"] = json!([format!("response p50 {limit}")]);
                 profile
             }
             Kind::Incident => json!({
@@ -224,7 +270,7 @@ impl Scenario {
                 "disruptions": [{"name": "lists", "rate": 2, "requests": [{"request": {"path": "/api/v1/nodes"}}]}],
             }),
             Kind::Operator => json!({
-                "operator": "gadgets", "count": GADGETS, "rate": 8, "timeout": "8s", "setup": setup,
+                "operator": "gadgets", "count": GADGETS, "rate": 8, "timeout": timeout(8), "setup": setup,
                 "manifest": self.gadget("g-$index", "$index"), "ready": {"field": "/status/phase", "equals": "Ready"},
                 "thresholds": [format!("create_to_ready {max}")],
             }),
