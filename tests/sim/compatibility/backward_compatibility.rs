@@ -3,6 +3,8 @@
 
 mod cluster_objects;
 mod commands;
+mod common_keys;
+mod experiments;
 mod input_files;
 mod plugin_binaries;
 mod prerelease;

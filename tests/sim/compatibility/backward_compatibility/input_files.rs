@@ -1,18 +1,23 @@
 //! Files from earlier releases: profiles, runner groups, rules, files of other tools, lock files and runner group
 //! plans.
 
-use std::fs;
+use std::{fs, path::Path};
 
+use flate2::read::GzDecoder;
 use kperf_tests::{ChildProcess, kperf};
+use serde_json::Value;
 
-use super::{read_json, release_files, release_paths, sorted_entries};
+use super::{read_json, read_text, release_files, release_paths, sorted_entries};
 
 #[test]
 fn released_input_files_still_validate() {
     let kperf = kperf!();
     let kinds = release_files("files");
     let files = kinds.iter().flat_map(|kind| sorted_entries(kind));
-    let files: Vec<_> = files.filter(|file| file.is_file()).collect();
+    let is_script = |file: &Path| file.extension().is_some_and(|extension| extension == "sh");
+    let files: Vec<_> = files
+        .filter(|file| file.is_file() && !is_script(file))
+        .collect();
     assert!(!files.is_empty());
     let mut args = vec!["validate"];
     args.extend(files.iter().map(|file| file.to_str().unwrap()));
@@ -61,6 +66,17 @@ fn runners_accept_runner_group_files_of_earlier_releases() {
             let _ = runner.wait().assert_exit_code(0);
             let status = kperf.json(&format!("mail/runner-{index}.json"));
             assert_eq!(status["state"], "done", "{status:#}");
+        }
+        // The runners of a split load send its total together.
+        let total = plan.with_file_name("group-total.txt");
+        if total.exists() {
+            let sent = |index| {
+                let file = fs::File::open(kperf.path(&format!("mail/runner-{index}.report.gz.0")));
+                let report: Value = serde_json::from_reader(GzDecoder::new(file.unwrap())).unwrap();
+                report["overall"]["sent"].as_u64().unwrap()
+            };
+            let sent: u64 = (0..count).map(sent).sum();
+            assert_eq!(sent.to_string(), read_text(&total).trim());
         }
     }
 }

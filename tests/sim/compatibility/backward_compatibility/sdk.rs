@@ -27,3 +27,6 @@ mod benchmark_of_2026_12_26_27f6c9b;
 #[rustfmt::skip]
 #[path = "../../../data/released/2026-12-27/sdk/additions.rs"]
 mod additions_of_2026_12_27;
+#[rustfmt::skip]
+#[path = "../../../data/released/2026-12-29/sdk/additions.rs"]
+mod additions_of_2026_12_29;
