@@ -21,8 +21,10 @@ const DURING: &str = "during";
 const SCRAPE_TIMEOUT_MS: u64 = 15_000;
 /// The baseline's server metrics are scraped this many seconds before the incident, which may stall the server.
 const BASELINE_SCRAPE_LEAD: u64 = 2;
-/// How long the incident waits for the last responses of the baseline.
-const MAX_BASELINE_DRAIN_SECONDS: u64 = 2;
+/// How long the incident waits for a baseline that reports neither its end nor another interval.
+const BASELINE_TIMEOUT_SECONDS: u64 = 2;
+/// How far from the start of the incident a measured load may start its second phase.
+const MAX_SKEW_SECONDS: u64 = BASELINE_TIMEOUT_SECONDS + 1;
 const POLL_INTERVAL_MS: u64 = 10;
 
 pub(crate) fn phase_names(load: &MeasuredLoad) -> [String; 3] {
@@ -72,8 +74,8 @@ pub(crate) fn run(
     )?;
     servers::checkpoint(0)?;
     wait_until("before the incident", run_start_ns, periods.before)?;
-    // Otherwise the incident could delay requests of the baseline.
-    wait_for_phases(incident, |[before, ..]| before, MAX_BASELINE_DRAIN_SECONDS)?;
+    // A load starts its next phase only after the last response of the baseline, which a stall can delay.
+    wait_for_phases(incident, |[before, ..]| before, BASELINE_TIMEOUT_SECONDS)?;
     incident.loads.iter().try_for_each(check_baseline)?;
 
     let incident_start_ns = run::now_ns();
@@ -95,14 +97,13 @@ pub(crate) fn run(
     // The server counts a request when it ends, so scrape only after the last response of the period.
     wait_for_phases(incident, |[_, during, _]| during, periods.after)?;
     servers::checkpoint(0)?;
-    let total_seconds = periods.before + periods.during + periods.after;
-    if end_ns > run_start_ns + total_seconds * SECOND_NS {
+    let after_ns = incident_start_ns + periods.during * SECOND_NS;
+    if end_ns > after_ns + periods.after * SECOND_NS {
         let message = "the incident outlasted the measured loads, so the recovery time is unknown: lower the counts and rates of \
                        the incident, or raise `periods.after`";
         findings::warning(code::LATE_END, message);
     }
 
-    let after_ns = run_start_ns + (periods.before + periods.during) * SECOND_NS;
     wait_until("after the incident", after_ns, periods.after)?;
     for load in loads {
         let outcome = load.wait()?;
@@ -115,6 +116,8 @@ pub(crate) fn run(
         }
     }
     servers::checkpoint(SCRAPE_TIMEOUT_MS)?;
+    let measured_loads = incident.loads.iter();
+    incomplete.extend(measured_loads.filter_map(|load| describe_skew(load, incident_start_ns)));
     Ok(Timeline {
         start_ns: incident_start_ns,
         stop_ns,
@@ -123,22 +126,41 @@ pub(crate) fn run(
     })
 }
 
-/// Waits up to `seconds` until one phase of each measured load has ended.
+/// Waits until one phase of each measured load has ended. The timeout restarts with each interval of that phase, so it
+/// applies only to runners whose messages arrive late.
 fn wait_for_phases(
     incident: &Incident,
     select: fn([String; 3]) -> String,
-    seconds: u64,
+    timeout_seconds: u64,
 ) -> Result<(), Failure> {
-    let deadline_ns = run::now_ns() + seconds * SECOND_NS;
+    let start_ns = run::now_ns();
     for phase in incident.loads.iter().map(phase_names).map(select) {
+        let deadline_ns = || {
+            let latest = run::seconds(&phase).pop();
+            let reported_ns = latest.map_or(0, |interval| interval.begin_ns + SECOND_NS);
+            reported_ns.max(start_ns) + timeout_seconds * SECOND_NS
+        };
         // Only a finished phase has an impact. That of runners is pending until their load ends.
         while run::impact(&phase, &phase).is_err_and(|failure| failure.code != "pending")
-            && run::now_ns() < deadline_ns
+            && run::now_ns() < deadline_ns()
         {
             run::sleep(POLL_INTERVAL_MS)?;
         }
     }
     Ok(())
+}
+
+/// Returns a message if a load's second phase missed the start of the incident, as when only another load has stalled.
+fn describe_skew(load: &MeasuredLoad, incident_start_ns: u64) -> Option<String> {
+    let [_, during, _] = phase_names(load);
+    let skew_ns = run::seconds(&during)
+        .first()?
+        .begin_ns
+        .abs_diff(incident_start_ns);
+    (skew_ns > MAX_SKEW_SECONDS * SECOND_NS).then(|| {
+        let seconds = skew_ns / SECOND_NS;
+        format!("the phase `{during}` missed the start of the incident by {seconds} s, because a baseline ended late")
+    })
 }
 
 /// Fails if a measured load has no usable baseline, because the impact of the incident could not be measured.
