@@ -34,6 +34,8 @@ pub(super) struct Scrape {
     pub(super) is_leader: Option<bool>,
     /// The values since the start of the process, by the hash of their labels.
     pub(super) series: BTreeMap<(Quantity, u64), Value>,
+    /// The latest timestamp among the samples of each quantity, in Unix milliseconds.
+    pub(super) timestamps_ms: BTreeMap<Quantity, i64>,
     /// The quantities with a sample that is not finite, or is negative although it cannot be.
     pub(super) invalid: BTreeSet<Quantity>,
     selected_samples: usize,
@@ -49,6 +51,7 @@ impl Scrape {
             cpu_seconds: None,
             is_leader: None,
             series: BTreeMap::new(),
+            timestamps_ms: BTreeMap::new(),
             invalid: BTreeSet::new(),
             selected_samples: 0,
         }
@@ -88,6 +91,11 @@ impl Scrape {
 
     pub(super) fn process_age(&self) -> Option<f64> {
         Some(self.time - self.start_time?)
+    }
+
+    pub(super) fn to_local(&self, timestamp_ms: i64) -> Option<Instant> {
+        let age = (self.time - timestamp_ms as f64 / 1e3).max(0.0);
+        self.at.checked_sub(Duration::try_from_secs_f64(age).ok()?)
     }
 
     pub(super) fn has(&self, quantity: Quantity) -> bool {
@@ -160,6 +168,10 @@ impl Scrape {
             return None;
         }
         self.selected_samples += 1;
+        if let Some(timestamp_ms) = sample.timestamp_ms {
+            let latest_ms = self.timestamps_ms.entry(quantity).or_insert(timestamp_ms);
+            *latest_ms = timestamp_ms.max(*latest_ms);
+        }
         let is_histogram = matches!(new, Value::Histogram(_));
         // The hash does not depend on the order of the labels.
         let hash = sample

@@ -4,7 +4,7 @@
 //! own timer, every 10 to 20 s, and the kubelet repeats the last sample with its original timestamp.
 
 use std::{
-    collections::{BTreeSet, HashMap, HashSet},
+    collections::{BTreeMap, BTreeSet, HashMap, HashSet},
     sync::Arc,
     time::{Duration, Instant, UNIX_EPOCH},
 };
@@ -201,6 +201,7 @@ impl History {
             at,
             latency: 0.0,
             values,
+            timestamps: BTreeMap::new(),
             incomplete: BTreeSet::new(),
         })
     }

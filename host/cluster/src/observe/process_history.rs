@@ -26,6 +26,8 @@ pub(super) struct ProcessHistory {
     previous: Option<Scrape>,
     /// The latest value of each series. A counter that is missing from a scrape may return with its old value.
     counters: BTreeMap<(Quantity, u64), Value>,
+    /// The latest timestamp of each quantity, and its time on the local clock.
+    timestamps: BTreeMap<Quantity, (i64, Instant)>,
     follows_baseline: bool,
     has_several_processes: bool,
 }
@@ -90,6 +92,7 @@ impl ProcessHistory {
         self.counters.extend(scrape.series.clone());
         self.counters
             .retain(|_, value| !matches!(value, Value::Gauge(_)));
+        let timestamps = self.local_timestamps(&scrape);
         let (latency, values) = (scrape.latency, sums.into_iter().collect());
         (self.previous, self.follows_baseline) = (Some(scrape), is_baseline);
         Ok(Reading {
@@ -97,8 +100,27 @@ impl ProcessHistory {
             at,
             latency,
             values,
+            timestamps,
             incomplete,
         })
+    }
+
+    /// A repeated sample keeps its time, although each scrape estimates the offset of the clocks anew.
+    fn local_timestamps(&mut self, scrape: &Scrape) -> BTreeMap<Quantity, Instant> {
+        self.timestamps.retain(|quantity, (known_ms, _)| {
+            scrape.timestamps_ms.get(quantity) == Some(&*known_ms)
+        });
+        for (&quantity, &timestamp_ms) in &scrape.timestamps_ms {
+            if let Some(at) = scrape.to_local(timestamp_ms) {
+                self.timestamps
+                    .entry(quantity)
+                    .or_insert((timestamp_ms, at));
+            }
+        }
+        self.timestamps
+            .iter()
+            .map(|(quantity, (_, at))| (*quantity, *at))
+            .collect()
     }
 
     /// Many counters are exposed only from their first increase. Detects an older counter that the previous scrape lacked.

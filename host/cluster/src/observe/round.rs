@@ -1,6 +1,9 @@
 //! The result of polling all instances of a component once.
 
-use std::{collections::BTreeSet, time::Instant};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Instant,
+};
 
 use crate::server_metrics::Buckets;
 
@@ -42,6 +45,8 @@ pub struct Reading {
     pub latency: f64,
     /// A quantity without a valid value is omitted. Its next increase covers its absence.
     pub values: Vec<(Quantity, Value)>,
+    /// When the source took the values that have a timestamp of their own, as those of a cached endpoint do.
+    pub timestamps: BTreeMap<Quantity, Instant>,
     /// The quantities with a series that is invalid, disappeared, returned or has no baseline.
     pub incomplete: BTreeSet<Quantity>,
 }

@@ -2,6 +2,8 @@
 
 use run_result::time_series::{MIN_RATE_SECONDS, Point, TimeSeries};
 
+use super::gaps::MAX_GAP_RATIO;
+
 /// A rate covers further scrapes until a delayed response can distort it by no more than this share.
 const MAX_RATE_ERROR: f64 = 0.2;
 
@@ -45,7 +47,8 @@ impl Samples {
         let of_samples = (self.seconds > 0.0).then_some(self.mean);
         let mean = increase.map(Increase::rate).or(of_samples);
         // A short period has no rate of its own.
-        [mean, self.peak.into_iter().chain(mean).reduce(f64::max)]
+        let min_peak = mean.filter(|_| !increase.is_some_and(|increase| increase.has_excess));
+        [mean, self.peak.into_iter().chain(min_peak).reduce(f64::max)]
     }
 }
 
@@ -55,14 +58,26 @@ pub(super) struct Increase {
     pub(super) since: f64,
     pub(super) at: f64,
     pub(super) value: f64,
+    /// True if a significant part of the value may have occurred outside that time.
+    pub(super) has_excess: bool,
 }
 
 impl Increase {
+    pub(super) fn new(since: f64, at: f64, value: f64) -> Self {
+        Self {
+            since,
+            at,
+            value,
+            has_excess: false,
+        }
+    }
+
     pub(super) fn sum(increases: impl IntoIterator<Item = Self>) -> Option<Self> {
         increases.into_iter().reduce(|a, b| Self {
             since: a.since.min(b.since),
             at: a.at.max(b.at),
             value: a.value + b.value,
+            has_excess: a.has_excess || b.has_excess,
         })
     }
 
@@ -92,12 +107,13 @@ pub(super) struct Counter {
 impl Counter {
     /// Returns a counter that did not increase between `since` and `at`.
     pub(super) fn idle(since: f64, at: f64, end: f64) -> Self {
-        let (mut counter, value) = (Self::default(), 0.0);
-        counter.add(Increase { since, at, value }, 0.0, end);
+        let mut counter = Self::default();
+        counter.add(Increase::new(since, at, 0.0), 0.0, end);
         counter
     }
 
-    /// Returns the increase since the previous rate, once it is long enough for the next.
+    /// Returns the increase since the previous rate, once it is long enough for the next. An increase that crosses the
+    /// start or the end has no rate.
     pub(super) fn add(&mut self, increase: Increase, latency: f64, end: f64) -> Option<Increase> {
         if increase.at.min(end) <= increase.since.max(0.0) {
             self.start_latency = latency;
@@ -105,11 +121,13 @@ impl Counter {
         }
         if increase.since < 0.0 || increase.at > end {
             self.crossing.push(increase);
-        } else {
-            increase.add_to(&mut self.inside);
+            return None;
         }
+        increase.add_to(&mut self.inside);
         increase.add_to(&mut self.pending);
-        let Increase { since, at, value } = self.pending?;
+        let Increase {
+            since, at, value, ..
+        } = self.pending?;
         let (seconds, delay) = (at - since, latency - self.start_latency);
         if seconds < MIN_RATE_SECONDS {
             return None;
@@ -124,14 +142,29 @@ impl Counter {
 
     /// Returns the increase within the period.
     ///
-    /// A component is often idle outside the period, so a crossing increase counts for more than its share of the time if
-    /// the rate inside the period was higher.
+    /// A crossing increase is assumed to have had the rate inside the period. If it was much faster, it is unknown whether
+    /// the work caused it, so it counts in full, as an upper bound.
     pub(super) fn total(&self, end: f64) -> Option<Increase> {
-        let rate_inside = self.inside.map_or(0.0, Increase::rate);
-        let parts = self.crossing.iter().map(|increase| {
-            let (since, at) = (increase.since.max(0.0), increase.at.min(end));
-            let value = (rate_inside.max(increase.rate()) * (at - since)).min(increase.value);
-            Increase { since, at, value }
+        let parts = self.crossing.iter().map(|crossing| {
+            let (since, at) = (crossing.since.max(0.0), crossing.at.min(end));
+            let prorated = crossing.rate() * (at - since);
+            let (value, has_excess) = match self.inside {
+                Some(inside) => {
+                    let expected = inside.rate() * (at - since);
+                    if prorated - expected > (inside.value + expected) * MAX_GAP_RATIO {
+                        (crossing.value, true)
+                    } else {
+                        (expected.min(crossing.value), false)
+                    }
+                }
+                None => (prorated, true),
+            };
+            Increase {
+                since,
+                at,
+                value,
+                has_excess,
+            }
         });
         Increase::sum(parts.chain(self.inside))
     }

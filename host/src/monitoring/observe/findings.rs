@@ -62,6 +62,13 @@ impl Recorder {
                 &format!("some scrapes had no valid value of {lost}"),
             );
         }
+        let stale = self.metric_names(|quantity| self.is_stale(quantity));
+        if !stale.is_empty() {
+            let message = format!(
+                "the endpoint serves old samples of {stale}, which miss the start or the end; measure for longer"
+            );
+            warn(code::OBSERVE_GAP, &message);
+        }
         let missing = self.metric_names(|quantity| !is_known(quantity));
         if has_readings && !missing.is_empty() {
             warn(

@@ -1,6 +1,6 @@
 //! Tracks the time without values, and decides which statistics it affects.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use kperf_cluster::observe::Quantity;
 use kperf_results::lower_bound::{AT_LEAST, AT_MOST, PARTIAL};
@@ -8,7 +8,7 @@ use kperf_results::lower_bound::{AT_LEAST, AT_MOST, PARTIAL};
 use super::recorder::{MAX_DELAY_SECONDS, Recorder};
 
 /// Means and sums remain valid with gaps of up to this share of the period.
-const MAX_GAP_RATIO: f64 = 0.05;
+pub(super) const MAX_GAP_RATIO: f64 = 0.05;
 /// The first and the last scrape may be this far from the start and the end of the work, however short the period is.
 pub(super) const MAX_SKEW_SECONDS: f64 = 0.5;
 pub(super) const LATE_BASELINE: &str = "the first scrape was late";
@@ -26,6 +26,8 @@ pub(super) struct Gaps {
     pub(super) may_hide_overlap: bool,
     /// The quantities that a successful scrape lacked.
     pub(super) missing: BTreeSet<Quantity>,
+    /// The maximum time by which the timestamp of a quantity preceded its scrape.
+    max_age: BTreeMap<Quantity, f64>,
     /// The time from the start of the work to the baseline. Negative if the baseline was earlier.
     pub(super) start_skew: f64,
     /// The time from the end of the work to the last reading of an endpoint.
@@ -40,6 +42,11 @@ impl Gaps {
     /// A pod's usage after its last reading is lost. That time is within the resolution, so it affects no peak.
     pub(super) fn miss_pod_end(&mut self, seconds: f64, pods: usize) {
         self.lost_seconds += seconds.max(0.0) / pods.max(1) as f64;
+    }
+
+    pub(super) fn track_age(&mut self, quantity: Quantity, seconds: f64) {
+        let max_age = self.max_age.entry(quantity).or_default();
+        *max_age = max_age.max(seconds);
     }
 
     pub(super) fn miss_boundary(&mut self, reason: &str) {
@@ -64,9 +71,27 @@ impl Recorder {
             && counters.all(|counter| counter.inside.is_none())
     }
 
+    fn max_skew(&self) -> f64 {
+        MAX_SKEW_SECONDS.max(self.elapsed * MAX_GAP_RATIO)
+    }
+
+    /// True if an endpoint serves cached values of the quantity, so that the last scrape misses the end of the work.
+    pub(super) fn is_stale(&self, quantity: &Quantity) -> bool {
+        self.gaps
+            .max_age
+            .get(quantity)
+            .is_some_and(|age| *age > self.max_skew())
+    }
+
+    /// True if a counter may include a significant increase from before the start or after the end.
+    fn has_excess(&self, quantity: Quantity) -> bool {
+        self.increase(quantity)
+            .is_some_and(|increase| increase.has_excess)
+    }
+
     /// Returns whether the readings miss the start of the work, and whether they include time outside the work.
     pub(super) fn skew(&self) -> (bool, bool) {
-        let tolerance = MAX_SKEW_SECONDS.max(self.elapsed * MAX_GAP_RATIO);
+        let tolerance = self.max_skew();
         let excess = self.gaps.end_skew.max(-self.gaps.start_skew);
         (self.gaps.start_skew > tolerance, excess > tolerance)
     }
@@ -81,17 +106,21 @@ impl Recorder {
         // A pod's cgroup outlives its containers, but a process takes its last counts with it.
         let has_lost_counts =
             (self.restarts > 0 && !self.reads_kubelets()) || (has_long_gaps && !bridges_gaps);
-        let lacks_counts = is_cut || is_late || has_lost_counts;
+        let lacks_counts = is_cut || is_late || has_lost_counts || self.is_stale(&quantity);
         // A component often stops responding, or is killed, at its peak.
         let lacks_peak = is_cut
             || gaps.may_hide_peak
             || self.oom_kills > 0
             || gaps.start_skew > MAX_DELAY_SECONDS;
-        let count = match (lacks_counts, has_excess) {
-            (true, true) => Some(PARTIAL),
-            (true, false) => Some(AT_LEAST),
-            (false, _) => has_excess.then_some(AT_MOST),
-        };
+        let count = bound(lacks_counts, has_excess || self.has_excess(quantity));
+        let lacks_total_peak = lacks_peak || gaps.may_hide_overlap;
+        let early_rise = self
+            .totals
+            .get(&quantity)
+            .map_or(0.0, |total| total.early_rise);
+        let has_early_growth = self
+            .memory_growth()
+            .is_some_and(|growth| early_rise > growth * MAX_GAP_RATIO);
         let has_other_period = is_cut || is_late || has_excess;
         Bounds {
             count,
@@ -99,8 +128,18 @@ impl Recorder {
             distribution: lacks_counts.then_some(PARTIAL),
             gauge_mean: (is_cut || is_late || has_long_gaps).then_some(PARTIAL),
             instance_peak: lacks_peak.then_some(AT_LEAST),
-            peak: (lacks_peak || gaps.may_hide_overlap).then_some(AT_LEAST),
+            peak: lacks_total_peak.then_some(AT_LEAST),
+            growth: bound(lacks_total_peak, has_early_growth),
         }
+    }
+}
+
+fn bound(may_be_too_low: bool, may_be_too_high: bool) -> Option<&'static str> {
+    match (may_be_too_low, may_be_too_high) {
+        (true, true) => Some(PARTIAL),
+        (true, false) => Some(AT_LEAST),
+        (false, true) => Some(AT_MOST),
+        (false, false) => None,
     }
 }
 
@@ -112,4 +151,6 @@ pub(super) struct Bounds {
     pub(super) gauge_mean: Option<&'static str>,
     pub(super) instance_peak: Option<&'static str>,
     pub(super) peak: Option<&'static str>,
+    /// Only for memory.
+    pub(super) growth: Option<&'static str>,
 }

@@ -20,6 +20,8 @@ pub(super) struct InstanceRecord {
     pub(super) last_reading: Option<f64>,
     /// When the current process last exposed each quantity.
     pub(super) last_seen: BTreeMap<Quantity, f64>,
+    /// The values of gauges that precede the period, each until the first value within the period.
+    pub(super) early_values: BTreeMap<Quantity, f64>,
     pub(super) memory_limit: Option<f64>,
     pub(super) was_oom_killed: bool,
     pub(super) last_round: u64,
@@ -41,9 +43,15 @@ impl InstanceRecord {
 
     /// True after a gap, and before the first value of an instance that was in the baseline.
     pub(super) fn awaits_value(&self, quantity: &Quantity) -> bool {
-        let has_quantity = self.last_reading.is_none() || self.counters.contains_key(quantity);
+        let has_quantity = self.last_reading.is_none()
+            || self.counters.contains_key(quantity)
+            || self.early_values.contains_key(quantity);
         self.is_interrupted
             || (self.appeared.is_none() && has_quantity && !self.samples.contains_key(quantity))
+    }
+
+    pub(super) fn latest(&self, quantity: &Quantity) -> Option<f64> {
+        Some(self.samples.get(quantity)?.latest?.1)
     }
 
     pub(super) fn mean_and_peak(&self, quantity: Quantity, end: f64) -> [Option<f64>; 2] {

@@ -41,6 +41,8 @@ pub(super) struct Recorder {
     pub(super) spec: Arc<ComponentSpec>,
     pub(super) start: Instant,
     pub(super) end: Option<Instant>,
+    /// True once the first round after the end has been added.
+    is_closed: bool,
     is_finished: bool,
     rounds: u64,
     baseline_seconds: f64,
@@ -67,12 +69,25 @@ pub(super) struct Total {
     pub(super) samples: Samples,
     pub(super) is_counter: bool,
     pub(super) histogram: Option<Buckets>,
-    pub(super) baseline: Option<f64>,
+    /// The sum of a gauge in the first round.
+    baseline: Option<f64>,
+    /// How much a gauge rose between its values before the period and its first values within the period.
+    pub(super) early_rise: f64,
     /// The increases of the former instances that are no longer stored.
     evicted: Option<Increase>,
     /// The time that the new values of the current round cover.
     round_span: Option<(f64, f64)>,
     round_histogram: Buckets,
+}
+
+impl Total {
+    /// Keeps the lower value in the baseline, because the work may have caused a rise.
+    fn replace_early_value(&mut self, early: f64, first: f64) {
+        self.early_rise += (first - early).max(0.0);
+        self.baseline = self
+            .baseline
+            .map(|baseline| baseline + (first - early).min(0.0));
+    }
 }
 
 impl Recorder {
@@ -81,6 +96,7 @@ impl Recorder {
             spec,
             start,
             end: None,
+            is_closed: false,
             is_finished: false,
             rounds: 0,
             baseline_seconds: 0.0,
@@ -211,6 +227,7 @@ impl Recorder {
                 && record.is_some_and(|record| !record.has_passed(self.end_offset()))
         };
         self.is_finished = is_after_end && !round.iter().flatten().any(is_pending);
+        self.is_closed |= is_after_end;
         self.track_skew();
         self.gaps.may_hide_peak |=
             is_overdue && (follows_failure || failure.is_some() || delay.is_some());
@@ -362,19 +379,39 @@ impl Recorder {
             samples.latest.take_if(|_| is_missing(quantity));
         }
         for (quantity, value) in &reading.values {
+            let timestamp = reading.timestamps.get(quantity);
+            let taken = timestamp.map_or(at, |timestamp| self.offset(*timestamp));
+            let last_seen = record.last_seen.insert(*quantity, taken);
+            if timestamp.is_some() {
+                self.gaps.track_age(*quantity, at - taken);
+                if last_seen == Some(taken) {
+                    continue;
+                }
+            }
             // The increase of a series that returns covers its absence.
-            let last_seen = record.last_seen.insert(*quantity, at);
-            let absent_since = last_seen.filter(|_| self.gaps.missing.contains(quantity));
-            let since = absent_since.unwrap_or(since);
+            let own_since =
+                last_seen.filter(|_| timestamp.is_some() || self.gaps.missing.contains(quantity));
+            let span = self.snap(own_since.unwrap_or(since).min(taken))..self.snap(taken);
             let total = self.totals.entry(*quantity).or_default();
             let sample = match *value {
-                Value::Gauge(value) => Some((at.min(end), value)),
+                Value::Gauge(value) if span.end < 0.0 => {
+                    record.early_values.entry(*quantity).or_insert(value);
+                    None
+                }
+                Value::Gauge(_) if span.end > end && self.is_closed => None,
+                Value::Gauge(value) => {
+                    if let Some(early) = record.early_values.remove(quantity) {
+                        total.replace_early_value(early, value);
+                    }
+                    Some((span.end.min(end), value))
+                }
                 Value::Increase(value) => {
                     total.is_counter = true;
                     // Many counters are exposed only from their first increase.
-                    let idle = || Counter::idle(first_reading, since, end);
+                    let idle = || Counter::idle(first_reading, span.start, end);
                     let counter = record.counters.entry(*quantity).or_insert_with(idle);
-                    let increase = counter.add(Increase { since, at, value }, reading.latency, end);
+                    let increase = Increase::new(span.start, span.end, value);
+                    let increase = counter.add(increase, reading.latency, end);
                     if counter.min_peak > 0.0 {
                         let samples = record.samples.entry(*quantity).or_default();
                         samples.raise_peak(counter.min_peak);
@@ -383,22 +420,33 @@ impl Recorder {
                     increase.map(|increase| (increase.since, increase.rate()))
                 }
                 Value::Histogram(ref buckets) => {
-                    if (0.0..at).contains(&since) {
+                    if (0.0..span.end).contains(&span.start) {
                         total.histogram.get_or_insert_default().add(buckets);
                         total.round_histogram.add(buckets);
-                        total.round_span = Some((since, at));
+                        total.round_span = Some((span.start, span.end));
                     }
                     None
                 }
             };
             if let Some((since, value)) = sample {
+                let at = span.end.min(end);
                 record
                     .samples
                     .entry(*quantity)
                     .or_default()
-                    .add(since, at.min(end), value);
-                total.round_span = Some((since, at.min(end)));
+                    .add(since, at, value);
+                total.round_span = Some((since, at));
             }
+        }
+    }
+
+    /// Moves a time that just misses the period to its start or its end. Timestamps are no more accurate than that.
+    fn snap(&self, at: f64) -> f64 {
+        let inside = at.min(self.end_offset()).max(0.0);
+        if (at - inside).abs() <= MAX_SKEW_SECONDS {
+            inside
+        } else {
+            at
         }
     }
 
@@ -410,9 +458,7 @@ impl Recorder {
             .filter(|record| record.last_round == self.rounds)
             .collect();
         for (quantity, total) in &mut self.totals {
-            let latest = current
-                .iter()
-                .filter_map(|record| Some(record.samples.get(quantity)?.latest?.1));
+            let latest = current.iter().filter_map(|record| record.latest(quantity));
             let sum = latest
                 .reduce(|a, b| a + b)
                 .or(std::mem::take(&mut total.round_histogram).mean());
@@ -426,8 +472,13 @@ impl Recorder {
             if let Some(sum) = sum {
                 total.samples.raise_peak(sum);
             }
-            if self.rounds == 1 && is_complete {
-                total.baseline = sum;
+            if self.rounds == 1 && has_all_instances {
+                let first_value = |record: &&InstanceRecord| {
+                    record
+                        .latest(quantity)
+                        .or(record.early_values.get(quantity).copied())
+                };
+                total.baseline = current.iter().map(first_value).sum();
             }
         }
     }
@@ -483,7 +534,7 @@ impl Recorder {
 
     pub(super) fn memory_growth(&self) -> Option<f64> {
         let total = self.totals.get(&Quantity::Memory)?;
-        Some(total.samples.peak? - total.baseline?)
+        Some((total.samples.peak? - total.baseline?).max(0.0))
     }
 
     /// Returns the increase of a counter over all instances.

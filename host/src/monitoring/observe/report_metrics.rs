@@ -134,7 +134,7 @@ impl Recorder {
         };
         let oom_kills = (has_data && self.reads_kubelets()).then_some(self.oom_kills as f64);
         let sum = self.bounds(Quantity::Cpu).count;
-        let peak = self.bounds(Quantity::Memory).peak;
+        let growth_bound = self.bounds(Quantity::Memory).growth;
         let events = self.gaps.is_at_boundary.then_some(AT_LEAST);
         let (per_request, per_object) = (per(cpu, work.requests), per(cpu, work.objects));
         let (cores, bytes) = (limit(Quantity::Cpu), limit(Quantity::Memory));
@@ -148,7 +148,12 @@ impl Recorder {
                 sum,
             ),
             (metric::COMPONENT_CPU_PER_OBJECT, per_object, "seconds", sum),
-            (metric::COMPONENT_MEMORY_PER_OBJECT, growth, "bytes", peak),
+            (
+                metric::COMPONENT_MEMORY_PER_OBJECT,
+                growth,
+                "bytes",
+                growth_bound,
+            ),
             (metric::COMPONENT_CPU_LIMIT, cores, "cores", None),
             (metric::COMPONENT_MEMORY_LIMIT, bytes, "bytes", None),
             (metric::COMPONENT_RESTARTS, restarts, "count", events),

@@ -56,6 +56,7 @@ impl Pods {
                     since: pods.instant(at - seconds),
                     at: pods.instant(at),
                     latency: 0.0,
+                    timestamps: [].into(),
                     incomplete: [].into(),
                     values: vec![
                         (Quantity::Cpu, Value::Increase(seconds as f64)),
@@ -91,6 +92,7 @@ impl Pods {
                 since: self.instant(at - 10),
                 at: self.instant(at),
                 latency: 0.0,
+                timestamps: [].into(),
                 incomplete: [].into(),
                 values,
             })),
@@ -138,6 +140,25 @@ fn idle_time_around_the_period_does_not_lower_the_mean() {
             );
         }
     }
+}
+
+#[test]
+fn samples_outside_the_period_set_no_peak() {
+    let mut pods = Pods::new();
+    pods.add(100, vec![pods.pod("a", 95, 9.0, 400.0)]);
+    for (at, cores) in [(105, 2.0), (115, 0.1), (125, 0.1)] {
+        pods.add(at, vec![pods.pod("a", at, cores, 64.0)]);
+    }
+    pods.recorder.stop(pods.instant(130));
+    pods.add(130, vec![Instance::new("a".to_owned(), Ok(None))]);
+    pods.add(136, vec![pods.pod("a", 135, 3.0, 500.0)]);
+    let observed = pods.results();
+    assert_eq!(exact(&observed, "component_memory", "max"), Some(64.0));
+    assert_eq!(exact(&observed, "component_memory", "mean"), Some(64.0));
+    assert_eq!(exact(&observed, "component_cpu", "max"), Some(0.1));
+    let mean = metric(&observed, "component_cpu", "mean");
+    assert_eq!(mean.label("bound"), Some("at-most"));
+    assert_eq!(pods.recorder.memory_growth(), Some(0.0));
 }
 
 #[test]
