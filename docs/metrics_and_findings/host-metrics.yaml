@@ -56,8 +56,8 @@
   metrics:
     - {name: achieved_rate, in: [run, phase], unit: requests-per-second, meaning: "Requests sent per second, including those that failed and every step of a workflow."}
     - {name: request_throughput, in: [run, phase], unit: requests-per-second, meaning: "Successful requests divided by `completion_period`."}
-    - {name: arrival_period, unit: seconds, meaning: "How long iterations were started. Later workflow steps can make the phase longer."}
-    - {name: completion_period, unit: seconds, meaning: "The length of the phase, extended to its last successful response."}
+    - {name: arrival_period, unit: seconds, meaning: "How long iterations were started. Later workflow steps and held watches can make the phase longer."}
+    - {name: completion_period, unit: seconds, meaning: "How long requests were sent, extended to the last successful response."}
     - {name: received_rate, in: [run], unit: bytes-per-second, meaning: "Response bodies, as received on the wire."}
     - {name: cpu, unit: seconds, meaning: "CPU time of the load generator's threads."}
     - {name: cpu_per_request, unit: seconds, meaning: "`cpu` divided by the requests sent."}

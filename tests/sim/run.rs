@@ -8,6 +8,7 @@ mod live_thresholds;
 mod load_cleanup;
 mod load_interruptions;
 mod load_setup;
+mod measured_period;
 mod result_consistency;
 mod safeguards;
 mod server_warnings;

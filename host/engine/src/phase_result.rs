@@ -216,6 +216,8 @@ pub struct ShardReport {
     pub overrun_until: Option<Duration>,
     /// The time of the last successful response.
     pub last_success: Duration,
+    /// The time until which watches were held open; zero without watches.
+    pub last_watch_end: Duration,
     /// The engine's own delay of each request in nanoseconds: from when the request was scheduled and a client was
     /// idle, until the request was sent. In a closed loop, it starts at the receipt of the client's previous response.
     pub send_lag: TimeHistogram,
@@ -357,6 +359,15 @@ impl PhaseResult {
             .iter()
             .filter_map(|shard| shard.overrun_until)
             .fold(self.length, Duration::max)
+    }
+
+    /// The send period, extended to the end of the last watch.
+    #[must_use]
+    pub fn active_period(&self) -> Duration {
+        self.shards
+            .iter()
+            .map(|shard| shard.last_watch_end)
+            .fold(self.send_period(), Duration::max)
     }
 
     /// The send period, extended to the last successful response.

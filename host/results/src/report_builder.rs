@@ -4,6 +4,7 @@ mod backlog;
 mod failure_findings;
 mod measured_phase;
 mod phase_metrics;
+mod totals;
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -14,18 +15,16 @@ use kperf_engine::{
 use kperf_formats::finding_subjects;
 use kperf_report::{self as report, EndState, LoadGeneratorStatus, Metric};
 pub(crate) use run_result::rates::per_second;
-use run_result::rates::{Rates, total_length_ns};
+use run_result::rates::total_length_ns;
 
 pub use self::measured_phase::MeasuredPhase;
 pub(crate) use self::{
     failure_findings::{ERROR_THRESHOLD_ADVICE, HIGH_ERROR_RATIO},
     phase_metrics::{add_rates, cpu_per_request, rate_metrics},
+    totals::Totals,
 };
 use crate::{
-    histogram::histogram,
-    names::metric,
-    series_aggregation::{self, SeriesSum},
-    user_results, workflow_results,
+    histogram::histogram, names::metric, series_aggregation, user_results, workflow_results,
 };
 
 /// Prefix of the finding codes for a failed request source.
@@ -54,7 +53,8 @@ pub struct ExtraResults {
     pub objects: Vec<report::ObjectTable>,
     pub documents: Vec<report::Document>,
     pub findings: Vec<report::Finding>,
-    /// Defaults to the total length of the phases.
+    /// The time since [`RunMetadata::start`]. By default, the report starts with its first phase, and has the total
+    /// length of the phases.
     pub length: Option<Duration>,
     /// By default derived from how the phases ended.
     pub ended: Option<EndReason>,
@@ -92,14 +92,15 @@ pub fn build(
     phases: &[MeasuredPhase],
     results: ExtraResults,
 ) -> report::Report {
-    let phases_length_ns = total_length_ns(phases.iter().map(|phase| &phase.report));
-    let series =
-        series_aggregation::sum_by_name(phases.iter().flat_map(|phase| &phase.report.series));
-    let overall = SeriesSum::total("overall", &series);
+    let phase_reports: Vec<&report::Phase> = phases.iter().map(|phase| &phase.report).collect();
+    let Totals {
+        overall,
+        series,
+        rates: mut metrics,
+    } = Totals::from_phases(&phase_reports);
     let mut findings = results.findings;
     let is_load = phases.iter().all(MeasuredPhase::is_load);
     findings.extend(failure_findings::findings(&overall, is_load));
-    let phase_reports: Vec<&report::Phase> = phases.iter().map(|phase| &phase.report).collect();
     findings.extend(workflow_results::findings(&phase_reports));
     for phase in phases {
         findings.extend(phase.findings.iter().cloned().map(|mut finding| {
@@ -115,10 +116,6 @@ pub fn build(
         let states = phases.iter().filter_map(|phase| phase.report.end_state());
         states.max_by_key(|state| (*state == EndState::Failed, *state != EndState::Completed))
     });
-    let mut metrics = Vec::new();
-    if !phases.is_empty() {
-        metrics.extend(rate_metrics(Rates::from_phases(&phase_reports)));
-    }
     metrics.extend(results.metrics);
     metrics.extend(workflow_results::run_metrics(&phase_reports));
     let mut distributions = results.distributions;
@@ -128,7 +125,11 @@ pub fn build(
     let users = series_aggregation::sum_by_name(phases.iter().flat_map(|phase| &phase.users));
     metrics.extend(users.iter().flat_map(user_results::metrics));
     distributions.extend(users.iter().map(user_results::distribution));
-    let start_unix_us = unix_us(metadata.start);
+    let first_phase_us = phase_reports.iter().map(|phase| phase.start_unix_us).min();
+    let (start_unix_us, length_ns) = match (results.length, first_phase_us) {
+        (None, Some(start_us)) => (start_us, total_length_ns(phase_reports.iter().copied())),
+        (length, _) => (unix_us(metadata.start), length.map_or(0, nanos)),
+    };
     report::Report {
         schema: report::SCHEMA.to_owned(),
         run_id: metadata.run_id.clone(),
@@ -137,7 +138,7 @@ pub fn build(
         labels: report::labels(metadata.labels.iter().cloned()),
         start: rfc3339(start_unix_us),
         start_unix_us,
-        length_ns: results.length.map_or(phases_length_ns, nanos),
+        length_ns,
         server: metadata.server.clone(),
         environment: snake_case_labels(&metadata.environment),
         plugins: metadata.plugins.clone(),

@@ -8,6 +8,7 @@ use std::{
 use kperf_engine::StopSignal;
 use kperf_report::{Finding, Report, Series};
 use parking_lot::Mutex;
+use run_result::rates::measured;
 use tokio::task::JoinSet;
 
 use super::{LiveThresholds, Run};
@@ -100,7 +101,7 @@ impl Run {
         self.checkpoint(report, "the last values of the observed components");
         let warm_ups = *observation.warm_ups.lock();
         let mut work = warm_ups.map_or_else(Work::default, |work| {
-            add_work(work, &report.series, &self.classes)
+            add_work(work, measured::series(report), &self.classes)
         });
         work.objects = observation.objects.lock().unwrap_or(work.objects);
         let runtime = observation.observer.runtime();
@@ -113,7 +114,11 @@ impl Run {
 }
 
 /// Adds the successful requests, and the creates among them.
-pub fn add_work(mut work: Work, all_series: &[Series], classes: &SeriesClasses) -> Work {
+pub fn add_work<'a>(
+    mut work: Work,
+    all_series: impl IntoIterator<Item = &'a Series>,
+    classes: &SeriesClasses,
+) -> Work {
     for series in all_series {
         work.requests += series.succeeded;
         let key = classes.key(&series.name);

@@ -1,5 +1,7 @@
 //! Computes the rates of loads. Each rate divides a count by the period in which its events occurred.
 
+pub mod measured;
+
 use kperf_report::{Phase, Report, Series};
 
 use crate::names::metric;
@@ -34,7 +36,7 @@ impl Rates {
     }
 
     pub fn from_phases(phases: &[&Phase]) -> Self {
-        let sent = rate(phases, |phase| phase.overall.sent, |phase| phase.length_ns);
+        let sent = rate(phases, |phase| phase.overall.sent, sending_ns);
         let offered = match phases {
             [phase] => offered_rate(phase),
             _ => None,
@@ -43,7 +45,7 @@ impl Rates {
             offered: offered.filter(|offered| sent < offered * MIN_EQUAL_RATIO),
             sent,
             throughput: rate(phases, |phase| phase.overall.succeeded, completion_ns),
-            received_bytes: rate(phases, |phase| phase.overall.received_bytes, completion_ns),
+            received_bytes: rate(phases, |phase| phase.overall.received_bytes, receiving_ns),
         }
     }
 
@@ -51,7 +53,7 @@ impl Rates {
         if report.phases.is_empty() {
             return Self::from_series(&report.overall, report.length_ns);
         }
-        Self::from_phases(&Vec::from_iter(&report.phases))
+        Self::from_phases(&Vec::from_iter(measured::phases(&report.phases)))
     }
 
     /// The rates that clearly exceed the throughput, such as `200 req/s offered, 100 req/s sent`.
@@ -133,6 +135,15 @@ pub fn arrival_ns(phase: &Phase) -> u64 {
 
 pub fn completion_ns(phase: &Phase) -> u64 {
     period_ns(phase, metric::COMPLETION_PERIOD)
+}
+
+/// Only the watches of an open loop outlast its completion period. They must not lower its rate below the target.
+fn sending_ns(phase: &Phase) -> u64 {
+    phase.length_ns.min(completion_ns(phase))
+}
+
+pub fn receiving_ns(phase: &Phase) -> u64 {
+    phase.length_ns.max(completion_ns(phase))
 }
 
 /// The reports of earlier releases have only the length.

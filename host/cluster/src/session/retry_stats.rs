@@ -31,6 +31,11 @@ impl RetryStats {
         self.by_class.lock().clone()
     }
 
+    /// Discards the counts so far.
+    pub fn clear(&self) {
+        self.by_class.lock().clear();
+    }
+
     /// A circuit breaker: reduces the retries of `policy` for an exhausted series until one of its requests succeeds
     /// again.
     pub(super) fn policy_for(&self, series: &str, policy: RetryPolicy) -> RetryPolicy {

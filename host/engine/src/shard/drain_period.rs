@@ -58,6 +58,10 @@ impl DrainPeriod {
         self.end
     }
 
+    pub(super) fn has_planned_end(&self) -> bool {
+        self.planned_end.is_some()
+    }
+
     /// True if watches are still held open. A phase with a duration holds them until its planned end.
     pub(super) fn holds_watches(&self, now: Instant) -> bool {
         self.planned_end.is_some_and(|end| now < end)

@@ -248,7 +248,13 @@ async fn run_phase(mut assignment: Assignment, pool: &ConnectionPool) {
     };
     let interval = intervals.end_interval(&mut phase, &pool.counters);
     let end = phase.progress();
-    let (sending, length_ns) = sending_period(&phase, &assignment.phase_config, end);
+    let (sending, mut length_ns) = sending_period(&phase, &assignment.phase_config, end);
+    let max_length_ns = assignment.phase_config.duration.map_or(u64::MAX, as_ns);
+    let last_watch_end_ns = phase.totals.last_watch_end_ns.min(max_length_ns);
+    // A closed loop has no schedule, so its rates follow from the time for which its clients were busy.
+    if !is_open_loop && !is_replay {
+        length_ns = length_ns.max(last_watch_end_ns);
+    }
     let report = Box::new(ShardReport {
         shard,
         cpu: (end.thread - thread_start).cpu,
@@ -260,6 +266,7 @@ async fn run_phase(mut assignment: Assignment, pool: &ConnectionPool) {
         overrun_until: Some(Duration::from_nanos(phase.totals.last_send_ns))
             .filter(|last_send| *last_send > Duration::from_nanos(sending.at_ns) + END_GRACE),
         last_success: Duration::from_nanos(phase.totals.last_success_ns),
+        last_watch_end: Duration::from_nanos(last_watch_end_ns),
         // Left empty: `Merger` sums it from the intervals.
         send_lag: TimeHistogram::default(),
         streams: phase.totals.streams.take_usage(),

@@ -345,7 +345,7 @@ impl Phase {
         let ended_ns = self.clock.to_ns(completion.ended_at);
         let idle_since_ns = match request.template.kind {
             // The latency of a watch ends with its headers, but its client has been busy until now.
-            ExchangeKind::Watch { .. } => self.clock.to_ns(Instant::now()),
+            ExchangeKind::Watch { .. } => self.record_watch_end(&request, completion.status),
             ExchangeKind::Request | ExchangeKind::Pages | ExchangeKind::WatchList => ended_ns,
         };
         self.clients.set_idle_since(client_id, idle_since_ns);

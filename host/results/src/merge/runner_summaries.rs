@@ -3,8 +3,9 @@
 use std::cmp::Reverse;
 
 use kperf_report::{EndState, Metric, Report, labels};
+use run_result::rates::{Rates, total_length_ns};
 
-use crate::{names::metric, report_builder::per_second};
+use crate::names::metric;
 
 /// Default maximum number of runners with their own metrics in a report: enough for any realistic group, while the
 /// report stays small.
@@ -20,6 +21,7 @@ pub struct RunnerSummary {
     /// Total length of the runner's phases.
     pub length_ns: u64,
     pub sent: u64,
+    achieved_rate: f64,
     pub failed: u64,
     /// p99 of the response time; `None` if no request succeeded.
     pub p99_ns: Option<u64>,
@@ -35,8 +37,9 @@ impl RunnerSummary {
             run_id: report.run_id.clone(),
             start_unix_us: first.map_or(report.start_unix_us, |phase| phase.start_unix_us),
             start_offset_ns: 0,
-            length_ns: run_result::rates::total_length_ns(&report.phases),
+            length_ns: total_length_ns(&report.phases),
             sent: report.overall.sent,
+            achieved_rate: Rates::from_report(report).sent,
             failed: report.overall.failed,
             p99_ns: report.overall.response_time.quantile_ns(0.99),
             ended: report.end_state(),
@@ -45,13 +48,12 @@ impl RunnerSummary {
 
     pub(super) fn metrics(&self) -> impl Iterator<Item = Metric> {
         let seconds = |ns: u64| ns as f64 / 1e9;
-        let rate = per_second(self.sent, self.length_ns);
         let values = [
             (metric::RUNNER_SENT, Some(self.sent as f64), "count"),
             (metric::RUNNER_FAILED, Some(self.failed as f64), "count"),
             (
                 metric::RUNNER_ACHIEVED_RATE,
-                Some(rate),
+                Some(self.achieved_rate),
                 "requests-per-second",
             ),
             (

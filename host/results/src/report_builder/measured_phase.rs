@@ -6,6 +6,7 @@ use kperf_engine::{
     phase_result::{EndReason, PhaseResult, Samples, counter},
 };
 use kperf_report::{self as report, LoadGeneratorStatus, Severity};
+use run_result::rates::measured;
 
 use super::{
     PLUGIN_FAILURE_PREFIX, backlog, counters, end_state,
@@ -96,6 +97,16 @@ impl MeasuredPhase {
             .retain(|finding| is_early_end(finding) || finding.code == code::TARGET_SERVER_MESSAGE);
     }
 
+    /// Marks the phase as a part of the run's set-up, which affects no total and no result.
+    #[must_use]
+    pub fn into_setup(mut self) -> Self {
+        self.discard_self_check();
+        self.report
+            .settings
+            .insert(measured::SETUP.to_owned(), true.to_string());
+        self
+    }
+
     /// Turns the errors of the self-check into warnings, for a phase whose effect is much larger than their influence.
     pub fn downgrade_self_check(&mut self) {
         self.generator_status = self.generator_status.min(LoadGeneratorStatus::Degraded);
@@ -152,7 +163,7 @@ fn phase(result: &PhaseResult, settings: &[(String, String)]) -> report::Phase {
     let mut phase = report::Phase {
         name: result.name.clone(),
         start_unix_us: unix_us(result.start),
-        length_ns: nanos(result.send_period()),
+        length_ns: nanos(result.active_period()),
         settings: snake_case_labels(settings),
         overall: SeriesSum::total("overall", &series),
         series,

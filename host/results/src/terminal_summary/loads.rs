@@ -249,7 +249,7 @@ fn rate_fields(load: &Phase, out: &Layout) -> Vec<Field> {
     let uncompressed = load.overall.counters.get(counter::UNCOMPRESSED_BYTES);
     if let Some(&bytes) = uncompressed.filter(|bytes| **bytes != received && out.is_verbose()) {
         let bytes = number_format::value(
-            per_second(bytes, rates::completion_ns(load)),
+            per_second(bytes, rates::receiving_ns(load)),
             "bytes-per-second",
         );
         rate.push_str(&format!(" ({bytes} uncompressed)"));

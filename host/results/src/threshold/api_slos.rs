@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use kperf_engine::histogram::TimeHistogram;
 use kperf_report::{Distribution, Finding, Histogram, Labels, Report, Series};
-use run_result::expected_statuses;
+use run_result::{expected_statuses, rates::measured};
 
 use super::{Operator, Options, Selector, Statistic, Subject, ThresholdSpec, Unit, parse::quote};
 use crate::{
@@ -85,7 +85,7 @@ impl ApiCall {
 /// this counts the samples that equal a timeout of any series. The timeouts of a series are its slowest samples.
 pub(super) fn count_timeouts(calls: &Distribution, report: &Report) -> u64 {
     let mut timeouts = TimeHistogram::default();
-    for series in report.series.iter().filter(|series| series.failed > 0) {
+    for series in measured::series(report).filter(|series| series.failed > 0) {
         let times = &series.response_time;
         let responses = series
             .succeeded
@@ -129,7 +129,7 @@ pub enum SeriesKind {
 pub fn add_api_calls(report: &mut Report, kind_of: &dyn Fn(&str) -> SeriesKind) {
     let mut calls: BTreeMap<ApiCall, SeriesSum> = BTreeMap::new();
     let mut uncovered = Vec::new();
-    for series in report.series.iter().filter(|series| series.sent > 0) {
+    for series in measured::series(report).filter(|series| series.sent > 0) {
         match kind_of(&series.name) {
             SeriesKind::ApiCall(call) => calls.entry(call).or_default().add(series),
             SeriesKind::Watch { .. } => {}

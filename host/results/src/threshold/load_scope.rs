@@ -3,13 +3,12 @@
 use std::borrow::Cow;
 
 use kperf_report::{Distribution, Phase, Report};
-use run_result::rates::Rates;
+use run_result::rates::measured;
 
 use super::{ParseError, SeriesKind, ThresholdSpec, add_api_calls, parse::quote};
 use crate::{
     names::metric,
-    report_builder::{self, ExtraResults, MeasuredPhase},
-    series_aggregation::{SeriesSum, sum_by_name},
+    report_builder::{self, ExtraResults, MeasuredPhase, Totals},
     user_results::is_user_result,
     workflow_results,
 };
@@ -79,24 +78,27 @@ impl ThresholdSpec {
         let Some(load) = self.load() else {
             return Cow::Borrowed(report);
         };
-        let phases: Vec<&Phase> = report
-            .phases
-            .iter()
-            .filter(|phase| phase.name == load)
-            .collect();
-        let series = sum_by_name(phases.iter().flat_map(|phase| &phase.series));
-        let mut metrics = workflow_results::run_metrics(&phases);
-        metrics.extend(report_builder::rate_metrics(Rates::from_phases(&phases)));
+        let named = report.phases.iter().filter(|phase| phase.name == load);
+        let mut phases: Vec<Phase> = named.cloned().collect();
+        phases.iter_mut().for_each(count_as_measured);
+        let borrowed = Vec::from_iter(&phases);
+        let totals = Totals::from_phases(&borrowed);
+        let metrics = [workflow_results::run_metrics(&borrowed), totals.rates].concat();
         Cow::Owned(Report {
-            overall: SeriesSum::total("overall", &series),
-            series,
+            overall: totals.overall,
+            series: totals.series,
             metrics,
             distributions: load_distributions(report, load),
-            phases: phases.into_iter().cloned().collect(),
+            phases,
             ended: report.ended.clone(),
             ..Report::default()
         })
     }
+}
+
+/// A threshold that names a phase of the set-up applies to that phase.
+fn count_as_measured(phase: &mut Phase) {
+    phase.settings.remove(measured::SETUP);
 }
 
 /// Returns the distributions that [`add_load_distributions`] has added for one load, with their original names and labels.
@@ -127,8 +129,9 @@ pub fn add_load_distributions(
         if specs.is_empty() {
             continue;
         }
-        let mut part =
-            report_builder::build_part(std::slice::from_ref(phase), ExtraResults::default());
+        let mut phase = phase.clone();
+        count_as_measured(&mut phase.report);
+        let mut part = report_builder::build_part(&[phase], ExtraResults::default());
         add_api_calls(&mut part, kind_of);
         for mut distribution in part.distributions {
             // The latency of a workflow also shows how many of its iterations may be in progress.

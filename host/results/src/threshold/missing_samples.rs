@@ -5,7 +5,10 @@
 use kperf_engine::phase_result::counter;
 use kperf_formats::report_names::MetricName;
 use kperf_report::{Distribution, Histogram, Phase, Report, Series};
-use run_result::workflow::{self, NAME_LABEL, Workflow};
+use run_result::{
+    rates::measured,
+    workflow::{self, NAME_LABEL, Workflow},
+};
 
 use super::{Statistic, Subject, ThresholdSpec, api_slos, workflows};
 use crate::{histogram, names::metric, workflow_results};
@@ -154,9 +157,7 @@ impl ThresholdSpec {
                 series.failed > 0 && (self.needs_api_calls() || self.includes(series))
             };
             !limits.is_empty()
-                && report
-                    .series
-                    .iter()
+                && measured::series(report)
                     .filter(is_relevant)
                     .all(is_series_limited)
         };
@@ -290,9 +291,7 @@ pub(super) fn never_sent_ratio(report: &Report, series: &[&Series]) -> f64 {
             || phase_series
                 .any(|candidate| candidate.name == wanted.name && candidate.labels == wanted.labels)
     };
-    let (dropped, sent) = report
-        .phases
-        .iter()
+    let (dropped, sent) = measured::phases(&report.phases)
         .filter(|phase| series.iter().any(|wanted| phase_has_series(phase, wanted)))
         .fold((0, 0), |(dropped, sent), phase| {
             let never_sent = phase.counter(counter::DROPPED);

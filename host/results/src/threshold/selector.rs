@@ -2,7 +2,7 @@
 
 use kperf_engine::phase_result::counter;
 use kperf_report::{Counts, Distribution, Labels, Metric, Report, Series};
-use run_result::workflow::NAME_LABEL;
+use run_result::{rates::measured, workflow::NAME_LABEL};
 
 use super::{
     Measurement,
@@ -71,9 +71,7 @@ impl Selector {
         if !run_metrics.is_empty() {
             return run_metrics;
         }
-        report
-            .phases
-            .iter()
+        measured::phases(&report.phases)
             .flat_map(|phase| matching(&phase.metrics))
             .collect()
     }
@@ -99,7 +97,7 @@ impl Selector {
             return Some(Measurement::count(value));
         }
         let sum = self
-            .sum(report.phases.iter().map(|phase| &phase.counters))
+            .sum(measured::phases(&report.phases).map(|phase| &phase.counters))
             .or_else(|| self.sum([&report.overall.counters]));
         sum.or_else(|| self.is_omitted_zero(report).then_some(0))
             .map(Measurement::count)

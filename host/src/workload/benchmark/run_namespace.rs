@@ -96,6 +96,7 @@ impl Host {
     /// Follows the set-up, which may install the observed components.
     pub(super) async fn open_period(&self, opening: Opening) {
         if !self.benchmark.is_dry_run() {
+            self.session.retries().clear();
             self.period.open(opening).await;
         }
     }
@@ -163,9 +164,8 @@ impl SetupListener for SetupReporter<'_> {
 
     fn on_created(&self, options: &BulkOptions, outcome: &BulkOutcome) {
         if self.host.setup.options().deferred {
-            self.host
-                .recorder
-                .add_phase(bulk_operation::to_phase(options, outcome));
+            let phase = bulk_operation::to_phase(options, outcome);
+            self.host.recorder.add_phase(phase.into_setup());
         }
     }
 }

@@ -226,6 +226,7 @@ fn peak(series: &[&TimeSeries]) -> f64 {
     points(series).fold(f64::MIN, |peak, point| peak.max(point.max))
 }
 
+/// The opening scrapes precede the start of a load.
 fn elapsed(report: &Report, unix_seconds: f64) -> f64 {
-    unix_seconds - report.start_unix_us as f64 / 1e6
+    (unix_seconds - report.start_unix_us as f64 / 1e6).max(0.0)
 }

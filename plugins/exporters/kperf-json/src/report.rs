@@ -196,16 +196,19 @@ fn phase_report(phase: &report::Phase, server: &str, style: ErrorStatsFormat) ->
 }
 
 fn aggregated(run: &report::Report, server: &str, style: ErrorStatsFormat) -> KperfReport {
-    let latency_stats =
-        |kind| LatencyStats::new(kind, &run.phases, &run.overall, &run.series, server);
+    // The phases of the set-up come first.
+    let setup_count = run
+        .phases
+        .partition_point(run_result::rates::measured::is_setup);
+    let phases = &run.phases[setup_count..];
+    let latency_stats = |kind| LatencyStats::new(kind, phases, &run.overall, &run.series, server);
     KperfReport {
-        total: run.phases.iter().map(total).fold(0, u64::saturating_add),
+        total: phases.iter().map(total).fold(0, u64::saturating_add),
         duration: go_duration::format(
             max_runner_duration_ns(&run.metrics)
-                .unwrap_or_else(|| run_result::rates::total_length_ns(&run.phases)),
+                .unwrap_or_else(|| run_result::rates::total_length_ns(phases)),
         ),
-        errors: run
-            .phases
+        errors: phases
             .iter()
             .flat_map(|phase| errors(phase, server))
             .collect(),

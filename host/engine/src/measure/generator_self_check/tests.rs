@@ -40,6 +40,7 @@ fn result(counters: &[(&'static str, u64)], cpu: Duration, lag: Duration) -> Pha
             longest_gap: Duration::ZERO,
             overrun_until: None,
             last_success: Duration::ZERO,
+            last_watch_end: Duration::ZERO,
             send_lag,
             concurrency: Default::default(),
             streams: StreamUsage::default(),

@@ -27,6 +27,8 @@ pub(in crate::shard) struct Totals {
     /// When the last request was first sent.
     pub(in crate::shard) last_send_ns: u64,
     pub(in crate::shard) last_success_ns: u64,
+    /// When the last watch with a planned end was closed.
+    pub(in crate::shard) last_watch_end_ns: u64,
     longest_gap_ns: u64,
     /// Half of the planned duration; `None` once that time has passed.
     halfway_ns: Option<u64>,
@@ -89,6 +91,17 @@ impl Phase {
             series.follow_up_steps += u64::from(is_follow_up_step);
             series.late += u64::from(delay_ns > self.settings.late_after_ns);
         }
+    }
+
+    /// Extends the phase to the end of a watch that the server has accepted. Returns the current time.
+    pub(super) fn record_watch_end(&mut self, request: &ActiveRequest, status: u16) -> u64 {
+        let now_ns = self.clock.to_ns(Instant::now());
+        // Without a planned end, a watch for the whole phase only waits for the last response of the other requests.
+        let has_own_end = self.lifecycle.drain.has_planned_end() || !request.is_whole_phase_watch();
+        if has_own_end && status == StatusCode::OK.as_u16() {
+            self.totals.last_watch_end_ns = now_ns;
+        }
+        now_ns
     }
 
     /// Notifies the source if a finished request may have created an object.

@@ -11,14 +11,15 @@ use kperf_runtime::{
     benchmark::{LoadHandle, LoadOutcome},
     failure,
 };
-use run_result::rates::per_second;
+use run_result::rates::Rates;
 use tokio::sync::oneshot;
 
 use crate::workload::benchmark::host_state::interrupted;
 
 pub(super) fn load_outcome(phases: &[MeasuredPhase]) -> LoadOutcome {
-    let total = SeriesSum::total("all", phases.iter().map(|phase| &phase.report.overall));
-    let length_ns = phases.iter().map(|phase| phase.report.length_ns).sum();
+    let reports = Vec::from_iter(phases.iter().map(|phase| &phase.report));
+    let total = SeriesSum::total("all", reports.iter().map(|phase| &phase.overall));
+    let length_ns = reports.iter().map(|phase| phase.length_ns).sum();
     // A phase that does not complete is always the last.
     let last = phases.last();
     LoadOutcome {
@@ -26,7 +27,7 @@ pub(super) fn load_outcome(phases: &[MeasuredPhase]) -> LoadOutcome {
         succeeded: total.succeeded,
         failed: total.failed,
         length_ns,
-        achieved_rate: per_second(total.sent, length_ns),
+        achieved_rate: Rates::from_phases(&reports).sent,
         response_p50_ns: total.response_time.quantile_ns(0.5).unwrap_or(0),
         response_p99_ns: total.response_time.quantile_ns(0.99).unwrap_or(0),
         reason: last

@@ -1,0 +1,43 @@
+//! Separates the measured work of a report from its set-up, which counts towards no total, rate or cost.
+
+use std::collections::BTreeSet;
+
+use kperf_report::{Phase, Report, Series};
+
+/// Setting of a phase that created objects of the run's `setup`.
+pub const SETUP: &str = "setup";
+
+pub fn is_setup(phase: &Phase) -> bool {
+    phase.setting(SETUP).is_some()
+}
+
+/// Returns the phases without those of the set-up.
+pub fn phases<'a>(all: impl IntoIterator<Item = &'a Phase>) -> impl Iterator<Item = &'a Phase> {
+    all.into_iter().filter(|phase| !is_setup(phase))
+}
+
+/// Returns the series of the run without those that only the set-up has.
+pub fn series(report: &Report) -> impl Iterator<Item = &Series> {
+    let of_setup: BTreeSet<&str> = setup_series(&Vec::from_iter(&report.phases))
+        .map(|series| series.name.as_str())
+        .collect();
+    report
+        .series
+        .iter()
+        .filter(move |series| !of_setup.contains(series.name.as_str()))
+}
+
+/// Returns the series of the set-up's phases, except those whose name also occurs in a measured phase.
+pub fn setup_series<'a>(all: &[&'a Phase]) -> impl Iterator<Item = &'a Series> + use<'a> {
+    let (setup, measured): (Vec<&Phase>, Vec<&Phase>) =
+        all.iter().partition(|phase| is_setup(phase));
+    let measured_names: BTreeSet<&str> = measured
+        .into_iter()
+        .flat_map(|phase| &phase.series)
+        .map(|series| series.name.as_str())
+        .collect();
+    setup
+        .into_iter()
+        .flat_map(|phase| &phase.series)
+        .filter(move |series| !measured_names.contains(series.name.as_str()))
+}
