@@ -15,5 +15,6 @@ mod monitoring;
 mod output;
 mod plugins;
 mod project;
+mod relations;
 mod run;
 mod workload;

@@ -1,16 +1,15 @@
-//! Benchmarks that are interrupted, killed, or run with `--keep`.
+//! Benchmarks that are interrupted or killed.
 
 use std::{os::fd::OwnedFd, process::Command, thread, time::Duration};
 
 use kperf_control_plane::Client;
 use kperf_tests::{
     ChildProcess, Kperf, SimServer, eventually, kperf,
-    plugin_build::{hostile, scripted, watch_propagation},
+    plugin_build::{hostile, watch_propagation},
     report_assertions::distribution,
     send_signal,
 };
 use nix::pty::openpty;
-use serde_json::json;
 
 /// Creates 400 ConfigMaps in two seconds, and deletes them in two more.
 fn command(kperf: &Kperf, sim: &SimServer) -> Command {
@@ -238,57 +237,6 @@ fn cleanup_deletes_leftovers_of_killed_run() {
 }
 
 #[test]
-fn aborted_cleanup_prints_command_to_delete_leftover_objects() {
-    let kperf = kperf!();
-    let sim = kperf.start_sim(&[]);
-    // The finalizer is never removed, so the cleanup continues until it times out.
-    let held = json!({
-        "apiVersion": "v1",
-        "kind": "ConfigMap",
-        "metadata": {"name": "held", "namespace": "held-$RUN", "finalizers": ["example.com/held"]},
-    });
-    let steps = json!({"steps": [
-        {"op": "namespace", "name": "held-$RUN"},
-        {"op": "create", "object": held},
-        {"op": "sleep", "ms": 600_000},
-    ]});
-    kperf.write("steps.json", &steps.to_string());
-    let mut run = kperf.start(&[
-        "run",
-        "--plugin",
-        scripted("benchmark").to_str().unwrap(),
-        "--config",
-        "steps.json",
-        "--kubeconfig",
-        sim.kubeconfig(),
-    ]);
-    let line = run.wait_for_stderr_line("the run ID", |line| line.starts_with("run r"));
-    let id = line.split([' ', ':']).nth(1).unwrap();
-    let client = Client::from_kubeconfig(&sim.kubeconfig).unwrap();
-    let path = format!("/api/v1/namespaces/held-{id}/configmaps/held");
-    let until = |run: &mut ChildProcess, field: &str| {
-        run.wait_until(field, || {
-            let object = client.get(&path).unwrap().json();
-            let is_set = object["metadata"][field].is_string();
-            is_set.then_some(()).ok_or(object.to_string())
-        });
-    };
-    until(&mut run, "uid");
-    run.interrupt();
-    until(&mut run, "deletionTimestamp");
-    run.interrupt();
-    run.wait_for_stderr("aborting in-flight requests");
-    run.interrupt();
-    let output = run.wait().assert_exit_code(130);
-    let last = output.stderr.lines().last().unwrap();
-    assert!(
-        last.contains(&format!("delete them with `kperf-host cleanup --run {id}`")),
-        "{}",
-        output.stderr
-    );
-}
-
-#[test]
 fn stops_benchmark_that_ignores_interrupt() {
     let kperf = kperf!();
     let sim = kperf.start_sim(&[]);
@@ -328,32 +276,4 @@ fn benchmark_clock_advances_while_plugin_waits_for_deadline() {
         "--sim",
     ]);
     let _ = output.assert_exit_code(0);
-}
-
-#[test]
-fn keep_flag_retains_objects_until_cleanup() {
-    let kperf = kperf!();
-    let component = hostile("benchmark");
-    let sim = kperf.start_sim(&[]);
-    let output = kperf
-        .run(&[
-            "run",
-            "--plugin",
-            component.to_str().unwrap(),
-            "--set",
-            "misbehave=no",
-            "--keep",
-            "--kubeconfig",
-            sim.kubeconfig(),
-        ])
-        .assert_exit_code(0);
-    let run = output.run_id();
-    let listed = kperf
-        .run(&["cleanup", "--list", "--kubeconfig", sim.kubeconfig()])
-        .assert_exit_code(0);
-    assert!(listed.stdout.starts_with(&run), "{listed:?}");
-    let _ = kperf
-        .run(&["cleanup", "--run", &run, "--kubeconfig", sim.kubeconfig()])
-        .assert_exit_code(0);
-    kperf.assert_no_leftovers(sim.kubeconfig(), Some(&run));
 }

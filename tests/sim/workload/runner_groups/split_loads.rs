@@ -62,18 +62,6 @@ fn rates_totals_and_windows_are_those_of_the_whole_group() {
         .assert_stderr_contains(&["less than one request for each runner"]);
 }
 
-#[test]
-fn timeout_stops_the_runners() {
-    let kperf = kperf!();
-    let _ = run(
-        &kperf,
-        &profile("rate: 10, duration: 1h"),
-        &["--timeout=1s"],
-    )
-    .assert_exit_code(130);
-    assert!(finding(&kperf.json("r.json"), "run/timeout").is_some());
-}
-
 /// Each runner alone would stay below the limit for an hour.
 #[test]
 fn group_aborts_on_the_sum_of_its_runners() {

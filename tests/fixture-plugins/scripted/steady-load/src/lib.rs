@@ -26,8 +26,12 @@ struct SteadyLoad;
 impl Benchmark for SteadyLoad {
     type Config = Config;
 
-    fn run(_: RunContext, config: Config) -> Result<Verdict, Failure> {
+    fn run(context: RunContext, config: Config) -> Result<Verdict, Failure> {
         let profile = json!({"version": 1, "specs": [config.spec]}).to_string();
+        if context.dry_run {
+            load::validate("steady", &profile, 1)?;
+            return Ok(Verdict::passed(""));
+        }
         let outcome = load::Phase::start("steady", &profile, 1)?.wait()?;
         run::report_metric("steady_requests", outcome.sent as f64, "count", &[]);
         assert!(!config.trap, "a planted failure");

@@ -1,0 +1,110 @@
+//! Metamorphic tests: each relation runs a test in several ways that must agree. The evidence comes from outside the
+//! binary: the simulator's audit log and final objects, the JSON report and the exit code.
+//!
+//! A relation runs a sample of its rows. `KPERF_TEST_ROWS=all` selects every row, and any other value selects the rows
+//! whose names contain it.
+
+mod access_reviews;
+mod any_ending;
+mod any_way_to_run;
+mod audit_log;
+mod cluster;
+mod coverage;
+mod differences;
+mod execution;
+mod input_files;
+mod live_and_stored;
+mod only_the_measurement_counts;
+mod preview_and_run;
+mod scenario;
+
+use std::{
+    env,
+    fmt::{Debug, Display},
+    ops::RangeInclusive,
+    panic::{AssertUnwindSafe, catch_unwind},
+    sync::Mutex,
+    thread,
+};
+
+use kperf_tests::{Kperf, ProcessOutput, kperf};
+
+/// The runs mostly wait, because their rates are low.
+const CONCURRENCY: usize = 4;
+
+fn binary() -> Kperf {
+    env::var("KPERF_TEST_BINARY").map_or_else(|_| kperf!(), |path| Kperf::new(&path))
+}
+
+/// Collects all violations of a row, so that one run shows them all.
+#[derive(Default)]
+struct Violations {
+    messages: Vec<String>,
+    /// The output of the row's commands.
+    transcript: String,
+}
+
+impl Violations {
+    fn record(&mut self, output: &ProcessOutput) {
+        self.transcript.extend([&*output.stderr, &*output.stdout]);
+    }
+
+    fn require(&mut self, holds: bool, violation: impl Display) {
+        if !holds {
+            self.messages.push(violation.to_string());
+        }
+    }
+
+    fn require_in(&mut self, subject: &str, actual: u64, expected: RangeInclusive<u64>) {
+        self.require(
+            expected.contains(&actual),
+            format_args!("{subject}: {actual}, expected {expected:?}"),
+        );
+    }
+
+    fn require_eq<T: PartialEq + Debug>(&mut self, subject: &str, actual: T, expected: T) {
+        self.require(
+            actual == expected,
+            format_args!("{subject}: {actual:?}, expected {expected:?}"),
+        );
+    }
+}
+
+/// Checks the selected rows concurrently, and fails with the violations of all of them.
+fn check_rows<Row: Debug + PartialEq + Sync>(
+    all: &[Row],
+    sample: &[Row],
+    check: impl Fn(&Row, &mut Violations) + Sync,
+) {
+    for row in sample {
+        assert!(all.contains(row), "{row:?} is not a row of the relation");
+    }
+    let selection = env::var("KPERF_TEST_ROWS").ok();
+    let rows = Mutex::new(all.iter().filter(|row| match selection.as_deref() {
+        None => sample.contains(row),
+        Some("all") => true,
+        Some(text) => format!("{row:?}").contains(text),
+    }));
+    let next_row = || rows.lock().unwrap().next();
+    let failures = Mutex::new(Vec::new());
+    thread::scope(|scope| {
+        for _ in 0..CONCURRENCY {
+            scope.spawn(|| {
+                while let Some(row) = next_row() {
+                    let mut violations = Violations::default();
+                    let checked = catch_unwind(AssertUnwindSafe(|| check(row, &mut violations)));
+                    violations.require(checked.is_ok(), "the check panicked");
+                    if violations.messages.is_empty() {
+                        eprintln!("{row:?}: ok");
+                        continue;
+                    }
+                    let failure = format!("{row:?}:\n  {}", violations.messages.join("\n  "));
+                    eprintln!("{failure}\n{}", violations.transcript);
+                    failures.lock().unwrap().push(failure);
+                }
+            });
+        }
+    });
+    let failures = failures.into_inner().unwrap();
+    assert!(failures.is_empty(), "\n{}", failures.join("\n"));
+}

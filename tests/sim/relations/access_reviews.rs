@@ -1,0 +1,84 @@
+//! The simulator does not serve access reviews. This proxy allows and records them, and forwards all other requests.
+
+use std::{
+    io::{self, BufRead, BufReader, Read, Write as _},
+    net::TcpStream,
+    path::Path,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use kperf_control_plane::Client;
+use kperf_tests::fault_injection::tcp_server::TcpServer;
+use serde_json::{Value, json};
+
+pub(super) struct ReviewProxy {
+    server: TcpServer,
+    reviews: Arc<Mutex<Vec<Value>>>,
+}
+
+impl ReviewProxy {
+    pub(super) fn start(kubeconfig: &Path) -> Self {
+        let client = Client::from_kubeconfig(kubeconfig).unwrap();
+        let reviews = Arc::new(Mutex::new(Vec::new()));
+        let shared = Arc::clone(&reviews);
+        let server = TcpServer::start(move |stream, _| serve(&stream, &client, &shared)).unwrap();
+        Self { server, reviews }
+    }
+
+    pub(super) fn url(&self) -> String {
+        format!("http://127.0.0.1:{}", self.server.port())
+    }
+
+    /// Whether a review has covered the verb on the resource.
+    pub(super) fn has_reviewed(&self, verb: &str, resource: &str) -> bool {
+        self.reviews.lock().unwrap().iter().any(|review| {
+            let attributes = &review["spec"]["resourceAttributes"];
+            let covers =
+                |key: &str, value: &str| attributes[key] == value || attributes[key] == "*";
+            covers("verb", verb) && covers("resource", resource)
+        })
+    }
+}
+
+fn serve(mut stream: &TcpStream, client: &Client, reviews: &Mutex<Vec<Value>>) -> io::Result<()> {
+    let mut reader = BufReader::new(stream);
+    let head: Vec<String> = (&mut reader)
+        .lines()
+        .map_while(Result::ok)
+        .take_while(|line| !line.is_empty())
+        .collect();
+    let request_line = head.first().map_or("", String::as_str);
+    let [method, path, _] = request_line.split(' ').collect::<Vec<_>>()[..] else {
+        return Ok(());
+    };
+    let headers: Vec<(&str, &str)> = head
+        .iter()
+        .filter_map(|line| line.split_once(": "))
+        .filter(|(name, _)| {
+            ["accept", "content-type", "content-length", "user-agent"].contains(name)
+        })
+        .collect();
+    let length = headers.iter().find(|(name, _)| *name == "content-length");
+    let mut body = vec![0; length.map_or(0, |(_, length)| length.parse().unwrap())];
+    reader.read_exact(&mut body)?;
+
+    let (status, mut body): (u16, Box<dyn Read>) = if path.contains("/selfsubjectaccessreviews") {
+        let mut review: Value = serde_json::from_slice(&body)?;
+        review["status"] = json!({"allowed": true});
+        reviews.lock().unwrap().push(review.clone());
+        (201, Box::new(io::Cursor::new(review.to_string())))
+    } else {
+        let body = (!body.is_empty()).then_some(body.as_slice());
+        let response = client
+            .open(method, path, &headers, body, Duration::from_secs(60))
+            .map_err(io::Error::other)?;
+        (response.status, response.body)
+    };
+    // The end of the connection delimits the body, which may be a watch.
+    write!(
+        stream,
+        "HTTP/1.1 {status} \r\ncontent-type: application/json\r\nconnection: close\r\n\r\n"
+    )?;
+    io::copy(&mut body, &mut stream).map(drop)
+}

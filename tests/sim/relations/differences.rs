@@ -1,0 +1,78 @@
+//! The released differences between kinds of run, each with its reason. The relations allow no others.
+
+use kperf_host::process::exit_code::Exit;
+
+use super::scenario::{Event, Kind};
+
+/// Phases that a benchmark measures besides the workload of the relations: the deletions of an operator file, and the
+/// objects that a kperf scenario creates. They are the plugin's own work, so they count towards the totals.
+pub(super) const OTHER_MEASURED_PHASES: [&str; 2] = ["delete", "create ConfigMaps"];
+
+/// A benchmark's report has phases for its set-up, which count towards no total. An incident has one for each entry.
+pub(super) fn is_setup_phase(name: &str) -> bool {
+    name == "setup" || name.starts_with("objects ")
+}
+
+/// The command that a run with leftover objects prints. An experiment cleans up when it is resumed.
+pub(super) fn cleanup_advice(kind: Kind, run_id: &str) -> String {
+    match kind {
+        Kind::Experiment => "--resume".to_owned(),
+        _ => format!("cleanup --run {run_id}"),
+    }
+}
+
+/// Returns the reason why an event cannot occur in a kind of run.
+pub(super) fn impossible(kind: Kind, event: Event) -> Option<&'static str> {
+    match event {
+        Event::FailedSetup | Event::SignalInSetup if !kind.has_common_keys() => {
+            Some("the file format has no `setup`")
+        }
+        Event::FailedPlugin if !kind.has_load() => Some("only built-in plugins take part"),
+        Event::FailedPlugin if matches!(kind, Kind::LocalRunners | Kind::IncidentWithRunners) => {
+            Some("the failing generator schedules its own requests, so its load cannot be split")
+        }
+        _ => None,
+    }
+}
+
+/// Whether the input file can change existing objects. The loads of a third-party benchmark are denied that.
+pub(super) fn changes_existing_objects(kind: Kind) -> bool {
+    kind == Kind::KubeBurner || kind.has_load() && kind != Kind::ThirdPartyBenchmark
+}
+
+/// Returns the exit code of an event, if it is not that of a load profile.
+pub(super) fn exit_code(kind: Kind, event: Event) -> Option<Exit> {
+    match (kind, event) {
+        // The limit of a search is a budget: the search concludes from the steps that have fitted into it.
+        (Kind::Search, Event::Timeout) => Some(Exit::NotPassed),
+        // A benchmark that has not finished has no result of its own, so it has failed.
+        (_, Event::Timeout) if !kind.is_profile() => Some(Exit::Plugin),
+        _ => None,
+    }
+}
+
+/// The search of the relations has one step, which cannot show where the capacity ends.
+pub(super) fn is_never_conclusive(kind: Kind) -> bool {
+    kind == Kind::Search
+}
+
+/// The thresholds of a search apply to each step, and a failed step is no failed run. The report has the result of the
+/// search instead of the results of the thresholds.
+pub(super) fn reports_thresholds(kind: Kind) -> bool {
+    kind != Kind::Search
+}
+
+/// Runners start at an agreed time, and do not wait for the launcher's first scrape, which may miss that time by 0.5 s.
+/// Returns the number of requests in that time.
+pub(super) fn monitoring_tolerance(kind: Kind) -> u64 {
+    match kind {
+        Kind::LocalRunners | Kind::RunnerGroup | Kind::IncidentWithRunners => 4,
+        _ => 0,
+    }
+}
+
+/// A search and an incident warm up their loads. Their metrics of servers and components include the warm-up, and so does
+/// the denominator of their costs.
+pub(super) fn warms_up_by_itself(kind: Kind) -> bool {
+    kind == Kind::Search || kind.is_incident()
+}

@@ -1,0 +1,342 @@
+//! Runs a scenario, causes its events, and collects the evidence.
+//!
+//! The test is the operator of the run's objects, so it holds the run in a stage until a signal has arrived.
+
+use std::{
+    fs,
+    time::{Duration, Instant, SystemTime},
+};
+
+use kperf_tests::{
+    ChildProcess, Kperf, ProcessOutput, eventually,
+    plugin_build::hostile,
+    report_assertions::{finding, metrics},
+    send_signal,
+};
+use serde_json::Value;
+
+use super::{
+    Violations,
+    audit_log::Request,
+    binary,
+    cluster::{Cluster, Holds, Objects},
+    differences,
+    input_files::{self, GATE, GRANTS},
+    scenario::{Event, Kind, Scenario},
+};
+
+const RECONCILE_INTERVAL: Duration = Duration::from_millis(200);
+/// More than the warm-up of a search or an incident sends.
+const REQUESTS_BEFORE_SIGNAL: usize = 12;
+/// The messages that acknowledge the first two signals.
+const ACKNOWLEDGEMENTS: [&str; 2] = ["stopping:", "aborting in-flight requests"];
+
+pub(super) struct Execution {
+    pub(super) scenario: Scenario,
+    pub(super) kperf: Kperf,
+    pub(super) cluster: Cluster,
+    /// The command line, without grants.
+    pub(super) arguments: Vec<String>,
+    pub(super) grants: Vec<String>,
+    pub(super) initial_objects: Objects,
+}
+
+pub(super) struct Outcome {
+    pub(super) output: ProcessOutput,
+    /// Null if the run wrote no report.
+    pub(super) report: Value,
+    /// The requests of the run and of the operator.
+    pub(super) requests: Vec<Request>,
+    /// The objects that did not exist before the run.
+    pub(super) leftovers: Vec<String>,
+    /// The existing objects that the run has changed, as in `modify configmaps ns-0/cm-0`.
+    pub(super) changes: Vec<String>,
+}
+
+impl Execution {
+    pub(super) fn prepare(scenario: Scenario) -> Self {
+        let kperf = binary();
+        let mut arguments = input_files::write(&kperf, &scenario);
+        let cluster = Cluster::start(&kperf);
+        let mut flags = format!(
+            "--kubeconfig=kubeconfig --seed=1 --output=json=report.json --observe=operator={}",
+            cluster.metrics.url()
+        );
+        flags.push_str(if scenario.has(Event::FailedCleanup) {
+            " --cleanup-timeout=3s"
+        } else {
+            " --cleanup-timeout=60s"
+        });
+        for event in scenario.events {
+            match event {
+                Event::Timeout => flags.push_str(" --timeout=6s"),
+                Event::Keep => flags.push_str(" --keep"),
+                Event::FailedOutput => {
+                    fs::copy(hostile("exporter"), kperf.path("exporter.wasm")).unwrap();
+                    flags.push_str(" --output=./exporter.wasm=lost.txt");
+                    flags.push_str(" --output-set=hostile-exporter.misbehave=trap");
+                }
+                Event::RejectedCredentials => {
+                    let kubeconfig = cluster.sim.kubeconfig();
+                    kperf.write(
+                        "kubeconfig",
+                        &kubeconfig.replace(cluster.sim.token(), "expired"),
+                    );
+                }
+                _ => {}
+            }
+        }
+        arguments.extend(flags.split(' ').map(str::to_owned));
+        let is_third_party = scenario.kind == Kind::ThirdPartyBenchmark;
+        let grants = GRANTS.split(' ').filter(|_| is_third_party);
+        Self {
+            grants: grants.map(str::to_owned).collect(),
+            initial_objects: cluster.objects(),
+            scenario,
+            kperf,
+            cluster,
+            arguments,
+        }
+    }
+
+    pub(super) fn start(&self, extra_flags: &[&str]) -> ChildProcess {
+        let arguments = self.arguments.iter().chain(&self.grants);
+        let mut arguments: Vec<_> = arguments.map(String::as_str).collect();
+        arguments.extend(extra_flags);
+        self.kperf.start(&arguments)
+    }
+
+    pub(super) fn run(&mut self, violations: &mut Violations) -> Outcome {
+        let earlier_requests = self.cluster.log.read().len();
+        let holds = Holds {
+            setup: self
+                .scenario
+                .has_any(&[Event::FailedSetup, Event::SignalInSetup]),
+            cleanup: self.scenario.has_any(&[
+                Event::FailedCleanup,
+                Event::SignalInCleanup,
+                Event::ThirdSignalInCleanup,
+                Event::KillInCleanup,
+            ]),
+        };
+        self.hold_namespaces(holds.cleanup);
+        let output = self.supervise(self.start(&[]), holds, self.scenario.events);
+        self.hold_namespaces(false);
+        violations.record(&output);
+        let objects = self.cluster.objects();
+        let changes =
+            self.initial_objects
+                .iter()
+                .filter_map(|(name, version)| match objects.get(name) {
+                    None => Some(format!("delete {name}")),
+                    Some(current) => (current != version).then(|| format!("modify {name}")),
+                });
+        Outcome {
+            output,
+            report: self.read_json(&self.report_path()),
+            changes: changes.collect(),
+            leftovers: self.leftovers(),
+            requests: self.cluster.log.read()[earlier_requests..].to_vec(),
+        }
+    }
+
+    pub(super) fn leftovers(&self) -> Vec<String> {
+        let names = self.cluster.objects().into_keys();
+        names
+            .filter(|name| !self.initial_objects.contains_key(name))
+            .collect()
+    }
+
+    /// Runs `cleanup --run`, with an operator that holds nothing back.
+    pub(super) fn clean_up(&mut self, run_id: &str) -> ProcessOutput {
+        let arguments = ["cleanup", "--run", run_id, "--kubeconfig=kubeconfig"];
+        self.supervise(self.kperf.start(&arguments), Holds::default(), &[])
+    }
+
+    /// The output of an experiment is its table. The report of its only run is in the results directory.
+    pub(super) fn report_path(&self) -> String {
+        let results = fs::read_dir(self.kperf.path("results"))
+            .into_iter()
+            .flatten();
+        let mut paths = results.map(|entry| entry.unwrap().path().display().to_string());
+        match self.scenario.kind {
+            Kind::Experiment => paths
+                .find(|path| path.ends_with(".json"))
+                .unwrap_or_default(),
+            _ => "report.json".to_owned(),
+        }
+    }
+
+    pub(super) fn read_json(&self, path: &str) -> Value {
+        let json = fs::read(self.kperf.path(path));
+        json.map_or(Value::Null, |json| serde_json::from_slice(&json).unwrap())
+    }
+
+    /// `bench` creates no Gadgets, so a transient error holds its cleanup instead of a finalizer.
+    fn hold_namespaces(&self, is_held: bool) {
+        let faults = if is_held && self.scenario.kind == Kind::Bench {
+            "respond=503:delete:namespaces"
+        } else {
+            ""
+        };
+        self.cluster.sim.faults().set(faults.parse().unwrap());
+    }
+
+    /// Acts as the operator until the process exits, and sends each signal in its stage.
+    fn supervise(
+        &mut self,
+        mut process: ChildProcess,
+        mut holds: Holds,
+        events: &[Event],
+    ) -> ProcessOutput {
+        let mut pending = events.to_vec();
+        let mut next_reconcile = Instant::now();
+        let mut is_in_cleanup = false;
+        eventually("the command ends", || {
+            if process.has_exited() {
+                return Ok(());
+            }
+            if Instant::now() >= next_reconcile {
+                is_in_cleanup |= self.cluster.reconcile(holds);
+                next_reconcile = Instant::now() + RECONCILE_INTERVAL;
+            }
+            let requests = self.cluster.log.read();
+            is_in_cleanup |= requests
+                .iter()
+                .any(|request| request.is_deletion() && request.resource == "namespaces");
+            let is_due = |event: &Event| match event {
+                Event::SignalInSetup => requests.iter().any(|request| request.name == GATE),
+                Event::SignalInMeasurement => {
+                    let workload = requests.iter().filter(|request| request.is_workload());
+                    workload.count() >= REQUESTS_BEFORE_SIGNAL
+                }
+                Event::SignalInCleanup | Event::ThirdSignalInCleanup | Event::KillInCleanup => {
+                    is_in_cleanup
+                }
+                _ => false,
+            };
+            if let Some(index) = pending.iter().position(is_due) {
+                let event = pending.remove(index);
+                self.send_signals(&mut process, event);
+                if event == Event::SignalInCleanup && !events.contains(&Event::FailedCleanup) {
+                    holds.cleanup = false;
+                    self.hold_namespaces(false);
+                }
+            }
+            Err(format!("{:?}\n{}", self.scenario, process.stderr()))
+        });
+        process.wait()
+    }
+
+    fn send_signals(&self, process: &mut ChildProcess, event: Event) {
+        let signals: &[&str] = match event {
+            Event::KillInCleanup => {
+                self.wait_for_checkpoint();
+                &["KILL"]
+            }
+            Event::ThirdSignalInCleanup => &["INT", "TERM", "INT"],
+            Event::SignalInMeasurement => &["TERM"],
+            _ => &["INT"],
+        };
+        for (index, signal) in signals.iter().enumerate() {
+            send_signal(process.id(), signal);
+            if let (Some(message), false) = (ACKNOWLEDGEMENTS.get(index), *signal == "KILL") {
+                process.wait_for_stderr(message);
+            }
+        }
+    }
+
+    /// The exporters write the checkpoint concurrently with the cleanup. The caller reports a missing checkpoint.
+    fn wait_for_checkpoint(&self) {
+        let deadline = Instant::now() + Duration::from_secs(30);
+        eventually("the checkpoint is written", || {
+            let is_written = self.kperf.path(&self.report_path()).is_file();
+            let is_over = is_written || Instant::now() >= deadline;
+            is_over.then_some(()).ok_or_else(String::new)
+        });
+    }
+}
+
+pub(super) fn run(scenario: Scenario, violations: &mut Violations) -> Outcome {
+    Execution::prepare(scenario).run(violations)
+}
+
+pub(super) fn items(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
+}
+
+/// The numbers of requests that were sent and that succeeded.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Counts {
+    pub(super) sent: u64,
+    pub(super) succeeded: u64,
+}
+
+impl Counts {
+    /// Adds up series of a report.
+    pub(super) fn sum<'a>(series: impl IntoIterator<Item = &'a Value>) -> Self {
+        series
+            .into_iter()
+            .fold(Self::default(), |sum, series| Self {
+                sent: sum.sent + series["sent"].as_u64().unwrap_or(0),
+                succeeded: sum.succeeded + series["succeeded"].as_u64().unwrap_or(0),
+            })
+    }
+}
+
+impl Outcome {
+    fn workload_phases(&self) -> impl Iterator<Item = &Value> {
+        items(&self.report["phases"]).filter(|phase| {
+            let name = phase["name"].as_str().unwrap();
+            !differences::is_setup_phase(name)
+                && !differences::OTHER_MEASURED_PHASES.contains(&name)
+        })
+    }
+
+    /// The workload according to the report.
+    pub(super) fn reported(&self) -> Counts {
+        Counts::sum(self.workload_phases().map(|phase| &phase["overall"]))
+    }
+
+    /// The requests of the workload, including those of a warm-up.
+    pub(super) fn workload(&self) -> impl Iterator<Item = &Request> {
+        self.requests.iter().filter(|request| request.is_workload())
+    }
+
+    /// The workload according to the server. Only its time distinguishes a request of the warm-up.
+    pub(super) fn audited(&self, scenario: &Scenario) -> Counts {
+        let mut start = SystemTime::UNIX_EPOCH;
+        if scenario.has_warm_up || differences::warms_up_by_itself(scenario.kind) {
+            let starts = self.workload_phases().map(|phase| &phase["start_unix_us"]);
+            start = starts
+                .filter_map(Value::as_u64)
+                .min()
+                .map_or_else(SystemTime::now, |micros| {
+                    start + Duration::from_micros(micros)
+                });
+        }
+        let measured = || self.workload().filter(|request| request.received >= start);
+        Counts {
+            sent: measured().count() as u64,
+            succeeded: measured().filter(|request| request.succeeded).count() as u64,
+        }
+    }
+
+    pub(super) fn threshold(&self, expression: &str) -> &Value {
+        items(&self.report["thresholds"])
+            .find(|threshold| threshold["expression"] == expression)
+            .unwrap_or(&Value::Null)
+    }
+
+    /// Whether the report itself says that a scrape has missed the start or the end, as it may on a busy machine.
+    pub(super) fn has_late_scrape(&self) -> bool {
+        let mut cpu_times = metrics(&self.report, "component_cpu_time").into_iter();
+        cpu_times.any(|metric| metric["labels"]["bound"].is_string())
+            || finding(&self.report, "server/window-begins-early").is_some()
+    }
+
+    /// A busy machine may saturate the load generator, and then no threshold on the load can pass.
+    pub(super) fn is_saturated(&self) -> bool {
+        self.report["verdict"] == "invalid"
+    }
+}

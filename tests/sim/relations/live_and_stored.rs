@@ -1,0 +1,77 @@
+//! Live and stored: `report` and `merge` of a run's report give the result of the run. `rg result` needs runner pods, so
+//! its rows are in the tests on real nodes.
+
+use kperf_host::process::exit_code::Exit;
+use serde_json::{Value, json};
+
+use super::{
+    any_ending, check_rows, differences,
+    execution::{Counts, Execution, items},
+    scenario::{Event::*, Kind, Scenario},
+};
+
+fn conclusion(report: &Value) -> Value {
+    let thresholds = items(&report["thresholds"]).map(|threshold| {
+        json!([
+            threshold["expression"],
+            threshold["passed"],
+            threshold["measured"]
+        ])
+    });
+    json!({"result": report["answer"]["outcome"], "thresholds": thresholds.collect::<Vec<_>>()})
+}
+
+#[test]
+fn stored_report_has_the_result_of_the_run() {
+    let mut rows = any_ending::rows();
+    // An output is no part of a report, and a process that is ended in its cleanup has no result to compare.
+    rows.retain(|&(kind, events)| {
+        let scenario = Scenario::new(kind, events);
+        scenario.reaches_measurement()
+            && !scenario.has_any(&[FailedOutput, ThirdSignalInCleanup, KillInCleanup])
+    });
+    let sample: &[any_ending::Row] = &[
+        (Kind::Search, &[]),
+        (Kind::Profile, &[SignalInMeasurement]),
+        (Kind::RunnerGroup, &[Abort]),
+        (Kind::KubeBurner, &[FailedThreshold]),
+        (Kind::ThirdPartyBenchmark, &[]),
+    ];
+    check_rows(&rows, sample, |&(kind, events), violations| {
+        let mut scenario = Scenario::new(kind, events);
+        // These two are evaluated during the run, so a stored report must have their results.
+        if differences::reports_thresholds(kind) {
+            scenario
+                .thresholds
+                .extend(["errors ratio < 50% abort", "errors ratio < 50% over 1s"]);
+        }
+        let mut execution = Execution::prepare(scenario);
+        let live = execution.run(violations);
+        let was_run = !live.report.is_null() && live.output.code != Some(Exit::Usage as i32);
+        violations.require(was_run, "the run has no report");
+        for command in ["report", "merge"] {
+            let (input, copy) = (execution.report_path(), format!("after-{command}.json"));
+            let output =
+                execution
+                    .kperf
+                    .run(&[command, &input, "--output", &format!("json={copy}")]);
+            violations.record(&output);
+            let stored = execution.read_json(&copy);
+            violations.require_eq(
+                &format!("exit code of `{command}`"),
+                output.code,
+                live.output.code,
+            );
+            violations.require_eq(
+                &format!("conclusion of `{command}`"),
+                conclusion(&stored).to_string(),
+                conclusion(&live.report).to_string(),
+            );
+            violations.require_eq(
+                &format!("total of `{command}`"),
+                Counts::sum([&stored["overall"]]),
+                Counts::sum([&live.report["overall"]]),
+            );
+        }
+    });
+}

@@ -1,0 +1,149 @@
+//! Preview and run: `--dry-run` changes nothing, and names the objects, permissions and grants that the run then uses.
+
+use std::collections::BTreeSet;
+
+use kperf_tests::ProcessOutput;
+
+use super::{
+    Violations,
+    access_reviews::ReviewProxy,
+    check_rows, differences,
+    execution::{Counts, Execution, Outcome},
+    input_files::{DELETED, GENERATOR_PATHS, MODIFIED},
+    scenario::{Kind, Requests, Scenario},
+};
+
+#[test]
+fn dry_run_names_what_the_run_uses() {
+    let sample = [
+        Kind::Profile,
+        Kind::RunnerGroup,
+        Kind::Operator,
+        Kind::KubeBurner,
+        Kind::ThirdPartyBenchmark,
+    ];
+    check_rows(Kind::ALL, &sample, |&kind, violations| {
+        let mut execution = Execution::prepare(Scenario {
+            requests: if differences::changes_existing_objects(kind) {
+                Requests::CreatesAndChanges
+            } else {
+                Requests::Creates
+            },
+            ..Scenario::new(kind, &[])
+        });
+        let proxy = ReviewProxy::start(&execution.kperf.path("kubeconfig"));
+        let sim = &execution.cluster.sim;
+        let kubeconfig = sim.kubeconfig();
+        execution
+            .kperf
+            .write("kubeconfig", &kubeconfig.replace(&sim.url(), &proxy.url()));
+        let preview = execution.start(&["--dry-run"]).wait();
+        execution.kperf.write("kubeconfig", &kubeconfig);
+        violations.record(&preview);
+        violations.require_eq("exit code of the dry run", preview.code, Some(0));
+        let requests = execution.cluster.log.read();
+        let writes = requests
+            .iter()
+            .filter(|request| request.is_from_run && request.is_write());
+        violations.require_eq("writes of the dry run", writes.count(), 0);
+
+        let outcome = execution.run(violations);
+        violations.require(outcome.reported().succeeded > 0, "the run measured nothing");
+        check_objects(kind, &preview, &outcome, violations);
+        check_permissions(&proxy, &outcome, violations);
+    });
+}
+
+#[test]
+fn dry_run_names_the_grants_of_a_generator() {
+    let kinds = Kind::ALL.iter().copied();
+    let rows: Vec<Kind> = kinds.filter(|kind| kind.is_profile()).collect();
+    check_rows(&rows, &[Kind::LocalRunners], |&kind, violations| {
+        let mut execution = Execution::prepare(Scenario {
+            requests: Requests::ThirdPartyGenerator,
+            has_setup: false,
+            ..Scenario::new(kind, &[])
+        });
+        let preview = execution.start(&["--dry-run"]).wait();
+        violations.record(&preview);
+        execution.grants = named_grants(&preview);
+        violations.require_eq(
+            "named grants",
+            execution.grants.len(),
+            GENERATOR_PATHS.len(),
+        );
+        let outcome = execution.run(violations);
+        let total = Counts::sum([&outcome.report["overall"]]);
+        violations.require(
+            total.sent > 0 && total.succeeded == total.sent,
+            "the grants do not suffice",
+        );
+        for path in GENERATOR_PATHS {
+            let is_sent = outcome
+                .requests
+                .iter()
+                .any(|request| request.uri.starts_with(path));
+            violations.require(is_sent, format_args!("{path} was not requested"));
+        }
+    });
+}
+
+/// Returns the flags that a message suggests.
+fn named_grants(output: &ProcessOutput) -> Vec<String> {
+    let suggestions = output.stderr.split("--grant ").skip(1);
+    let grants = suggestions.filter_map(|rest| rest.split_whitespace().next());
+    grants
+        .map(|grant| format!("--grant={}", grant.trim_matches(['\'', '`', ';', ','])))
+        .collect()
+}
+
+fn check_objects(
+    kind: Kind,
+    preview: &ProcessOutput,
+    outcome: &Outcome,
+    violations: &mut Violations,
+) {
+    let lines = || {
+        preview
+            .stderr
+            .lines()
+            .filter_map(|line| line.strip_prefix("  "))
+    };
+    let named: BTreeSet<String> = lines()
+        .filter(|line| line.starts_with("modify ") || line.starts_with("delete "))
+        .map(|line| line.split(' ').take(3).collect::<Vec<_>>().join(" "))
+        .filter(|change| change.contains('/'))
+        .collect();
+    let changed = BTreeSet::from_iter(outcome.changes.iter().cloned());
+    violations.require_eq("existing objects in the preview", &named, &changed);
+    if differences::changes_existing_objects(kind) {
+        let planned = [
+            format!("modify configmaps {MODIFIED}"),
+            format!("delete configmaps {DELETED}"),
+        ];
+        violations.require_eq("changes of the run", changed, planned.into());
+    }
+    if kind.has_common_keys() {
+        for name in ["credentials", "gate"] {
+            let is_named = lines().any(|line| line.starts_with("create ") && line.contains(name));
+            violations.require(
+                is_named,
+                format_args!("the preview omits the set-up's {name}"),
+            );
+        }
+    }
+}
+
+/// The dry run has reviewed the permission for every write of the run.
+fn check_permissions(proxy: &ReviewProxy, outcome: &Outcome, violations: &mut Violations) {
+    let unreviewed: BTreeSet<String> = outcome
+        .requests
+        .iter()
+        .filter(|request| request.is_from_run && request.is_write())
+        // The cleanup first empties the run's namespace. If that is denied, deleting the namespace suffices.
+        .filter(|request| request.verb != "deletecollection")
+        .filter(|request| !proxy.has_reviewed(&request.verb, &request.resource))
+        .map(|request| format!("{} {}", request.verb, request.resource))
+        .collect();
+    violations.require_eq("writes without a review", unreviewed, BTreeSet::new());
+}
