@@ -198,7 +198,7 @@ pub fn diagnose_events(events: &[Value]) -> Vec<PodProblem> {
 
 /// Timestamps have a resolution of one second. Event names end with a finer one, so the last of equal timestamps in a
 /// list is the latest.
-fn event_time(event: &Value) -> &str {
+pub(crate) fn event_time(event: &Value) -> &str {
     event["lastTimestamp"]
         .as_str()
         .or(event["eventTime"].as_str())

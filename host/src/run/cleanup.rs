@@ -20,6 +20,7 @@ const PROGRESS_DELAY: Duration = Duration::from_secs(2);
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(250);
 /// Without a terminal, each change of the remaining time prints a line.
 const COUNTDOWN_STEP_SECS: u64 = 5;
+const MAX_REASON_BYTES: usize = 600;
 
 #[derive(Clone, Copy, Debug)]
 pub struct CleanupOptions {
@@ -219,7 +220,10 @@ fn format_progress(progress: &CleanupProgress) -> String {
         progress.deleted, progress.remaining
     );
     match &progress.blocker {
-        Some(blocker) => format!("{counts}; {}", kperf_text::one_line(blocker, 300)),
+        Some(blocker) => format!(
+            "{counts}; {}",
+            kperf_text::one_line(blocker, MAX_REASON_BYTES)
+        ),
         None => counts,
     }
 }
@@ -248,8 +252,19 @@ fn conclude_cleanup(
         findings.push(Finding::info(code::CLEANUP_NOTE, note));
     }
     if report.leftover_count > 0 {
+        // Other objects may only be waiting for their turn.
+        let example = report
+            .leftovers
+            .iter()
+            .min_by_key(|leftover| !leftover.is_terminating);
+        let example = example.map_or_else(String::new, |leftover| {
+            format!(
+                " ({})",
+                kperf_text::one_line(&leftover.to_string(), MAX_REASON_BYTES)
+            )
+        });
         let message = format!(
-            "cannot delete {} of the run within {:.0} s; run {cleanup_command} to retry",
+            "cannot delete {} of the run within {:.0} s{example}; run {cleanup_command} to retry",
             kperf_text::count(report.leftover_count, "object"),
             timeout.as_secs_f64()
         );

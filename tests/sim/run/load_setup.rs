@@ -491,6 +491,114 @@ fn waits_until_objects_are_ready() {
     fixture.assert_no_leftovers();
 }
 
+#[test]
+fn unreconciled_custom_resource_is_not_ready() {
+    let fixture = Fixture::start();
+    // Without a status subresource, the manifest's status is stored.
+    let schema = "x-kubernetes-preserve-unknown-fields: true, properties";
+    fixture
+        .kperf
+        .write("crd.yaml", &CRD.replace("properties", schema));
+    let run = |status: Value| {
+        let widget = json!({"apiVersion": "example.com/v1", "kind": "Widget", "metadata": {"name": "w"}, "status": status});
+        let setup =
+            format!("[{{file: crd.yaml}}, {{manifest: {widget}, ready: true, timeout: 1ms}}]");
+        fixture.write_profile(&setup, "total: 1", GET_VERSION);
+        fixture.cli().run("run profile.yaml")
+    };
+    let condition = |name: &str, status: &str| {
+        json!({"observedGeneration": 1, "conditions": [
+            {"type": "Ready", "status": "True"},
+            {"type": name, "status": status, "reason": "BadUrl", "message": "no such host"},
+        ]})
+    };
+    run(condition("Stalled", "False")).assert_exit_code(0);
+    for (status, reason) in [
+        (
+            json!({"observedGeneration": -1}),
+            "observedGeneration is -1",
+        ),
+        (
+            json!({"observedGeneration": "0"}),
+            "observedGeneration is 0",
+        ),
+        (condition("Reconciling", "True"), "Reconciling is True"),
+        (
+            condition("Stalled", "True"),
+            "Stalled is True: BadUrl: no such host",
+        ),
+    ] {
+        run(status)
+            .assert_exit_code(1)
+            .assert_stderr_contains(&[reason]);
+    }
+}
+
+#[test]
+fn unready_workload_names_the_problem_of_its_pod() {
+    let fixture = Fixture::start();
+    let labels = json!({"app": "web"});
+    let pod = json!({"nodeSelector": {"pool": "missing"}, "containers": [{"name": "c", "image": "pause"}]});
+    let deployment = json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "web", "namespace": "default"},
+        "spec": {"selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": pod}}});
+    fixture.write_profile(
+        &format!("[{{manifest: {deployment}, ready: true, timeout: 4s}}]"),
+        "total: 1",
+        GET_VERSION,
+    );
+    let arguments = [
+        "run",
+        "profile.yaml",
+        "--kubeconfig",
+        fixture.server.kubeconfig(),
+    ];
+    let mut run = fixture.kperf.start(&arguments);
+    let waiting = json!({"reason": "CrashLoopBackOff", "message": "back-off 10s"});
+    let container = json!({"name": "c", "image": "pause", "imageID": "", "ready": false, "restartCount": 3,
+        "state": {"waiting": waiting}, "lastState": {"terminated": {"exitCode": 2}}});
+    let patch = json!({"status": {"phase": "Running", "containerStatuses": [container]}});
+    let pods = "/api/v1/namespaces/default/pods";
+    let name = kperf_tests::eventually("the Deployment has a pod", || {
+        fixture.names(pods).pop().ok_or("no pod".to_owned())
+    });
+    let response = fixture
+        .client
+        .merge_patch(&format!("{pods}/{name}/status"), &patch);
+    response.unwrap().error_for_status().unwrap();
+    run.wait()
+        .assert_exit_code(1)
+        .assert_stderr_contains(&[&format!(
+            "0 of 1 pods are ready; Pod/{name}: CrashLoopBackOff (exited with code 2; back-off 10s)"
+        )]);
+}
+
+#[test]
+fn cleanup_names_why_a_namespace_is_terminating() {
+    let fixture = Fixture::start();
+    // The cleanup does not wait for Kubernetes' own finalizers before it deletes the namespace.
+    let setup = "[{manifest: {apiVersion: v1, kind: Namespace, metadata: {name: held}}}, \
+        {count: 2, manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: c-$index, namespace: held, finalizers: [kubernetes.io/guard]}}}]";
+    fixture.write_profile(setup, "total: 1", GET_VERSION);
+    let output = fixture
+        .cli()
+        .run("run profile.yaml --cleanup-timeout 3s")
+        .assert_exit_code(7);
+    output
+        .assert_stderr_contains(&["namespaces held: terminating; it still contains 2 configmaps"]);
+
+    let condition = json!({"type": "NamespaceDeletionDiscoveryFailure", "status": "True", "message": "metrics.k8s.io is unavailable"});
+    let patch = json!({"status": {"conditions": [condition]}});
+    let response = fixture
+        .client
+        .merge_patch("/api/v1/namespaces/held/status", &patch);
+    response.unwrap().error_for_status().unwrap();
+    fixture
+        .cli()
+        .run(&format!("cleanup --run {} --timeout 3s", output.run_id()))
+        .assert_exit_code(7)
+        .assert_stderr_contains(&["namespaces held: metrics.k8s.io is unavailable"]);
+}
+
 fn job_setup(mut spec: Value) -> String {
     spec["template"] = json!({"spec": {"restartPolicy": "Never", "containers": [{"name": "c", "image": "pause"}]}});
     let metadata = json!({"name": "init", "namespace": "default"});

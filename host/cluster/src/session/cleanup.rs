@@ -27,6 +27,7 @@ mod label_search;
 mod listed_object;
 mod listing;
 mod targets;
+mod terminating_namespace;
 
 use std::{collections::BTreeMap, fmt, time::Duration};
 
@@ -57,6 +58,7 @@ pub struct LeftoverObject {
     pub name: String,
     /// The reason why the object still exists, such as `waiting for finalizer example.io/guard`.
     pub reason: String,
+    pub is_terminating: bool,
 }
 
 impl fmt::Display for LeftoverObject {

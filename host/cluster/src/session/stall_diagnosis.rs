@@ -4,6 +4,7 @@
 //! of requests without retries, and the user may lack the permissions for them.
 
 mod sampling;
+mod unready_object;
 
 use std::collections::BTreeMap;
 

@@ -27,6 +27,8 @@ const MAX_IN_FLIGHT: u32 = 50;
 const CRD_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const READY_POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// How often the cause of a delay is diagnosed, and the timeout of a diagnosis.
+const DIAGNOSIS_INTERVAL: Duration = Duration::from_secs(5);
 /// For this long after a CRD is established, kube-apiserver delays the creation of each of its objects by two seconds.
 const NEW_CRD_PERIOD: Duration = Duration::from_secs(5);
 
@@ -277,6 +279,7 @@ async fn wait_until_ready(
         );
         let awaits_job = resource.is("batch", "jobs") && readiness::awaits_completion(readiness);
         let expires = awaits_job && manifest["spec"]["ttlSecondsAfterFinished"].is_number();
+        let (mut cause, mut diagnosed_at) = (String::new(), Instant::now());
         loop {
             let object = match session.get(version, kind, namespace, name).await {
                 // The TTL controller has deleted the finished Job.
@@ -286,12 +289,17 @@ async fn wait_until_ready(
             let Err(reason) = readiness::check(readiness, &object) else {
                 break;
             };
-            if awaits_job && let Some(reason) = readiness::job_failure(&object) {
-                let message = kperf_text::line(&format!("Job {name} failed: {reason}"));
+            let job_failure = readiness::job_failure(&object).filter(|_| awaits_job);
+            let is_late = started.elapsed() >= timeout;
+            if is_late || job_failure.is_some() || diagnosed_at.elapsed() >= DIAGNOSIS_INTERVAL {
+                (cause, diagnosed_at) = (find_cause(session, &object).await?, Instant::now());
+            }
+            if let Some(details) = job_failure {
+                let message = kperf_text::line(&format!("Job {name} failed{details}{cause}"));
                 return Err(ApiFailure::new(Code::Failed, message));
             }
-            let status = kperf_text::line(&format!("{kind} {name} is not ready: {reason}"));
-            if started.elapsed() >= timeout {
+            let status = kperf_text::line(&format!("{kind} {name} is not ready: {reason}{cause}"));
+            if is_late {
                 let seconds = kperf_text::seconds(timeout.as_secs_f64());
                 return Err(ApiFailure::new(
                     Code::Timeout,
@@ -303,6 +311,15 @@ async fn wait_until_ready(
         }
     }
     Ok(())
+}
+
+/// Returns `; CAUSE` for an object that is not ready, or an empty string if the cause is unknown.
+async fn find_cause(session: &Session, object: &Value) -> Result<String, ApiFailure> {
+    let problem = tokio::select! {
+        problem = session.diagnose_unready(object) => problem,
+        slept = sleep(session, DIAGNOSIS_INTERVAL) => slept.map(|()| None)?,
+    };
+    Ok(problem.map_or_else(String::new, |problem| format!("; {problem}")))
 }
 
 /// Returns whether a namespace or a CRD exists.

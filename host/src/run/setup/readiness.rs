@@ -8,7 +8,7 @@ use crate::input::common_keys::Readiness;
 /// Returns the reason why the object is not ready, as an error.
 pub(super) fn check(readiness: &Readiness, object: &Value) -> Result<(), String> {
     match readiness {
-        Readiness::ByKind => check_by_kind(object),
+        Readiness::ByKind => check_reconciled(object).and_then(|()| check_by_kind(object)),
         Readiness::Condition(name) => check_condition(object, name),
         Readiness::Field { pointer, equals } => {
             let found = json_pointer::lookup(object, &json_pointer::parse(pointer)?);
@@ -33,17 +33,43 @@ pub(super) fn awaits_completion(readiness: &Readiness) -> bool {
     }
 }
 
-/// Returns the reason why a Job has failed. `FailureTarget` is set first, while the Job's pods are terminating.
+/// Returns the [`details`] of a Job's failure. `FailureTarget` is set first, while the Job's pods are terminating.
 pub(super) fn job_failure(job: &Value) -> Option<String> {
     let failed = ["Failed", "FailureTarget"]
         .into_iter()
         .map(|name| condition(job, name))
         .find(|condition| condition["status"] == "True")?;
-    Some(
-        ["reason", "message"]
-            .map(|key| failed[key].as_str().unwrap_or_default())
-            .join(": "),
-    )
+    Some(details(failed))
+}
+
+/// The checks that kstatus applies to every kind (`pkg/kstatus/status/generic.go` in kubernetes-sigs/cli-utils).
+fn check_reconciled(object: &Value) -> Result<(), String> {
+    let (metadata, observed) = (&object["metadata"], &object["status"]["observedGeneration"]);
+    // The TTL controller deletes a Job as soon as it has finished.
+    if !metadata["deletionTimestamp"].is_null() && object["apiVersion"] != "batch/v1" {
+        return Err("it is terminating".to_owned());
+    }
+    // Argo Rollouts stores the generation as a string.
+    let observed = observed
+        .as_i64()
+        .or_else(|| observed.as_str()?.parse().ok());
+    if let Some((generation, observed)) = metadata["generation"].as_i64().zip(observed)
+        && observed != generation
+    {
+        return Err(format!(
+            "its controller has not observed generation {generation} (observedGeneration is {observed})"
+        ));
+    }
+    for name in ["Stalled", "Reconciling"] {
+        let condition = condition(object, name);
+        if condition["status"] == "True" {
+            return Err(format!(
+                "the condition {name} is True{}",
+                details(condition)
+            ));
+        }
+    }
+    Ok(())
 }
 
 fn check_by_kind(object: &Value) -> Result<(), String> {
@@ -82,11 +108,22 @@ fn check_by_kind(object: &Value) -> Result<(), String> {
 
 fn check_condition(object: &Value, name: &str) -> Result<(), String> {
     let condition = condition(object, name);
-    match condition["message"].as_str() {
-        _ if condition["status"] == "True" => Ok(()),
-        Some(message) => Err(format!("the condition {name} is not True: {message}")),
-        None => Err(format!("the condition {name} is not True")),
+    if condition["status"] == "True" {
+        return Ok(());
     }
+    Err(format!(
+        "the condition {name} is not True{}",
+        details(condition)
+    ))
+}
+
+/// Formats a condition as `: REASON: MESSAGE`, without the parts that it lacks.
+fn details(condition: &Value) -> String {
+    ["reason", "message"]
+        .into_iter()
+        .filter_map(|key| condition[key].as_str().filter(|text| !text.is_empty()))
+        .flat_map(|text| [": ", text])
+        .collect()
 }
 
 /// Returns null if the object has no condition of this type.

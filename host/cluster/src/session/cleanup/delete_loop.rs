@@ -11,6 +11,7 @@ use super::{
     label_search::{BACKOFF, is_transient, map_concurrently},
     listing::Cleaner,
     targets::CleanupTarget,
+    terminating_namespace::INSPECTION_PERIOD,
 };
 use crate::{
     access::{
@@ -23,6 +24,10 @@ use crate::{
 
 /// How long the kinds that cannot be listed may delay the deletion of the other kinds.
 const MAX_LISTING_DELAY: Duration = Duration::from_secs(5);
+/// How often a kind is listed while its deletion is in flight.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
+/// Maximum number of leftover namespaces whose conditions and contents are reported.
+const MAX_INSPECTED_NAMESPACES: usize = 10;
 const FINALIZERS_PENDING: &str = "kept the remaining objects, because pending finalizers may need them; wait for the \
                                   finalizers or remove them, then repeat the cleanup";
 
@@ -37,6 +42,8 @@ pub(super) struct Sweep<P> {
     cleaner: Cleaner,
     inventory: Inventory,
     on_progress: P,
+    /// `None` until a namespace is terminating.
+    next_inspection: Option<Instant>,
 }
 
 impl<P: FnMut(&CleanupProgress)> Sweep<P> {
@@ -60,6 +67,7 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
             cleaner,
             inventory: Inventory::default(),
             on_progress,
+            next_inspection: None,
         }
     }
 
@@ -73,6 +81,7 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
             self.delete_remaining().await;
             self.final_pass().await;
         }
+        self.inspect_namespaces(MAX_INSPECTED_NAMESPACES).await;
         let mut report = self.inventory.into_report(self.cleaner.recorded.as_deref());
         report.load_object_count = load_object_count;
         report
@@ -207,12 +216,22 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
         let mut backoff = BACKOFF;
         let mut retry_deadline = None;
         while let Some(state) = self.inventory.kinds.get(&batch.resource.to_string()) {
-            let target = state.target.clone();
-            let result = cleaner
-                .delete(&target.resource, &state.listing, |object| {
-                    batch.names.contains(&object.full_name())
-                })
-                .await;
+            let (target, listing) = (state.target.clone(), state.listing.clone());
+            let deletion = cleaner.delete(&target.resource, &listing, |object| {
+                batch.names.contains(&object.full_name())
+            });
+            // The deletion of many objects takes minutes, even as a single request.
+            let poll = async {
+                loop {
+                    tokio::time::sleep(PROGRESS_INTERVAL).await;
+                    self.pass(Pass::ListOnly, vec![target.clone()], cleaner.deadline)
+                        .await;
+                }
+            };
+            let result = tokio::select! {
+                result = deletion => result,
+                never = poll => never,
+            };
             self.repeat(Pass::ListOnly, vec![target], self.share_of_time(0.5))
                 .await;
             // The cause of the error may be an object that is deleted later, such as a webhook configuration.
@@ -323,7 +342,34 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
                 unfinished.push(target);
             }
         }
-        (self.on_progress)(&self.inventory.progress());
+        self.report_progress().await;
         unfinished
+    }
+
+    async fn report_progress(&mut self) {
+        if !self.inventory.terminating_namespaces().is_empty() {
+            let now = Instant::now();
+            let due = *self.next_inspection.get_or_insert(now + INSPECTION_PERIOD);
+            if now >= due && now + INSPECTION_PERIOD < self.cleaner.deadline {
+                self.inspect_namespaces(1).await;
+                self.next_inspection = Some(Instant::now() + INSPECTION_PERIOD);
+            }
+        }
+        (self.on_progress)(&self.inventory.progress());
+    }
+
+    /// Records why the first `count` terminating namespaces still exist. May end after the cleanup's deadline.
+    async fn inspect_namespaces(&mut self, count: usize) {
+        let cleaner = self.cleaner_until(Instant::now() + INSPECTION_PERIOD);
+        for (resource, namespace) in self
+            .inventory
+            .terminating_namespaces()
+            .into_iter()
+            .take(count)
+        {
+            if let Some(reason) = cleaner.inspect_namespace(resource, &namespace.name).await {
+                namespace.inspected_reason = Some(reason);
+            }
+        }
     }
 }

@@ -29,7 +29,14 @@ pub(super) struct KindState {
 impl KindState {
     pub(super) fn update(&mut self, listing: Listing) {
         let previous = std::mem::replace(&mut self.listing, listing);
-        self.deleted.extend(previous.owned.into_keys());
+        for (name, object) in previous.owned {
+            match self.listing.owned.get_mut(&name) {
+                Some(current) => current.inspected_reason = object.inspected_reason,
+                None => {
+                    self.deleted.insert(name);
+                }
+            }
+        }
         self.deleted
             .retain(|name| !self.listing.owned.contains_key(name));
     }
@@ -119,6 +126,22 @@ impl Inventory {
             .is_some_and(KindState::is_clean)
     }
 
+    /// Returns the run's terminating namespaces. The progress names the first of them.
+    pub(super) fn terminating_namespaces(&mut self) -> Vec<(&Resource, &mut ListedObject)> {
+        let Some(state) = self.kinds.get_mut("namespaces") else {
+            return Vec::new();
+        };
+        let mut namespaces: Vec<_> = state
+            .listing
+            .owned
+            .values_mut()
+            .filter(|namespace| namespace.terminating)
+            .map(|namespace| (&*state.target.resource, namespace))
+            .collect();
+        namespaces.sort_by_key(|(_, namespace)| !namespace.has_finalizer);
+        namespaces
+    }
+
     pub(super) fn progress(&self) -> CleanupProgress {
         let error = self.kinds.iter().find_map(|(resource, state)| {
             let error = state.error.as_ref().filter(|error| is_transient(error))?;
@@ -178,6 +201,11 @@ fn to_leftover(resource: &Resource, object: &ListedObject) -> LeftoverObject {
         resource: resource.to_string(),
         namespace: object.namespace.clone(),
         name: object.name.clone(),
-        reason: object.reason.clone(),
+        is_terminating: object.terminating,
+        reason: object
+            .inspected_reason
+            .as_ref()
+            .unwrap_or(&object.reason)
+            .clone(),
     }
 }

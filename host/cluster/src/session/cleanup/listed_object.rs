@@ -24,6 +24,8 @@ pub(crate) struct ListedObject {
     /// Whether the object has a deletion timestamp.
     pub(super) terminating: bool,
     pub(super) reason: String,
+    /// A more precise reason than the metadata shows. Only namespaces have one.
+    pub(super) inspected_reason: Option<String>,
 }
 
 /// Sorts objects by their creation. Within a second, the session's objects precede those of loads, and the resource
@@ -47,6 +49,7 @@ impl ListedObject {
             has_finalizer: has_custom_finalizer(metadata),
             terminating: !metadata["deletionTimestamp"].is_null(),
             reason: deletion_status(metadata),
+            inspected_reason: None,
         }
     }
 
@@ -84,10 +87,11 @@ fn deletion_status(metadata: &Value) -> String {
     let finalizers: Vec<&str> = array_items(&metadata["finalizers"])
         .filter_map(Value::as_str)
         .collect();
-    match (
-        metadata["deletionTimestamp"].is_null(),
-        finalizers.as_slice(),
-    ) {
+    describe_deletion(metadata, &finalizers)
+}
+
+fn describe_deletion(metadata: &Value, finalizers: &[&str]) -> String {
+    match (metadata["deletionTimestamp"].is_null(), finalizers) {
         (true, _) => "not deleted yet".to_owned(),
         (false, []) => "terminating".to_owned(),
         (false, [finalizer]) => format!("waiting for finalizer {finalizer}"),
@@ -95,17 +99,28 @@ fn deletion_status(metadata: &Value) -> String {
     }
 }
 
-/// Describes why a namespace still exists: the messages of its conditions or, if there are none, its own finalizers.
+/// Describes why a namespace still exists: the messages of its conditions, and its own finalizers.
 pub(crate) fn namespace_deletion_status(namespace: &Value) -> String {
-    let messages: Vec<&str> = array_items(&namespace["status"]["conditions"])
-        .filter(|condition| condition["status"] == "True")
-        .filter_map(|condition| condition["message"].as_str())
+    let metadata = &namespace["metadata"];
+    // The finalizer `kubernetes` only stands for the deletion of the contents.
+    let finalizers: Vec<&str> = array_items(&metadata["finalizers"])
+        .chain(array_items(&namespace["spec"]["finalizers"]))
+        .filter_map(Value::as_str)
+        .filter(|finalizer| *finalizer != "kubernetes")
         .collect();
-    if messages.is_empty() {
-        deletion_status(&namespace["metadata"])
-    } else {
-        messages.join("; ")
+    let mut reasons = namespace_conditions(namespace);
+    if reasons.is_empty() || !finalizers.is_empty() {
+        reasons.push(describe_deletion(metadata, &finalizers));
     }
+    reasons.join("; ")
+}
+
+/// Returns the messages about remaining content, finalizers of that content, and failures of discovery or deletion.
+pub(super) fn namespace_conditions(namespace: &Value) -> Vec<String> {
+    array_items(&namespace["status"]["conditions"])
+        .filter(|condition| condition["status"] == "True")
+        .filter_map(|condition| Some(condition["message"].as_str()?.to_owned()))
+        .collect()
 }
 
 #[cfg(test)]

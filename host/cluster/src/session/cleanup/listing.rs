@@ -24,7 +24,7 @@ use crate::{
 };
 
 /// Objects are named `NAMESPACE/NAME` or `NAME`.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Listing {
     pub(super) owned: BTreeMap<String, ListedObject>,
     /// Objects with the run label that the run did not create.
