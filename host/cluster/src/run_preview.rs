@@ -1,10 +1,12 @@
 //! What a run would do to a cluster, determined without changing anything.
 //!
 //! ```text
-//! requests of a load, calls of a benchmark → Intents → affected objects, missing permissions
+//! requests of a load, calls of a benchmark → Intents → affected objects, missing permissions and grants
 //! ```
 
 mod affected_objects;
+mod cascading_deletion;
+mod missing_grants;
 mod missing_permissions;
 mod planned_requests;
 mod request_options;

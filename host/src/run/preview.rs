@@ -241,7 +241,7 @@ fn print_dry_run(preview: Option<&Preview>, intents: &Intents) {
 }
 
 /// Runs queries until they are finished or the user aborts.
-fn inspect<T>(
+pub fn inspect<T>(
     target: &RunTarget,
     stop: &StopSignal,
     queries: impl AsyncFnOnce(&mut Inspector) -> T,
@@ -281,23 +281,33 @@ fn print_objects(objects: &[AffectedObject]) {
     }
     let is_certain = objects
         .iter()
-        .all(|object| object.evidence == Evidence::Addressed);
+        .all(|object| object.evidence <= Evidence::Dependent);
     let heading = format!(
         "the run would modify or delete {}{}:",
         if is_certain { "" } else { "up to " },
         kperf_text::count(objects.len(), "existing object")
     );
     warn(format_list(&heading, lines));
+    if objects.iter().any(|object| object.effect == Effect::Delete) {
+        print_message(
+            "note: the garbage collector also deletes the dependents of these objects, and the list may lack some of them",
+        );
+    }
 }
 
 fn describe(object: &AffectedObject) -> String {
     let name = full_name(&object.namespace, &object.name);
     let mut line = format!("{} {} {name}", verb(object.effect), object.resource);
-    if object.effect == Effect::Delete && object.resource == "namespaces" {
-        line.push_str(", with everything in it");
-    }
+    line.push_str(match (object.effect, &*object.resource) {
+        (Effect::Delete, "namespaces") => ", with everything in it",
+        (Effect::Delete, "customresourcedefinitions.apiextensions.k8s.io") => {
+            ", with all its custom resources"
+        }
+        _ => "",
+    });
     match &object.evidence {
         Evidence::Addressed => line,
+        Evidence::Dependent => format!("{line} (together with its owner or its CRD)"),
         Evidence::SimilarName => {
             format!(
                 "{line} (possibly affected: its name resembles the names in the sampled requests)"

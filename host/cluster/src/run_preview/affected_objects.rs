@@ -26,6 +26,8 @@ pub enum Effect {
 pub enum Evidence {
     /// A request addresses the object, and the object exists.
     Addressed,
+    /// The server deletes the object together with its CRD or its owners.
+    Dependent,
     /// The object exists, and its name differs from a name in the sampled requests only in its numeric suffix.
     SimilarName,
     /// A request addresses the object, but its existence could not be checked. Holds the reason.
@@ -64,6 +66,7 @@ impl Inspector {
         for groups in by_kind.into_values() {
             affected.extend(self.affected_of_kind(&groups).await);
         }
+        affected.extend(self.dependents(&affected).await);
         affected.sort();
         let mut seen = BTreeSet::new();
         affected.retain(|object| {

@@ -8,7 +8,7 @@ use percent_encoding::percent_decode_str;
 use super::{affected_objects::Effect, describe_namespaces, request_options};
 use crate::{
     access::grant::{Request, RequestClass, Verb},
-    api::Manifest,
+    api::{Manifest, is_namespace_name},
     session::object_operation::{Operation, OperationType},
 };
 
@@ -70,6 +70,19 @@ impl Intent {
             (Verb::Create, "" | "token") => None,
             _ => self.is_write().then_some(Effect::Modify),
         }
+    }
+
+    fn is_on_namespaces(&self) -> bool {
+        self.api_version == "v1" && matches!(&*self.kind, "Namespace" | "namespaces")
+    }
+
+    /// Reviews use the verb `create`, but store nothing.
+    fn creates_object(&self) -> bool {
+        let is_review = matches!(
+            self.group(),
+            "authorization.k8s.io" | "authentication.k8s.io"
+        );
+        self.verb == Verb::Create && self.subresource.is_empty() && !is_review
     }
 
     fn is_write(&self) -> bool {
@@ -240,11 +253,46 @@ impl Intents {
         self.add(Intent::from_request(request, "v1"), "", 1);
     }
 
-    /// Adds the deletion of the namespaces that the run creates.
-    pub fn add_cleanup(&mut self) {
-        let creation = Intent::new(Verb::Create, "v1", "Namespace", "");
-        if self.groups.contains_key(&creation) {
-            self.add_access(Verb::Delete, "v1", "Namespace", "");
+    /// Returns the namespaces that the requests address, or in which they address objects.
+    pub fn namespaces(&self) -> BTreeSet<&str> {
+        let mut namespaces = BTreeSet::new();
+        for (intent, targets) in &self.groups {
+            namespaces.insert(intent.namespace.as_str());
+            if intent.is_on_namespaces() {
+                namespaces.extend(targets.names.keys().map(String::as_str));
+            }
+        }
+        namespaces.retain(|name| is_namespace_name(name));
+        namespaces
+    }
+
+    /// Adds the deletion of the objects that the requests create. Objects in a namespace that `is_created` by the run are
+    /// deleted with it.
+    pub fn add_cleanup(&mut self, is_created: impl Fn(&str) -> bool) {
+        let creations: Vec<Intent> = self
+            .groups
+            .iter()
+            .filter(|(intent, targets)| intent.creates_object() && !targets.is_dry_run)
+            .filter(|(intent, _)| intent.namespace.is_empty() || !is_created(&intent.namespace))
+            .map(|(intent, _)| intent.clone())
+            .collect();
+        for creation in creations {
+            // Without the permission to list namespaces, the cleanup gets them by name.
+            let verbs: &[Verb] = if creation.is_on_namespaces() {
+                &[Verb::Delete]
+            } else {
+                &[Verb::List, Verb::Delete]
+            };
+            for &verb in verbs {
+                self.add(
+                    Intent {
+                        verb,
+                        ..creation.clone()
+                    },
+                    "",
+                    1,
+                );
+            }
         }
     }
 

@@ -3,11 +3,15 @@
 //! In a dry run a plugin declares a change by attempting it: the host denies the call and records it. The host also
 //! records what the plugin lists and watches, and the loads that it validates.
 
-use std::{rc::Rc, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, rc::Rc, sync::Arc, time::Duration};
 
 use kperf_cluster::{
-    Operation,
-    access::grant::{Grant, Verb},
+    Operation, RunId,
+    access::{
+        authorization_gate::Access,
+        grant::{Grant, Verb},
+        policy::Policy,
+    },
     observe::ComponentSpec,
     run_preview::Intents,
 };
@@ -29,11 +33,14 @@ use crate::{
     monitoring::server_metrics::ServerMetrics,
     output::live_progress::LiveView,
     plugins::Plugins,
-    process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
+    process::{
+        exit_code::{Exit, ExitError, OrExit as _, bail_usage},
+        shutdown,
+    },
     run::{
         Run, driver,
         job::{Job, Mode},
-        preview::{DryRun, Plan, dry_run_cluster},
+        preview::{DryRun, Plan, dry_run_cluster, inspect},
         run_id,
         setup::Setup,
         signals::{self, EarlyExit},
@@ -44,6 +51,7 @@ use crate::{
         self,
         kind_discovery::{self, UnknownKind},
         phases::{PreparedPhase, planned_seconds},
+        required_grants::format_flags,
     },
 };
 
@@ -184,12 +192,15 @@ pub(super) fn run(
         .map_or_else(run_id::generate, str::to_owned);
     let mut components = std::mem::take(&mut job.observe);
     substitute_run_scope(&mut components, job.setup.namespace(), &id)?;
-    job.id = Some(id);
+    job.id = Some(id.clone());
     let (setup, grants, keep) = (
         job.setup.clone(),
         job.access.policy.grants.clone(),
         job.cleanup.keep,
     );
+    let run_id: RunId = id.parse().or_exit(Exit::Failure)?;
+    let policy =
+        Access::for_benchmark(grants.clone(), &run_id, workload.benchmark.is_builtin).policy;
     let (mode, declarations) = (workload.benchmark.mode, Rc::clone(&workload.declarations));
 
     let exit = driver::execute(vec![(job, workload)], &targets.plugin, live.detached())?.exit;
@@ -206,6 +217,12 @@ pub(super) fn run(
     } = targets;
     let declared = cluster_declarations.unwrap_or(declared);
     let (mut intents, mut description) = (declared.intents, Vec::new());
+    if let Some(cluster) = &cluster {
+        let existing = check_grants(&intents, policy, &setup, cluster)?;
+        if !keep {
+            intents.add_cleanup(|namespace| !existing.contains(namespace));
+        }
+    }
     for (name, specs) in &declared.loads {
         if let Some(cluster) = &cluster {
             discover_kinds(specs, cluster, &setup);
@@ -214,9 +231,6 @@ pub(super) fn run(
         let (text, load_intents) = load::preview::describe(&heading, specs, cluster.is_some());
         description.push(text);
         intents.merge(&load_intents);
-    }
-    if !keep {
-        intents.add_cleanup();
     }
     if intents.is_empty() && cluster.is_some() {
         add_grants(&mut intents, &grants);
@@ -230,6 +244,32 @@ pub(super) fn run(
         components,
     });
     Ok(DryRun { exit, plan })
+}
+
+/// Warns about the grants that the plugin's own calls lack. Returns the namespaces of these calls that already exist.
+fn check_grants(
+    intents: &Intents,
+    policy: Policy,
+    setup: &Setup,
+    cluster: &RunTarget,
+) -> Result<BTreeSet<String>, ExitError> {
+    let (missing, existing) = inspect(cluster, shutdown::signal(), async |inspector| {
+        let mut existing = inspector.existing_namespaces(intents).await;
+        // A tenant may be unable to get its own namespace.
+        existing.extend(setup.existing_namespace().map(str::to_owned));
+        (
+            inspector.missing_grants(intents, policy, &existing).await,
+            existing,
+        )
+    })?;
+    if !missing.is_empty() {
+        terminal::warn(format_args!(
+            "the benchmark needs grants that it does not have, for example in namespaces that already exist; \
+             to allow its requests, add {}",
+            format_flags(&missing)
+        ));
+    }
+    Ok(existing)
 }
 
 struct Targets {

@@ -135,9 +135,12 @@ impl Measurement for BenchmarkMeasurement {
         let (phases, mut results, run_info) = host.recorder.take(elapsed, outcome.report(host));
         retry_report::report(&host.session.retries().by_class(), &mut results);
         let missing_grants = host.session.gate().missing_grants();
-        results
-            .findings
-            .extend(required_grants::simulator_access_finding(&missing_grants));
+        // Built-in plugins declare their reads in namespaces that a dry run cannot create, and so does not own.
+        if !(benchmark.is_builtin && benchmark.is_dry_run()) {
+            results
+                .findings
+                .extend(required_grants::simulator_access_finding(&missing_grants));
+        }
         let facts = run_facts(run, host, &run_info);
         let mut report = report_builder::build(&facts, &phases, results);
         run.add_threshold_data(&mut report, &phases);

@@ -46,7 +46,14 @@ pub fn plan(mut job: Job, phases: &[PreparedPhase], heading: &str) -> Result<Pla
     if let Some(cluster) = cluster.as_ref().filter(|_| kind_discovery::is_used(phases)) {
         check_kinds(&job, phases, cluster)?;
     }
-    let (description, intents) = describe(heading, phases, cluster.is_some());
+    let (description, mut intents) = describe(heading, phases, cluster.is_some());
+    if job.deletes_load_objects && !job.cleanup.keep {
+        let created = job
+            .setup
+            .namespace()
+            .filter(|_| job.setup.existing_namespace().is_none());
+        intents.add_cleanup(|namespace| created == Some(namespace));
+    }
     let run = job.setup.run_id().unwrap_or_default();
     substitute_run_scope(&mut job.observe, job.setup.namespace(), run)?;
     Ok(Plan {

@@ -28,7 +28,8 @@ use workload::{
     namespaces::{self, wait_deleted},
 };
 
-use crate::plan::{Plan, WorkloadPlan};
+use crate::manifest::WORKLOAD_LABEL;
+use crate::plan::{ObjectPlan, Plan, WorkloadPlan};
 use crate::validated_workload::NamespaceNaming;
 use object_set::ObjectSet;
 
@@ -97,12 +98,34 @@ pub(crate) fn describe(context: &RunContext, plan: &Plan) -> Result<Verdict, Fai
             findings::info(code::DRY_RUN, &line);
             let first = object.manifest(1, object.first_replica)?;
             findings::info(code::DRY_RUN, &format!("  {}", first.object));
-            let creation =
-                dry_run_preview::creation(&Kind::from(&object.kind), &object.namespace(1));
-            dry_run_preview::declare(context, [dry_run_preview::namespace_creation(), creation]);
+            declare_requests(context, workload, object);
         }
     }
     Ok(Verdict::passed("nothing was created"))
+}
+
+/// Attempts each kind of request that the run sends for an object, so that the host can check its grants and permissions.
+fn declare_requests(context: &RunContext, workload: &WorkloadPlan, object: &ObjectPlan) {
+    let (kind, namespace) = (Kind::from(&object.kind), object.namespace(1));
+    let mut operations = vec![
+        dry_run_preview::namespace_creation(),
+        dry_run_preview::creation(&kind, &namespace),
+    ];
+    if workload.workload.churn.is_some() {
+        // Churn deletes only objects of the run, so no name is needed.
+        operations.push(Operation::delete(kind.clone(), &namespace, ""));
+    }
+    dry_run_preview::declare(context, operations);
+    let is_namespaced = cluster::discover(&kind).is_ok_and(|resource| resource.namespaced);
+    let scope = Scope::namespace(if is_namespaced { &namespace } else { "" })
+        .labels(&format!("{WORKLOAD_LABEL}={}", workload.run_id()));
+    if workload.workload.cleanup {
+        cluster::delete_all(&kind, &scope).ok();
+    }
+    let options = TrackerOptions::new("dry run", kind, scope).milestone(Milestone::new("created"));
+    if let Ok(tracker) = Tracker::start(&options) {
+        tracker.stop();
+    }
 }
 
 /// Returns the lower of the workload's rate limit and the global rate limit.

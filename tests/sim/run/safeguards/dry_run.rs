@@ -185,6 +185,90 @@ fn benchmark_dry_run_prints_existing_objects_it_would_change() {
 }
 
 #[test]
+fn preview_names_objects_that_are_deleted_with_their_owner_or_crd() {
+    let production = Production::new();
+    let maps = "/api/v1/namespaces/shop/configmaps";
+    let owner = |name: &str| {
+        let map = production
+            .client
+            .get(&format!("{maps}/{name}"))
+            .unwrap()
+            .json();
+        json!({"apiVersion": "v1", "kind": "ConfigMap", "name": name, "uid": map["metadata"]["uid"]})
+    };
+    for (name, owners) in [
+        ("child", &["settings-3"][..]),
+        ("grandchild", &["child"]),
+        ("shared", &["settings-3", "settings-15"]),
+    ] {
+        let owners: Vec<_> = owners.iter().map(|name| owner(name)).collect();
+        let metadata = json!({"name": name, "ownerReferences": owners});
+        production.create(
+            maps,
+            &json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata}),
+        );
+    }
+    production.create(
+        "/apis/apiextensions.k8s.io/v1/customresourcedefinitions",
+        &json!({"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
+            "metadata": {"name": "gears.example.com", "labels": {"app": "shop"}},
+            "spec": {"group": "example.com", "scope": "Namespaced", "names": {"plural": "gears", "kind": "Gear"},
+                "versions": [{"name": "v1", "served": true, "storage": true, "schema": {"openAPIV3Schema": {"type": "object"}}}]}}),
+    );
+    production.create(
+        "/apis/example.com/v1/namespaces/default/gears",
+        &json!({"apiVersion": "example.com/v1", "kind": "Gear", "metadata": {"name": "first"}}),
+    );
+    let crds = "      - {kind: CustomResourceDefinition, apiVersion: apiextensions.k8s.io/v1, labelSelector: {app: shop}}\n";
+    production
+        .kperf
+        .write("delete.yml", &format!("{}{crds}", super::DELETE_JOB));
+    let output = production
+        .run("run delete.yml --dry-run")
+        .assert_exit_code(0);
+    let dependents: Vec<&str> = affected_objects(&output)
+        .into_iter()
+        .filter_map(|line| line.strip_suffix(" (together with its owner or its CRD)"))
+        .collect();
+    let expected = [
+        "delete configmaps shop/child",
+        "delete configmaps shop/grandchild",
+        "delete gears.example.com default/first",
+    ];
+    assert_eq!(dependents, expected);
+}
+
+#[test]
+fn benchmark_runs_with_the_grants_that_its_dry_run_names() {
+    let production = Production::new();
+    let vmi = "{apiVersion: kubevirt.io/v1, kind: VirtualMachineInstance, \
+        metadata: {name: 'guest-{{.replica}}', namespace: '{{.namespace}}'}, spec: {domain: {devices: {} } } }";
+    production.kperf.write("guest.yaml", vmi);
+    for (namespace, needs_grant) in [("shop", true), ("new", false)] {
+        let workload = format!(
+            "name: guests\ntype: burst\ncount: 1\nobject: {{templateFile: guest.yaml, inputVars: {{namespace: {namespace}}}}}\n"
+        );
+        production.kperf.write("workload.yaml", &workload);
+        let dry_run = |flags: &str| {
+            let output = production.run(&format!("run workload.yaml --dry-run {flags}"));
+            let output = output.assert_exit_code(0);
+            let text = format!("{}{}", output.stdout, output.stderr);
+            let start = text.find("--grant")?;
+            Some(text[start..].lines().next()?.replace('\'', ""))
+        };
+        assert_eq!(dry_run("--sim"), None);
+        let flags = dry_run("");
+        assert_eq!(flags.is_some(), needs_grant, "{flags:?}");
+        if let Some(flags) = flags {
+            assert_eq!(dry_run(&flags), None);
+            production
+                .run(&format!("run workload.yaml {flags}"))
+                .assert_exit_code(0);
+        }
+    }
+}
+
+#[test]
 fn validate_and_dry_run_on_simulator_query_no_cluster() {
     let production = Production::new();
     let before = production.audit_events().len();
