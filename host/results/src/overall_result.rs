@@ -72,7 +72,11 @@ pub fn is_decided_by_thresholds(report: &Report) -> bool {
         Outcome::Passed => has_finding(code::BENCHMARK_PASSED),
         Outcome::Failed => has_finding(code::BENCHMARK_FAILED),
         // Only the message of a merged report shows whether one of its runs had no successful request.
-        _ => report.metric(metric::RUNNERS).is_some() || no_success_outcome(report).is_some(),
+        _ => {
+            has_finding(code::BENCHMARK_FAILED)
+                || report.metric(metric::RUNNERS).is_some()
+                || no_success_outcome(report).is_some()
+        }
     };
     report.answer.outcome() == Some(threshold_outcome) && !has_other_cause
 }
@@ -197,7 +201,15 @@ fn determine_outcome(report: &Report, inputs: &ConclusionInputs) -> (Outcome, St
         );
     }
     if let Some(message) = finding_message(report, code::BENCHMARK_FAILED) {
-        return (Outcome::Failed, message);
+        // A benchmark can only pass or fail, so a finding marks an inconclusive result.
+        let is_inconclusive = finding_message(report, code::INCONCLUSIVE).is_some()
+            && !matches!(threshold_failure(report), Some((Outcome::Failed, _)));
+        let outcome = if is_inconclusive {
+            Outcome::Inconclusive
+        } else {
+            Outcome::Failed
+        };
+        return (outcome, message);
     }
     abort
         .or_else(|| load_failure(report))

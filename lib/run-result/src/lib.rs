@@ -107,6 +107,7 @@ impl RunResult {
         };
         let has_failed_threshold = has_threshold(ThresholdStatus::Failed);
         match report.answer.outcome() {
+            // Earlier releases store an inconclusive benchmark as failed.
             Some(Outcome::Failed) if has_finding(code::INCONCLUSIVE) && !has_failed_threshold => {
                 Self::Inconclusive
             }

@@ -289,3 +289,49 @@ fn merge_rejects_or_optionally_skips_invalid_reports() {
         .run(&["merge", "all/a.json", "other.json", "--mixed"])
         .assert_exit_code(0);
 }
+
+#[test]
+fn merge_rejects_tables_and_comparisons() {
+    let kperf = kperf!();
+    let run = |command_line: &str| kperf.run(&Vec::from_iter(command_line.split(' ')));
+    run("run --plugin stale_get --sim --vary total=2,4 --threshold sent<3 --results-dir runs --output json=table.json")
+        .assert_exit_code(3);
+    let mut reports = std::fs::read_dir(kperf.path("runs"))
+        .unwrap()
+        .map(|entry| entry.unwrap().file_name().into_string().unwrap())
+        .filter(|name| name.ends_with(".json"));
+    let (a, b) = (reports.next().unwrap(), reports.next().unwrap());
+    run(&format!(
+        "compare runs/{a} runs/{b} --output json=comparison.json"
+    ))
+    .assert_exit_code(3);
+    for file in ["table.json", "comparison.json"] {
+        run(&format!("merge {file}"))
+            .assert_exit_code(1)
+            .assert_stderr_contains(&["a table or a comparison"]);
+    }
+}
+
+#[test]
+fn window_is_not_evaluated_on_requests_without_intervals() {
+    let kperf = kperf!();
+    kperf.write("profile.yaml", PROFILE);
+    run(&kperf, "load", &[]);
+    let mut report = kperf.json("load.json");
+    let first = report["phases"][0]["name"].as_str().unwrap().to_owned();
+    report["phases"][1]["settings"]["kind"] = "bulk".into();
+    let intervals = report["intervals"].as_array_mut().unwrap();
+    intervals.retain(|interval| interval["phase"] == *first);
+    kperf.write("bulk.json", &report.to_string());
+    let merge = |file: &str, suffix: &str| {
+        kperf.run(&[
+            "merge",
+            file,
+            &format!("--threshold=sent < 1000 over 1m{suffix}"),
+        ])
+    };
+    merge("load.json", "").assert_exit_code(0);
+    merge("bulk.json", &format!(" in \"{first}\"")).assert_exit_code(0);
+    let output = merge("bulk.json", "").assert_exit_code(3);
+    assert!(output.stdout.contains("RESULT: INCONCLUSIVE"), "{output:?}");
+}

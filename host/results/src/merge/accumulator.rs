@@ -163,6 +163,9 @@ impl Accumulator {
         let mut findings = missing_reports;
         findings.extend(self.merge_findings());
         findings.extend(self.findings.finish(self.runners.len() as u64));
+        if self.outcomes.has_failed_benchmark {
+            findings.retain(|finding| finding.code != code::INCONCLUSIVE);
+        }
 
         let first = self.phases.entries.first();
         let start_skew = first.map(|(_, phase)| phase.periods.start_skew());

@@ -6,6 +6,7 @@ use anyhow::{anyhow, bail, ensure};
 use flate2::bufread::MultiGzDecoder;
 use kperf_report::{Report, SCHEMA, Series};
 use kperf_text::file::Kind;
+use run_result::{experiment::Table, is_comparison};
 use serde::{Deserialize, de::IgnoredAny};
 
 use super::raw_samples;
@@ -42,6 +43,10 @@ pub(super) fn parse_report(file: &[u8]) -> anyhow::Result<ValidatedReport> {
         }
     };
     check_version(&report.schema)?;
+    ensure!(
+        !is_comparison(&report) && Table::from_report(&report).is_none(),
+        "the file is a table or a comparison, not the report of a run; merge the reports of its runs instead"
+    );
     check_sums(&report)?;
     let decoded = check_histograms(&report)?;
     for phase in &report.phases {

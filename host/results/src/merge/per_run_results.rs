@@ -3,7 +3,10 @@
 use kperf_report::{Outcome, Report};
 
 use super::metadata::RunnerNames;
-use crate::overall_result::{ConclusionInputs, no_success_outcome, unfinished_workflow};
+use crate::{
+    names::code,
+    overall_result::{ConclusionInputs, no_success_outcome, unfinished_workflow},
+};
 
 #[derive(Debug, Default)]
 pub(super) struct Outcomes {
@@ -11,6 +14,8 @@ pub(super) struct Outcomes {
     incomplete: Option<Runs>,
     no_success: Option<Runs>,
     has_leftovers: bool,
+    /// Whether a benchmark has failed, and was not merely inconclusive.
+    pub(super) has_failed_benchmark: bool,
 }
 
 /// The runs with one outcome.
@@ -27,6 +32,9 @@ impl Outcomes {
     pub(super) fn add(&mut self, runner: &str, report: &Report) {
         let has_outcome = |outcome: Outcome| report.answer.outcome() == Some(outcome);
         self.has_leftovers |= has_outcome(Outcome::Leftovers);
+        let has_finding = |code| report.findings.iter().any(|finding| finding.code == code);
+        self.has_failed_benchmark |=
+            has_finding(code::BENCHMARK_FAILED) && !has_finding(code::INCONCLUSIVE);
         // If a run is inconclusive only because of a threshold or unfinished iterations, the merged metrics decide.
         let is_unsuccessful = || {
             no_success_outcome(report).is_some()

@@ -67,13 +67,27 @@ fn distributed_search_does_not_warn_about_requests_dropped_above_capacity() {
 #[test]
 fn inconclusive_or_invalid_search_reports_the_reason() {
     let kperf = kperf!();
-    let short = ["--sim", "--step", "1s", "--from", "50"];
+    let short = [
+        "--sim",
+        "--step",
+        "1s",
+        "--from",
+        "50",
+        "--output=json=r.json",
+    ];
+    let assert_inconclusive = |output: &kperf_tests::ProcessOutput, name: &str| {
+        assert!(output.stdout.contains("RESULT: INCONCLUSIVE"), "{output:?}");
+        assert_eq!(kperf.json(name)["answer"]["outcome"], "no-answer");
+    };
     let median = "response p50 < 2s";
     let run = kperf
         .run(&[&GETS[..], &short, &["--to", "50", "--threshold", median]].concat())
         .assert_exit_code(3);
     let expected = "inconclusive: all thresholds passed up to 50 req/s, which is the upper bound of the search";
     assert!(run.text().contains(expected), "{}", run.stdout);
+    assert_inconclusive(&run, "r.json");
+    let merged = kperf.run(&["merge", "r.json", "--output=json=merged.json"]);
+    assert_inconclusive(&merged.assert_exit_code(3), "merged.json");
     let timeout = ["--timeout", "5s"];
     let run = kperf
         .run(
@@ -88,6 +102,7 @@ fn inconclusive_or_invalid_search_reports_the_reason() {
         .assert_exit_code(3);
     let expected = "inconclusive: even the lowest step, ";
     assert!(run.text().contains(expected), "{}", run.stdout);
+    assert_inconclusive(&run, "r.json");
 
     // No step would measure this metric, so the search does not start.
     let run = kperf

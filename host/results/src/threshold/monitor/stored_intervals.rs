@@ -1,7 +1,7 @@
 //! Evaluates a window on the intervals of a stored or merged report. These have counts, but no histograms.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     slice,
     time::{Duration, UNIX_EPOCH},
 };
@@ -11,10 +11,7 @@ use kperf_report::{self as report, Report, Threshold};
 use run_result::rates::is_concurrent;
 
 use super::Monitor;
-use crate::{
-    names::metric,
-    threshold::{LOAD_METRICS, SeriesKind, ThresholdSpec},
-};
+use crate::threshold::{LOAD_METRICS, SeriesKind, ThresholdSpec};
 
 /// Larger counts are not plausible. The limit keeps the sums over an edited report from overflowing.
 const MAX_COUNT: u64 = 1 << 40;
@@ -23,13 +20,19 @@ const MAX_COUNT: u64 = 1 << 40;
 pub(crate) fn evaluate_stored_intervals(report: &mut Report, spec: &ThresholdSpec) -> Threshold {
     let window = spec.options.window.unwrap_or(Duration::MAX);
     let median = median_length(report.intervals.iter());
-    let has_concurrent_loads = has_concurrent_loads(report, median.unwrap_or_default());
+    let has_concurrent_loads = has_concurrent_loads(report);
+    let resolutions = resolutions(report);
+    let is_longer = |length: &Duration| length.saturating_sub(*length / 10) > window;
+    let differs = |a: Duration, b: Duration| a.abs_diff(b) > a.min(b) / 2;
     let problem = spec.stored_window_problem().or(match median {
         None => Some("the report has no intervals"),
-        Some(length) if length.saturating_sub(length / 10) > window => {
+        Some(_) if has_requests_without_intervals(report, spec) => {
+            Some("the report has no intervals for some of the requests, such as those of bulk operations")
+        }
+        Some(length) if is_longer(&length) || resolutions.iter().any(is_longer) => {
             Some("the intervals of the report are longer than the window")
         }
-        Some(length) if has_concurrent_loads && has_other_resolution(report, length) => {
+        Some(length) if has_concurrent_loads && resolutions.iter().any(|own| differs(*own, length)) => {
             Some("the intervals of the concurrent loads were stored at different resolutions")
         }
         Some(_) => None,
@@ -76,22 +79,31 @@ fn median_length<'a>(intervals: impl Iterator<Item = &'a report::Interval>) -> O
         .map(Duration::from_nanos)
 }
 
-/// The loads of a benchmark are not marked as concurrent, but overlap by more than an `interval`.
-fn has_concurrent_loads(report: &Report, interval: Duration) -> bool {
-    let start = |phase: &report::Phase| phase.start_unix_us as f64 / 1e6;
-    let mut phases = Vec::from_iter(report.phases.iter().filter(|phase| !phase.is_bulk()));
-    phases.sort_by_key(|phase| phase.start_unix_us);
-    let overlaps = phases.windows(2).any(|pair| {
-        // Sequential phases of merged runners overlap by their start skew.
-        let skew = pair[1].metric(metric::START_SKEW).unwrap_or(0.0);
-        start(pair[0]) + pair[0].length_ns as f64 / 1e9
-            > start(pair[1]) + skew + interval.as_secs_f64()
-    });
-    overlaps || report.phases.iter().any(is_concurrent)
+/// The loads of a benchmark are not marked as concurrent, but may overlap.
+fn has_concurrent_loads(report: &Report) -> bool {
+    report
+        .plugins
+        .iter()
+        .any(|plugin| plugin.world == "benchmark")
+        || report.phases.iter().any(is_concurrent)
 }
 
-/// Each load of a long run is downsampled separately, by a power of two.
-fn has_other_resolution(report: &Report, length: Duration) -> bool {
+/// Reports have no intervals for bulk operations, or for the runner groups of a benchmark.
+fn has_requests_without_intervals(report: &Report, spec: &ThresholdSpec) -> bool {
+    let with_intervals = BTreeSet::from_iter(report.intervals.iter().map(|stored| &stored.phase));
+    let is_selected = |series: &report::Series| {
+        series.sent > 0 && spec.selected_name().is_none_or(|name| name == series.name)
+    };
+    report
+        .phases
+        .iter()
+        .filter(|phase| phase.is_bulk() || !with_intervals.contains(&phase.name))
+        .filter(|phase| spec.load().is_none_or(|load| load == phase.name))
+        .any(|phase| phase.series.iter().any(is_selected))
+}
+
+/// Returns the length of each phase's intervals. Each load of a long run is downsampled separately, by a power of two.
+fn resolutions(report: &Report) -> Vec<Duration> {
     report
         .phases
         .iter()
@@ -103,28 +115,41 @@ fn has_other_resolution(report: &Report, length: Duration) -> bool {
             // The last interval is shorter.
             median_length(intervals.rev().skip(1))
         })
-        .any(|own| own.abs_diff(length) > own.min(length) / 2)
+        .collect()
 }
 
-/// Passes the intervals to the monitor in the order of their start times, with each phase as one load.
+/// Passes the intervals to the monitor as the run did: each phase is a load, and an interval arrives when it ends.
 fn replay_concurrent_loads(
     report: &Report,
     monitor: &mut Monitor,
     kind_of: &dyn Fn(&str) -> SeriesKind,
 ) {
+    let end_us = |stored: &report::Interval| {
+        stored
+            .start_unix_us
+            .saturating_add(stored.length_ns / 1_000)
+    };
     let mut intervals = Vec::from_iter(&report.intervals);
     intervals.sort_by_key(|stored| stored.start_unix_us);
+    let mut unstarted = intervals.clone().into_iter().peekable();
+    intervals.sort_by_key(|stored| end_us(stored));
+    let last_indices: BTreeMap<&String, usize> = intervals
+        .iter()
+        .map(|stored| &stored.phase)
+        .zip(0..)
+        .collect();
     let mut loads = BTreeMap::new();
     for (index, stored) in intervals.iter().enumerate() {
-        let (_, last_index) = loads
+        while let Some(started) = unstarted.next_if(|next| next.start_unix_us < end_us(stored)) {
+            loads
+                .entry(&started.phase)
+                .or_insert_with(|| monitor.start_load());
+        }
+        let load = *loads
             .entry(&stored.phase)
-            .or_insert_with(|| (monitor.start_load(), index));
-        *last_index = index;
-    }
-    for (index, stored) in intervals.iter().enumerate() {
-        let (load, last_index) = loads[&stored.phase];
+            .or_insert_with(|| monitor.start_load());
         monitor.observe_load(load, &interval(stored), kind_of, false);
-        if index == last_index {
+        if index == last_indices[&stored.phase] {
             monitor.end_load(load, kind_of, false);
         }
     }

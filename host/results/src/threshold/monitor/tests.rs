@@ -494,27 +494,31 @@ fn stored_intervals_of_concurrent_loads_are_summed() {
 
 #[test]
 fn stored_intervals_of_overlapping_phases_are_summed() {
-    let mut report = Report::default();
-    for (name, start, length) in [("bystander", 0, 40), ("trigger", 20, 10)] {
-        report.phases.push(kperf_report::Phase {
-            name: name.to_owned(),
-            start_unix_us: u64::from(start) * 1_000_000,
-            length_ns: length as u64 * 1_000_000_000,
+    // The second phase overlaps for many intervals, or for only one.
+    for (trigger_start, trigger_length) in [(20, 10), (39, 10), (0, 1)] {
+        let mut report = Report::default();
+        report.plugins.push(kperf_report::Plugin {
+            world: "benchmark".to_owned(),
             ..Default::default()
         });
-        for (second, interval) in (start..).zip(healthy(length)) {
-            report.intervals.push(report_builder::interval(&Interval {
-                phase: name.to_owned(),
-                start: UNIX_EPOCH + SECOND * second,
-                ..interval
-            }));
+        for (name, start, length) in [
+            ("trigger", trigger_start, trigger_length),
+            ("bystander", 0, 40),
+        ] {
+            for (second, interval) in (start..).zip(healthy(length)) {
+                report.intervals.push(report_builder::interval(&Interval {
+                    phase: name.to_owned(),
+                    start: UNIX_EPOCH + SECOND * second,
+                    ..interval
+                }));
+            }
         }
+        let spec = ThresholdSpec::parse("sent < 150 over 1s").unwrap();
+        assert_eq!(
+            evaluate_stored_intervals(&mut report, &spec).measured,
+            Some(200.0)
+        );
     }
-    let spec = ThresholdSpec::parse("sent < 300 over 2s").unwrap();
-    assert_eq!(
-        evaluate_stored_intervals(&mut report, &spec).measured,
-        Some(400.0)
-    );
 }
 
 #[test]
