@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use kperf_engine::request::ApiPath;
 use kperf_formats::report_names::MetricName;
 use kperf_report::{Metric, Report};
+use run_result::rates::measured;
 
 use crate::names::{code, metric};
 
@@ -44,7 +45,7 @@ struct RequestType<'a> {
 impl<'a> OwnTraffic<'a> {
     pub(super) fn from_report(report: &'a Report) -> Self {
         let (mut by_type, mut unclassified) = (BTreeMap::new(), 0.0);
-        for series in report.phases.iter().flat_map(|phase| &phase.series) {
+        for series in measured::phases(&report.phases).flat_map(|phase| &phase.series) {
             match RequestType::from_series_name(&series.name) {
                 Some(request) => *by_type.entry(request).or_default() += series.sent as f64,
                 None => unclassified += series.sent as f64,
@@ -191,9 +192,7 @@ impl<'a> RequestType<'a> {
 pub(crate) fn is_own_request_type(report: &Report, requests: &Metric) -> bool {
     let verb = canonical_verb(requests.label("verb").unwrap_or_default());
     let resource = requests.label("resource").unwrap_or_default();
-    report
-        .phases
-        .iter()
+    measured::phases(&report.phases)
         .flat_map(|phase| &phase.series)
         .any(|series| match RequestType::from_series_name(&series.name) {
             Some(request) => request.verb == verb && request.resource == resource,

@@ -6,10 +6,7 @@ use kperf_report::{
     Distribution, EndState, Finding, Labels, LoadGeneratorStatus, Metric, Phase, Plugin, Report,
     SCHEMA, Threshold,
 };
-use run_result::{
-    InvalidMeasurement,
-    rates::{Rates, total_length_ns},
-};
+use run_result::{InvalidMeasurement, rates::total_length_ns};
 
 use super::{
     Merged,
@@ -26,8 +23,8 @@ use crate::{
     histogram::DecodeCache,
     names::{code, metric},
     ordered_map::OrderedMap,
-    report_builder::{rate_metrics, rfc3339},
-    series_aggregation::{HistogramSum, SeriesSum, sum_by_name},
+    report_builder::{Totals, rfc3339},
+    series_aggregation::HistogramSum,
     threshold::ThresholdSpec,
     workflow_results,
 };
@@ -176,14 +173,13 @@ impl Accumulator {
             .map(|((name, _), phase)| phase.finish(name))
             .collect();
         let names: Vec<&str> = phases.iter().map(|phase| phase.name.as_str()).collect();
-        let series = sum_by_name(phases.iter().flat_map(|phase| &phase.series));
-        let overall = SeriesSum::total("overall", &series);
         let phases_length_ns = total_length_ns(&phases);
-        let mut metrics = Vec::new();
         let merged_phases = Vec::from_iter(&phases);
-        if !phases.is_empty() {
-            metrics.extend(rate_metrics(Rates::from_phases(&merged_phases)));
-        }
+        let Totals {
+            overall,
+            series,
+            rates: mut metrics,
+        } = Totals::from_phases(&merged_phases);
         let reports = self.runners.len();
         metrics.push(Metric::new(metric::RUNNERS, reports as f64, "count"));
         metrics.extend(start_skew);

@@ -6,7 +6,7 @@ use anyhow::{anyhow, bail, ensure};
 use flate2::bufread::MultiGzDecoder;
 use kperf_report::{Report, SCHEMA, Series};
 use kperf_text::file::Kind;
-use run_result::{experiment::Table, is_comparison};
+use run_result::{experiment::Table, is_comparison, rates::measured};
 use serde::{Deserialize, de::IgnoredAny};
 
 use super::raw_samples;
@@ -107,13 +107,13 @@ fn check_format(text: &str) -> anyhow::Result<()> {
     }
 }
 
-/// Checks that the totals equal the sums over all phases. Otherwise the report was truncated or edited.
+/// Checks that the totals equal the sums over the measured phases. Otherwise the report was truncated or edited.
 fn check_sums(report: &Report) -> anyhow::Result<()> {
     type Count = fn(&Series) -> u64;
     let sent: Count = |series| series.sent;
     let failed: Count = |series| series.failed;
     for (label, count) in [("sent", sent), ("failed", failed)] {
-        let series = report.phases.iter().flat_map(|phase| &phase.series);
+        let series = measured::phases(&report.phases).flat_map(|phase| &phase.series);
         let phase_total = series.map(count).fold(0, u64::saturating_add);
         let overall_total = count(&report.overall);
         ensure!(
