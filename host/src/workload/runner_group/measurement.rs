@@ -326,9 +326,16 @@ impl Measurement for GroupMeasurement {
         let is_temporary =
             launcher.supervision == Supervision::Owned || (!had_namespace && may_be_empty);
         match (&launcher.site, run.session()) {
-            (Site::Cluster { namespace }, Ok(session)) if is_temporary => run.clean_up_with(
-                deletion::clean_up_namespace(session.cluster(), namespace, DELETE_TIMEOUT, live),
-            ),
+            (Site::Cluster { namespace }, Ok(session))
+                if is_temporary && !self.has_unread_reports =>
+            {
+                run.clean_up_with(deletion::clean_up_namespace(
+                    session.cluster(),
+                    namespace,
+                    DELETE_TIMEOUT,
+                    live,
+                ))
+            }
             _ => CleanupOutcome::default(),
         }
     }

@@ -1,7 +1,8 @@
 //! Shortened runs of the `warmup` command.
 
+use kperf_control_plane::Client;
 use kperf_tests::{ClusterCli, kperf};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 #[test]
 fn warmup_runs_load_and_cleans_up() {
@@ -97,4 +98,50 @@ fn warmup_runs_with_simulator_and_local_runners() {
         "expected the requests of both runners: {}",
         output.stderr
     );
+}
+
+#[test]
+fn interrupted_warmup_restores_tolerations_of_eks_daemon_sets() {
+    let kperf = kperf!();
+    let sim = kperf.start_sim(&["--objects", "nodes=1,pods=0"]);
+    let client = Client::from_kubeconfig(&sim.kubeconfig).unwrap();
+    let node = json!({
+        "metadata": {"labels": {"node.kubernetes.io/instance-type": "m4.large"}},
+        "spec": {"providerID": "aws:///zone/i-1"},
+    });
+    client
+        .merge_patch("/api/v1/nodes/node-0", &node)
+        .unwrap()
+        .error_for_status()
+        .unwrap();
+    let daemon_sets = "/apis/apps/v1/namespaces/kube-system/daemonsets";
+    let (labels, original) = (json!({"app": "aws-node"}), json!([{"operator": "Exists"}]));
+    let pod = json!({"tolerations": original, "containers": [{"name": "main", "image": "none"}]});
+    let daemon_set = json!({
+        "apiVersion": "apps/v1", "kind": "DaemonSet", "metadata": {"name": "aws-node"},
+        "spec": {"selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": pod}},
+    });
+    client
+        .post(daemon_sets, &daemon_set)
+        .unwrap()
+        .error_for_status()
+        .unwrap();
+    let tolerations = || {
+        let daemon_set = client
+            .get(&format!("{daemon_sets}/aws-node"))
+            .unwrap()
+            .json();
+        daemon_set["spec"]["template"]["spec"]["tolerations"].clone()
+    };
+
+    let flags = "warmup --eks --nodes 1 --pods 2 --runners 1 --rate 1 --core-warmup-ready-threshold 1000 --kubeconfig";
+    let arguments: Vec<&str> = flags.split(' ').chain([sim.kubeconfig()]).collect();
+    let mut warmup = kperf.start(&arguments);
+    warmup.wait_until("the tolerations are removed", || match tolerations() {
+        Value::Null => Ok(()),
+        remaining => Err(remaining.to_string()),
+    });
+    warmup.interrupt();
+    let _ = warmup.wait().assert_exit_code(130);
+    assert_eq!(tolerations(), original);
 }

@@ -16,9 +16,9 @@ use kperf_tests::{
 };
 use serde_json::Value;
 
-const NAMESPACE: &str = "/api/v1/namespaces/runnergroups-kperf-io";
+pub(super) const NAMESPACE: &str = "/api/v1/namespaces/runnergroups-kperf-io";
 
-fn get(client: &Client, path: &str) -> Value {
+pub(super) fn get(client: &Client, path: &str) -> Value {
     eventually("the server accepts the request", || {
         client
             .get(path)
@@ -30,7 +30,7 @@ fn get(client: &Client, path: &str) -> Value {
 }
 
 /// Writes the files of a runner pod's projected volume to a directory, and returns its path.
-fn mount_projected_volume(kperf: &Kperf, client: &Client, group: &str) -> PathBuf {
+pub(super) fn mount_projected_volume(kperf: &Kperf, client: &Client, group: &str) -> PathBuf {
     let job = get(
         client,
         &format!("/apis/batch/v1/namespaces/runnergroups-kperf-io/jobs/{group}"),
@@ -53,7 +53,7 @@ fn mount_projected_volume(kperf: &Kperf, client: &Client, group: &str) -> PathBu
 }
 
 /// Starts a runner with the arguments and environment that it would have in its pod.
-fn start_runner(
+pub(super) fn start_runner(
     kperf: &Kperf,
     server: &SimServer,
     plan_dir: &Path,
@@ -78,7 +78,7 @@ fn start_runner(
     ChildProcess::start(command)
 }
 
-fn rg(kperf: &Kperf, server: &SimServer, args: &[&str]) -> ProcessOutput {
+pub(super) fn rg(kperf: &Kperf, server: &SimServer, args: &[&str]) -> ProcessOutput {
     let prefix = ["rg", "--kubeconfig", server.kubeconfig()];
     kperf.run(&[&prefix, args].concat())
 }

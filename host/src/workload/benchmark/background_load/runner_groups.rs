@@ -303,7 +303,9 @@ impl Host {
                 ))
             }));
         }
-        if let Placement::Cluster { namespace, .. } = placement {
+        if let Placement::Cluster { namespace, .. } = placement
+            && !outcome.has_leftovers
+        {
             let (cluster, timeout) = (self.session.cluster(), self.cleanup.timeout);
             outcome.add(clean_up_namespace(cluster, namespace, timeout, live).await);
         }
