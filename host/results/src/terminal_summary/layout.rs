@@ -208,6 +208,20 @@ impl Layout {
         if self.is_verbose() { usize::MAX } else { max }
     }
 
+    /// Replaces the items after the first `max` with their number, unless the summary is verbose.
+    pub(super) fn abridge(
+        &self,
+        items: impl IntoIterator<Item = String>,
+        max: usize,
+    ) -> Vec<String> {
+        let mut items = items.into_iter();
+        let mut shown: Vec<String> = items.by_ref().take(self.limit(max)).collect();
+        if let omitted @ 1.. = items.count() {
+            shown.push(format!("({omitted} more with -v)"));
+        }
+        shown
+    }
+
     /// Writes a block of fields, with their values aligned.
     pub fn fields(&mut self, fields: &[Field]) {
         let labels = fields.iter().map(|field| field.label.len());

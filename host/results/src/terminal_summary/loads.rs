@@ -182,13 +182,10 @@ fn server_message_fields(report: &Report, out: &Layout) -> Vec<Field> {
 /// Lists the counters of generator plugins: `1,200 x hit, 3 x miss`.
 fn generator_counter_field(report: &Report, out: &Layout) -> Field {
     let counters = workflow::generator_counters(&report.metrics);
-    let shown = counters.iter().take(out.limit(MAX_GENERATOR_COUNTERS));
-    let mut texts: Vec<String> = shown
-        .map(|(name, count)| format!("{} x {name}", number_format::count(*count)))
-        .collect();
-    if let omitted @ 1.. = counters.len() - texts.len() {
-        texts.push(format!("({omitted} more with -v)"));
-    }
+    let texts = counters
+        .iter()
+        .map(|(name, count)| format!("{} x {name}", number_format::count(*count)));
+    let texts = out.abridge(texts, MAX_GENERATOR_COUNTERS);
     Field::new("Counters", texts.join(", "))
 }
 
@@ -196,20 +193,11 @@ fn generator_counter_field(report: &Report, out: &Layout) -> Field {
 pub(super) fn describe_errors(report: &Report, errors: &Counts, out: &Layout) -> Vec<String> {
     let mut classes: Vec<(&String, &u64)> = errors.iter().collect();
     classes.sort_by_key(|(_, count)| Reverse(**count));
-    let shown = classes.iter().take(out.limit(MAX_ERROR_CLASSES));
-    let mut texts: Vec<String> = shown
-        .map(|(class, count)| {
-            format!(
-                "{} x {}",
-                number_format::count(**count),
-                describe_class(report, class)
-            )
-        })
-        .collect();
-    if let omitted @ 1.. = classes.len() - texts.len() {
-        texts.push(format!("({omitted} more with -v)"));
-    }
-    texts
+    let texts = classes.into_iter().map(|(class, count)| {
+        let count = number_format::count(*count);
+        format!("{count} x {}", describe_class(report, class))
+    });
+    out.abridge(texts, MAX_ERROR_CLASSES)
 }
 
 fn describe_class(report: &Report, class: &str) -> String {

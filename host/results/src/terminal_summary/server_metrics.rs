@@ -193,7 +193,7 @@ pub(super) fn fields(report: &report::Report, out: &Layout) -> Vec<Field> {
         )
     });
     let mut fields = Vec::new();
-    for (name, mut lines, tone) in [
+    for (name, lines, tone) in [
         (
             "API server",
             instances(&metrics, out.is_verbose()),
@@ -206,11 +206,7 @@ pub(super) fn fields(report: &report::Report, out: &Layout) -> Vec<Field> {
         ("Watches", terminated_watches(&metrics), Tone::Caution),
         ("Storage", Vec::from_iter(storage), Tone::Plain),
     ] {
-        if let omitted @ 1.. = lines.len().saturating_sub(out.limit(MAX_LINES)) {
-            lines.truncate(MAX_LINES);
-            lines.push(format!("({omitted} more with -v)"));
-        }
-        for (index, line) in lines.into_iter().enumerate() {
+        for (index, line) in out.abridge(lines, MAX_LINES).into_iter().enumerate() {
             fields.push(Field::new(if index == 0 { name } else { "" }, line).with_tone(tone));
         }
     }

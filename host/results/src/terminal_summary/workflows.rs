@@ -33,13 +33,10 @@ pub(super) fn write(report: &Report, out: &mut Layout) {
 /// Describes the iterations that did not succeed: `3 x update: 5 retries exhausted; 2 unfinished`.
 fn describe_outcomes(workflow: &Workflow, out: &Layout) -> String {
     let reasons = workflow.reasons();
-    let shown = reasons.iter().take(out.limit(MAX_REASONS));
-    let mut parts: Vec<String> = shown
-        .map(|(reason, count)| format!("{} x {reason}", number_format::count(*count)))
-        .collect();
-    if let omitted @ 1.. = reasons.len() - parts.len() {
-        parts.push(format!("({omitted} more with -v)"));
-    }
+    let texts = reasons
+        .iter()
+        .map(|(reason, count)| format!("{} x {reason}", number_format::count(*count)));
+    let mut parts = out.abridge(texts, MAX_REASONS);
     if let unfinished @ 1.. = workflow.unfinished() {
         let unfinished = number_format::count(unfinished);
         parts.push(format!("{unfinished} unfinished at the end of the load"));

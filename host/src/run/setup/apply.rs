@@ -84,7 +84,7 @@ impl Setup {
                 Step::Wait(duration) => {
                     let seconds = kperf_text::seconds(duration.as_secs_f64());
                     listener.on_progress(&format!("setup: waiting {seconds}"), 0, 0);
-                    sleep(session, *duration).await.map_err(at("setup"))?;
+                    session.sleep(*duration).await.map_err(at("setup"))?;
                 }
                 Step::WaitUntilReady {
                     steps,
@@ -133,7 +133,7 @@ impl Setup {
                 0,
             );
         }
-        sleep(session, remaining).await.map_err(at("setup"))
+        session.sleep(remaining).await.map_err(at("setup"))
     }
 
     /// Rejects a kind that the server does not serve and that no earlier step defines.
@@ -307,7 +307,7 @@ async fn wait_until_ready(
                 ));
             }
             listener.on_progress(&format!("setup: {status}"), 0, 0);
-            sleep(session, READY_POLL_INTERVAL).await?;
+            session.sleep(READY_POLL_INTERVAL).await?;
         }
     }
     Ok(())
@@ -317,7 +317,7 @@ async fn wait_until_ready(
 async fn find_cause(session: &Session, object: &Value) -> Result<String, ApiFailure> {
     let problem = tokio::select! {
         problem = session.diagnose_unready(object) => problem,
-        slept = sleep(session, DIAGNOSIS_INTERVAL) => slept.map(|()| None)?,
+        slept = session.sleep(DIAGNOSIS_INTERVAL) => slept.map(|()| None)?,
     };
     Ok(problem.map_or_else(String::new, |problem| format!("; {problem}")))
 }
@@ -382,7 +382,7 @@ async fn wait_until_served(session: &Session, definition: &Value) -> Result<(), 
             );
             return Err(ApiFailure::new(Code::Timeout, message));
         }
-        sleep(session, POLL_INTERVAL).await?;
+        session.sleep(POLL_INTERVAL).await?;
     }
     Ok(())
 }
@@ -427,14 +427,6 @@ async fn is_served(session: &Session, definition: &Value) -> Result<bool, ApiFai
 
 pub(super) fn name(manifest: &Value) -> &str {
     manifest["metadata"]["name"].as_str().unwrap_or_default()
-}
-
-async fn sleep(session: &Session, duration: Duration) -> Result<(), ApiFailure> {
-    tokio::select! {
-        biased;
-        () = session.stop().stopped() => Err(ApiFailure::new(Code::Interrupted, "interrupted")),
-        () = tokio::time::sleep(duration) => Ok(()),
-    }
 }
 
 /// Converts a failure to an error that starts with `location`.
