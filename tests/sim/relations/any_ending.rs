@@ -10,7 +10,7 @@ use super::{
     cluster::SECONDS_PER_REQUEST,
     differences,
     execution::{Execution, Outcome, items},
-    input_files::{GATE, planned_requests},
+    input_files::GATE,
     scenario::{Event, Event::*, Kind, Scenario},
 };
 
@@ -54,7 +54,7 @@ pub(super) const SAMPLE: &[Row] = &[
     (Kind::Loads, &[FailedOutput]),
     (Kind::Loads, &[FailedThreshold, SignalInCleanup]),
     (Kind::LocalRunners, &[FailedCleanup, SignalInCleanup]),
-    (Kind::RunnerGroup, &[FailedPlugin]),
+    (Kind::LocalRunners, &[FailedPlugin]),
     (Kind::LocalRunners, &[Timeout]),
     (Kind::RunnerGroup, &[FailedSetup]),
     (Kind::RunnerGroup, &[SignalInMeasurement]),
@@ -151,6 +151,7 @@ fn check_result(scenario: &Scenario, outcome: &Outcome, violations: &mut Violati
         Exit::NotPassed if outcome.is_saturated() || scenario.kind == Kind::Search => {
             &["missed", "no-answer"]
         }
+        Exit::NotPassed if scenario.has(FailedPlugin) => &["no-answer"],
         Exit::NotPassed => &["missed"],
         Exit::Leftovers => &["left-behind"],
         Exit::Interrupted => &["interrupted"],
@@ -225,7 +226,7 @@ fn check_measurement(scenario: &Scenario, outcome: &Outcome, violations: &mut Vi
     } else if !scenario.has_any(&[Timeout, FailedPlugin, FailedThreshold])
         && !outcome.is_saturated()
     {
-        violations.require_in("requests", audited.sent, planned_requests(scenario.kind));
+        outcome.check_planned_requests(scenario, violations);
     }
     if reported.sent > 0 {
         check_monitoring(scenario, outcome, violations);

@@ -5,7 +5,6 @@ use std::{collections::BTreeSet, sync::OnceLock};
 use super::{
     Violations, check_rows, differences,
     execution::{self, Counts, Outcome},
-    input_files::planned_requests,
     scenario::{Kind, Requests, Scenario},
 };
 
@@ -75,7 +74,7 @@ fn check_counts(scenario: &Scenario, outcome: &Outcome, violations: &mut Violati
     if outcome.is_saturated() {
         return;
     }
-    violations.require_in("requests", audited.sent, planned_requests(scenario.kind));
+    outcome.check_planned_requests(scenario, violations);
     if differences::reports_thresholds(scenario.kind) {
         let ratio = (audited.sent - audited.succeeded) as f64 / audited.sent as f64;
         for (expression, passes) in [(Scenario::NO_ERRORS, false), (LENIENT, true)] {

@@ -28,9 +28,6 @@ pub(super) fn impossible(kind: Kind, event: Event) -> Option<&'static str> {
             Some("the file format has no `setup`")
         }
         Event::FailedPlugin if !kind.has_load() => Some("only built-in plugins take part"),
-        Event::FailedPlugin if matches!(kind, Kind::LocalRunners | Kind::IncidentWithRunners) => {
-            Some("the failing generator schedules its own requests, so its load cannot be split")
-        }
         _ => None,
     }
 }
@@ -45,6 +42,8 @@ pub(super) fn exit_code(kind: Kind, event: Event) -> Option<Exit> {
     match (kind, event) {
         // The limit of a search is a budget: the search concludes from the steps that have fitted into it.
         (Kind::Search, Event::Timeout) => Some(Exit::NotPassed),
+        // The failing generator is in the disruption. An incident that did not happen as configured is inconclusive.
+        (Kind::Incident | Kind::IncidentWithRunners, Event::FailedPlugin) => Some(Exit::NotPassed),
         // A benchmark that has not finished has no result of its own, so it has failed.
         (_, Event::Timeout) if !kind.is_profile() => Some(Exit::Plugin),
         _ => None,

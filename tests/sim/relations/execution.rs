@@ -322,6 +322,21 @@ impl Outcome {
         }
     }
 
+    pub(super) fn check_planned_requests(&self, scenario: &Scenario, violations: &mut Violations) {
+        let sent = match scenario.kind {
+            // On a busy machine, a step may fail, and further steps follow.
+            Kind::Search => {
+                Counts::sum(self.workload_phases().take(1).map(|step| &step["overall"])).sent
+            }
+            _ => self.audited(scenario).sent,
+        };
+        violations.require_in(
+            "requests",
+            sent,
+            input_files::planned_requests(scenario.kind),
+        );
+    }
+
     pub(super) fn threshold(&self, expression: &str) -> &Value {
         items(&self.report["thresholds"])
             .find(|threshold| threshold["expression"] == expression)

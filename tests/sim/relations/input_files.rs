@@ -5,7 +5,7 @@ use std::{fs, ops::RangeInclusive};
 use kperf_tests::{
     Kperf,
     gadget_operator::{credentials, gadget},
-    plugin_build::{build, hostile, scripted},
+    plugin_build::{build, scripted},
     repo_root,
 };
 use serde_json::{Value, json};
@@ -88,10 +88,7 @@ pub(super) fn write(kperf: &Kperf, scenario: &Scenario) -> Vec<String> {
         file = json!({"count": 2, "loadProfile": file});
     }
     kperf.write("test.yaml", &file.to_string());
-    if scenario.has(Event::FailedPlugin) {
-        fs::copy(hostile("generator"), kperf.path("generator.wasm")).unwrap();
-    }
-    if scenario.requests == Requests::ThirdPartyGenerator {
+    if scenario.requests == Requests::ThirdPartyGenerator || scenario.has(Event::FailedPlugin) {
         fs::copy(scripted("generator"), kperf.path("generator.wasm")).unwrap();
     }
     let command = match scenario.kind {
@@ -177,8 +174,7 @@ fn spec(scenario: &Scenario, name: &str, rate: u64) -> Value {
 }
 
 fn failing_load(scenario: &Scenario) -> Option<Value> {
-    let generator =
-        json!({"shares": 1, "plugin": "./generator.wasm", "config": {"misbehave": "fail"}});
+    let generator = json!({"shares": 1, "plugin": "./generator.wasm", "config": {"requests": [{}], "fail": true}});
     let load = json!({"name": "failing", "rate": 2, "duration": 2, "conns": 2, "client": 2, "contentType": "json", "requests": [generator]});
     scenario.has(Event::FailedPlugin).then_some(load)
 }

@@ -8,7 +8,6 @@ use super::{
     any_ending::check_monitoring,
     check_rows, differences,
     execution::{self, Counts, Outcome, items},
-    input_files::planned_requests,
     scenario::{Kind, Requests, Scenario},
 };
 
@@ -66,7 +65,7 @@ fn check_against_audit_log(scenario: &Scenario, outcome: &Outcome, violations: &
     let audited = outcome.audited(scenario);
     violations.require_eq("requests of the phases", outcome.reported(), audited);
     if !outcome.is_saturated() {
-        violations.require_in("requests", audited.sent, planned_requests(scenario.kind));
+        outcome.check_planned_requests(scenario, violations);
     }
     if scenario.has_warm_up {
         let has_warmed_up = outcome.workload().count() as u64 > audited.sent;

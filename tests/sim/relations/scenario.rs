@@ -113,10 +113,10 @@ impl Scenario {
     pub(super) const FEW_REQUESTS: &str = "sent < 6";
 
     pub(super) fn new(kind: Kind, events: &'static [Event]) -> Self {
-        // Any threshold other than a percentile extends each step of a search to 1,000 requests.
+        // A search extends its steps for a high latency limit, and for any threshold other than a low percentile.
         let [passing, failing, aborting] = match kind {
             Kind::Search => [
-                "response p50 < 1m",
+                "response p50 > 1ns",
                 "response p50 < 1ns",
                 "response p50 < 1ns abort",
             ],

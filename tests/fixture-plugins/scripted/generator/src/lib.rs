@@ -24,6 +24,8 @@ struct Config {
     steal: Option<Theft>,
     /// A last request, in whose body `$captured` stands for the first captured value.
     then: Option<Value>,
+    /// Passes the checks before a run, and fails in the load.
+    fail: bool,
 }
 
 #[derive(Deserialize, JsonSchema, Clone)]
@@ -49,12 +51,17 @@ struct Scripted {
     then: Option<(TemplateId, String)>,
     stolen: Vec<String>,
     is_done: bool,
+    fails: bool,
 }
 
 impl Generator for Scripted {
     type Config = Config;
 
-    fn open(_: &OpenContext, config: Config, templates: &mut Templates) -> Result<Self, Failure> {
+    fn open(
+        context: &OpenContext,
+        config: Config,
+        templates: &mut Templates,
+    ) -> Result<Self, Failure> {
         for name in &config.read {
             let mut file = kperf_sdk::data::File::open(name)?;
             let read = std::io::copy(&mut file, &mut std::io::sink());
@@ -84,10 +91,18 @@ impl Generator for Scripted {
             theft,
             stolen: Vec::new(),
             is_done: false,
+            fails: config.fail
+                && context
+                    .label("preflight")
+                    .or(context.label("sample"))
+                    .is_none(),
         })
     }
 
     fn next(&mut self, batch: &mut Batch) -> Result<(), Failure> {
+        if self.fails {
+            return Err(Failure::new("planted", "a planted failure"));
+        }
         while batch.has_room()
             && let Some((template, own)) = self.requests.get(self.next)
         {
