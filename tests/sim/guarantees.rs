@@ -56,7 +56,10 @@ fn holds_for(scenario: &Scenario) -> bool {
         oracle::violations(scenario, &observed)
     };
     if violations.is_empty() {
-        eprintln!("ok: {scenario:?}, exit code {:?}", observed.output.code);
+        eprintln!(
+            "ok: {scenario:?}, exit code {:?}, longest pause {:?}",
+            observed.output.code, observed.longest_pause
+        );
     } else {
         eprintln!(
             "FAILED: {scenario:?}, longest pause {:?}\n{}\n{}{}",

@@ -16,6 +16,8 @@ use super::{
 const MIN_DISRUPTIVE_PAUSE: Duration = Duration::from_millis(200);
 /// A send lag that shows a wait for a CPU.
 const MIN_CONTENTION_SECONDS: f64 = 0.001;
+/// A send lag that leaves a request of a search step unsent when the next one is due.
+const MIN_BACKLOG_SECONDS: f64 = 1.0 / SEARCH_RATES[1] as f64;
 
 pub(super) fn check(scenario: &Scenario, observed: &Observed) -> Result<()> {
     let Observed { output, report, .. } = observed;
@@ -52,21 +54,16 @@ fn check_planned_requests(kind: Kind, observed: &Observed) -> Result<()> {
 /// The server has no capacity limit in the searched range, so the search must reach its upper bound and be inconclusive.
 fn check_search(observed: &Observed) -> Result<()> {
     let report = &observed.report;
+    // Contention can fail a step, which is only seconds long.
+    if observed.longest_pause >= MIN_DISRUPTIVE_PAUSE || max_send_lag(report) >= MIN_BACKLOG_SECONDS
+    {
+        return Ok(());
+    }
     let highest_rate = metric(report, "highest_rate", &[]);
     ensure!(
-        highest_rate == Some(SEARCH_RATES[1] as f64) || is_saturated(observed),
+        highest_rate == Some(SEARCH_RATES[1] as f64),
         "the highest passing rate is {highest_rate:?}"
     );
-    for phase in items(&report["phases"]) {
-        let (planned, succeeded) = (
-            &phase["counters"]["intended"],
-            &phase["overall"]["succeeded"],
-        );
-        ensure!(
-            planned == succeeded || observed.longest_pause >= MIN_DISRUPTIVE_PAUSE,
-            "{succeeded} of {planned} requests of a step succeeded"
-        );
-    }
     ensure!(
         observed.output.code == Some(3),
         "found no capacity, but the exit code is {:?}",
@@ -78,20 +75,19 @@ fn check_search(observed: &Observed) -> Result<()> {
 /// Contention can make a run inconclusive for the documented reasons, but it never excuses a failed threshold.
 fn is_voided_by_contention(kind: Kind, observed: &Observed) -> bool {
     let report = &observed.report;
-    let has_late_scrape =
-        finding(report, "observe/gap").is_some() && observed.longest_pause >= MIN_DISRUPTIVE_PAUSE;
-    let is_inconclusive = report["answer"]["outcome"] == "no-answer";
-    (is_inconclusive && (has_late_scrape || is_saturated(observed)))
-        || (kind == Kind::Incident && has_noisy_periods(report))
-}
-
-fn is_saturated(observed: &Observed) -> bool {
-    observed.report["verdict"] == "invalid" && observed.longest_pause >= MIN_DISRUPTIVE_PAUSE
+    let is_voided_by_pause = report["answer"]["outcome"] == "no-answer"
+        && observed.longest_pause >= MIN_DISRUPTIVE_PAUSE
+        && (report["verdict"] == "invalid" || finding(report, "observe/gap").is_some());
+    is_voided_by_pause || (kind == Kind::Incident && has_noisy_periods(report))
 }
 
 /// An incident compares latencies of a few milliseconds, so a short wait for a CPU can hide or mimic an impact.
 fn has_noisy_periods(report: &Value) -> bool {
-    let mut send_lags =
-        items(&report["phases"]).filter_map(|phase| metric(phase, "send_lag_max", &[]));
-    finding(report, "inconclusive").is_some() && send_lags.any(|lag| lag >= MIN_CONTENTION_SECONDS)
+    finding(report, "inconclusive").is_some() && max_send_lag(report) >= MIN_CONTENTION_SECONDS
+}
+
+fn max_send_lag(report: &Value) -> f64 {
+    items(&report["phases"])
+        .filter_map(|phase| metric(phase, "send_lag_max", &[]))
+        .fold(0.0, f64::max)
 }

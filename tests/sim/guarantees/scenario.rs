@@ -20,7 +20,7 @@ pub(super) const GADGETS: usize = 16;
 pub(super) const SEARCH_RATES: [usize; 2] = [8, 16];
 const MAX_SEARCH_MEDIAN: Duration = Duration::from_millis(500);
 /// Replaces the latency thresholds and timeouts if the server is healthy, so that a busy machine cannot exceed them.
-const GENEROUS_LIMIT: Duration = Duration::from_secs(120);
+const GENEROUS_LIMIT: Duration = Duration::from_secs(60);
 pub(super) const QUERY_TOKEN: &str = "made-up-query-token";
 const SMALL_DELAY: Fault = Fault::Injected("latency=10ms,jitter=20ms");
 const TWO_REJECTIONS: Fault = Fault::Injected("respond=403:create:gadgets:2");
@@ -211,10 +211,11 @@ impl Scenario {
 
     /// The latency that the thresholds allow: the median in a search, and otherwise the maximum.
     pub(super) fn latency_limit(&self) -> Duration {
-        self.limit(match self.kind {
+        match self.kind {
+            // A higher limit would lengthen the steps.
             Kind::Search => MAX_SEARCH_MEDIAN,
-            _ => MAX_LATENCY,
-        })
+            _ => self.limit(MAX_LATENCY),
+        }
     }
 
     fn limit(&self, with_fault: Duration) -> Duration {
@@ -327,12 +328,18 @@ impl Scenario {
     fn workflow(&self) -> Value {
         let mut create = self.create_request();
         create["name"] = "create".into();
+        // A preview simulates every retry, so a longer delay is cheaper than more retries.
+        let delay = if self.has_healthy_server() {
+            "1s"
+        } else {
+            "300ms"
+        };
         json!({"name": "provision", "steps": [
             create,
             {
                 "name": "wait", "path": format!("{API}/namespaces/$namespace/gadgets/g-$unique"),
                 "capture": {"phase": "/status/phase"}, "check": {"phase": {"equals": "Ready"}},
-                "retry": {"on": "check", "delay": "300ms", "max": 600},
+                "retry": {"on": "check", "delay": delay, "max": 40},
             },
             {"think": "300ms"},
             {"name": "finish", "path": "/api/v1/nodes/node-0"},
