@@ -22,6 +22,7 @@ mod observe;
 mod openshift;
 mod pod_startup;
 mod rbac;
+mod relations;
 mod resource_quota;
 mod runner_groups;
 mod shell;

@@ -106,8 +106,12 @@ impl Cluster {
             let (namespace, name) = (metadata(gadget, "namespace"), metadata(gadget, "name"));
             let path = format!("{API}/namespaces/{namespace}/gadgets/{name}");
             if metadata(gadget, "deletionTimestamp").is_empty() {
-                let is_held = name == "existing" || name == GATE && holds.setup;
-                if gadget["status"].is_null() && !is_held {
+                let is_awaited = match name {
+                    GATE => !holds.setup,
+                    // Only an operator file waits for its Gadgets.
+                    _ => namespace.starts_with("operator-") && name.starts_with(MEASURED_PREFIX),
+                };
+                if gadget["status"].is_null() && is_awaited {
                     let ready = json!({"status": {"phase": "Ready"}});
                     self.client
                         .merge_patch(&format!("{path}/status"), &ready)

@@ -25,7 +25,9 @@ use super::{
     scenario::{Event, Kind, Scenario},
 };
 
-const RECONCILE_INTERVAL: Duration = Duration::from_millis(200);
+/// The operator reacts to the run's writes at this interval. Without writes, it saves CPU time.
+const RECONCILE_INTERVAL: Duration = Duration::from_millis(300);
+const RESYNC_INTERVAL: Duration = Duration::from_secs(1);
 /// More than the warm-up of a search or an incident sends.
 const REQUESTS_BEFORE_SIGNAL: usize = 12;
 /// The messages that acknowledge the first two signals.
@@ -190,15 +192,24 @@ impl Execution {
         events: &[Event],
     ) -> ProcessOutput {
         let mut pending = events.to_vec();
-        let mut next_reconcile = Instant::now();
+        let (mut reconciled_at, mut reconciled_writes) = (Instant::now(), 0);
         let mut is_in_cleanup = false;
         eventually("the command ends", || {
             if process.has_exited() {
                 return Ok(());
             }
-            if Instant::now() >= next_reconcile {
+            let requests = self.cluster.log.read().iter();
+            let writes = requests
+                .filter(|request| request.is_from_run && request.is_write())
+                .count();
+            let interval = if writes > reconciled_writes {
+                RECONCILE_INTERVAL
+            } else {
+                RESYNC_INTERVAL
+            };
+            if reconciled_at.elapsed() >= interval {
                 is_in_cleanup |= self.cluster.reconcile(holds);
-                next_reconcile = Instant::now() + RECONCILE_INTERVAL;
+                (reconciled_at, reconciled_writes) = (Instant::now(), writes);
             }
             let requests = self.cluster.log.read();
             is_in_cleanup |= requests

@@ -82,7 +82,8 @@ fn check_against_audit_log(scenario: &Scenario, outcome: &Outcome, violations: &
         outcome.report["overall"]["sent"].as_u64(),
         Some(sent),
     );
-    if differences::reports_thresholds(scenario.kind) {
+    // The requests that a saturated load generator has dropped count as errors, but never reach the server.
+    if differences::reports_thresholds(scenario.kind) && !outcome.is_saturated() {
         let failed = audited.sent - audited.succeeded;
         for (expression, value) in [(COUNT, sent as f64), (RATIO, failed as f64 / sent as f64)] {
             let measured = outcome.threshold(expression)["measured"].as_f64();
