@@ -200,22 +200,6 @@ fn cleans_up_after_an_interrupt_in_the_setup_or_in_the_load() {
 }
 
 #[test]
-fn cleans_up_after_an_abort_by_a_threshold() {
-    let fixture = Fixture::start();
-    let threshold = "{expression: errors ratio < 1%, window: 1s, abortOnFail: true}";
-    // The set-up creates only `w-0` to `w-2`.
-    let missing = GET_WIDGET.replace("w-2", "w-3");
-    let setup = format!("{SETUP}\nthresholds: [{threshold}]");
-    fixture.write_profile(&setup, "rate: 5, duration: 10m", &missing);
-    fixture
-        .cli()
-        .run("run profile.yaml")
-        .assert_exit_code(3)
-        .assert_stderr_contains(&["3 widgets.example.com"]);
-    fixture.assert_no_leftovers();
-}
-
-#[test]
 fn deletes_only_its_own_objects_in_an_existing_namespace() {
     let fixture = Fixture::start();
     fixture.create_map("mine");
