@@ -33,5 +33,5 @@ pub use self::{
     start::{Run, describe_plugins, environment, format_grants},
     stop::{StopReason, Timeout},
     threshold_evaluation::evaluate_thresholds,
-    workload::{Measured, Measurement, Workload},
+    workload::{Measured, Measurement, Preflight, Workload},
 };

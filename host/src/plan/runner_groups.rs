@@ -47,7 +47,9 @@ impl GroupRequest {
         let is_local = matches!(launcher.site, Site::Local(_));
         let is_untrusted = |uri: &SpecUri| matches!(uri, SpecUri::ConfigMap { .. });
         let target = self.run.target()?;
-        let creates_pods = !is_local && launcher.mode == Mode::Execute;
+        // A dry run needs no reachable cluster, but it rejects `--sim` as the run does.
+        let creates_pods =
+            !is_local && (launcher.mode == Mode::Execute || self.run.selects_simulator());
         let needs_cluster = creates_pods || uris.iter().any(|(uri, _)| is_untrusted(uri));
         let connection = needs_cluster.then(|| connect(&target)).transpose()?;
         let (runtime, cluster) = match connection {

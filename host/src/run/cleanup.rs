@@ -90,7 +90,7 @@ pub(super) fn clean_up(active: &mut ActiveRun<'_>, live: &LiveView) {
         run, measurement, ..
     } = active;
     let guard = active.cleanup_guard.take();
-    let mut report = match &mut active.measured {
+    let report = match &mut active.measured {
         Ok(Some(measured)) => Some(&mut measured.report),
         _ => None,
     };
@@ -114,7 +114,7 @@ pub(super) fn clean_up(active: &mut ActiveRun<'_>, live: &LiveView) {
     outcome.add(measurement.delete_infrastructure(run, live));
     drop(guard);
     active.has_leftovers = outcome.has_leftovers;
-    let Some(report) = report.take() else {
+    let Some(report) = report else {
         return outcome.print(live);
     };
     if loads.is_deletion_requested {

@@ -7,7 +7,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use anyhow::anyhow;
 
 use super::{
-    FinishedRun, Run, Workload, cleanup, conclusion,
+    FinishedRun, Preflight, Run, Workload, cleanup, conclusion,
     job::{Job, Mode},
     measurement, preview, setup,
     signals::{self, EarlyExit},
@@ -20,7 +20,7 @@ use crate::{
 };
 
 /// Takes resolved runs as far as `mode` says. Returns an error only if a run has no report.
-pub fn run<W: Workload>(
+pub fn run<W: Preflight + Workload>(
     mut plans: Vec<(Job, W)>,
     mode: Mode,
     live: LiveView,

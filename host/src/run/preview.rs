@@ -24,7 +24,7 @@ use kperf_engine::StopSignal;
 use parking_lot::Mutex;
 
 use super::{
-    FinishedRun, Workload,
+    FinishedRun, Preflight,
     job::Job,
     setup::{EXISTING_OBJECT_HINT, Setup},
     target::{self, RunTarget, TargetChoice},
@@ -79,7 +79,7 @@ pub struct Plan {
 }
 
 /// Prints the plan of each run, the existing objects that it would affect, and the permissions that it lacks.
-pub(super) fn dry_run<W: Workload>(
+pub(super) fn dry_run<W: Preflight>(
     plans: Vec<(Job, W)>,
     live: &LiveView,
 ) -> Result<FinishedRun, ExitError> {

@@ -15,10 +15,8 @@ use crate::{
     process::exit_code::{Exit, ExitError},
 };
 
-/// A workload before its run starts. No method changes the cluster.
-pub trait Workload {
-    type Measurement: Measurement;
-
+/// The workload's part of the preview stage. No method changes the cluster.
+pub trait Preflight {
     /// Determines what the run would do.
     fn dry_run(self, job: Job, live: &LiveView) -> Result<DryRun, ExitError>;
 
@@ -27,6 +25,11 @@ pub trait Workload {
 
     /// Returns the writes of the workload, which the user must confirm if they affect existing objects.
     fn writes(&self, job: &Job, target: &RunTarget, live: &LiveView) -> Result<Intents, ExitError>;
+}
+
+/// A workload before its run starts.
+pub trait Workload {
+    type Measurement: Measurement;
 
     fn open(self, run: &Run, live: &LiveView) -> Result<Self::Measurement, ExitError>;
 }

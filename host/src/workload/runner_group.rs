@@ -31,7 +31,7 @@ mod supervisor;
 mod tombstone;
 
 pub use coordination::{LOST_INTERVALS, PhaseEvent, StreamSummary};
-pub use deletion::{clean_up_namespace, delete_groups, dispose};
+pub use deletion::{delete_empty_namespace, delete_groups, dispose};
 pub use existing_group::report_results;
 pub use launcher::{Launcher, MAX_LOCAL_RUNNERS, Site, Supervision, run_distributed};
 pub use load_split::check_split;
@@ -43,7 +43,7 @@ pub use resources::{ResourceList, ResourceOverrides};
 pub use result::{GroupResult, RunnerStatus};
 pub use running_group::{RunningGroup, start_in_cluster};
 pub use spec_uri::{SpecUri, SpecUriError};
-pub use supervisor::{Callbacks, Collected, OnInterrupt, Supervisor};
+pub use supervisor::{Callbacks, Collected, OnInterrupt, START_TIMEOUT, Supervisor};
 
 /// A group name has at most 40 bytes. The remaining bytes identify the run and the load.
 const MAX_NAME_PREFIX_BYTES: usize = 26;

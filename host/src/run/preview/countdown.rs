@@ -14,7 +14,7 @@ use crate::{
         exit_code::{Exit, ExitError, OrExit as _},
     },
     run::{
-        Workload,
+        Preflight,
         job::Job,
         target::{RunTarget, TargetChoice},
     },
@@ -31,7 +31,7 @@ pub fn is_required(choice: &TargetChoice) -> bool {
 
 /// Lists the existing objects that the run would modify or delete. Counts down if there are any, or if the preview failed.
 /// Fails if the user aborts.
-pub fn confirm<W: Workload>(
+pub fn confirm<W: Preflight>(
     plans: &[(Job, W)],
     target: &RunTarget,
     stop: &StopSignal,

@@ -190,7 +190,7 @@ pub(super) fn run(
         .setup
         .run_id()
         .map_or_else(run_id::generate, str::to_owned);
-    let mut components = std::mem::take(&mut job.observe);
+    let mut components = job.observe.clone();
     substitute_run_scope(&mut components, job.setup.namespace(), &id)?;
     job.id = Some(id.clone());
     let (setup, grants, keep) = (

@@ -19,7 +19,7 @@ use crate::{
     plugins::Plugins,
     process::exit_code::{Exit, ExitError},
     run::{
-        Measured, Measurement, Opening, Run, StopReason, Workload,
+        Measured, Measurement, Opening, Preflight, Run, StopReason, Workload,
         cleanup::CleanupOutcome,
         job::{Job, Mode},
         preview::DryRun,
@@ -45,9 +45,7 @@ impl BenchmarkWorkload {
     }
 }
 
-impl Workload for BenchmarkWorkload {
-    type Measurement = BenchmarkMeasurement;
-
+impl Preflight for BenchmarkWorkload {
     fn dry_run(self, job: Job, live: &LiveView) -> Result<DryRun, ExitError> {
         dry_run::run(job, self, live)
     }
@@ -59,6 +57,10 @@ impl Workload for BenchmarkWorkload {
     fn writes(&self, job: &Job, target: &RunTarget, live: &LiveView) -> Result<Intents, ExitError> {
         dry_run::writes(job, &self.benchmark, target, live)
     }
+}
+
+impl Workload for BenchmarkWorkload {
+    type Measurement = BenchmarkMeasurement;
 
     fn open(self, run: &Run, live: &LiveView) -> Result<Self::Measurement, ExitError> {
         let host = Host::new(run, self.benchmark, self.plugins, live)?;

@@ -35,7 +35,7 @@ use crate::{
         exit_code::{Exit, ExitError, OrExit as _},
     },
     run::{
-        LoadFeed, Measured, Measurement, Opening, Period, Run, Workload,
+        LoadFeed, Measured, Measurement, Opening, Period, Preflight, Run, Workload,
         job::Job,
         preview::DryRun,
         run_id,
@@ -107,9 +107,7 @@ impl Load<'_> {
     }
 }
 
-impl<'a> Workload for Load<'a> {
-    type Measurement = LoadMeasurement<'a>;
-
+impl Preflight for Load<'_> {
     fn dry_run(self, job: Job, _: &LiveView) -> Result<DryRun, ExitError> {
         preview::plan(job, &self.phases, "plan:").map(DryRun::from)
     }
@@ -145,6 +143,10 @@ impl<'a> Workload for Load<'a> {
     fn writes(&self, _: &Job, _: &RunTarget, _: &LiveView) -> Result<Intents, ExitError> {
         Ok(preview::writes(&self.phases))
     }
+}
+
+impl<'a> Workload for Load<'a> {
+    type Measurement = LoadMeasurement<'a>;
 
     fn open(self, run: &Run, _: &LiveView) -> Result<Self::Measurement, ExitError> {
         let job = &run.job;

@@ -77,7 +77,7 @@ async fn delete_group(cluster: &Cluster, group: &GroupRef, timeout: Duration) ->
 }
 
 /// Deletes a namespace that was created for runner groups, unless it still has one.
-async fn delete_empty_namespace(
+pub async fn delete_empty_namespace(
     cluster: &Cluster,
     namespace: &str,
     timeout: Duration,
@@ -90,22 +90,6 @@ async fn delete_empty_namespace(
     Ok(())
 }
 
-/// [`delete_empty_namespace`] as a step of a cleanup.
-pub async fn clean_up_namespace(
-    cluster: &Cluster,
-    namespace: &str,
-    timeout: Duration,
-    live: &LiveView,
-) -> CleanupOutcome {
-    match delete_empty_namespace(cluster, namespace, timeout, live).await {
-        Ok(()) => CleanupOutcome::default(),
-        Err(error) => CleanupOutcome::leftovers(format!(
-            "{error}; run {} to retry",
-            command("delete", None, namespace)
-        )),
-    }
-}
-
 /// Deletes a group that belongs to a run, unless the user keeps it or it has the only copy of its reports.
 pub async fn dispose(
     cluster: &Cluster,
@@ -114,13 +98,12 @@ pub async fn dispose(
     has_unread_reports: bool,
     live: &LiveView,
 ) -> CleanupOutcome {
-    if has_unread_reports {
-        let command = |verb| command(verb, Some(&group.name), &group.namespace);
+    if has_unread_reports && may_exist(cluster, group).await {
         return CleanupOutcome::leftovers(format!(
             "runner group {} was not deleted, because its reports could not be read; run {} to get them, and then {}",
             group.name,
-            command("result"),
-            command("delete")
+            command("result", group),
+            command("delete", group)
         ));
     }
     if options.keep {
@@ -134,15 +117,21 @@ pub async fn dispose(
     CleanupOutcome::leftovers(format!(
         "runner group {} has leftover objects; run {} to retry",
         group.name,
-        command("delete", Some(&group.name), &group.namespace)
+        command("delete", group)
     ))
+}
+
+/// Another user may have deleted the group.
+async fn may_exist(cluster: &Cluster, group: &GroupRef) -> bool {
+    let statuses = runner_group::list_statuses(cluster, &group.namespace, Some(&group.name)).await;
+    !statuses.is_ok_and(|statuses| statuses.is_empty())
 }
 
 pub(super) fn keep(group: &GroupRef) -> CleanupOutcome {
     CleanupOutcome::kept(format!(
         "cleanup of runner group {} skipped; run {} to delete it",
         group.name,
-        command("delete", Some(&group.name), &group.namespace)
+        command("delete", group)
     ))
 }
 
@@ -173,11 +162,13 @@ pub(super) async fn delete_failed_group(
 }
 
 /// Formats a subcommand of `rg`.
-fn command(verb: &str, group: Option<&str>, namespace: &str) -> String {
-    let mut words = vec![verb.to_owned()];
-    words.extend(group.map(|name| kperf_text::shell_quote(name).to_string()));
-    if namespace != runner_group::NAMESPACE {
-        words.push(kperf_text::flag("--namespace", namespace));
+fn command(verb: &str, group: &GroupRef) -> String {
+    let mut words = vec![
+        verb.to_owned(),
+        kperf_text::shell_quote(&group.name).to_string(),
+    ];
+    if group.namespace != runner_group::NAMESPACE {
+        words.push(kperf_text::flag("--namespace", &group.namespace));
     }
     format!("`kperf-host rg {}`", words.join(" "))
 }

@@ -1,8 +1,9 @@
 //! `rg result`: a group that another process has started, as the workload of a run.
 
-use kperf_cluster::{access::load_objects::LoadObjects, run_preview::Intents};
+use kperf_cluster::{access::load_objects::LoadObjects, api::Cluster};
 use kperf_pods::runner_group::GroupRef;
 use kperf_report::Report;
+use tokio::task::JoinHandle;
 
 use super::{
     RunningGroup,
@@ -13,11 +14,8 @@ use super::{
 use crate::{
     monitoring::server_metrics::ServerMetrics,
     output::live_progress::LiveView,
-    process::exit_code::{Exit, ExitError},
-    run::{
-        Measured, Measurement, Run, Workload, driver, job::Job, preview::DryRun, signals,
-        target::RunTarget,
-    },
+    process::exit_code::{Exit, ExitError, OrExit as _},
+    run::{Measured, Measurement, Run, Workload, driver, job::Job, signals, target::RunTarget},
     terminal,
 };
 
@@ -39,48 +37,37 @@ pub fn report_results(
 
 struct ExistingGroup(GroupRef);
 
-/// Reading a group changes nothing.
 impl Workload for ExistingGroup {
     type Measurement = Waiting;
-
-    fn dry_run(self, _: Job, _: &LiveView) -> Result<DryRun, ExitError> {
-        Ok(DryRun {
-            exit: Exit::Success,
-            plan: None,
-        })
-    }
-
-    fn check(&mut self, _: &mut Job, _: &RunTarget) -> Result<(), ExitError> {
-        Ok(())
-    }
-
-    fn writes(&self, _: &Job, _: &RunTarget, _: &LiveView) -> Result<Intents, ExitError> {
-        Ok(Intents::default())
-    }
 
     fn open(self, run: &Run, _: &LiveView) -> Result<Waiting, ExitError> {
         let cluster = run.session()?.cluster().clone();
         Ok(Waiting {
-            running: RunningGroup::Cluster {
-                cluster,
-                group: self.0,
-            },
+            cluster,
+            group: self.0,
+            task: None,
             is_finished: false,
         })
     }
 }
 
 struct Waiting {
-    running: RunningGroup,
+    cluster: Cluster,
+    group: GroupRef,
+    task: Option<JoinHandle<Result<bool, ExitError>>>,
     is_finished: bool,
 }
 
 impl Waiting {
+    fn running(&self) -> RunningGroup {
+        RunningGroup::Cluster {
+            cluster: self.cluster.clone(),
+            group: self.group.clone(),
+        }
+    }
+
     fn add_launcher_results(&self, report: &mut Report, run: &mut Run) -> anyhow::Result<()> {
-        let RunningGroup::Cluster { cluster, group } = &self.running else {
-            return Ok(());
-        };
-        let store = cluster_store(cluster, group, &run.job.stop);
+        let store = cluster_store(&self.cluster, &self.group, &run.job.stop);
         let runtime = run.runtime().map_err(|failed| failed.error)?;
         match runtime.block_on(LauncherResults::read(&store))? {
             Some(results) => results.apply(report, &mut run.job.thresholds),
@@ -91,28 +78,34 @@ impl Waiting {
 
 impl Measurement for Waiting {
     fn title(&self) -> String {
-        format!("runner group {}", self.running.name())
+        format!("runner group {}", self.group.name)
     }
 
     fn prepare(&mut self, _: &Run, _: &LiveView) -> Result<(), ExitError> {
         Ok(())
     }
 
+    fn start(&mut self, run: &Run) -> Result<(), ExitError> {
+        let (mut running, timeout, stop) = (self.running(), run.job.timeout, run.job.stop.clone());
+        let _runtime_guard = run.runtime()?.enter();
+        self.task = Some(tokio::spawn(async move {
+            running
+                .wait(timeout, &stop, &|text| terminal::print_message(text))
+                .await
+        }));
+        Ok(())
+    }
+
     fn measure(&mut self, run: &mut Run, _: &mut LiveView) -> Result<(), ExitError> {
-        // The timeout also covers the waits for earlier groups.
-        let timeout = run
-            .job
-            .timeout
-            .map(|limit| limit.saturating_sub(run.epoch.elapsed()));
-        let waiting = self.running.wait(timeout, &run.job.stop, &|text| {
-            terminal::print_message(text)
-        });
-        self.is_finished = run.runtime()?.block_on(waiting)?;
+        if let Some(task) = self.task.take() {
+            self.is_finished = run.runtime()?.block_on(task).or_exit(Exit::Failure)??;
+        }
         Ok(())
     }
 
     fn report(&mut self, run: &mut Run, live: &LiveView) -> Result<Option<Measured>, ExitError> {
-        let merging = self.running.merge_reports(self.is_finished, &run.job.stop);
+        let mut running = self.running();
+        let merging = running.merge_reports(self.is_finished, &run.job.stop);
         let result = run.runtime()?.block_on(merging);
         let mut measured = report::build(result, &LiveResults::default(), run, live)?;
         if let Err(error) = self.add_launcher_results(&mut measured.report, run) {

@@ -9,8 +9,8 @@ use kperf_pods::runner_group::{check_permissions, namespace_exists};
 use tokio::task::JoinHandle;
 
 use super::{
-    Callbacks, Group, Launcher, OnInterrupt, PhaseEvent, RunningGroup, Site, Supervision,
-    Supervisor,
+    Callbacks, Group, Launcher, OnInterrupt, PhaseEvent, RunningGroup, START_TIMEOUT, Site,
+    Supervision, Supervisor,
     deletion::{self, DELETE_TIMEOUT},
     launcher_results::LauncherResults,
     report::{self, LiveResults},
@@ -27,7 +27,7 @@ use crate::{
         shutdown,
     },
     run::{
-        LiveThresholds, Measured, Measurement, Opening, Period, Run, Timeout, Workload,
+        LiveThresholds, Measured, Measurement, Opening, Period, Preflight, Run, Timeout, Workload,
         cleanup::CleanupOutcome, format_grants, job::Job, preview::DryRun, signals,
         target::RunTarget,
     },
@@ -70,9 +70,7 @@ impl GroupWorkload {
     }
 }
 
-impl Workload for GroupWorkload {
-    type Measurement = GroupMeasurement;
-
+impl Preflight for GroupWorkload {
     fn dry_run(self, mut job: Job, live: &LiveView) -> Result<DryRun, ExitError> {
         let group_plan = &self.group.bundle.plan;
         job.access.clone_from(&group_plan.access);
@@ -118,6 +116,10 @@ impl Workload for GroupWorkload {
     fn writes(&self, _: &Job, _: &RunTarget, _: &LiveView) -> Result<Intents, ExitError> {
         Ok(load::preview::writes(self.group.phases()))
     }
+}
+
+impl Workload for GroupWorkload {
+    type Measurement = GroupMeasurement;
 
     fn open(self, _: &Run, _: &LiveView) -> Result<GroupMeasurement, ExitError> {
         Ok(GroupMeasurement {
@@ -152,6 +154,12 @@ impl GroupMeasurement {
         self.workload.launcher.supervision
     }
 
+    /// Whether the timeout also covers the start of the runners. Otherwise it covers only the load.
+    fn is_timed_from_launch(&self) -> bool {
+        self.supervision() == Supervision::Attached
+            && !self.workload.group.bundle.plan.accepts_commands()
+    }
+
     /// Runners must outlive neither the process that would abort them, nor the objects that they use.
     fn on_interrupt(&self, run: &Run) -> OnInterrupt {
         let GroupWorkload {
@@ -164,7 +172,12 @@ impl GroupMeasurement {
             || group.bundle.plan.accepts_commands()
             || deletes_objects
         {
-            OnInterrupt::Terminate
+            let start_timeout = if self.is_timed_from_launch() {
+                Duration::MAX
+            } else {
+                START_TIMEOUT
+            };
+            OnInterrupt::Terminate { start_timeout }
         } else {
             OnInterrupt::Detach {
                 timeout: run.job.timeout,
@@ -197,7 +210,8 @@ impl Measurement for GroupMeasurement {
             cluster: run.session()?.cluster().clone(),
             on_interrupt: (self.supervision() != Supervision::Detached)
                 .then(|| self.on_interrupt(run)),
-            is_timed_from_launch: self.supervision() == Supervision::Attached,
+            is_timed_from_launch: self.is_timed_from_launch(),
+            has_siblings: Rc::strong_count(&self.workload.launcher) > 1,
             stop: run.job.stop.clone(),
             timeout: run.timeout.clone(),
             period: run.period.clone(),
@@ -228,8 +242,7 @@ impl Measurement for GroupMeasurement {
                 never = show_server_metrics => never,
             }
         });
-        let (running, supervised) = launched
-            .map_err(|error| Exit::Failure.with_error(anyhow!("internal error: {error}")))??;
+        let (running, supervised) = launched.or_exit(Exit::Failure)??;
         (self.running, self.supervised) = (Some(running), supervised);
         Ok(())
     }
@@ -237,7 +250,7 @@ impl Measurement for GroupMeasurement {
     fn report(&mut self, run: &mut Run, live: &LiveView) -> Result<Option<Measured>, ExitError> {
         // The cleanup may delete the reports, so a signal must not cancel the retries for them.
         let stop = match self.on_interrupt(run) {
-            OnInterrupt::Terminate => StopSignal::new(),
+            OnInterrupt::Terminate { .. } => StopSignal::new(),
             OnInterrupt::Detach { .. } => shutdown::signal().clone(),
         };
         let supervision = self.supervision();
@@ -325,19 +338,25 @@ impl Measurement for GroupMeasurement {
         let may_be_empty = self.running.is_none() || self.has_failed || group.cleanup;
         let is_temporary =
             launcher.supervision == Supervision::Owned || (!had_namespace && may_be_empty);
-        match (&launcher.site, run.session()) {
-            (Site::Cluster { namespace }, Ok(session))
-                if is_temporary && !self.has_unread_reports =>
-            {
-                run.clean_up_with(deletion::clean_up_namespace(
+        let (Site::Cluster { namespace }, Ok(session)) = (&launcher.site, run.session()) else {
+            return CleanupOutcome::default();
+        };
+        run.clean_up_with(async {
+            // The namespace is empty and shared, so it is no leftover of this run.
+            if is_temporary
+                && !self.has_unread_reports
+                && let Err(error) = deletion::delete_empty_namespace(
                     session.cluster(),
                     namespace,
                     DELETE_TIMEOUT,
                     live,
-                ))
+                )
+                .await
+            {
+                live.warn(error);
             }
-            _ => CleanupOutcome::default(),
-        }
+            CleanupOutcome::default()
+        })
     }
 }
 
@@ -348,8 +367,9 @@ struct Launch {
     cluster: Cluster,
     /// `None` if the command only creates the group.
     on_interrupt: Option<OnInterrupt>,
-    /// Whether the timeout also covers the start of the runners, as for `rg run`. Otherwise it covers only the load.
     is_timed_from_launch: bool,
+    /// Whether the command has other groups.
+    has_siblings: bool,
     stop: StopSignal,
     timeout: Timeout,
     period: Period,
@@ -363,7 +383,17 @@ impl Launch {
         // Unlike `stop`, a threshold does not trigger this, because runners that accept commands stop by themselves.
         let interrupt = StopSignal::new();
         signals::install(&interrupt);
-        let mut running = Box::pin(self.create(&interrupt)).await?;
+        let mut running = match Box::pin(self.create(&interrupt)).await {
+            // The other groups may run for a long time.
+            Err(error) if self.has_siblings => {
+                let name = &self.group.name;
+                terminal::print_message(format_args!("runner group {name}: {error}"));
+                return Err(error.exit.with_error(anyhow!(
+                    "cannot create runner group {name}; any groups that were created are not affected"
+                )));
+            }
+            created => created?,
+        };
         let Some(on_interrupt) = self.on_interrupt else {
             return Ok((running, None));
         };
@@ -412,7 +442,7 @@ impl Launch {
             log: &|text| terminal::print_message(text),
         };
         let start_timer = || self.timeout.start_without_abort(interrupt);
-        let terminates = matches!(on_interrupt, OnInterrupt::Terminate);
+        let terminates = matches!(on_interrupt, OnInterrupt::Terminate { .. });
         let mut timer = (terminates && self.is_timed_from_launch).then(start_timer);
         let mut feed = self.thresholds.feed(&self.stop);
         let callbacks = Callbacks {

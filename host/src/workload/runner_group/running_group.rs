@@ -2,11 +2,13 @@
 
 use std::{
     collections::BTreeMap,
-    time::{Duration, SystemTime, UNIX_EPOCH},
+    time::{Duration, Instant, SystemTime, UNIX_EPOCH},
 };
 
 use anyhow::anyhow;
-use kperf_cluster::api::{Cluster, DeleteOptions, Scope};
+use kperf_cluster::api::{
+    ApiFailure, Cluster, DeleteOptions, Scope, backoff::retry_with, is_retryable,
+};
 use kperf_engine::StopSignal;
 use kperf_pods::{
     ClusterStore, LaunchError, Store,
@@ -22,12 +24,11 @@ use crate::{
     terminal::warn,
 };
 
-/// Long enough to pull images and to add nodes.
-const START_TIMEOUT: Duration = Duration::from_secs(15 * 60);
+/// How long the deletion of the pods is retried, if the server is unavailable.
+const STOP_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 /// The termination grace period of pods, plus some time to collect reports.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(45);
-/// The Job of a group that was stopped early may still be creating its first pods.
-const LATE_POD_INTERVAL: Duration = Duration::from_secs(5);
+const POD_DELETION_INTERVAL: Duration = Duration::from_secs(5);
 /// Intervals for polling the agreed start time, in a cluster and locally. The runners agree on a time that is several
 /// polls ahead.
 const CLUSTER_POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -106,16 +107,17 @@ impl RunningGroup {
     pub(super) async fn wait_or_terminate(
         &mut self,
         stop: &StopSignal,
+        start_timeout: Duration,
         on_ready: &mut (dyn FnMut() + Send),
         log: &(dyn Fn(&str) + Sync),
     ) -> Result<bool, ExitError> {
         let (name, start_time) = (self.name().to_owned(), self.start_time());
         let terminate = StopSignal::new();
         let await_start = async {
-            let Ok(start) = tokio::time::timeout(START_TIMEOUT, start_time).await else {
+            let Ok(start) = tokio::time::timeout(start_timeout, start_time).await else {
                 return anyhow!(
                     "runner group {name} did not start within {} minutes",
-                    START_TIMEOUT.as_secs() / 60
+                    start_timeout.as_secs() / 60
                 );
             };
             tokio::time::sleep(start.duration_since(SystemTime::now()).unwrap_or_default()).await;
@@ -139,8 +141,12 @@ impl RunningGroup {
         // start remain for its diagnosis.
         if let (Err(error), Self::Cluster { cluster, group }) = (&status, self)
             && !cannot_start(error)
+            && let Err(error) = Box::pin(delete_pods_with_retries(cluster, group, stop)).await
         {
-            delete_pods(cluster, group).await.ok();
+            warn(format_args!(
+                "the runners of group {} may still send load; delete the group with `kperf-host rg delete`: {error}",
+                group.name
+            ));
         }
         status
     }
@@ -160,10 +166,16 @@ impl RunningGroup {
             finished = self.wait(None, &never_stop, log) => return finished,
             () = stop.stopped() => {}
         }
-        delete_pods(&cluster, &group).await?;
+        delete_pods(&cluster, &group)
+            .await
+            .map_err(|failure| LaunchError::Api {
+                context: format!("stopping the runners of group {}", group.name),
+                failure,
+            })?;
+        // The Job of a group that is stopped early may still be creating its first pods.
         let delete_late_pods = async {
             loop {
-                tokio::time::sleep(LATE_POD_INTERVAL).await;
+                tokio::time::sleep(POD_DELETION_INTERVAL).await;
                 delete_pods(&cluster, &group).await.ok();
             }
         };
@@ -226,22 +238,25 @@ pub(super) fn cannot_start(error: &ExitError) -> bool {
 }
 
 /// Stops the runners of a group. A deleted pod reports its results so far, and the Job does not replace it.
-async fn delete_pods(cluster: &Cluster, group: &GroupRef) -> Result<(), ExitError> {
-    let action = || format!("stopping the runners of group {}", group.name);
-    let deleted = async {
-        let pods = cluster.resolve_kind("v1", "Pod").await?;
-        let scope =
-            Scope::namespace(&group.namespace).labels(format!("{GROUP_LABEL}={}", group.name));
-        cluster
-            .delete_collection(&pods, &scope, &DeleteOptions::default())
-            .await
+async fn delete_pods(cluster: &Cluster, group: &GroupRef) -> Result<(), ApiFailure> {
+    let pods = Box::pin(cluster.resolve_kind("v1", "Pod")).await?;
+    let scope = Scope::namespace(&group.namespace).labels(format!("{GROUP_LABEL}={}", group.name));
+    Box::pin(cluster.delete_collection(&pods, &scope, &DeleteOptions::default())).await
+}
+
+/// Retries transient errors until [`STOP_TIMEOUT`], or until `stop` is aborted.
+async fn delete_pods_with_retries(
+    cluster: &Cluster,
+    group: &GroupRef,
+    stop: &StopSignal,
+) -> Result<(), ApiFailure> {
+    let started = Instant::now();
+    let delay_after = |result: &Result<(), ApiFailure>, _| {
+        let is_transient = result.as_ref().is_err_and(is_retryable);
+        (is_transient && !stop.is_aborted() && started.elapsed() < STOP_TIMEOUT)
+            .then_some(POD_DELETION_INTERVAL)
     };
-    Box::pin(deleted).await.map_err(|failure| {
-        ExitError::from(LaunchError::Api {
-            context: action(),
-            failure,
-        })
-    })
+    retry_with(|| delete_pods(cluster, group), delay_after).await
 }
 
 /// Creates a group in a cluster. On failure, its objects are deleted, and the error names any leftover objects.

@@ -15,6 +15,8 @@ use crate::{
 
 /// The time that runners on standby usually need to receive the start command.
 const COMMAND_DELAY: Duration = Duration::from_millis(50);
+/// Long enough to pull images and to add nodes.
+pub const START_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 
 pub struct Supervisor<'a> {
     pub plan: &'a Plan,
@@ -30,8 +32,8 @@ pub struct Supervisor<'a> {
 
 #[derive(Clone, Copy, Debug)]
 pub enum OnInterrupt {
-    /// The runners are terminated, and report their results so far.
-    Terminate,
+    /// The runners are terminated, and report their results so far. This also happens if they do not start in time.
+    Terminate { start_timeout: Duration },
     /// The runners continue without this process, also after the timeout.
     Detach { timeout: Option<Duration> },
 }
@@ -99,9 +101,9 @@ impl Supervisor<'_> {
         };
         let finished = async {
             match self.on_interrupt {
-                OnInterrupt::Terminate => {
+                OnInterrupt::Terminate { start_timeout } => {
                     running
-                        .wait_or_terminate(self.interrupt, &mut on_ready, self.log)
+                        .wait_or_terminate(self.interrupt, start_timeout, &mut on_ready, self.log)
                         .await
                 }
                 OnInterrupt::Detach { timeout } => {

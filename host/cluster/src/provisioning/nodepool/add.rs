@@ -35,7 +35,7 @@ use crate::{
     },
 };
 
-/// The maximum interval between node polls. Readiness is only visible in full Node objects, and serving them must not
+/// The intervals between node polls. Readiness is only visible in full Node objects, and serving them must not
 /// dominate the server's load.
 const POLL_BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(3));
 /// If no node becomes ready for this long, the controller pods are inspected for the cause.

@@ -49,8 +49,8 @@ use crate::{
         },
         runner_group::{
             Callbacks, Collected, Group, GroupOptions, GroupResult, KindSource, LOST_INTERVALS,
-            OnInterrupt, PhaseEvent, Placement, RunningGroup, StreamSummary, Supervisor,
-            clean_up_namespace, dispose, prepare, unique_name,
+            OnInterrupt, PhaseEvent, Placement, RunningGroup, START_TIMEOUT, StreamSummary,
+            Supervisor, delete_empty_namespace, dispose, prepare, unique_name,
         },
     },
 };
@@ -307,7 +307,9 @@ impl Host {
             && !outcome.has_leftovers
         {
             let (cluster, timeout) = (self.session.cluster(), self.cleanup.timeout);
-            outcome.add(clean_up_namespace(cluster, namespace, timeout, live).await);
+            if let Err(error) = delete_empty_namespace(cluster, namespace, timeout, live).await {
+                outcome.add(CleanupOutcome::leftovers(error.to_string()));
+            }
         }
         outcome
     }
@@ -423,7 +425,9 @@ impl GroupLoad {
             classes: &self.classes,
             stop: &self.stop,
             interrupt: &self.stop,
-            on_interrupt: OnInterrupt::Terminate,
+            on_interrupt: OnInterrupt::Terminate {
+                start_timeout: START_TIMEOUT,
+            },
             log: &|text| self.progress.set_step(text, 0, 0),
         };
         let (mut ready_tx, mut started_tx) = (Some(handshake.ready_tx), Some(handshake.started_tx));

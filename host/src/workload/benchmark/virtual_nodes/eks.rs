@@ -39,6 +39,7 @@ const NAMESPACE: &str = "kube-system";
 pub(in crate::workload::benchmark) fn add_intents(intents: &mut Intents) {
     for name in DAEMON_SETS {
         let path = format!("/apis/apps/v1/namespaces/{NAMESPACE}/daemonsets/{name}");
+        intents.add_http("GET", &path, None);
         intents.add_http("PATCH", &path, None);
     }
 }
