@@ -45,7 +45,7 @@ fn documented_variables() -> BTreeSet<String> {
         .collect()
 }
 
-/// In each file that reads the environment, collects the upper-case string literals on lines that mention `env` or `var`.
+/// In each file that reads the environment, collects the upper-case string literals on lines that mention `env`, `var` or `user_directory`.
 /// This also finds names that are passed through a constant or a helper function.
 fn add_from_sources(path: &Path, variables: &mut BTreeSet<String>) {
     let stem = path.file_stem().unwrap().to_str().unwrap();
@@ -63,15 +63,17 @@ fn add_from_sources(path: &Path, variables: &mut BTreeSet<String>) {
     }
     let source = fs::read_to_string(path).unwrap();
     let source = source.split("\nmod tests {").next().unwrap();
-    let reads_environment = source.contains("env::var");
+    let reads_environment = source.contains("env::var") || source.contains("user_directory(");
     for line in source
         .lines()
         .filter(|line| !line.trim_start().starts_with("//"))
     {
         let lower_case = line.to_lowercase();
         // `Command::env` sets a variable.
-        let may_read =
-            (lower_case.contains("env") || lower_case.contains("var")) && !line.contains(".env(");
+        let may_read = ["env", "var", "user_directory("]
+            .iter()
+            .any(|word| lower_case.contains(word))
+            && !line.contains(".env(");
         let literals: Vec<&str> = match line.split_once(" env = \"") {
             // An attribute of clap.
             Some((_, rest)) => rest.split('"').take(1).collect(),
