@@ -63,9 +63,9 @@ pub struct Report {
     pub documents: Vec<Document>,
     /// The thresholds of the run, and whether each passed.
     pub thresholds: Vec<Threshold>,
-    /// Aggregate of all requests of all phases.
+    /// Aggregate of all requests of all phases, except those of the set-up.
     pub overall: Series,
-    /// Measurements per kind of request, aggregated over all phases.
+    /// Measurements per kind of request, aggregated like `overall`, and then the kinds that only the set-up has.
     pub series: Vec<Series>,
     /// The phases of the run in order, each with its own settings.
     pub phases: Vec<Phase>,
