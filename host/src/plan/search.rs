@@ -12,8 +12,8 @@ use kperf_text::file::{self, Kind};
 use serde_json::{Value, json};
 
 use super::{
-    Input, LoadOptions, Mode, Resolver, RunPlan, Workload, declared_grants, generator_config,
-    input_file::PluginInput,
+    Input, LoadOptions, Mode, Resolver, RunPlan, Warning, Workload, declared_grants,
+    generator_config, input_file::PluginInput,
 };
 use crate::{
     input::{
@@ -70,6 +70,13 @@ impl Resolver<'_> {
         options
             .check_load_flags(&request.load)
             .or_exit(Exit::Usage)?;
+        if request
+            .timeout
+            .is_some_and(|timeout| timeout < options.step)
+        {
+            let message = "--timeout is shorter than --step; the first step still runs to its end";
+            (self.warn)(Warning::General(message.to_owned()));
+        }
         let file = request.input.file();
         let (mut job, workload) = self.step_workload(file, options)?;
         // The thresholds apply to each step, not to the whole run. A step has only one load.
