@@ -113,7 +113,9 @@ pub(super) fn write(kperf: &Kperf, scenario: &Scenario) -> Vec<String> {
 }
 
 fn seconds(scenario: &Scenario) -> u64 {
-    if scenario.is_endless() {
+    // The timeout of a search never ends its first step.
+    let outlasts_timeout = scenario.kind == Kind::Search && scenario.has(Event::Timeout);
+    if scenario.is_endless() && !outlasts_timeout {
         ENDLESS_SECONDS
     } else if scenario.kind == Kind::Search {
         STEP_SECONDS
