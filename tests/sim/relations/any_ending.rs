@@ -147,6 +147,7 @@ fn check_result(scenario: &Scenario, outcome: &Outcome, violations: &mut Violati
     }
     let results: &[&str] = match exit {
         _ if scenario.has_any(&[KillInCleanup, ThirdSignalInCleanup]) => &["incomplete"],
+        _ if scenario.has(Timeout) && scenario.kind.is_profile() => &["interrupted"],
         Exit::Success | Exit::Output => &["passed"],
         Exit::NotPassed if outcome.is_saturated() || scenario.kind == Kind::Search => {
             &["missed", "no-answer"]

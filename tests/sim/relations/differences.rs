@@ -42,6 +42,8 @@ pub(super) fn exit_code(kind: Kind, event: Event) -> Option<Exit> {
     match (kind, event) {
         // The limit of a search is a budget: the search concludes from the steps that have fitted into it.
         (Kind::Search, Event::Timeout) => Some(Exit::NotPassed),
+        // The limit applies to each run. A run that has timed out is invalid, and the experiment continues.
+        (Kind::Experiment, Event::Timeout) => Some(Exit::NotPassed),
         // The failing generator is in the disruption. An incident that did not happen as configured is inconclusive.
         (Kind::Incident | Kind::IncidentWithRunners, Event::FailedPlugin) => Some(Exit::NotPassed),
         // A benchmark that has not finished has no result of its own, so it has failed.
