@@ -118,7 +118,7 @@ fn declare_requests(context: &RunContext, workload: &WorkloadPlan, object: &Obje
     dry_run_preview::declare(context, operations);
     let is_namespaced = cluster::discover(&kind).is_ok_and(|resource| resource.namespaced);
     let scope = Scope::namespace(if is_namespaced { &namespace } else { "" })
-        .labels(&format!("{WORKLOAD_LABEL}={}", workload.run_id()));
+        .labels(format!("{WORKLOAD_LABEL}={}", workload.run_id()));
     if workload.workload.cleanup {
         cluster::delete_all(&kind, &scope).ok();
     }
