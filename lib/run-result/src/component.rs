@@ -3,7 +3,7 @@
 use kperf_formats::report_names::MetricName;
 use kperf_report::{Labels, Metric, Report};
 
-use crate::{group_by, names::metric};
+use crate::{applies_to_run, group_by, names::metric, run_of};
 
 /// The header of a table column, and the name and the statistic of its metric.
 pub type Column = (
@@ -46,6 +46,8 @@ pub struct Component<'a> {
     pub name: &'a str,
     /// The step of a search, or `None` for the whole run.
     pub part: Option<&'a str>,
+    /// The run of a merged report, if the values of its runs differ.
+    run: Option<&'a str>,
     metrics: Vec<&'a Metric>,
 }
 
@@ -56,17 +58,37 @@ impl<'a> Component<'a> {
             Some((name_of(&metric.name, &metric.labels)?, metric.label("part")))
         });
         groups.sort_by_key(|((_, part), _)| part.is_some());
-        let component = |((name, part), metrics)| Self {
-            name,
-            part,
-            metrics,
-        };
-        groups.into_iter().map(component).collect()
+        let mut components = Vec::new();
+        for ((name, part), metrics) in groups {
+            // The labels of the metrics that the user named come from the component.
+            let own = metrics
+                .iter()
+                .filter(|metric| metric.name != metric::COMPONENT_METRIC);
+            let by_run = group_by(own.copied(), |metric| run_of(metric));
+            let mut runs: Vec<_> = by_run.into_iter().map(|(run, _)| Some(run)).collect();
+            if runs.is_empty() {
+                runs.push(None);
+            }
+            for run in runs {
+                let mut metrics = metrics.clone();
+                metrics.retain(|metric| run.is_none() || applies_to_run(metric, run));
+                components.push(Self {
+                    name,
+                    part,
+                    run,
+                    metrics,
+                });
+            }
+        }
+        components
     }
 
     pub fn title(&self) -> String {
-        let part = self.part.map(|part| format!(" ({part})"));
-        format!("{}{}", self.name, part.unwrap_or_default())
+        let qualifiers: Vec<&str> = self.part.into_iter().chain(self.run).collect();
+        match qualifiers.as_slice() {
+            [] => self.name.to_owned(),
+            _ => format!("{} ({})", self.name, qualifiers.join(", ")),
+        }
     }
 
     pub fn metric(&self, name: &str, statistic: Option<&str>) -> Option<&'a Metric> {

@@ -51,6 +51,19 @@ pub fn format_with_bound(metric: &Metric, format: fn(f64, &str) -> String) -> St
     format!("{sign}{}", format(metric.value, &metric.unit))
 }
 
+/// Returns the run, or the statistic over many runs, that a metric of a merged report describes. Returns `None` if all runs
+/// have the same value.
+pub fn run_of(metric: &Metric) -> Option<&str> {
+    metric
+        .label("of_runners")
+        .or_else(|| metric.label("runner"))
+}
+
+/// Returns whether a metric has the value for a result of [`run_of`].
+pub fn applies_to_run(metric: &Metric, run: Option<&str>) -> bool {
+    run_of(metric).is_none_or(|own| Some(own) == run)
+}
+
 /// Groups the items that have a key. The groups are in the order of their first items.
 pub fn group_by<T, K: PartialEq>(
     items: impl IntoIterator<Item = T>,

@@ -3,7 +3,7 @@
 use std::io::Write as _;
 
 use kperf_tests::{Kperf, kperf, report_assertions::assert_matches_schema};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 /// Runs a small mixed load and writes its report, with raw data, to `NAME.json`.
 fn run(kperf: &Kperf, name: &str, extra_args: &[&str]) {
@@ -334,4 +334,43 @@ fn window_is_not_evaluated_on_requests_without_intervals() {
     merge("bulk.json", &format!(" in \"{first}\"")).assert_exit_code(0);
     let output = merge("bulk.json", "").assert_exit_code(3);
     assert!(output.stdout.contains("RESULT: INCONCLUSIVE"), "{output:?}");
+}
+
+#[test]
+fn summary_has_the_server_and_component_usage_of_each_run() {
+    let kperf = kperf!();
+    kperf.write("profile.yaml", PROFILE);
+    for (name, cores) in [("a", 0.25), ("b", 0.75)] {
+        run(&kperf, name, &[]);
+        let file = format!("{name}.json");
+        let mut report = kperf.json(&file);
+        let metrics = report["metrics"].as_array_mut().unwrap();
+        metrics.retain(|metric| !metric["name"].as_str().unwrap().starts_with("server_"));
+        let (instance, component) = (
+            json!({"instance": "api"}),
+            json!({"component": "etcd", "statistic": "mean"}),
+        );
+        metrics.extend([
+            json!({"name": "server_observed_time", "value": cores, "unit": "seconds", "labels": instance}),
+            json!({"name": "server_cores_used", "value": cores, "unit": "cores", "labels": instance}),
+            json!({"name": "component_cpu", "value": cores, "unit": "cores", "labels": component}),
+        ]);
+        kperf.write(&file, &report.to_string());
+    }
+    let summary = kperf
+        .run(&["merge", "a.json", "b.json"])
+        .assert_exit_code(0)
+        .stdout;
+    for (title, value) in [
+        ("api (a.json)", "0.25"),
+        ("api (b.json)", "0.75"),
+        ("etcd (a.json)", "0.250"),
+        ("etcd (b.json)", "0.750"),
+    ] {
+        let mut lines = summary.lines();
+        assert!(
+            lines.any(|line| line.contains(title) && line.contains(value)),
+            "{title}: {summary}"
+        );
+    }
 }

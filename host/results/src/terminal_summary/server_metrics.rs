@@ -138,9 +138,7 @@ pub(super) fn single_latency(report: &report::Report, quantiles: &[f64]) -> Opti
 pub(super) fn write_tables(report: &report::Report, out: &mut Layout) {
     let metrics = Metrics::new(report);
     // A merged report may have these metrics once per runner, and their quantiles cannot be combined.
-    let is_per_runner = |metric: &report::Metric| {
-        metric.label("runner").is_some() || metric.label("of_runners").is_some()
-    };
+    let is_per_runner = |metric: &report::Metric| run_result::run_of(metric).is_some();
     if metrics.named(metric::SERVER_REQUESTS).any(is_per_runner) {
         return;
     }
@@ -217,13 +215,18 @@ fn instances(metrics: &Metrics<'_>, verbose: bool) -> Vec<String> {
     let is_named = verbose || metrics.named(metric::SERVER_OBSERVED_TIME).count() > 1;
     let describe = |observed: &report::Metric| {
         let instance = label(observed, "instance");
-        let value = |name| metrics.value(name, &[("instance", instance)]);
+        let run = run_result::run_of(observed);
+        let find = |name: &'static str, when: &str| {
+            let labels = [("instance", instance), ("when", when)];
+            let mut matching = metrics.matching(name, &labels);
+            matching.find(|metric| run_result::applies_to_run(metric, run))
+        };
+        let value = |name| Some(find(name, "")?.value);
         let memory = |when| {
-            let bytes = metrics.value(
-                metric::SERVER_MEMORY,
-                &[("instance", instance), ("when", when)],
-            );
-            bytes.map(|bytes| number_format::value(bytes, "bytes"))
+            Some(number_format::value(
+                find(metric::SERVER_MEMORY, when)?.value,
+                "bytes",
+            ))
         };
         let cpu = value(metric::SERVER_CORES_USED).map(|used| match value(metric::SERVER_CORES) {
             Some(cores) => format!("{used:.2} of {} CPU cores used", format_number(cores)),
@@ -234,10 +237,7 @@ fn instances(metrics: &Metrics<'_>, verbose: bool) -> Vec<String> {
             (before, after) => before.or(after).map(|bytes| format!("memory {bytes}")),
         };
         let mut parts: Vec<String> = cpu.into_iter().chain(memory).collect();
-        let peak = metrics.find(
-            metric::SERVER_MEMORY,
-            &[("instance", instance), ("when", "max")],
-        );
+        let peak = find(metric::SERVER_MEMORY, "max");
         // Without scrapes during the run, the peak only repeats one of the two values.
         if let Some(peak) = peak.filter(|_| value(metric::SERVER_INTERVAL_MEMORY).is_some()) {
             let sign = peak.label(BOUND_LABEL).map_or("", |_| "≥ ");
@@ -258,9 +258,10 @@ fn instances(metrics: &Metrics<'_>, verbose: bool) -> Vec<String> {
                 number_format::seconds(observed.value)
             ));
         }
-        match parts.join(", ") {
-            usage if is_named => format!("{instance}: {usage}"),
-            usage => usage,
+        match (parts.join(", "), run) {
+            (usage, Some(run)) => format!("{instance} ({run}): {usage}"),
+            (usage, None) if is_named => format!("{instance}: {usage}"),
+            (usage, None) => usage,
         }
     };
     metrics
