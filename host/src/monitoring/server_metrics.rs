@@ -20,8 +20,12 @@ pub mod request_labels;
 mod scrape_findings;
 mod scraper;
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
+use kperf_cluster::server_metrics::RequestKey;
 use kperf_report as report;
 use kperf_results::{
     compare::{FEATURE_GATES_KEY, VERSION_KEY},
@@ -29,7 +33,7 @@ use kperf_results::{
 };
 
 use self::request_labels::SeriesClasses;
-use crate::monitoring::diagnosis::{Breakdown, Diagnosis, Load, Window};
+use crate::monitoring::diagnosis::{Breakdown, ClientTotals, Diagnosis, Load, Window};
 
 pub use client_request_stats::ClientRequests;
 pub(crate) use report_metrics::build as to_report_metrics;
@@ -96,7 +100,7 @@ impl ServerMetrics {
 
 #[derive(Debug, Default)]
 pub struct ServerResults {
-    /// Metrics named `server_…`, and the latency breakdown.
+    /// Metrics named `server_…`.
     pub metrics: Vec<report::Metric>,
     /// Findings with codes `server/…`.
     pub findings: Vec<report::Finding>,
@@ -113,29 +117,31 @@ impl ServerResults {
             report.environment.entry(key).or_insert(value);
         }
     }
+}
 
-    /// Adds the breakdown of the whole latency of a load that has no baseline.
-    pub fn add_latency_breakdown<'a>(
-        &mut self,
-        observations: Option<&Observations>,
-        phases: impl IntoIterator<Item = &'a report::Phase>,
-        classes: &SeriesClasses,
-    ) {
-        let load = Load::new(phases, |series| classes.key(series));
-        let window = Window {
-            servers: observations
-                .map(|observed| observed.changes.clone())
-                .unwrap_or_default(),
-            failures: observations
-                .map(|observed| observed.after.failures.clone())
-                .unwrap_or_default(),
-            sent: load.totals_by_type(),
-        };
-        let breakdown = Breakdown::new(&load, &window, None);
-        self.metrics.extend(breakdown.metrics("overall"));
-        self.findings
-            .extend(Diagnosis::new(&breakdown).instance_findings());
-    }
+/// Adds the breakdown of the whole latency to the report of a load that has no baseline. `sent` has the requests of this load
+/// and of all concurrent loads, which share the servers' metrics.
+pub(crate) fn add_latency_breakdown(
+    report: &mut report::Report,
+    observations: Option<&Observations>,
+    sent: BTreeMap<RequestKey, ClientTotals>,
+    classes: &SeriesClasses,
+) {
+    let window = Window {
+        servers: observations
+            .map(|observed| observed.changes.clone())
+            .unwrap_or_default(),
+        failures: observations
+            .map(|observed| observed.after.failures.clone())
+            .unwrap_or_default(),
+        sent,
+    };
+    let load = Load::new(&report.phases, |series| classes.key(series));
+    let breakdown = Breakdown::new(&load, &window, None);
+    report.metrics.extend(breakdown.metrics("overall"));
+    report
+        .findings
+        .extend(Diagnosis::new(&breakdown).instance_findings());
 }
 
 /// Converts the scrapes to report metrics, and compares them with the client's measurements where those are available.

@@ -5,8 +5,11 @@ use kperf_results::{names::code, report_builder::MeasuredPhase};
 
 use super::{Run, StopReason, signals, workload::ActiveRun};
 use crate::{
-    monitoring::server_metrics::{
-        self, ClientRequests, Observations, Observer, ServerResults, request_labels::SeriesClasses,
+    monitoring::{
+        diagnosis::Load,
+        server_metrics::{
+            self, ClientRequests, Observations, Observer, request_labels::SeriesClasses,
+        },
     },
     output::{live_progress::LiveView, run_exporters},
     process::{
@@ -36,12 +39,11 @@ pub(super) fn measure(runs: &mut [ActiveRun<'_>], live: &mut LiveView) -> Result
     for active in runs.iter_mut().filter(|active| active.measured.is_ok()) {
         active.measured = active.measurement.report(&mut active.run, live);
     }
-    let servers = server_results(observations.as_ref(), runs);
+    add_server_metrics(observations.as_ref(), runs);
     for active in runs {
         let (run, Ok(Some(measured))) = (&active.run, &mut active.measured) else {
             continue;
         };
-        servers.add_to(&mut measured.report);
         explain_timeout(run, &mut measured.report);
         run.add_observation(&mut measured.report);
         if let Err(error) = active.measurement.store(measured, run) {
@@ -74,34 +76,43 @@ fn start_observer(runs: &[ActiveRun<'_>]) -> Option<Observer> {
     Some(observer)
 }
 
-/// Returns the servers' metrics for all runs together, compared with the requests that the runs have sent.
-fn server_results(observations: Option<&Observations>, runs: &[ActiveRun<'_>]) -> ServerResults {
-    let (mut reports, classes) = (Vec::new(), SeriesClasses::default());
-    let mut sent = ClientRequests::default();
+/// Adds the servers' metrics for all runs together to each report, and compares them with the requests that the runs have sent.
+fn add_server_metrics(observations: Option<&Observations>, runs: &mut [ActiveRun<'_>]) {
+    let has_several = runs.len() > 1;
+    let (mut results, classes) = (Vec::new(), SeriesClasses::default());
     for active in runs {
-        if let Ok(Some(measured)) = &active.measured
-            && measured.has_all_requests
-        {
-            sent.add_report(&measured.report, &active.run.classes);
+        if let Ok(Some(measured)) = &mut active.measured {
             classes.import(active.run.classes.export());
-            reports.push(&measured.report);
+            results.push(measured);
         }
     }
-    let mut results = observations
-        .map(|observations| server_metrics::results(observations, &sent))
+    let complete = results.iter().filter(|measured| measured.has_all_requests);
+    let mut requests = ClientRequests::default();
+    for measured in complete.clone() {
+        requests.add_report(&measured.report, &classes);
+    }
+    let phases = complete.flat_map(|measured| &measured.report.phases);
+    let sent = Load::new(phases, |series| classes.key(series)).totals_by_type();
+    let mut servers = observations
+        .map(|observations| server_metrics::results(observations, &requests))
         .unwrap_or_default();
-    if runs.len() > 1 && !results.metrics.is_empty() {
-        results.findings.push(Finding::info(
-            code::SERVER_OF_ALL_GROUPS,
-            "server metrics cover all runner groups combined",
-        ));
+    if has_several && !servers.metrics.is_empty() {
+        let message = "server metrics cover all runner groups combined";
+        servers
+            .findings
+            .push(Finding::info(code::SERVER_OF_ALL_GROUPS, message));
     }
-    // Without server metrics, a breakdown of several runs would only mix their clients' latencies.
-    if reports.len() == 1 || !reports.is_empty() && observations.is_some() {
-        let phases = reports.iter().flat_map(|report| &report.phases);
-        results.add_latency_breakdown(observations, phases, &classes);
+    for measured in results {
+        servers.add_to(&mut measured.report);
+        if measured.has_all_requests {
+            server_metrics::add_latency_breakdown(
+                &mut measured.report,
+                observations,
+                sent.clone(),
+                &classes,
+            );
+        }
     }
-    results
 }
 
 impl Run {

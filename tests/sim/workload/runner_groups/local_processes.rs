@@ -8,7 +8,7 @@ use std::{
 
 use kperf_tests::{
     eventually, kperf, repo_root,
-    report_assertions::metric,
+    report_assertions::{metric, metrics},
     runner_group_fixtures::{
         RunnerProcess, assert_start_offsets, find_runner_processes, write_mixed_example,
     },
@@ -161,6 +161,20 @@ fn runs_two_groups_concurrently() {
     for group in ["a", "other"] {
         let report = kperf.json(&format!("{group}.json"));
         assert_eq!(report["overall"]["sent"], 100, "{group}");
+        // The latency breakdown adds up to the mean of this group, not of both.
+        let components = metrics(&report, "added_latency");
+        let total: f64 = components
+            .iter()
+            .map(|metric| metric["value"].as_f64().unwrap())
+            .sum();
+        let mean = report["overall"]["response_time"]["mean_ns"]
+            .as_f64()
+            .unwrap()
+            / 1e9;
+        assert!(
+            (total / mean - 1.0).abs() < 0.01,
+            "{group}: {total} s, {mean} s"
+        );
         // Server metrics cannot be attributed to one group, and a finding reports this.
         assert_eq!(server_list_count(&report), 200.0);
         let findings = report["findings"].to_string();
