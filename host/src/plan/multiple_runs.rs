@@ -20,19 +20,29 @@ use crate::{
 pub(super) fn run(runs: Vec<(String, RunRequest)>, live: &LiveView) -> Result<Exit, ExitError> {
     let mut worst = Exit::Success;
     let has_siblings = runs.len() > 1;
+    let names: Vec<String> = runs.iter().map(|(name, _)| name.clone()).collect();
     for (number, (name, mut request)) in (1..).zip(runs) {
         if has_siblings {
             request.outputs = request.outputs.for_run(number, &name);
         }
         live.print_message(&format!("{name}:"));
-        let exit = super::run(&request, live.detached())?;
-        worst = worst.combine(exit);
-        if shutdown::is_requested() && has_siblings {
-            return Ok(worst.combine(Exit::Interrupted));
+        let result = super::run(&request, live.detached());
+        let is_interrupted = shutdown::is_requested() && has_siblings;
+        if is_interrupted || !matches!(result, Ok(Exit::Success | Exit::NotPassed | Exit::Output)) {
+            if let skipped @ [_, ..] = &names[number..] {
+                live.warn(format_args!(
+                    "skipping the remaining runs: {}",
+                    skipped.join(", ")
+                ));
+            }
+            let signal = if is_interrupted {
+                Exit::Interrupted
+            } else {
+                Exit::Success
+            };
+            return Ok(worst.combine(result?).combine(signal));
         }
-        if !matches!(exit, Exit::Success | Exit::NotPassed | Exit::Output) {
-            break;
-        }
+        worst = worst.combine(result?);
     }
     Ok(worst)
 }

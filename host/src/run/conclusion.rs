@@ -3,6 +3,7 @@
 use kperf_report::{EndState, Metric, Report};
 use kperf_results::{
     overall_result::{self, ConclusionInputs},
+    report_builder::{self, ExtraResults},
     threshold::ThresholdSpec,
 };
 
@@ -77,7 +78,7 @@ fn to_provisional(mut report: Report, thresholds: &[ThresholdSpec], pending: &st
     evaluate_thresholds(&mut report, thresholds, QueryThresholds::default());
     let inputs = ConclusionInputs {
         missing: Some(format!(
-            "this is a provisional report, saved before {pending}; the run is still in progress or was killed"
+            "this is a provisional report, saved before {pending}; the run is still in progress, has failed or was killed"
         )),
         ..ConclusionInputs::default()
     };
@@ -91,6 +92,16 @@ impl Run {
         self.exporters
             .checkpoint(|| to_provisional(report.clone(), &self.job.thresholds, pending));
         self.keep_provisional_summary(report, pending);
+    }
+
+    /// Ensures that a run that ends before it has a report does not leave the report of an earlier run in its files.
+    pub(super) fn replace_earlier_reports(&self) {
+        if self.exporters.has_earlier_files() {
+            let facts = self.facts(std::iter::empty(), []);
+            let report = report_builder::build(&facts, &[], ExtraResults::default());
+            self.exporters
+                .checkpoint(|| to_provisional(report, &[], "the measurement"));
+        }
     }
 
     /// Makes the third signal print the summary of the report.

@@ -168,6 +168,10 @@ impl Launcher {
             job.access.targets_simulator = launcher.is_simulator();
             if launcher.supervision == Supervision::Detached {
                 job.server = ServerMetrics::Off;
+                // This command has no report, so the files of earlier runs stay.
+                job.outputs
+                    .drain(..)
+                    .try_for_each(|output| output.check())?;
             }
             plans.push((job, GroupWorkload::new(Rc::clone(&launcher), group)));
         }

@@ -300,7 +300,7 @@ impl Measurement for GroupMeasurement {
             is_partial: true,
             runner_grants: group.grants.clone(),
             is_deletion_requested: group.cleanup,
-            keeps_runner_group: self.has_unread_reports,
+            keeps_runner_group: self.has_unread_reports || !group.cleanup,
             containers: run.job.containers.clone(),
             ..LoadObjects::default()
         }

@@ -65,7 +65,9 @@ impl RunningGroup {
                 match Box::pin(waiting).await {
                     Ok(_) => Ok(true),
                     Err(error @ LaunchError::TimedOut { .. }) => {
-                        log(&format!("{error}; merging the reports received so far"));
+                        log(&format!(
+                            "{error}; merging the reports received so far; the runners continue until `kperf-host rg delete`"
+                        ));
                         Ok(false)
                     }
                     Err(error) => Err(error.into()),
