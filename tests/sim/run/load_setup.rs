@@ -760,7 +760,7 @@ fn failed_setup_replaces_an_earlier_report_and_names_the_skipped_files() {
     );
     kperf
         .run(&command)
-        .assert_exit_code(1)
+        .assert_exit_code(2)
         .assert_stderr_contains(&["skipping the remaining runs: b.yaml"]);
     let report = kperf.json("r-1-a.json");
     assert_eq!(report["answer"]["outcome"], "incomplete");
