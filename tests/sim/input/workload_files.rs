@@ -329,7 +329,8 @@ fn interrupt_skips_remaining_files() {
     let mut program = kperf.start_load(&["run", "first.yaml", "second.yaml", "--sim"]);
     program.interrupt();
     let output = program.wait().assert_exit_code(130);
-    assert!(!output.stderr.contains("second.yaml"), "{}", output.stderr);
+    output.assert_stderr_contains(&["skipping the remaining runs: second.yaml"]);
+    assert!(!output.stderr.contains("second.yaml:"), "{}", output.stderr);
 }
 
 /// ClusterLoader2 resolves paths that start with `/` against the test's directory, and its tests share modules through
