@@ -301,3 +301,32 @@ fn standby_runner_exits_without_heartbeats() {
         .assert_exit_code(1)
         .assert_stderr_contains(&["stopped sending heartbeats"]);
 }
+
+/// A later group may use a CRD of an earlier group.
+#[test]
+fn groups_are_cleaned_up_in_reverse_order() {
+    let testbed = Testbed::new();
+    for (group, kind) in [("first", "Secret"), ("second", "ConfigMap")] {
+        let manifest =
+            format!("{{apiVersion: v1, kind: {kind}, metadata: {{name: a, namespace: default}}}}");
+        let profile = format!(
+            "{{version: 1, setup: [{{manifest: {manifest}}}], specs: [{{total: 1, {NODES}}}]}}"
+        );
+        testbed.kperf.write(
+            &format!("{group}.yaml"),
+            &format!("{{count: 1, loadProfile: {profile}}}"),
+        );
+    }
+    let command = [
+        "rg",
+        "run",
+        "--local",
+        "--runnergroup=first.yaml",
+        "--runnergroup=second.yaml",
+    ];
+    let _ = testbed.start(&command).wait().assert_exit_code(0);
+    let mut deleted = testbed.deleted_resources();
+    deleted.retain(|resource| resource == "secrets" || resource == "configmaps");
+    deleted.dedup();
+    assert_eq!(deleted, ["configmaps", "secrets"]);
+}
