@@ -107,6 +107,12 @@ fn webhook_incidents_are_rejected_by_the_simulator_before_any_write() {
                 "json=r.json",
             ])
             .assert_exit_code(2);
+        assert!(!output.stderr.contains("deleted"), "{output:?}");
+        if name == "own-level" {
+            // Its set-up is rejected before the plugin starts, so the run has no report of its own.
+            output.assert_stderr_contains(&["PriorityLevelConfiguration"]);
+            continue;
+        }
         let report = kperf.json("r.json");
         let message = report["answer"]["message"].as_str().unwrap();
         assert!(
@@ -114,7 +120,6 @@ fn webhook_incidents_are_rejected_by_the_simulator_before_any_write() {
             "{message}"
         );
         assert_eq!(report["phases"], json!([]));
-        assert!(!output.stderr.contains("deleted"), "{output:?}");
     }
 }
 
