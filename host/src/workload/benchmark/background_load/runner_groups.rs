@@ -7,27 +7,22 @@
 //! benchmark's grants cover every permission that the profile needs, and pods get a service account with exactly those
 //! permissions.
 
+mod group_load;
+
 use std::sync::Arc;
 
-use kperf_cluster::{OUTER_RUN_LABEL, Session};
-use kperf_engine::{StopSignal, histogram::TimeHistogram};
-use kperf_formats::report_names::MetricName;
-use kperf_report::{self as report, EndState, LoadGeneratorStatus, Severity};
-use kperf_results::{
-    names::{code, metric},
-    report_builder::{MeasuredPhase, PLUGIN_FAILURE_PREFIX},
-    threshold::{ThresholdSpec, load_distributions},
-    workflow_results,
-};
-use kperf_runtime::{Failure, benchmark::LoadOutcome, failure};
+use kperf_cluster::OUTER_RUN_LABEL;
+use kperf_engine::StopSignal;
+use kperf_report::Severity;
+use kperf_results::{names::code, threshold::ThresholdSpec};
+use kperf_runtime::{Failure, failure};
 use serde_json::json;
 use tokio::sync::oneshot;
 
+use self::group_load::{GroupLoad, explicit_name};
 use super::{
-    LoadRequest,
-    handle::load_outcome,
-    invalid_load,
-    limits::{LoadPermit, Senders},
+    LoadRequest, invalid_load,
+    limits::Senders,
     phase_name,
     standby::{SpawnedGroup, StartHandshake},
     to_second,
@@ -37,20 +32,14 @@ use crate::{
         overrides::Overrides,
         profile::{self, ResolvedProfile},
     },
-    monitoring::server_metrics::request_labels::SeriesClasses,
     output::live_progress::LiveView,
     process::exit_code::{Exit, ExitError},
-    run::cleanup::{CleanupOptions, CleanupOutcome},
+    run::cleanup::CleanupOutcome,
     workload::{
-        benchmark::{
-            host_state::{Host, to_plugin_failure},
-            progress::ProgressDisplay,
-            result_recorder::{Recorder, RunnerGroupInfo},
-        },
+        benchmark::host_state::{Host, to_plugin_failure},
         runner_group::{
-            Callbacks, Collected, Group, GroupOptions, GroupResult, KindSource, LOST_INTERVALS,
-            OnInterrupt, PhaseEvent, Placement, RunningGroup, START_TIMEOUT, StreamSummary,
-            Supervisor, delete_empty_namespace, dispose, prepare, unique_name,
+            Group, GroupOptions, KindSource, PhaseEvent, Placement, delete_empty_namespace,
+            prepare, unique_name,
         },
     },
 };
@@ -335,269 +324,6 @@ fn exit_to_failure(failed: &ExitError) -> Failure {
         _ => "failed",
     };
     failure(code, failed.to_string())
-}
-
-/// A load that a runner group sends.
-struct GroupLoad {
-    name: String,
-    group: Group,
-    is_released: bool,
-    classes: Arc<SeriesClasses>,
-    placement: Placement,
-    session: Arc<Session>,
-    recorder: Arc<Recorder>,
-    progress: Arc<ProgressDisplay>,
-    cleanup: CleanupOptions,
-    stop: StopSignal,
-    /// `None` once the runners have been released for other loads.
-    permit: Option<LoadPermit>,
-}
-
-impl GroupLoad {
-    async fn run(
-        mut self,
-        mut on_event: impl FnMut(&str, PhaseEvent) + Send,
-        handshake: StartHandshake,
-        outcome_tx: oneshot::Sender<Result<LoadOutcome, Failure>>,
-        recorded_tx: oneshot::Sender<()>,
-    ) -> CleanupOutcome {
-        let cluster = self.session.cluster();
-        let started = self.placement.start(&self.group, cluster, &self.stop).await;
-        let mut running = match started {
-            Ok(running) => running,
-            Err(failed) => {
-                // The receiver may have been dropped.
-                outcome_tx.send(Err(exit_to_failure(&failed))).ok();
-                return match failed.exit {
-                    Exit::Leftovers => CleanupOutcome::leftovers(failed.to_string()),
-                    _ => CleanupOutcome::default(),
-                };
-            }
-        };
-        let collected = self.supervise(&mut running, &mut on_event, handshake).await;
-        // Thresholds on the whole run no longer wait for this load.
-        drop(on_event);
-        let result = collected
-            .result
-            .and_then(|outcome| self.record_outcome(outcome, &collected.stream));
-        let is_unused =
-            self.group.bundle.plan.is_on_standby && !self.is_released && self.stop.is_stopped();
-        if let Err(failed) = &result
-            && !is_unused
-        {
-            let message = format!("{}: {failed}", self.name);
-            self.recorder
-                .add_finding(Severity::Error, code::LOAD_RUNNERS, message);
-        }
-        if result.is_ok() {
-            // All runners have exited, so the plugin may start as many new runners as soon as it has the outcome. After
-            // a failure, some runners may remain until they are deleted.
-            self.permit = None;
-        }
-        outcome_tx
-            .send(result.map_err(|failed| exit_to_failure(&failed)))
-            .ok();
-        drop(recorded_tx);
-        // Dropping a local group kills its processes and removes its files.
-        let RunningGroup::Cluster { cluster, group } = &running else {
-            return CleanupOutcome::default();
-        };
-        let has_unread_reports = collected.has_unread_reports && !is_unused;
-        dispose(
-            cluster,
-            group,
-            self.cleanup,
-            has_unread_reports,
-            &LiveView::new(true),
-        )
-        .await
-    }
-
-    /// Starts runners on standby when they are released, waits for the runners, and merges their reports.
-    async fn supervise(
-        &mut self,
-        running: &mut RunningGroup,
-        on_event: &mut (dyn FnMut(&str, PhaseEvent) + Send),
-        handshake: StartHandshake,
-    ) -> Collected {
-        let supervisor = Supervisor {
-            plan: &self.group.bundle.plan,
-            classes: &self.classes,
-            stop: &self.stop,
-            interrupt: &self.stop,
-            on_interrupt: OnInterrupt::Terminate {
-                start_timeout: START_TIMEOUT,
-            },
-            log: &|text| self.progress.set_step(text, 0, 0),
-        };
-        let (mut ready_tx, mut started_tx) = (Some(handshake.ready_tx), Some(handshake.started_tx));
-        let release = async {
-            self.is_released = handshake.release_rx.await.is_ok();
-            self.is_released
-        };
-        let callbacks = Callbacks {
-            on_ready: &mut || notify(&mut ready_tx),
-            on_start: &mut || notify(&mut started_tx),
-            on_event,
-        };
-        let supervised = supervisor.run(running, release, callbacks).await;
-        let collected = supervised.collect(running, &StopSignal::new()).await;
-        // The load may have been shorter than the poll interval.
-        if collected
-            .result
-            .as_ref()
-            .is_ok_and(|result| result.start.is_some())
-        {
-            notify(&mut started_tx);
-        }
-        collected
-    }
-
-    /// Adds the runners' measurements to the report of the run.
-    fn record_outcome(
-        &self,
-        group_outcome: GroupResult,
-        stream: &StreamSummary,
-    ) -> Result<LoadOutcome, ExitError> {
-        let count = group_outcome.plan.count;
-        for excerpt in group_outcome.log_excerpts() {
-            self.progress.print_message(excerpt);
-        }
-        let missing: Vec<String> = group_outcome
-            .missing()
-            .map(|line| {
-                let reason = line.missing.as_deref().unwrap_or_default();
-                format!("{}: {reason}", line.name)
-            })
-            .collect();
-        let report = group_outcome.into_report()?;
-        let mut merged = report.report;
-        merged.findings.extend(stream.finding());
-        if self.group.bundle.plan.streams_intervals && !stream.covers(&merged) {
-            let message = format!("{}: {LOST_INTERVALS}", self.name);
-            self.recorder
-                .add_final_finding(Severity::Error, code::LOAD_RUNNERS, message);
-        }
-        // The report derives the results of workflows from the phases of the whole run.
-        merged
-            .metrics
-            .retain(|metric| !workflow_results::is_derived_from_phases(&metric.name));
-        merged
-            .findings
-            .retain(|finding| !workflow_results::is_workflow_finding(finding));
-        // The server's warnings belong to the run, so that several loads do not repeat them.
-        for warning in merged
-            .findings
-            .extract_if(.., |finding| finding.code == code::TARGET_SERVER_WARNING)
-        {
-            self.recorder.add_finding(
-                Severity::Warning,
-                code::TARGET_SERVER_WARNING,
-                warning.message,
-            );
-        }
-        let phases = to_run_phases(&self.name, &merged);
-        let mut outcome = load_outcome(&phases);
-        if !missing.is_empty() && EndState::parse(&outcome.ended) == Some(EndState::Completed) {
-            outcome.ended = EndState::Failed.to_string();
-            outcome.reason = format!(
-                "no report from {} of {count} runners: {}",
-                missing.len(),
-                missing.join("; ")
-            );
-            let message = format!("{}: {}", self.name, outcome.reason);
-            self.recorder
-                .add_final_finding(Severity::Error, code::LOAD_RUNNERS, message);
-        }
-        self.recorder.add_runner_group(RunnerGroupInfo {
-            load: self.name.clone(),
-            placement: self.placement.as_str(),
-            count,
-            reported: count as usize - missing.len(),
-            start_skew_seconds: merged.metric(metric::START_SKEW),
-        });
-        let is_multi_phase = phases.len() > 1;
-        for phase in phases {
-            self.recorder.add_phase(phase);
-        }
-        for finding in merged.findings {
-            if is_multi_phase && !finding.code.starts_with(PLUGIN_FAILURE_PREFIX) {
-                let message = format!("{}: {}", self.name, finding.message);
-                let severity = finding.severity().unwrap_or(Severity::Info);
-                self.recorder.add_finding(severity, &finding.code, message);
-            }
-        }
-        for metric in merged.metrics {
-            // The report computes these metrics for the whole run.
-            if matches!(
-                &MetricName(&metric.name),
-                metric::ACHIEVED_RATE | metric::RECEIVED_RATE | metric::REQUEST_THROUGHPUT
-            ) {
-                continue;
-            }
-            let mut labels = metric.labels;
-            labels.insert("load".to_owned(), self.name.clone());
-            self.recorder
-                .add_metric(metric.name, metric.value, metric.unit, labels);
-        }
-        Ok(outcome)
-    }
-}
-
-fn notify(sender: &mut Option<oneshot::Sender<()>>) {
-    if let Some(sender) = sender.take() {
-        // The receiver may have been dropped.
-        sender.send(()).ok();
-    }
-}
-
-/// Returns the phase's name, if the profile sets one.
-fn explicit_name(phase: &str, index: usize) -> Option<&str> {
-    let is_default = phase == "load" || phase == format!("load-{}", index + 1);
-    (!is_default).then_some(phase)
-}
-
-/// Converts the phases of a merged report to phases of the run, named after their load.
-fn to_run_phases(load: &str, merged: &report::Report) -> Vec<MeasuredPhase> {
-    let is_multi_phase = merged.phases.len() > 1;
-    let phases = merged.phases.iter().enumerate();
-    phases
-        .map(|(index, phase)| MeasuredPhase {
-            report: report::Phase {
-                name: phase_name(
-                    load,
-                    explicit_name(&phase.name, index),
-                    index,
-                    is_multi_phase,
-                ),
-                ..phase.clone()
-            },
-            generator_status: merged
-                .load_generator_status()
-                .unwrap_or(LoadGeneratorStatus::Degraded),
-            findings: {
-                // In a load with several phases, only failures can be attributed to a phase.
-                let phase_findings = merged.findings.iter().filter(|finding| {
-                    match finding.code.starts_with(PLUGIN_FAILURE_PREFIX) {
-                        true => phase.end_state() == Some(EndState::Failed),
-                        false => !is_multi_phase,
-                    }
-                });
-                phase_findings.cloned().collect()
-            },
-            watch_delivery: TimeHistogram::default(),
-            users: Vec::new(),
-            workflows: if is_multi_phase {
-                load_distributions(merged, &phase.name)
-            } else {
-                let distributions = merged.distributions.iter();
-                distributions
-                    .filter(|distribution| distribution.name == metric::WORKFLOW)
-                    .cloned()
-                    .collect()
-            },
-        })
-        .collect()
 }
 
 #[cfg(test)]
