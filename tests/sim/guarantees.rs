@@ -57,13 +57,13 @@ fn holds_for(scenario: &Scenario) -> bool {
     };
     if violations.is_empty() {
         eprintln!(
-            "ok: {scenario:?}, exit code {:?}, longest pause {:?}",
-            observed.output.code, observed.longest_pause
+            "ok: {scenario:?}, exit code {:?}, max pause {:?}",
+            observed.output.code, observed.max_pause
         );
     } else {
         eprintln!(
-            "FAILED: {scenario:?}, longest pause {:?}\n{}\n{}{}",
-            observed.longest_pause,
+            "FAILED: {scenario:?}, max pause {:?}\n{}\n{}{}",
+            observed.max_pause,
             violations.join("\n"),
             observed.output.stderr,
             observed.output.stdout

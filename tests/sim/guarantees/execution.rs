@@ -32,7 +32,7 @@ pub(super) struct Observed {
     pub(super) after: BTreeSet<String>,
     pub(super) signalled_at: Option<SystemTime>,
     /// The longest time for which the machine did not run a thread of the test.
-    pub(super) longest_pause: Duration,
+    pub(super) max_pause: Duration,
     pub(super) bearer_token: String,
     /// Whether the run received the behaviour of the component before its last request.
     pub(super) has_seen_component: bool,
@@ -109,7 +109,7 @@ pub(super) fn run(kperf: &Kperf, scenario: &Scenario) -> Observed {
         before,
         after,
         signalled_at,
-        longest_pause: pause_detector.finish(),
+        max_pause: pause_detector.finish(),
         bearer_token: sim.token().to_owned(),
     }
 }

@@ -55,8 +55,7 @@ fn check_planned_requests(kind: Kind, observed: &Observed) -> Result<()> {
 fn check_search(observed: &Observed) -> Result<()> {
     let report = &observed.report;
     // Contention can fail a step, which is only seconds long.
-    if observed.longest_pause >= MIN_DISRUPTIVE_PAUSE || max_send_lag(report) >= MIN_BACKLOG_SECONDS
-    {
+    if observed.max_pause >= MIN_DISRUPTIVE_PAUSE || max_send_lag(report) >= MIN_BACKLOG_SECONDS {
         return Ok(());
     }
     let highest_rate = metric(report, "highest_rate", &[]);
@@ -76,7 +75,7 @@ fn check_search(observed: &Observed) -> Result<()> {
 fn is_voided_by_contention(kind: Kind, observed: &Observed) -> bool {
     let report = &observed.report;
     let is_voided_by_pause = report["answer"]["outcome"] == "no-answer"
-        && observed.longest_pause >= MIN_DISRUPTIVE_PAUSE
+        && observed.max_pause >= MIN_DISRUPTIVE_PAUSE
         && (report["verdict"] == "invalid" || finding(report, "observe/gap").is_some());
     is_voided_by_pause || (kind == Kind::Incident && has_noisy_periods(report))
 }

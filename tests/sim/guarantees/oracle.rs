@@ -207,8 +207,7 @@ fn nothing_lost(kind: Kind, observed: &Observed) -> Result<()> {
             .requests("patch", "gadgets/status")
             .filter(|request| {
                 request.succeeded
-                    && request.completed() + MAX_DELIVERY_TIME + observed.longest_pause
-                        < *signalled_at
+                    && request.completed() + MAX_DELIVERY_TIME + observed.max_pause < *signalled_at
             })
             .count() as u64;
         let samples: u64 = items(&report["distributions"])

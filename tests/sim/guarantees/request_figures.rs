@@ -100,7 +100,7 @@ fn check_rates(kind: Kind, phase: &Value, scope: &Value, observed: &Observed) ->
     let max_period = if has_sent_all && !is_retried {
         let end = requests.iter().map(|request| request.completed()).max();
         let length = end.unwrap_or(last.received).duration_since(start(phase))?;
-        (length + observed.longest_pause).as_secs_f64() + MAX_TRAILING_INTERVALS * interval
+        (length + observed.max_pause).as_secs_f64() + MAX_TRAILING_INTERVALS * interval
     } else {
         f64::INFINITY
     };
@@ -134,7 +134,7 @@ fn max_client_delay(phase: &Value, requests: &[&Request]) -> f64 {
 
 /// A pause can delay both the request and its response.
 fn max_delay(observed: &Observed) -> Duration {
-    MAX_DELIVERY_TIME + 2 * observed.longest_pause
+    MAX_DELIVERY_TIME + 2 * observed.max_pause
 }
 
 fn start(phase: &Value) -> SystemTime {
