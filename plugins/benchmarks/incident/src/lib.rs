@@ -55,7 +55,12 @@ impl Benchmark for IncidentBenchmark {
     }
 
     fn run(context: RunContext, config: Config) -> Result<Verdict, Failure> {
-        let incident = Incident::from_config(&config, &context)?;
+        let mut incident = Incident::from_config(&config, &context)?;
+        for disruption in &mut incident.disruptions {
+            if let DisruptionKind::Objects(objects) = &mut disruption.kind {
+                objects.set_default_namespace(&incident.namespace);
+            }
+        }
         run::describe(&incident.title);
         preflight::check(&incident, context.dry_run)?;
         if context.dry_run {

@@ -20,6 +20,8 @@ pub(crate) struct Objects {
     /// The entry as written. Each object is rendered from it.
     template: Value,
     variables: Variables,
+    /// Set if the objects are namespaced, and the manifest names no namespace.
+    default_namespace: Option<String>,
 }
 
 /// Objects that are created from one manifest.
@@ -74,6 +76,7 @@ impl Objects {
             seed: derive_seed(0, key),
             template: template.clone(),
             variables: variables.clone(),
+            default_namespace: None,
         };
         objects.manifest = objects.render(0);
         let is_missing = |pointer: &str| {
@@ -100,7 +103,27 @@ impl Objects {
         // The variables of the entry were checked when the file was read.
         let entry = self.variables.substitute(&self.template, Some(object));
         let manifest = entry.map(|mut entry| entry.get_mut("manifest").map(Value::take));
-        manifest.ok().flatten().unwrap_or_default()
+        let mut manifest = manifest.ok().flatten().unwrap_or_default();
+        let metadata = manifest.get_mut("metadata").and_then(Value::as_object_mut);
+        if let Some((metadata, namespace)) = metadata.zip(self.default_namespace.as_deref()) {
+            metadata.insert("namespace".to_owned(), namespace.into());
+        }
+        manifest
+    }
+
+    /// Places namespaced objects without a namespace in `namespace`, as `setup` does.
+    pub(crate) fn set_default_namespace(&mut self, namespace: &str) {
+        let text = |pointer| {
+            let text = self.manifest.pointer(pointer).and_then(Value::as_str);
+            text.unwrap_or_default()
+        };
+        let kind = Kind::new(text("/apiVersion"), text("/kind"));
+        // The creation reports an unknown kind.
+        let is_namespaced = || cluster::discover(&kind).is_ok_and(|resource| resource.namespaced);
+        if text("/metadata/namespace").is_empty() && is_namespaced() {
+            self.default_namespace = Some(namespace.to_owned());
+            self.manifest = self.render(0);
+        }
     }
 
     /// Returns the number of objects. `seconds` is the duration of the incident.

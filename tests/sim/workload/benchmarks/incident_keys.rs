@@ -15,6 +15,7 @@ loads:
 disruptions:
   - {name: short, stages: [{duration: 2s, rate: 10}], requests: *requests}
   - {name: long, stages: [{duration: 80s, rate: 100}], requests: *requests}
+  - {name: maps, count: 3, manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: map-$index}}}
 ";
 
 #[test]
@@ -64,6 +65,9 @@ fn disruption_ends_with_its_last_stage_or_with_the_incident() {
         assert_eq!(phase["settings"]["stages"], stages);
         assert!((1..=max_sent).contains(&phase["overall"]["sent"].as_u64().unwrap()));
     }
+    // The manifest names no namespace, so the objects are in the incident's.
+    let maps = phases.iter().find(|phase| phase["name"] == "maps").unwrap();
+    assert_eq!(maps["overall"]["succeeded"], 3);
     // `compare` matches settings by their standard keys.
     assert!(report["environment"]["setting/periods"].is_string());
 }
