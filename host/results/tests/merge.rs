@@ -509,6 +509,14 @@ fn rejects_duplicate_mismatched_and_corrupt_reports() {
 }
 
 #[test]
+fn merges_a_load_that_was_split_between_runners_with_a_local_run() {
+    let part = exchanges(&mut Random::new(3), 100);
+    let (local, mut split) = (report_json("local", &part), report_json("split", &part));
+    split["phases"][0]["settings"]["runners"] = "2".into();
+    assert_eq!(merge(&[local, split]).report.overall.sent, 200);
+}
+
+#[test]
 fn mixed_option_allows_merging_reports_of_different_load_profiles() {
     let mut random = Random::new(13);
     let part = exchanges(&mut random, 20);

@@ -254,8 +254,14 @@ impl Accumulator {
             }
             let (ended, runners) = (self.ended.status, &self.ended.runners);
             if ended != EndState::Completed {
+                let cause = match ended {
+                    EndState::Interrupted => {
+                        " because of a signal, a timeout, an abort or the deletion of a pod"
+                    }
+                    _ => "",
+                };
                 let message = format!(
-                    "{runners} did not complete ({ended}); the partial measurements are included"
+                    "{runners} did not complete ({ended}){cause}; the partial measurements are included"
                 );
                 findings.push(Finding::warning(code::MERGE_ENDED, message));
             }

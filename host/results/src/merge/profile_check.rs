@@ -33,6 +33,8 @@ const MATCHED_SETTINGS: [&str; 11] = [
     "max_retries",
     "deadline",
 ];
+/// Settings that are at least 1 in each runner, so that their sum depends on the number of runners.
+const ROUNDED_UP_SETTINGS: [&str; 2] = ["conns", "clients"];
 /// Setting of a merged phase: the number of its runners.
 const RUNNERS: &str = "runners";
 
@@ -41,16 +43,15 @@ const RUNNERS: &str = "runners";
 pub(super) struct Profile {
     runner: String,
     plugins: BTreeSet<String>,
-    /// Names of the phases, each with the settings for one runner.
-    phases: Vec<(String, Vec<String>)>,
+    /// Names of the phases, each with its settings.
+    phases: Vec<(String, Labels)>,
     /// True if the run completed, so that no phase is missing.
     is_complete: bool,
 }
 
 impl Profile {
     pub(super) fn from_report(runner: &str, report: &Report) -> Self {
-        let phases =
-            phases(report).map(|phase| (phase.name.clone(), per_runner_settings(&phase.settings)));
+        let phases = phases(report).map(|phase| (phase.name.clone(), phase.settings.clone()));
         Self {
             runner: runner.to_owned(),
             plugins: plugins(report),
@@ -83,8 +84,16 @@ impl Profile {
             list(&expected, "none"),
         );
         for (phase, (name, expected)) in phases(report).zip(&self.phases) {
-            let actual = per_runner_settings(&phase.settings);
-            for ((key, actual), expected) in MATCHED_SETTINGS.iter().zip(&actual).zip(expected) {
+            // `--runners` splits the rate and the total of a profile, whereas each runner of `rg run` sends all of it.
+            let is_same_sum = |key: &&str| phase.settings.get(*key) == expected.get(*key);
+            let is_same_load = (MATCHED_SETTINGS.iter())
+                .filter(|key| !ROUNDED_UP_SETTINGS.contains(key))
+                .all(is_same_sum);
+            if is_same_load && runners(&phase.settings) != runners(expected) {
+                continue;
+            }
+            let [actual, expected] = [&phase.settings, expected].map(per_runner_settings);
+            for ((key, actual), expected) in MATCHED_SETTINGS.iter().zip(&actual).zip(&expected) {
                 ensure!(
                     actual == expected,
                     "phase `{name}` ran with {key} = {actual}, but with {expected} in {first}; {HINT}"
