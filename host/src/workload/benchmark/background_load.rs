@@ -25,7 +25,9 @@ use kperf_engine::{
     histogram::TimeHistogram,
     phase_result::{Interval, counter},
 };
+use kperf_report::Severity;
 use kperf_results::{
+    names::code,
     report_builder::{self, MeasuredPhase},
     threshold::{ParseError, ThresholdSpec},
 };
@@ -135,12 +137,8 @@ impl LoadHost for Host {
             for threshold in &request.thresholds {
                 self.loads.thresholds.add(threshold.clone());
             }
-            // Runners do not report the requests of their warm-up.
-            if let Some(observation) = &self.observation
-                && self.benchmark.runners.is_some()
-                && request.profile.warm_up.is_some()
-            {
-                *observation.warm_ups.lock() = None;
+            if request.profile.warm_up.is_some() {
+                self.record_warm_up();
             }
             match &self.benchmark.runners {
                 Some(placement) => self.start_group(placement, request).await,
@@ -477,6 +475,21 @@ impl InProcessLoad {
         };
         let phases = runner.run(&specs, &stop, &mut listener);
         Ok(load_outcome(&phases))
+    }
+}
+
+impl Host {
+    /// A load warms up within the measured period of its benchmark, possibly while other loads are measured.
+    fn record_warm_up(&self) {
+        let message = "the server metrics of the whole run include the warm-up of its loads";
+        self.recorder
+            .add_finding_once(Severity::Info, code::SERVER_WINDOW_BEGINS_EARLY, message);
+        // Runners do not report the requests of their warm-up.
+        if let Some(observation) = &self.observation
+            && self.benchmark.runners.is_some()
+        {
+            *observation.warm_ups.lock() = None;
+        }
     }
 }
 

@@ -257,6 +257,13 @@ impl Recorder {
         }
     }
 
+    pub(crate) fn add_finding_once(&self, severity: Severity, code: &str, message: &str) {
+        let is_same = |finding: &report::Finding| finding.code == code;
+        if !self.0.lock().results.findings.iter().any(is_same) {
+            self.add_finding(severity, code, message.to_owned());
+        }
+    }
+
     pub(crate) fn add_plugin_finding(&self, severity: Severity, code: &str, message: String) {
         let mut state = self.0.lock();
         let subject = state.next_subject.take();
