@@ -189,6 +189,7 @@ impl<'a> Experiment<'a> {
             return self.preview(&validated, live);
         }
         let mut execution = Execution::open(self, validated, live)?;
+        run::replace_earlier_reports(&outputs);
         let stopped = execution.run_all().err();
         execution.directory().check_exists().or_exit(Exit::Output)?;
         let directory = &execution.directory().path;

@@ -26,7 +26,10 @@ mod threshold_evaluation;
 mod workload;
 
 pub use self::{
-    conclusion::{FinishedRun, conclude, conclude_and_export, export, print_and_export},
+    conclusion::{
+        FinishedRun, conclude, conclude_and_export, export, print_and_export,
+        replace_earlier_reports,
+    },
     live_thresholds::{LiveThresholds, LoadFeed},
     observation::{Observation, add_work},
     period::{Opening, Period},

@@ -4,6 +4,7 @@ mod benchmark_thresholds;
 mod cleanup_list;
 mod cleanup_ownership;
 mod common_features;
+mod earlier_reports;
 mod live_thresholds;
 mod load_cleanup;
 mod load_interruptions;

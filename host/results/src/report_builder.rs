@@ -45,6 +45,21 @@ pub struct RunMetadata {
     pub start: SystemTime,
 }
 
+impl RunMetadata {
+    /// Describes a run about which nothing else is known yet.
+    pub fn now(run_id: String) -> Self {
+        Self {
+            run_id,
+            description: String::new(),
+            labels: Vec::new(),
+            server: String::new(),
+            environment: Vec::new(),
+            plugins: Vec::new(),
+            start: SystemTime::now(),
+        }
+    }
+}
+
 /// Results of a run other than its phases, such as those of a benchmark.
 #[derive(Debug, Default)]
 pub struct ExtraResults {

@@ -53,6 +53,12 @@ impl ExportTarget {
             && path.symlink_metadata().map_or(true, |file| file.is_file())
     }
 
+    /// Returns whether a provisional report would replace the file of an earlier run.
+    pub fn has_earlier_file(&self) -> bool {
+        self.supports_checkpoints()
+            && matches!(&self.destination, Destination::File(path) if path.exists())
+    }
+
     pub fn check(&self) -> Result<(), ExitError> {
         self.destination.check().map_err(|failure| {
             Exit::Usage.with_error(anyhow!(
@@ -116,8 +122,6 @@ pub struct Exporters {
     thread: Option<std::thread::JoinHandle<ExportResult>>,
     uses_stdout: bool,
     supports_checkpoints: bool,
-    /// Whether a checkpoint would replace the file of an earlier run.
-    has_earlier_files: bool,
 }
 
 impl Exporters {
@@ -143,10 +147,6 @@ impl Exporters {
             thread: None,
             uses_stdout: outputs.iter().any(|output| output.destination.is_stdout()),
             supports_checkpoints: outputs.iter().any(ExportTarget::supports_checkpoints),
-            has_earlier_files: outputs.iter().any(|output| {
-                output.supports_checkpoints()
-                    && matches!(&output.destination, Destination::File(path) if path.exists())
-            }),
         };
         if outputs.is_empty() {
             return Ok(exporters);
@@ -175,10 +175,6 @@ impl Exporters {
     /// Returns a handle that passes the engine's intervals to the exporters.
     pub fn interval_sender(&self) -> IntervalSender {
         IntervalSender(self.thread.is_some().then(|| self.messages.clone()))
-    }
-
-    pub fn has_earlier_files(&self) -> bool {
-        self.has_earlier_files
     }
 
     /// Writes a provisional report to the regular files of built-in exporters.

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use anyhow::{Context as _, anyhow};
 
-use super::{Input, RunRequest, input_file::relative_path};
+use super::{Input, Mode, RunRequest, input_file::relative_path};
 use crate::{
     input::format_detection::{FileKind, SuiteTest},
     output::live_progress::LiveView,
@@ -13,18 +13,19 @@ use crate::{
         exit_code::{Exit, ExitError, OrExit as _},
         shutdown,
     },
+    run::replace_earlier_reports,
 };
 
 /// Executes the runs in order, each with its own result files. A failed threshold does not stop later runs. Returns the
 /// exit code that takes precedence.
-pub(super) fn run(runs: Vec<(String, RunRequest)>, live: &LiveView) -> Result<Exit, ExitError> {
+pub(super) fn run(mut runs: Vec<(String, RunRequest)>, live: &LiveView) -> Result<Exit, ExitError> {
     let mut worst = Exit::Success;
     let has_siblings = runs.len() > 1;
+    if has_siblings {
+        assign_outputs(&mut runs)?;
+    }
     let names: Vec<String> = runs.iter().map(|(name, _)| name.clone()).collect();
-    for (number, (name, mut request)) in (1..).zip(runs) {
-        if has_siblings {
-            request.outputs = request.outputs.for_run(number, &name);
-        }
+    for (number, (name, request)) in (1..).zip(runs) {
         live.print_message(&format!("{name}:"));
         let result = super::run(&request, live.detached());
         let is_interrupted = shutdown::is_requested() && has_siblings;
@@ -45,6 +46,17 @@ pub(super) fn run(runs: Vec<(String, RunRequest)>, live: &LiveView) -> Result<Ex
         worst = worst.combine(result?);
     }
     Ok(worst)
+}
+
+/// Gives each run its own result files. A run that is skipped must not keep the report of an earlier command.
+fn assign_outputs(runs: &mut [(String, RunRequest)]) -> Result<(), ExitError> {
+    for (number, (name, request)) in (1..).zip(runs) {
+        request.outputs = request.outputs.for_run(number, name);
+        if request.mode == Mode::Execute {
+            replace_earlier_reports(&request.outputs.prepare(&mut request.new_plugins()?)?);
+        }
+    }
+    Ok(())
 }
 
 /// Splits a request into one run per file or per test of a suite. Returns `None` for a single run.

@@ -1,26 +1,31 @@
 //! The last stages of a run: evaluates thresholds, determines the result, and writes the summary and the outputs.
 
+use std::time::SystemTime;
+
+use kperf_cluster::access::authorization_gate::MissingGrants;
 use kperf_report::{EndState, Metric, Report};
 use kperf_results::{
     overall_result::{self, ConclusionInputs},
-    report_builder::{self, ExtraResults},
+    report_builder::{self, ExtraResults, RunMetadata},
     threshold::ThresholdSpec,
 };
 
 use super::{
-    Measured, Run, evaluate_thresholds, job::RunOutcome, server_warnings, signals,
+    Measured, Run, evaluate_thresholds, job::RunOutcome, run_id, server_warnings, signals,
     workload::ActiveRun,
 };
 use crate::{
     monitoring::server_metrics::prometheus::QueryThresholds,
-    output::{live_progress::LiveView, run_exporters::Exporters},
+    output::{
+        live_progress::LiveView,
+        run_exporters::{ExportTarget, Exporters},
+    },
     process::{
         exit_code::{Exit, ExitError},
         shutdown,
     },
     terminal::summary::Summary,
 };
-use kperf_cluster::access::authorization_gate::MissingGrants;
 
 /// The result of a command's runs. Except for `exit`, the fields describe the last run.
 #[derive(Debug, Default)]
@@ -86,22 +91,27 @@ fn to_provisional(mut report: Report, thresholds: &[ThresholdSpec], pending: &st
     report
 }
 
+/// Ensures that a run that ends before it has a report does not leave the report of an earlier run in its files.
+pub fn replace_earlier_reports(outputs: &[ExportTarget]) {
+    let outputs = outputs.iter().filter(|output| output.has_earlier_file());
+    let outputs: Vec<ExportTarget> = outputs.cloned().collect();
+    if outputs.is_empty() {
+        return;
+    }
+    let metadata = RunMetadata::now(run_id::new(SystemTime::now(), run_id::random_seed()));
+    let report = report_builder::build(&metadata, &[], ExtraResults::default());
+    // The run reports the same errors when it opens and writes its outputs.
+    if let Ok(exporters) = Exporters::start(outputs, &metadata.run_id) {
+        drop(exporters.finish(to_provisional(report, &[], "the measurement")));
+    }
+}
+
 impl Run {
     /// Saves the measured data before a wait that a SIGKILL or the third signal may cut short.
     pub(super) fn checkpoint(&self, report: &Report, pending: &'static str) {
         self.exporters
             .checkpoint(|| to_provisional(report.clone(), &self.job.thresholds, pending));
         self.keep_provisional_summary(report, pending);
-    }
-
-    /// Ensures that a run that ends before it has a report does not leave the report of an earlier run in its files.
-    pub(super) fn replace_earlier_reports(&self) {
-        if self.exporters.has_earlier_files() {
-            let facts = self.facts(std::iter::empty(), []);
-            let report = report_builder::build(&facts, &[], ExtraResults::default());
-            self.exporters
-                .checkpoint(|| to_provisional(report, &[], "the measurement"));
-        }
     }
 
     /// Makes the third signal print the summary of the report.

@@ -34,6 +34,9 @@ pub fn run<W: Preflight + Workload>(
     }
     let stop = signals::new_stop();
     let _early_exit = EarlyExit::allow();
+    for (job, _) in &plans {
+        conclusion::replace_earlier_reports(&job.outputs);
+    }
     let target = target::resolve(&choice)?;
     for (job, workload) in &mut plans {
         workload.check(job, &target)?;

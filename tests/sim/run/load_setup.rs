@@ -736,33 +736,3 @@ fn dry_run_of_a_benchmark_discovers_kinds_in_the_current_context() {
         .assert_exit_code(0);
     assert!(!warns());
 }
-
-#[test]
-fn failed_setup_replaces_an_earlier_report_and_names_the_skipped_files() {
-    let kperf = kperf!();
-    let load = "version: 1\nspecs: [{total: 1, requests: [{request: {path: /api/v1/nodes}}]}]\n";
-    kperf.write("a.yaml", load);
-    kperf.write("b.yaml", load);
-    let command = [
-        "run",
-        "a.yaml",
-        "b.yaml",
-        "--sim=pods=0",
-        "--output=json=r.json",
-    ];
-    let _ = kperf.run(&command).assert_exit_code(0);
-    assert_eq!(kperf.json("r-1-a.json")["overall"]["succeeded"], 1);
-
-    let existing = "{apiVersion: v1, kind: Node, metadata: {name: node-0}}";
-    kperf.write(
-        "a.yaml",
-        &format!("{load}setup: [{{manifest: {existing}}}]"),
-    );
-    kperf
-        .run(&command)
-        .assert_exit_code(2)
-        .assert_stderr_contains(&["skipping the remaining runs: b.yaml"]);
-    let report = kperf.json("r-1-a.json");
-    assert_eq!(report["answer"]["outcome"], "incomplete");
-    assert_eq!(report["overall"]["sent"], 0);
-}

@@ -16,7 +16,6 @@ pub(in crate::run) fn set_up(active: &mut ActiveRun<'_>, live: &LiveView) -> Res
     let ActiveRun {
         run, measurement, ..
     } = active;
-    run.replace_earlier_reports();
     let has_setup = run.job.setup.namespace().is_some();
     if has_setup
         || measurement.creates_objects()
