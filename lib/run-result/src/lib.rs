@@ -13,6 +13,7 @@ pub mod network;
 pub mod rates;
 mod statuses;
 mod step;
+mod threshold_row;
 pub mod time_series;
 pub mod user;
 pub mod workflow;
@@ -26,8 +27,9 @@ pub use self::{
     generator_state::GeneratorState,
     impact::{Impact, LoadImpact},
     invalid_measurement::InvalidMeasurement,
-    statuses::{describe_successes, expected_statuses},
+    statuses::{describe_successes, expected_statuses, failed_before_sending},
     step::Step,
+    threshold_row::{ThresholdRow, finding_subjects},
 };
 
 /// The `reason` of a threshold whose value describes the load generator rather than the server.

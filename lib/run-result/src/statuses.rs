@@ -1,4 +1,4 @@
-//! Reads the successes of a series by HTTP status. Only requests with expected statuses are counted by status.
+//! Reads the outcomes of the requests of a series. Only requests with expected statuses are counted by status.
 
 use kperf_report::Series;
 
@@ -25,4 +25,10 @@ pub fn describe_successes(series: &Series, format_count: impl Fn(u64) -> String)
         parts.push(format!("{} other {noun}", format_count(others)));
     }
     parts.join(", ")
+}
+
+/// Returns the number of bulk operations that count as `failed` but not as `sent`, such as those with an invalid manifest.
+pub fn failed_before_sending(series: &Series) -> u64 {
+    let finished = series.succeeded.saturating_add(series.failed);
+    finished.saturating_sub(series.sent).min(series.failed)
 }

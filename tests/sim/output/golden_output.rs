@@ -134,6 +134,9 @@ fn assert_golden_files(kperf: &Kperf, args: &[&str], golden_directory: &str) {
         assert_golden_json(&format!("{golden_directory}/{measurement}.json"), &actual);
     }
     let junit = fs::read_to_string(kperf.path("j.xml")).unwrap();
+    // The warnings depend on the machine.
+    let lines = junit.split_inclusive('\n');
+    let junit = String::from_iter(lines.filter(|line| !line.contains("<system-out>")));
     assert_golden(
         &format!("{golden_directory}/junit.xml"),
         &normalise_digits(&junit),

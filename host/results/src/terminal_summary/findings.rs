@@ -2,6 +2,7 @@
 
 use kperf_formats::report_names::FindingCode;
 use kperf_report::{Finding, Report, Severity};
+use run_result::ThresholdRow;
 
 use super::layout::{Field, Layout, Tone};
 use crate::{names::code, overall_result};
@@ -21,22 +22,8 @@ const MAX_NOTES: usize = 5;
 
 pub(super) fn write_report_findings(report: &Report, out: &mut Layout) {
     let conclusions = conclusions(report);
-    // The finding about dropped requests has the same explanation as that about busy clients.
-    let hides_busy_clients = !out.is_verbose()
-        && report
-            .findings
-            .iter()
-            .any(|finding| finding.code == code::SELF_CHECK_DROPPED);
-    let findings = report.findings.iter().filter(|finding| {
-        !matches!(
-            &FindingCode(&finding.code),
-            code::INCONCLUSIVE
-                | code::BENCHMARK_PASSED
-                | code::BENCHMARK_FAILED
-                | code::TARGET_SERVER_MESSAGE
-        ) && !overall_result::is_quoted_cause(finding, report)
-            && (finding.code != code::SELF_CHECK_CLIENTS_BUSY || !hides_busy_clients)
-    });
+    let findings = report.findings.iter();
+    let findings = findings.filter(|finding| !is_shown_elsewhere(finding, report));
     write_findings(findings, out);
     let has_measurements = !report.phases.is_empty() || !report.distributions.is_empty();
     let is_partial = has_measurements && !report.is_completed();
@@ -51,6 +38,20 @@ pub(super) fn write_report_findings(report: &Report, out: &mut Layout) {
         out.item("the results above are partial", Tone::Caution);
     }
     out.end_block();
+}
+
+/// True if the conclusion, the thresholds or the request counts have the content of the finding.
+fn is_shown_elsewhere(finding: &Finding, report: &Report) -> bool {
+    match &FindingCode(&finding.code) {
+        code::BENCHMARK_PASSED | code::BENCHMARK_FAILED => true,
+        code::INCONCLUSIVE | code::TARGET_SERVER_MESSAGE => {
+            finding.severity() == Some(Severity::Info)
+        }
+        _ => {
+            overall_result::is_quoted_cause(finding, report)
+                || ThresholdRow::covers(finding, report)
+        }
+    }
 }
 
 /// Returns the benchmark's verdict and the explanation of the result, unless that only repeats the threshold rows.

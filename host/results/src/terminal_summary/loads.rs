@@ -134,14 +134,23 @@ pub(super) fn write_totals(report: &Report, out: &mut Layout) {
 }
 
 fn request_fields(report: &Report, overall: &Series, out: &Layout) -> Vec<Field> {
+    let unsent = run_result::failed_before_sending(overall);
+    let failed_requests = overall.failed - unsent;
     let [sent, succeeded, failed] =
-        [overall.sent, overall.succeeded, overall.failed].map(number_format::count);
+        [overall.sent, overall.succeeded, failed_requests].map(number_format::count);
     let mut counts = format!("{sent} sent, {succeeded} succeeded, {failed} failed");
-    if overall.failed > 0 {
-        let ratio = overall.failed as f64 / overall.sent.max(1) as f64;
+    if failed_requests > 0 {
+        let ratio = failed_requests as f64 / overall.sent.max(1) as f64;
         counts.push_str(&format!(" ({})", number_format::value(ratio, "ratio")));
     }
     let mut fields = vec![Field::new("Requests", counts)];
+    if unsent > 0 {
+        let text = format!(
+            "{} more failed before being sent",
+            number_format::count(unsent)
+        );
+        fields.push(Field::new("", text).with_tone(Tone::Caution));
+    }
     let loads = loads(report);
     let counters = COUNTERS.iter().filter_map(|(name, description)| {
         let counts = loads.iter().map(|load| load.counter(name));

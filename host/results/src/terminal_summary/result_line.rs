@@ -1,9 +1,12 @@
 //! The last line of the output, such as `RESULT: FAIL (1 of 2 thresholds failed, exit code 3)`.
 
 use kperf_report::{Outcome, Report};
-use run_result::{RunResult, ThresholdStatus};
+use run_result::{RunResult, ThresholdRow, ThresholdStatus, names::metric};
 
-use super::layout::{Style, Tone};
+use super::{
+    layout::{Style, Tone},
+    number_format,
+};
 use crate::names::code;
 
 /// The result of a run or a comparison, and its reason.
@@ -23,26 +26,25 @@ impl ResultLine {
     }
 
     pub fn from_report(report: &Report) -> Self {
-        let thresholds = |status, verb: &str| {
-            let all = report
-                .thresholds
-                .iter()
-                .map(|threshold| ThresholdStatus::of(threshold, report));
-            let matching = all.filter(|other| *other == status).count();
-            let total = kperf_text::count(report.thresholds.len(), "threshold");
-            (matching > 0).then(|| format!("{matching} of {total} {verb}"))
-        };
+        let thresholds = |status, verb| count_thresholds(report, status, verb);
         let kind = RunResult::of(report);
         if let Some(table) = run_result::experiment::Table::from_report(report) {
             return Self::new(kind, super::experiment::result_reason(&table, kind));
         }
         let mut findings = report.findings.iter();
         let has_timed_out = findings.any(|finding| finding.code == code::PLUGIN_TIMEOUT);
+        let subject = if run_result::is_comparison(report) {
+            "the comparison"
+        } else {
+            "the benchmark"
+        };
         let reason = match kind {
-            RunResult::Pass => thresholds(ThresholdStatus::Passed, "passed"),
+            RunResult::Pass => search_result(report)
+                .or_else(|| thresholds(ThresholdStatus::Passed, "passed"))
+                .or_else(|| Some(format!("{subject} passed"))),
             RunResult::Inconclusive => thresholds(ThresholdStatus::NotEvaluated, "not evaluated"),
             RunResult::Fail => thresholds(ThresholdStatus::Failed, "failed")
-                .or_else(|| Some("the benchmark failed".to_owned())),
+                .or_else(|| Some(format!("{subject} failed"))),
             RunResult::Error if report.answer.outcome() == Some(Outcome::Incomplete) => {
                 Some("results are missing".to_owned())
             }
@@ -59,14 +61,23 @@ impl ResultLine {
         }
         let kind = results.iter().map(|result| result.kind).max()?;
         let matching = results.iter().filter(|result| result.kind == kind).count();
+        let total = results.len();
         let verb = match kind {
+            // The other runs had nothing to evaluate, which "1 of 2 runs passed" would present as a failure.
+            RunResult::Pass if matching < total => {
+                let passed = kperf_text::count(matching, "run");
+                let others = total - matching;
+                return Some(Self::new(
+                    kind,
+                    format!("{passed} passed, {others} had no thresholds"),
+                ));
+            }
             RunResult::Completed => "completed",
             RunResult::Pass => "passed",
             RunResult::Inconclusive => "inconclusive",
             RunResult::Fail => "failed",
             RunResult::Error => "had an error",
         };
-        let total = results.len();
         Some(Self::new(
             kind,
             format!("{matching} of {total} runs {verb}"),
@@ -93,4 +104,32 @@ impl ResultLine {
             style.paint(&format!("RESULT: {word}"), tone)
         )
     }
+}
+
+/// Returns `1 of 2 thresholds failed`, or `None` if no threshold has the status.
+fn count_thresholds(report: &Report, status: ThresholdStatus, verb: &str) -> Option<String> {
+    let rows = ThresholdRow::from_report(report);
+    let matching = rows.iter().filter(|row| row.status == status).count();
+    // A benchmark reports only those of its own thresholds that failed, so their total is unknown.
+    let count = if rows.iter().all(|row| row.threshold.is_some()) {
+        let total = kperf_text::count(rows.len(), "threshold");
+        format!("{matching} of {total}")
+    } else {
+        kperf_text::count(matching, "threshold")
+    };
+    (matching > 0).then(|| format!("{count} {verb}"))
+}
+
+/// Returns `None` unless the report has exactly one result of a search. Merged searches have one for each run.
+fn search_result(report: &Report) -> Option<String> {
+    let value = |name| match Vec::from_iter(run_result::named(report, name)).as_slice() {
+        [highest] => Some(highest.value),
+        _ => None,
+    };
+    if let Some(rate) = value(metric::HIGHEST_RATE) {
+        let rate = number_format::value(rate, "");
+        return Some(format!("highest passing rate {rate}/s"));
+    }
+    let count = number_format::count(value(metric::HIGHEST_COUNT)? as u64);
+    Some(format!("highest passing count {count}"))
 }

@@ -2,13 +2,18 @@
 
 use kperf_sdk::report::Report;
 use maud::{Markup, html};
-use run_result::GeneratorState;
+use run_result::{GeneratorState, ThresholdRow};
 
 use crate::{
     status::{self, Status},
     units::{capitalise, format_against_threshold},
-    warnings,
+    warnings::{self, Warning},
 };
+
+/// Further warnings are folded.
+const MAX_VISIBLE_WARNINGS: usize = 10;
+/// Further warnings are only counted.
+const MAX_WARNINGS: usize = 1_000;
 
 /// Renders the result, followed by the report's message and by `details`.
 pub(crate) fn result(report: &Report, details: &[String]) -> Markup {
@@ -67,28 +72,21 @@ pub(crate) fn validity_notes(report: &Report) -> Vec<String> {
 
 /// Lists the thresholds, the failed ones first.
 pub(crate) fn thresholds(report: &Report) -> Markup {
-    let mut thresholds: Vec<_> = report
-        .thresholds
-        .iter()
-        .map(|threshold| (threshold, status::threshold_verdict(threshold, report)))
-        .collect();
-    thresholds.sort_by_key(|(_, (_, status))| *status);
+    let rows = ThresholdRow::by_status(report);
     html! {
-        @if !thresholds.is_empty() {
+        @if !rows.is_empty() {
             section.card {
                 h2 { "Thresholds" }
                 ul.checks {
-                    @for (threshold, (word, status)) in thresholds {
+                    @for row in rows {
+                        @let (word, status) = status::threshold_verdict(row.status);
                         li {
                             span.badge.(status.css_class()) { (word) }
                             span {
-                                code { (threshold.expression) }
-                                @if !threshold.reason.is_empty() { small { (threshold.reason) } }
+                                code { (row.title) }
+                                @if !row.reason.is_empty() { small { (with_code_spans(row.reason)) } }
                             }
-                            @match threshold.measured {
-                                Some(value) => b { (format_against_threshold(value, threshold.limit, &threshold.unit)) },
-                                None => b { (run_result::missing_value(threshold)) },
-                            }
+                            b { (row.value(format_against_threshold)) }
                         }
                     }
                 }
@@ -98,16 +96,29 @@ pub(crate) fn thresholds(report: &Report) -> Markup {
 }
 
 pub(crate) fn warnings(report: &Report) -> Markup {
-    let warnings = warnings::of_run(report);
+    let mut warnings = warnings::of_run(report);
+    let omitted = warnings.len().saturating_sub(MAX_WARNINGS);
+    warnings.truncate(MAX_WARNINGS);
+    let (visible, folded) = warnings.split_at(warnings.len().min(MAX_VISIBLE_WARNINGS));
     html! {
-        @if !warnings.is_empty() {
+        @if !visible.is_empty() {
             section.card {
                 h2 { "Warnings" }
-                ul.warnings {
-                    @for warning in warnings {
-                        li.(warning.status.css_class()) { (with_code_spans(&warning.text)) }
-                    }
+                (warning_list(visible))
+                @if !folded.is_empty() {
+                    details { summary { "Show " (folded.len()) " more" } (warning_list(folded)) }
                 }
+                @if omitted > 0 { p.note { (omitted) " more in the JSON report." } }
+            }
+        }
+    }
+}
+
+fn warning_list(warnings: &[Warning]) -> Markup {
+    html! {
+        ul.warnings {
+            @for warning in warnings {
+                li.(warning.status.css_class()) { (with_code_spans(&warning.text)) }
             }
         }
     }

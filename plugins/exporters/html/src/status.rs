@@ -1,6 +1,6 @@
 //! The result of a run and of each threshold, in the words of the terminal summary.
 
-use kperf_sdk::report::{Report, Threshold};
+use kperf_sdk::report::Report;
 use run_result::{RunResult, ThresholdStatus};
 
 /// How good a value or message is, which determines its colour.
@@ -41,8 +41,7 @@ pub(crate) fn run_verdict(report: &Report) -> Verdict {
     (result.label(), status)
 }
 
-pub(crate) fn threshold_verdict(threshold: &Threshold, report: &Report) -> Verdict {
-    let result = ThresholdStatus::of(threshold, report);
+pub(crate) fn threshold_verdict(result: ThresholdStatus) -> Verdict {
     let status = match result {
         ThresholdStatus::Passed => Status::Pass,
         ThresholdStatus::Failed => Status::Fail,

@@ -39,11 +39,12 @@ impl Tile {
     }
 
     pub(crate) fn error_rate(requests: &Series) -> Self {
-        let ratio = requests.failed as f64 / requests.sent.max(1) as f64;
+        let total = attempted(requests);
+        let ratio = requests.failed as f64 / total.max(1) as f64;
         let detail = format!(
             "{} of {} failed",
             format_count(requests.failed),
-            format_count(requests.sent)
+            format_count(total)
         );
         Self::new("Error rate", format_percent(ratio), detail)
     }
@@ -99,4 +100,10 @@ pub(crate) fn of_run(report: &Report) -> Vec<Tile> {
     tiles.extend((requests.sent > 0).then(|| Tile::error_rate(requests)));
     tiles.push(Tile::duration(report));
     tiles
+}
+
+/// Returns the denominator of an error ratio.
+pub(crate) fn attempted(requests: &Series) -> u64 {
+    let unsent = run_result::failed_before_sending(requests);
+    requests.sent.saturating_add(unsent)
 }

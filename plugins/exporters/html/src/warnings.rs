@@ -1,15 +1,13 @@
 //! Finds the problems of a run that deserve a warning: errors, stalls, a busy server, and the report's findings.
 
 use kperf_sdk::report::{Report, Severity};
-use run_result::{
-    named,
-    names::{code, metric},
-};
+use run_result::{ThresholdRow, named, names::metric};
 
 use crate::{
     stalls,
     status::Status,
-    units::{format_number, format_percent, format_seconds},
+    tiles::attempted,
+    units::{format_count, format_number, format_percent, format_seconds},
 };
 
 pub(crate) struct Warning {
@@ -29,28 +27,11 @@ const MIN_ERROR_RATIO: f64 = 0.001;
 const HIGH_CPU_UTILISATION: f64 = 0.85;
 /// Latency is reported as long-tailed if p99 exceeds p50 by this factor.
 const LONG_TAIL_FACTOR: f64 = 20.0;
-/// Maximum number of error classes listed, and separately of the server's messages and of findings.
-const MAX_LISTED: usize = 5;
+const MAX_ERROR_CLASSES: usize = 5;
 
-/// Returns warnings about errors, server stalls, a busy server or a saturated load generator.
+/// Returns the problems of the run, the errors first.
 pub(crate) fn of_run(report: &Report) -> Vec<Warning> {
-    let mut warnings = Vec::new();
-    let sent = report.overall.sent.max(1) as f64;
-    let mut errors: Vec<(&String, &u64)> = report.overall.errors.iter().collect();
-    errors.sort_by_key(|(_, count)| std::cmp::Reverse(**count));
-    for (class, count) in errors.into_iter().take(MAX_LISTED) {
-        let ratio = *count as f64 / sent;
-        if ratio >= MIN_ERROR_RATIO {
-            let text = format!(
-                "{} of requests failed with {}",
-                format_percent(ratio),
-                describe_error_class(class)
-            );
-            warnings.push(Warning::new(Status::Fail, text));
-        }
-    }
-    let messages = run_result::server_messages(report).take(MAX_LISTED);
-    warnings.extend(messages.map(|message| Warning::new(Status::Warning, message.to_owned())));
+    let mut warnings = request_errors(report);
     warnings.extend(apf_rejection_warning(report));
     warnings.extend(stall_warning(report));
     warnings.extend(cpu_warnings(report));
@@ -67,29 +48,46 @@ pub(crate) fn of_run(report: &Report) -> Vec<Warning> {
         );
         warnings.push(Warning::new(Status::Warning, text));
     }
-    let findings: Vec<Warning> = report
-        .findings
-        .iter()
-        .filter(|finding| {
-            let is_duplicate =
-                finding.message == report.answer.message || finding.code == code::TARGET_FAILURES;
-            finding.severity() != Some(Severity::Info) && !is_duplicate
-        })
-        .enumerate()
-        // The host limits the number of the server's warnings.
-        .filter(|(index, finding)| {
-            *index < MAX_LISTED || finding.code == code::TARGET_SERVER_WARNING
-        })
-        .map(|(_, finding)| {
-            let status = if finding.is_error() {
-                Status::Fail
-            } else {
-                Status::Warning
-            };
-            Warning::new(status, finding.message.clone())
-        })
-        .collect();
-    warnings.extend(findings);
+    let findings = report.findings.iter().filter(|finding| {
+        let is_shown_elsewhere =
+            finding.message == report.answer.message || ThresholdRow::covers(finding, report);
+        finding.severity() != Some(Severity::Info) && !is_shown_elsewhere
+    });
+    warnings.extend(findings.map(|finding| {
+        let status = if finding.is_error() {
+            Status::Fail
+        } else {
+            Status::Warning
+        };
+        Warning::new(status, finding.message.clone())
+    }));
+    let messages = run_result::server_messages(report);
+    warnings.extend(messages.map(|message| Warning::new(Status::Warning, message.to_owned())));
+    warnings.sort_by_key(|warning| warning.status);
+    warnings
+}
+
+/// Lists the most frequent error classes, and counts the requests in the other classes.
+fn request_errors(report: &Report) -> Vec<Warning> {
+    let total = attempted(&report.overall).max(1) as f64;
+    let mut errors: Vec<(&String, &u64)> = report.overall.errors.iter().collect();
+    errors.sort_by_key(|(_, count)| std::cmp::Reverse(**count));
+    let (mut warnings, mut unlisted) = (Vec::new(), 0_u64);
+    for (class, count) in errors {
+        let ratio = *count as f64 / total;
+        if ratio >= MIN_ERROR_RATIO && warnings.len() < MAX_ERROR_CLASSES {
+            let (percent, class) = (format_percent(ratio), describe_error_class(class));
+            let text = format!("{percent} of requests failed with {class}");
+            warnings.push(Warning::new(Status::Fail, text));
+        } else {
+            unlisted = unlisted.saturating_add(*count);
+        }
+    }
+    if unlisted > 0 {
+        let requests = kperf_text::count(format_count(unlisted), "request");
+        let text = format!("{requests} failed with rare errors, which the JSON report lists");
+        warnings.push(Warning::new(Status::Warning, text));
+    }
     warnings
 }
 

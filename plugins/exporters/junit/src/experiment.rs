@@ -8,9 +8,8 @@ use crate::report_to_testcases::Case;
 pub(crate) fn cases(table: &Table, test: &str) -> Vec<Case> {
     let case = |name: String, problem: Option<String>| Case {
         name: format!("{test}: {}", name.trim_end()),
-        duration_ns: 0,
         failures: Vec::from_iter(problem),
-        skipped: None,
+        ..Case::default()
     };
     let mut cases = Vec::new();
     for row in &table.rows {

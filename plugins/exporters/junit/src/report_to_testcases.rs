@@ -1,7 +1,7 @@
 //! Converts a report into JUnit test cases.
 //!
 //! The test case for the whole run comes first, followed by the phases in order and then the thresholds. The run's test
-//! case fails if the exit code is not 0, and then lists every failure.
+//! case fails if the exit code is not 0, and then lists every failure. Its output has the result and the warnings.
 //!
 //! A measurement that was not performed becomes a skipped test case.
 //!
@@ -14,23 +14,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kperf_formats::finding_subjects::{self, Subjects};
-use kperf_sdk::report::{self, EndState, Outcome};
+use kperf_formats::finding_subjects::Subjects;
+use kperf_sdk::report::{self, EndState, Outcome, Severity};
 use run_result::{
+    RunResult, ThresholdRow, ThresholdStatus,
     experiment::Table,
     legacy_messages,
     names::{code, metric},
 };
-
-fn read_subjects(report: &report::Report) -> Subjects {
-    report
-        .documents
-        .iter()
-        .filter(|document| document.name == finding_subjects::DOCUMENT)
-        .filter_map(|document| serde_json::from_str::<Subjects>(&document.text).ok())
-        .flatten()
-        .collect()
-}
 
 /// Returns the measurement name of a `not-measured` finding.
 ///
@@ -46,6 +37,7 @@ pub(crate) struct Suite {
     pub(crate) cases: Vec<Case>,
 }
 
+#[derive(Default)]
 pub(crate) struct Case {
     pub(crate) name: String,
     pub(crate) duration_ns: u64,
@@ -53,6 +45,8 @@ pub(crate) struct Case {
     pub(crate) failures: Vec<String>,
     /// The reason, if the test case was skipped.
     pub(crate) skipped: Option<String>,
+    /// The lines of `system-out`.
+    pub(crate) output: Vec<String>,
 }
 
 impl Suite {
@@ -66,7 +60,7 @@ impl Suite {
 
 /// Builds the test suite for a run. Empty names default to values from the report.
 pub(crate) fn suite(report: &report::Report, suite: &str, test: &str) -> Suite {
-    let subjects = read_subjects(report);
+    let subjects = run_result::finding_subjects(report);
     let config_name = test_config_name(report);
     let has_steps = report
         .phases
@@ -116,27 +110,32 @@ pub(crate) fn suite(report: &report::Report, suite: &str, test: &str) -> Suite {
     let mut steps: Vec<(Option<u32>, Case)> = phases.chain(measurements).collect();
     // Sort phase steps and measurement steps by number, followed by everything else.
     steps.sort_by_key(|(number, _)| number.unwrap_or(u32::MAX));
-    let thresholds = report.thresholds.iter().map(|threshold| Case {
-        name: format!("{test}: [threshold] {}", threshold.expression),
-        duration_ns: 0,
-        failures: threshold_failure(threshold).into_iter().collect(),
-        skipped: None,
-    });
+    let thresholds = ThresholdRow::from_report(report)
+        .into_iter()
+        .map(|row| Case {
+            name: format!("{test}: [threshold] {}", row.name),
+            failures: threshold_failure(&row).into_iter().collect(),
+            ..Case::default()
+        });
     let not_measured = report
         .findings
         .iter()
         .filter(|finding| finding.code == code::NOT_MEASURED)
         .map(|finding| Case {
             name: format!("{test}: {}", measurement_name(&subjects, &finding.message)),
-            duration_ns: 0,
-            failures: Vec::new(),
             skipped: Some(finding.message.clone()),
+            ..Case::default()
         });
     let mut cases = vec![overall_case(report, test)];
     cases.extend(steps.into_iter().map(|(_, case)| case));
     match Table::from_report(report) {
         Some(table) => cases.extend(crate::experiment::cases(&table, test)),
         None => cases.extend(thresholds.chain(not_measured)),
+    }
+    if is_success(report) {
+        for case in &mut cases {
+            case.failures.clear();
+        }
     }
     deduplicate_names(&mut cases);
     Suite {
@@ -208,7 +207,7 @@ fn measurement_case(
         name: format!("{test}: {name}"),
         duration_ns: (metric.value * 1e9) as u64,
         failures: case_errors.map(format_error).collect(),
-        skipped: None,
+        ..Case::default()
     };
     (step_number(name), case)
 }
@@ -221,10 +220,11 @@ fn phase_case(
     mut name: &str,
     test: &str,
 ) -> Option<(Option<u32>, Case)> {
-    let failed = phases
-        .iter()
-        .filter_map(|phase| phase_failure(report, phase));
-    let mut failures: Vec<String> = failed.collect();
+    let mut failures = Vec::new();
+    for phase in phases {
+        failures.extend(phase_failure(report, phase));
+        failures.extend(request_failure(phase));
+    }
     if let Some(step) = step_prefix(name) {
         // Concurrent phases of a step have a numbered suffix.
         if let Some((step_name, number)) = name.rsplit_once(" [phase ")
@@ -234,9 +234,6 @@ fn phase_case(
         }
         let step_errors = errors(report).filter(|finding| belongs_to(subjects, finding, step));
         failures.extend(step_errors.map(format_error));
-    }
-    if is_success(report) {
-        failures.clear();
     }
     // Phases of one step may overlap.
     let start_us = phases.iter().map(|phase| phase.start_unix_us).min()?;
@@ -248,7 +245,7 @@ fn phase_case(
         name: format!("{test}: {name}"),
         duration_ns: ends_ns.max()?,
         failures,
-        skipped: None,
+        ..Case::default()
     };
     Some((step_number(name), case))
 }
@@ -280,16 +277,13 @@ fn format_error(finding: &report::Finding) -> String {
 }
 
 fn overall_case(report: &report::Report, test: &str) -> Case {
-    let failures = if is_success(report) {
-        Vec::new()
-    } else {
-        let phases = report.phases.iter();
-        std::iter::once(report.answer.message.clone())
-            .chain(phases.filter_map(|phase| phase_failure(report, phase)))
-            .chain(errors(report).map(format_error))
-            .chain(report.thresholds.iter().filter_map(threshold_failure))
-            .collect()
-    };
+    let (phases, thresholds) = (report.phases.iter(), ThresholdRow::from_report(report));
+    let errors = errors(report).filter(|finding| !ThresholdRow::covers(finding, report));
+    let failures = std::iter::once(report.answer.message.clone())
+        .chain(phases.filter_map(|phase| phase_failure(report, phase)))
+        .chain(errors.map(format_error))
+        .chain(thresholds.iter().filter_map(threshold_failure))
+        .collect();
     // ClusterLoader2 appends the path of its config in parentheses.
     let config = report.environment.get("config");
     Case {
@@ -300,7 +294,21 @@ fn overall_case(report: &report::Report, test: &str) -> Case {
         duration_ns: report.length_ns,
         failures,
         skipped: None,
+        output: result_and_warnings(report),
     }
+}
+
+/// JUnit has no element for a warning, and does not distinguish a failed run from an inconclusive run.
+fn result_and_warnings(report: &report::Report) -> Vec<String> {
+    let result = match (RunResult::of(report).label(), &*report.answer.message) {
+        (label, "") => label.to_owned(),
+        (label, message) => format!("{label}: {message}"),
+    };
+    let findings = report.findings.iter();
+    let warnings = findings
+        .filter(|finding| finding.severity() != Some(Severity::Info))
+        .map(|finding| format!("{}: {}", finding.severity, format_error(finding)));
+    std::iter::once(result).chain(warnings).collect()
 }
 
 /// Returns a failure message if the phase ended early. An interrupted phase in a completed run is not a failure,
@@ -311,18 +319,29 @@ fn phase_failure(report: &report::Report, phase: &report::Phase) -> Option<Strin
         .then(|| format!("phase {} ended early: {}", phase.name, phase.ended))
 }
 
-fn threshold_failure(threshold: &report::Threshold) -> Option<String> {
-    if threshold.passed {
-        return None;
-    }
-    Some(match threshold.measured {
-        _ if !threshold.reason.is_empty() => {
-            format!("{}: {}", threshold.expression, threshold.reason)
-        }
-        Some(measured) => format!(
-            "{}: measured {measured} {}, threshold {}",
-            threshold.expression, threshold.unit, threshold.limit
-        ),
-        None => format!("{}: no samples", threshold.expression),
+/// Returns a failure message if an operation of a bulk phase failed, or if every request of a load failed. Only
+/// thresholds decide how many requests of a load may fail.
+fn request_failure(phase: &report::Phase) -> Option<String> {
+    let (succeeded, failed) = (phase.overall.succeeded, phase.overall.failed);
+    (failed > 0 && (phase.is_bulk() || succeeded == 0)).then(|| {
+        let noun = if phase.is_bulk() {
+            "operation"
+        } else {
+            "request"
+        };
+        let total = kperf_text::count(succeeded.saturating_add(failed), noun);
+        format!("phase {}: {failed} of {total} failed", phase.name)
     })
+}
+
+fn threshold_failure(row: &ThresholdRow<'_>) -> Option<String> {
+    let reason = match row.reason {
+        "" => row.value(|value, limit, unit| format!("measured {value} {unit}, threshold {limit}")),
+        reason => reason.to_owned(),
+    };
+    match row.status {
+        ThresholdStatus::Passed => None,
+        ThresholdStatus::NotEvaluated => Some(format!("{}: not evaluated: {reason}", row.name)),
+        ThresholdStatus::Failed => Some(format!("{}: {reason}", row.name)),
+    }
 }

@@ -7,6 +7,7 @@ use super::*;
 
 fn series() -> report::Series {
     report::Series {
+        succeeded: 3,
         failed: 7,
         ..report::Series::default()
     }
@@ -100,7 +101,8 @@ fn names<'a>(cases: &[Node<'a, 'a>]) -> Vec<&'a str> {
 }
 
 fn failure<'a>(case: &Node<'a, 'a>) -> Option<&'a str> {
-    case.first_element_child()?.text()
+    let mut children = case.children();
+    children.find(|child| child.has_tag_name("failure"))?.text()
 }
 
 #[test]
@@ -169,12 +171,15 @@ fn failed_phases_and_thresholds_fail_own_and_overall_test_cases() {
             "phase main ended early: failed",
             "plugin/error: unexpected <value>",
             "pod_startup p99 <= 5s: measured 6.5 seconds, threshold 5",
-            "nothing p99 <= 5s: no samples",
+            "nothing p99 <= 5s: not evaluated: no samples",
         ]
     );
     assert_eq!(failure(&cases[1]), Some("phase main ended early: failed"));
     assert_eq!(failure(&cases[2]), None);
-    assert_eq!(failure(&cases[4]), Some("nothing p99 <= 5s: no samples"));
+    assert_eq!(
+        failure(&cases[4]),
+        Some("nothing p99 <= 5s: not evaluated: no samples")
+    );
 }
 
 #[test]

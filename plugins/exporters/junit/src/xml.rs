@@ -51,6 +51,13 @@ fn write_case(out: &mut String, case: &Case, class: &Escaped<'_>) -> fmt::Result
             Escaped(reason)
         )?;
     }
+    if !case.output.is_empty() {
+        writeln!(
+            out,
+            "          <system-out>{}</system-out>",
+            Escaped(&case.output.join("\n"))
+        )?;
+    }
     writeln!(out, "      </testcase>")
 }
 

@@ -1,10 +1,9 @@
 //! Writes the result of a run, and the thresholds and warnings that explain it.
 
-use kperf_sdk::report::{Finding, Report, Severity, Threshold};
+use kperf_sdk::report::{Finding, Report, Severity};
 use kperf_text::Amount;
 use run_result::{
-    GeneratorState, RunResult, ThresholdStatus,
-    comparison::threshold_title,
+    GeneratorState, RunResult, ThresholdRow, ThresholdStatus,
     names::{code, metric},
     rates::Rates,
 };
@@ -73,15 +72,24 @@ fn default_title(report: &Report) -> String {
 
 fn requests(report: &Report) -> String {
     let overall = &report.overall;
-    if overall.sent == 0 {
+    if overall.sent == 0 && overall.failed == 0 {
         return String::new();
     }
+    let unsent = run_result::failed_before_sending(overall);
+    let failed = overall.failed - unsent;
     let mut text = format!(
         "{} sent, {} failed ({})",
         inline::count(overall.sent),
-        inline::count(overall.failed),
-        inline::value(overall.failed as f64 / overall.sent as f64, "ratio")
+        inline::count(failed),
+        inline::value(failed as f64 / overall.sent.max(1) as f64, "ratio")
     );
+    if unsent > 0 {
+        text.extend([
+            ", ",
+            &inline::count(unsent),
+            " more failed before being sent",
+        ]);
+    }
     // Several phases each have their own rate.
     if report.phases.len() == 1 {
         let rates =
@@ -105,16 +113,8 @@ fn load_generator(report: &Report) -> &'static str {
     }
 }
 
-/// Lists the failed thresholds first, so that they are neither folded nor omitted.
 pub(crate) fn write_thresholds(report: &Report, document: &mut Document) {
-    let mut rows = Vec::new();
-    for status in ThresholdStatus::ALL {
-        let thresholds = report
-            .thresholds
-            .iter()
-            .filter(|threshold| ThresholdStatus::of(threshold, report) == status);
-        rows.extend(thresholds.map(|threshold| threshold_row(threshold, status, report)));
-    }
+    let rows = Vec::from_iter(ThresholdRow::by_status(report).iter().map(threshold_row));
     let columns = [
         Text("Result"),
         Text("Threshold"),
@@ -124,22 +124,12 @@ pub(crate) fn write_thresholds(report: &Report, document: &mut Document) {
     document.table("Thresholds", &columns, &rows);
 }
 
-fn threshold_row(threshold: &Threshold, status: ThresholdStatus, report: &Report) -> Row {
-    let measured = threshold.measured.map_or_else(
-        || run_result::missing_value(threshold).to_owned(),
-        |value| {
-            inline::amount(&Amount::distinct_from(
-                value,
-                threshold.limit,
-                &threshold.unit,
-            ))
-        },
-    );
+fn threshold_row(row: &ThresholdRow<'_>) -> Row {
     vec![
-        status_cell(status),
-        inline::code(&threshold_title(threshold, report)),
-        measured,
-        inline::message(&threshold.reason),
+        status_cell(row.status),
+        inline::code(&row.title),
+        row.value(|value, limit, unit| inline::amount(&Amount::distinct_from(value, limit, unit))),
+        inline::message(row.reason),
     ]
 }
 
@@ -163,6 +153,7 @@ pub(crate) fn write_warnings(report: &Report, document: &mut Document) {
             finding.severity().unwrap_or(Severity::Warning) == severity
                 && (severity != Severity::Info || finding.code == code::NOT_MEASURED)
                 && finding.message != report.answer.message
+                && !ThresholdRow::covers(finding, report)
         };
         let findings = report.findings.iter().filter(is_listed);
         items.extend(

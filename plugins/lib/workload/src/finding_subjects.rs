@@ -12,6 +12,6 @@ pub fn warn_not_measured(subject: &str, message: &str) {
 }
 
 /// Sets the subject of the next finding.
-pub(crate) fn set_next(subject: &str) {
+pub fn set_next(subject: &str) {
     run::report_document(finding_subjects::NEXT_SUBJECT, &[], subject);
 }

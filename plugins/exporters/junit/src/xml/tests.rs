@@ -9,19 +9,20 @@ fn suite(text: &str) -> Suite {
                 name: text.to_owned(),
                 duration_ns: 250,
                 failures: vec![text.to_owned(), text.to_owned()],
-                skipped: None,
+                ..Case::default()
             },
             Case {
                 name: "passes".to_owned(),
                 duration_ns: 0,
                 failures: Vec::new(),
-                skipped: None,
+                ..Case::default()
             },
             Case {
                 name: "skipped".to_owned(),
                 duration_ns: 0,
                 failures: Vec::new(),
                 skipped: Some(text.to_owned()),
+                ..Case::default()
             },
         ],
     }

@@ -1,0 +1,90 @@
+//! Lists the thresholds of a report in the same way for all outputs.
+//!
+//! A benchmark evaluates the thresholds of its own file, such as those of a kube-burner measurement or of an incident's
+//! load. The report has no entry for such a threshold, only a finding if it failed.
+
+use kperf_formats::finding_subjects::{self, Subjects};
+use kperf_report::{Finding, Report, Threshold};
+
+use crate::{RunResult, ThresholdStatus, comparison::threshold_title, missing_value, names::code};
+
+/// Earlier releases and merged reports do not name the threshold of a finding.
+const UNNAMED: &str = "benchmark threshold";
+
+#[derive(Clone, Debug)]
+pub struct ThresholdRow<'a> {
+    /// The expression, or the subject of the finding. JUnit case names contain it.
+    pub name: String,
+    pub title: String,
+    pub status: ThresholdStatus,
+    pub reason: &'a str,
+    /// `None` if a benchmark evaluated the threshold.
+    pub threshold: Option<&'a Threshold>,
+}
+
+impl<'a> ThresholdRow<'a> {
+    pub fn from_report(report: &'a Report) -> Vec<Self> {
+        let evaluated = report.thresholds.iter().map(|threshold| Self {
+            name: threshold.expression.clone(),
+            title: threshold_title(threshold, report),
+            status: ThresholdStatus::of(threshold, report),
+            reason: &threshold.reason,
+            threshold: Some(threshold),
+        });
+        let subjects = finding_subjects(report);
+        let findings = report.findings.iter();
+        let failed = findings
+            .filter(|finding| Self::covers(finding, report))
+            .map(|finding| {
+                let name = subjects
+                    .get(&finding.message)
+                    .map_or(UNNAMED, String::as_str);
+                Self {
+                    name: name.to_owned(),
+                    title: name.to_owned(),
+                    status: ThresholdStatus::Failed,
+                    reason: &finding.message,
+                    threshold: None,
+                }
+            });
+        evaluated.chain(failed).collect()
+    }
+
+    /// Returns the failed thresholds first, so that an output does not omit them.
+    pub fn by_status(report: &'a Report) -> Vec<Self> {
+        let mut rows = Self::from_report(report);
+        rows.sort_by_key(|row| row.status);
+        rows
+    }
+
+    /// Returns true if a row shows the finding, which then need not be listed as a warning.
+    pub fn covers(finding: &Finding, report: &Report) -> bool {
+        let mut plugins = report.plugins.iter();
+        finding.is_error()
+            && (finding.code == code::THRESHOLD_EXCEEDED || finding.code == code::THRESHOLD_MISSED)
+            && plugins.any(|plugin| plugin.world == "benchmark")
+            && RunResult::of(report) > RunResult::Pass
+    }
+
+    /// Formats the measured value. `format` receives the value, the limit and the unit.
+    pub fn value(&self, format: impl Fn(f64, f64, &str) -> String) -> String {
+        let Some(threshold) = self.threshold else {
+            return String::new();
+        };
+        match threshold.measured {
+            Some(value) => format(value, threshold.limit, &threshold.unit),
+            None => missing_value(threshold).to_owned(),
+        }
+    }
+}
+
+/// Maps the messages of findings to their subjects.
+pub fn finding_subjects(report: &Report) -> Subjects {
+    report
+        .documents
+        .iter()
+        .filter(|document| document.name == finding_subjects::DOCUMENT)
+        .filter_map(|document| serde_json::from_str::<Subjects>(&document.text).ok())
+        .flatten()
+        .collect()
+}
