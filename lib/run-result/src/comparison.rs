@@ -1,7 +1,10 @@
 //! Reads the changes from the report of a comparison, and formats changes and row names for all outputs.
 
+mod row_kind;
+
 use kperf_report::{Outcome, Report, Threshold};
 
+pub use self::row_kind::{RowKind, apf_queue_row, row_title};
 use crate::{
     experiment::Bound,
     named,
@@ -12,34 +15,13 @@ use crate::{
 const MAX_FACTOR: f64 = 10_000.0;
 /// The measure whose changes are absolute differences.
 pub(crate) const ERROR_RATIO: &str = "failed";
-/// The endings of released row names, and their replacements for display. The first match applies.
-const TITLE_ENDINGS: [(&str, &str); 20] = [
-    ("all times together", "overall latency"),
-    ("4xx/5xx failed", "4xx/5xx ratio"),
-    (": reconciles failed", ": reconcile error ratio"),
-    (" failed", " error ratio"),
-    (": iterations rate", ": iteration rate"),
-    (" rate", " throughput"),
-    ("a request cpu", "CPU per request"),
-    ("per-request cpu", "CPU per request"),
-    ("per-request etcd-cpu", "etcd CPU per request"),
-    ("an object cpu", "CPU per object"),
-    ("per-object cpu", "CPU per object"),
-    ("an object requests", "requests per object"),
-    ("per-object memory size", "memory per object"),
-    ("all instances memory", "peak memory"),
-    ("process memory", "peak memory"),
-    (": all throughput", ": throughput"),
-    ("queue wait mean", "mean queue wait"),
-    (" mean", " mean latency"),
-    (" cores", " CPU"),
-    (" value", ""),
-];
 
 /// The change of one metric. `change` and its confidence interval from `low` to `high` are relative to `before`.
 #[derive(Clone, Debug)]
 pub struct Change<'a> {
     pub name: String,
+    /// True for a row of a whole load or distribution, and for a throughput.
+    is_main: bool,
     pub measure: &'a str,
     /// The label `verdict`.
     pub verdict: &'a str,
@@ -63,9 +45,10 @@ impl<'a> Change<'a> {
             let value = |name| find(name).map(|metric| metric.value);
             let first = find(metric::BEFORE).or(find(metric::AFTER))?;
             let suffix = Bound::from_metric(first).map_or("", Bound::title_suffix);
-            let measure = first.label("measure")?;
+            let (number, measure) = (first.label("number")?, first.label("measure")?);
             Some(Self {
-                name: row_title(first.label("number")?, measure) + suffix,
+                name: row_title(number, measure) + suffix,
+                is_main: !row_kind::has_subject(number) || matches!(measure, "rate" | "throughput"),
                 measure,
                 verdict: first.label("verdict").unwrap_or_default(),
                 unit: &first.unit,
@@ -80,10 +63,7 @@ impl<'a> Change<'a> {
         let mut changes = Vec::from_iter(changes);
         changes.sort_by_key(|change| {
             let is_regression = matches!(change.verdict, "worse" | "gone");
-            // Request types, servers and components have a prefix.
-            let is_main =
-                !change.name.contains(": ") || matches!(change.measure, "rate" | "throughput");
-            (!is_regression, change.is_informational, !is_main)
+            (!is_regression, change.is_informational, !change.is_main)
         });
         changes.into_iter()
     }
@@ -103,25 +83,15 @@ pub fn is_inconclusive_comparison(report: &Report) -> bool {
         && !findings.any(|finding| finding.code == code::COMPARE_INCONCLUSIVE)
 }
 
-/// Returns the display name of a row, from its labels `number` and `measure`.
-pub fn row_title(number: &str, measure: &str) -> String {
-    if let (Some(queue), "mean") = (number.strip_prefix("server: queue of "), measure) {
-        let level = queue.replace(" true", "").replace(" false", ", rejected");
-        return format!("server: mean APF wait ({level})");
-    }
-    let name = format!("{number} {measure}");
-    TITLE_ENDINGS
-        .iter()
-        .find_map(|(ending, title)| Some(format!("{}{title}", name.strip_suffix(ending)?)))
-        .unwrap_or(name)
-}
-
 /// Returns the expression of a threshold or, in a comparison, the display name of its row.
 pub fn threshold_title(threshold: &Threshold, report: &Report) -> String {
-    match threshold.expression.rsplit_once(' ') {
-        Some((number, measure)) if is_comparison(report) => row_title(number, measure),
-        _ => threshold.expression.clone(),
-    }
+    let mut rows = named(report, metric::BEFORE)
+        .filter_map(|metric| metric.label("number").zip(metric.label("measure")));
+    rows.find(|(number, measure)| threshold.expression == format!("{number} {measure}"))
+        .map_or_else(
+            || threshold.expression.clone(),
+            |(number, measure)| row_title(number, measure),
+        )
 }
 
 /// Formats a relative change: `+12%`, `-3.1%` and, from a factor of two, `2.5× higher` or `32× lower`. NaN is `-`.

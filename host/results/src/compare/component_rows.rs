@@ -2,7 +2,7 @@
 
 use kperf_formats::report_names::MetricName;
 use kperf_report::{Metric, Report};
-use run_result::{component, named, names::metric};
+use run_result::{comparison::RowKind, component, named, names::metric};
 
 use super::Measure;
 use crate::component_metrics::component_of;
@@ -31,9 +31,16 @@ fn describe(metric: &Metric) -> Option<(String, Measure)> {
     Some(match &MetricName(&metric.name) {
         metric::COMPONENT_CPU => (statistic, Measure::Cores),
         metric::COMPONENT_MEMORY => (statistic, Measure::Memory),
-        metric::COMPONENT_CPU_PER_REQUEST => ("per-request".to_owned(), Measure::Cpu),
-        metric::COMPONENT_CPU_PER_OBJECT => ("per-object".to_owned(), Measure::Cpu),
-        metric::COMPONENT_MEMORY_PER_OBJECT => ("per-object memory".to_owned(), Measure::Size),
+        metric::COMPONENT_CPU_PER_REQUEST => {
+            (RowKind::CPU_PER_REQUEST.subject().to_owned(), Measure::Cpu)
+        }
+        metric::COMPONENT_CPU_PER_OBJECT => {
+            (RowKind::CPU_PER_OBJECT.subject().to_owned(), Measure::Cpu)
+        }
+        metric::COMPONENT_MEMORY_PER_OBJECT => (
+            RowKind::MEMORY_PER_OBJECT.subject().to_owned(),
+            Measure::Size,
+        ),
         // The buckets of a histogram are too coarse to compare percentiles.
         metric::COMPONENT_METRIC if matches!(&*statistic, "mean" | "peak" | "rate") => {
             let selector = component::selector(&metric.labels)?;

@@ -56,6 +56,8 @@ fn released_row_names_get_readable_titles() {
             "mean",
             "server: mean APF wait (a, rejected)",
         ),
+        // A load may have any name.
+        ("list 4xx/5xx", "failed", "list 4xx/5xx error ratio"),
         ("etcd: puts_total rate", "value", "etcd: puts_total rate"),
     ] {
         assert_eq!(row_title(number, measure), expected);
