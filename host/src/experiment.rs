@@ -42,7 +42,7 @@ use crate::{
     },
     output::{
         live_progress::LiveView,
-        run_exporters::{ExportTarget, Exporters, check_table_support},
+        run_exporters::{ExportTarget, Exporters, check_outputs, check_table_support},
     },
     plan::{Mode, Outline, RunRequest},
     process::{
@@ -182,8 +182,8 @@ impl<'a> Experiment<'a> {
     /// Validates every variant, and then previews or executes the runs.
     pub fn run(&self, live: &LiveView) -> Result<Exit, ExitError> {
         let outputs = self.base.outputs.prepare(&mut self.base.new_plugins()?)?;
-        outputs.iter().try_for_each(ExportTarget::check)?;
         check_table_support(&outputs)?;
+        check_outputs(&outputs)?;
         let validated = self.validate(&mut |warning| live.warn(warning))?;
         if self.base.mode == Mode::Preview {
             return self.preview(&validated, live);

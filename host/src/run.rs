@@ -33,6 +33,7 @@ pub use self::{
     live_thresholds::{LiveThresholds, LoadFeed},
     observation::{Observation, add_work},
     period::{Opening, Period},
+    remaining_objects::add_group_totals,
     start::{Run, describe_plugins, environment, format_grants},
     stop::{StopReason, Timeout},
     threshold_evaluation::evaluate_thresholds,

@@ -153,7 +153,7 @@ fn merge_is_independent_of_threads_order_and_compression() {
     assert_eq!(baseline.runners[3].name, "r3");
     assert_eq!(
         baseline.report.findings[0].message,
-        "a closed loop: service time only (all 23 runners)"
+        "a closed loop: service time only (each of 23 runners)"
     );
 }
 

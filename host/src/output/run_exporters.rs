@@ -4,6 +4,7 @@
 //! exporters, the run or the terminal summary.
 
 mod exporter_thread;
+mod preflight;
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
@@ -14,6 +15,7 @@ use kperf_results::report_builder;
 use kperf_runtime::{Plugin, Role};
 use tokio::sync::mpsc;
 
+pub use self::preflight::check_outputs;
 use crate::{
     output::sink::{Destination, is_job_summary},
     process::{

@@ -112,6 +112,19 @@ impl Destination {
         matches!(self, Self::Stdout)
     }
 
+    /// Returns whether the destination is a file or a directory that is not empty.
+    pub fn has_content(&self) -> bool {
+        match self {
+            Self::File(path) => path
+                .metadata()
+                .is_ok_and(|file| file.is_file() && file.len() > 0),
+            Self::Directory(path) => path
+                .read_dir()
+                .is_ok_and(|mut files| files.next().is_some()),
+            Self::Stdout | Self::Http(_) | Self::ConfigMap(_) => false,
+        }
+    }
+
     /// Creates missing directories, and checks that a file can be created there. Sends no request, because dry runs
     /// call it too.
     pub fn check(&self) -> Result<(), Failure> {

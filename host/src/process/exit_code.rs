@@ -42,7 +42,7 @@ impl Exit {
         ),
         (
             Exit::Plugin,
-            "a plugin could not be loaded, or failed; the report has the results so far",
+            "a plugin could not be loaded or failed, or a benchmark could not finish (its set-up failed, it lost the server, or `--timeout` expired); the report has the results so far",
         ),
         (
             Exit::Output,

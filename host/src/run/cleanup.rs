@@ -1,6 +1,6 @@
 //! The cleanup stage: deletes what a run created, and reports leftovers.
 
-use std::time::Duration;
+use std::{fmt, time::Duration};
 
 use kperf_cluster::{
     RunId,
@@ -12,7 +12,7 @@ use kperf_report::Finding;
 use kperf_results::names::code;
 use tokio::{sync::watch, time::Instant};
 
-use super::{Run, workload::ActiveRun};
+use super::{Run, signals, workload::ActiveRun};
 use crate::{output::live_progress::LiveView, process::exit_code::ExitError};
 
 /// Most cleanups end before their progress is first shown.
@@ -137,10 +137,8 @@ impl Run {
     }
 
     fn failed_cleanup(&self, error: &ExitError) -> CleanupOutcome {
-        let flag = kperf_text::flag("--run", &self.id);
-        CleanupOutcome::leftovers(format!(
-            "cannot clean up: {error}; run `kperf-host cleanup {flag}` to retry"
-        ))
+        let command = cleanup_command(&self.id, self.job.setup.existing_namespace());
+        CleanupOutcome::leftovers(format!("cannot clean up: {error}; run {command} to retry"))
     }
 }
 
@@ -159,6 +157,7 @@ fn delete_objects(
     }
     let run = session.run();
     let cleanup_command = cleanup_command(run, objects.only_namespace());
+    signals::set_cleanup_command(run.as_str(), &cleanup_command);
     if options.keep {
         let message = format!("cleanup skipped; run {cleanup_command} to delete the run's objects");
         return Ok(CleanupOutcome::kept(message));
@@ -215,10 +214,11 @@ pub async fn with_progress<F: Future>(
 }
 
 fn format_progress(progress: &CleanupProgress) -> String {
-    let counts = format!(
-        "{} deleted, {} remaining",
-        progress.deleted, progress.remaining
-    );
+    // A cleanup that cannot list the objects does not know how many remain.
+    let counts = match progress.remaining {
+        0 if progress.blocker.is_some() => format!("{} deleted", progress.deleted),
+        remaining => format!("{} deleted, {remaining} remaining", progress.deleted),
+    };
     match &progress.blocker {
         Some(blocker) => format!(
             "{counts}; {}",
@@ -229,7 +229,7 @@ fn format_progress(progress: &CleanupProgress) -> String {
 }
 
 /// Formats the command that deletes the objects of a run, which are all in `namespace` if there is one.
-pub(super) fn cleanup_command(run: &RunId, namespace: Option<&str>) -> String {
+pub(super) fn cleanup_command(run: impl fmt::Display, namespace: Option<&str>) -> String {
     let mut flags = vec![kperf_text::flag("--run", run)];
     flags.extend(namespace.map(|namespace| kperf_text::flag("--namespace", namespace)));
     format!("`kperf-host cleanup {}`", flags.join(" "))
@@ -269,6 +269,12 @@ fn conclude_cleanup(
             timeout.as_secs_f64()
         );
         findings.push(Finding::error(code::CLEANUP_LEFT, message));
+    } else if !report.is_complete() {
+        let message = format!(
+            "the cleanup failed, so objects of the run may remain; run {cleanup_command} to delete them"
+        );
+        // A summary shows only the first warnings, and each kind of object may have an error.
+        findings.insert(0, Finding::error(code::CLEANUP_LEFT, message));
     }
     CleanupOutcome {
         findings,

@@ -3,7 +3,7 @@
 use std::time::SystemTime;
 
 use kperf_cluster::access::authorization_gate::MissingGrants;
-use kperf_report::{EndState, Metric, Report};
+use kperf_report::{Answer, Metric, Outcome, Report};
 use kperf_results::{
     overall_result::{self, ConclusionInputs},
     report_builder::{self, ExtraResults, RunMetadata},
@@ -163,11 +163,18 @@ impl Run {
             supervisor.on_finish(RunOutcome {
                 run_id: self.id,
                 message: report.answer.message.clone(),
-                is_interrupted: shutdown::is_requested() && !report.is_completed(),
+                is_interrupted: shutdown::is_requested()
+                    && (exit == Exit::Interrupted || !report.is_completed()),
                 has_leftovers: inputs.has_leftovers,
                 is_saved: self.exporters.finish(report).print_failures(),
             });
             (exit, None)
+        } else if measured.is_dry_run {
+            let exit = conclude_dry_run(&mut report, inputs);
+            (
+                print_and_export(report, exit, self.exporters, on_stderr),
+                None,
+            )
         } else {
             let exit = conclude_and_export(report, inputs, self.exporters, on_stderr);
             (exit, None)
@@ -187,10 +194,25 @@ impl Run {
 /// A signal interrupts the run even if it arrives after the measurement, for example during the cleanup. Leftover
 /// objects then keep their exit code, on which scripts run `cleanup`.
 pub fn conclude(report: &mut Report, inputs: &ConclusionInputs) -> Exit {
-    if shutdown::is_requested() && report.is_completed() && !inputs.has_leftovers {
-        report.ended = EndState::Interrupted.to_string();
+    let exit = Exit::from(overall_result::conclude(report, inputs));
+    let is_late_signal = shutdown::is_requested() && report.is_completed();
+    if is_late_signal && matches!(exit, Exit::Success | Exit::NotPassed) {
+        let message = "the run was interrupted after its measurement, which is complete";
+        report.answer = Answer::new(Outcome::Interrupted, message.to_owned());
+        return Exit::Interrupted;
     }
-    overall_result::conclude(report, inputs).into()
+    exit
+}
+
+/// A successful dry run exits with 0, but no reader of its report may take it for a run that has passed.
+fn conclude_dry_run(report: &mut Report, inputs: &ConclusionInputs) -> Exit {
+    server_warnings::move_to(report);
+    let exit = conclude(report, inputs);
+    if exit == Exit::Success {
+        let message = "this is a dry run, so nothing was measured";
+        report.answer = Answer::new(Outcome::Incomplete, message.to_owned());
+    }
+    exit
 }
 
 /// Determines the result of a report whose thresholds have been evaluated, prints the summary, and passes the report to

@@ -30,7 +30,7 @@ use super::{
     target::{self, RunTarget, TargetChoice},
 };
 use crate::{
-    output::live_progress::LiveView,
+    output::{live_progress::LiveView, run_exporters::check_outputs},
     process::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _},
@@ -85,6 +85,7 @@ pub(super) fn dry_run<W: Preflight>(
 ) -> Result<FinishedRun, ExitError> {
     let mut finished = FinishedRun::default();
     for (job, workload) in plans {
+        check_outputs(&job.outputs)?;
         let dry_run = workload.dry_run(job, live)?;
         finished.exit = finished.exit.combine(dry_run.exit);
         let Some(mut plan) = dry_run.plan else {

@@ -20,6 +20,14 @@ use super::{
 const COUNT_TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_LISTED_RESOURCES: usize = 10;
 
+/// Whose objects a finding describes.
+#[derive(Clone, Copy)]
+enum Subject {
+    Run,
+    /// The finding has no count, which would pass for that of the group. See [`add_group_totals`].
+    Runner,
+}
+
 impl Run {
     /// Adds the objects of the run's loads that remain after the cleanup to the report.
     pub(super) fn report_load_objects(
@@ -31,7 +39,7 @@ impl Run {
         let Some(run) = self.label_value() else {
             return;
         };
-        add_untracked(objects, report);
+        add_untracked(objects, Subject::Run, report);
         if objects.labelled.is_empty() {
             return;
         }
@@ -39,7 +47,7 @@ impl Run {
             return add_missing(objects, cleanup.load_object_count, report);
         }
         let (Ok(session), Ok(runtime)) = (self.session(), self.runtime()) else {
-            return add_created(&run, objects, report);
+            return add_created(&run, objects, Subject::Run, report);
         };
         let found = runtime.block_on(add_remaining(session.cluster(), &run, objects, report));
         add_missing(objects, found, report);
@@ -49,12 +57,12 @@ impl Run {
     /// label, and because the launcher deletes the objects.
     pub fn report_runner_objects(&self, objects: &LoadObjects, run: &str, report: &mut Report) {
         if let Some(run) = self.label_value().and(run.parse().ok()) {
-            add_untracked(objects, report);
+            add_untracked(objects, Subject::Runner, report);
             if objects.may_outlive_setup
                 && !objects.labelled.is_empty()
                 && !objects.is_deletion_requested
             {
-                add_created(&run, objects, report);
+                add_created(&run, objects, Subject::Runner, report);
             }
         }
     }
@@ -62,6 +70,27 @@ impl Run {
     /// Returns `None` if the target is a simulator of the run, whose objects end with it.
     fn label_value(&self) -> Option<RunId> {
         self.id.parse().ok().filter(|_| !self.has_own_simulator())
+    }
+}
+
+/// Adds the sums of the runners' objects to the findings of a group's merged report.
+pub fn add_group_totals(report: &mut Report) {
+    let totals = [
+        (code::CLEANUP_REMAINING, metric::OBJECTS_CREATED, ""),
+        (code::CLEANUP_UNTRACKED, metric::OBJECTS_UNTRACKED, "up to "),
+    ];
+    for (code, metric, bound) in totals {
+        let total = report.metric(metric);
+        let finding = report
+            .findings
+            .iter_mut()
+            .rfind(|finding| finding.code == code);
+        if let Some((finding, total)) = finding.zip(total) {
+            let objects = kperf_text::count(total as u64, "object");
+            finding
+                .message
+                .push_str(&format!("; {bound}{objects} in total"));
+        }
     }
 }
 
@@ -131,11 +160,14 @@ async fn add_remaining(
 }
 
 /// Reports the labelled objects without asking the server.
-fn add_created(run: &RunId, objects: &LoadObjects, report: &mut Report) {
+fn add_created(run: &RunId, objects: &LoadObjects, subject: Subject, report: &mut Report) {
     let count = objects.labelled_count;
+    let created = match subject {
+        Subject::Run => describe(count, &objects.labelled.keys().cloned().collect()),
+        Subject::Runner => join(objects.labelled.keys()),
+    };
     let message = format!(
-        "the load created {}, which remain unless it deleted them; run {} to delete them",
-        describe(count, &objects.labelled.keys().cloned().collect()),
+        "the load created {created}, which remain unless it deleted them; run {} to delete them",
         cleanup_command(run, objects.only_namespace())
     );
     report
@@ -151,7 +183,7 @@ fn replaced_resources(objects: &LoadObjects) -> impl Iterator<Item = &String> {
     replaced.filter(|resource| objects.labelled.contains_key(*resource))
 }
 
-fn add_untracked(objects: &LoadObjects, report: &mut Report) {
+fn add_untracked(objects: &LoadObjects, subject: Subject, report: &mut Report) {
     let mut add = |message| {
         report
             .findings
@@ -166,10 +198,13 @@ fn add_untracked(objects: &LoadObjects, report: &mut Report) {
     }
     let count = objects.untracked_count;
     if count > 0 {
+        let created = match subject {
+            Subject::Run => format!("up to {}", describe(count, &objects.untracked)),
+            Subject::Runner => join(objects.untracked.iter()),
+        };
         add(format!(
-            "not tracked: up to {} that the load created with an apply, an update or a body other than JSON; \
-             `cleanup` cannot find them, so delete them yourself",
-            describe(count, &objects.untracked)
+            "not tracked: {created} that the load created with an apply, an update or a body other than JSON; \
+             `cleanup` cannot find them, so delete them yourself"
         ));
         let metric = Metric::new(metric::OBJECTS_UNTRACKED, count as f64, "count");
         report.metrics.push(metric);

@@ -18,6 +18,7 @@ use nix::libc;
 use parking_lot::Mutex;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
+use super::cleanup::cleanup_command;
 use crate::{
     process::{blocking_runtime::BlockingRuntime, exit_code::Exit, shutdown},
     terminal::{self, print_message, summary::Summary},
@@ -27,8 +28,8 @@ use crate::{
 static STOPS: Mutex<Vec<StopSignal>> = Mutex::new(Vec::new());
 static EXITS_EARLY: AtomicBool = AtomicBool::new(false);
 static MAY_EXIT_EARLY: AtomicBool = AtomicBool::new(true);
-/// The IDs of the runs whose objects are not deleted yet.
-static OWNING_RUNS: Mutex<Vec<String>> = Mutex::new(Vec::new());
+/// The `cleanup` commands of the runs whose objects are not deleted yet, by run ID.
+static OWNING_RUNS: Mutex<BTreeMap<String, String>> = Mutex::new(BTreeMap::new());
 /// The results that the process prints if the third signal ends it, by run ID.
 static PROVISIONAL_SUMMARIES: Mutex<BTreeMap<String, RenderSummary>> = Mutex::new(BTreeMap::new());
 
@@ -70,8 +71,10 @@ pub fn forbid_early_exit() {
 pub struct CleanupGuard(Option<String>);
 
 impl CleanupGuard {
-    pub fn for_run(run_id: &str) -> Self {
-        OWNING_RUNS.lock().push(run_id.to_owned());
+    /// `namespace` is the existing namespace to which the run is confined.
+    pub fn for_run(run_id: &str, namespace: Option<&str>) -> Self {
+        let command = cleanup_command(run_id, namespace);
+        OWNING_RUNS.lock().insert(run_id.to_owned(), command);
         Self(Some(run_id.to_owned()))
     }
 
@@ -83,7 +86,16 @@ impl CleanupGuard {
 
 impl Drop for CleanupGuard {
     fn drop(&mut self) {
-        OWNING_RUNS.lock().retain(|id| Some(id) != self.0.as_ref());
+        OWNING_RUNS
+            .lock()
+            .retain(|id, _| Some(id) != self.0.as_ref());
+    }
+}
+
+/// Replaces the command that a [`CleanupGuard`] names, once the namespaces of the run's objects are known.
+pub(super) fn set_cleanup_command(run_id: &str, command: &str) {
+    if let Some(stored) = OWNING_RUNS.lock().get_mut(run_id) {
+        command.clone_into(stored);
     }
 }
 
@@ -146,10 +158,9 @@ fn listen() {
             // The exit code is that of the signal, even if the summary cannot be written.
             let _ = render().print();
         }
-        for run in &*OWNING_RUNS.lock() {
+        for (run, command) in &*OWNING_RUNS.lock() {
             print_message(format_args!(
-                "run {run}: cleanup was interrupted, so leftover objects may remain; delete them with `kperf-host cleanup {}`",
-                kperf_text::flag("--run", run)
+                "run {run}: cleanup was interrupted, so leftover objects may remain; delete them with {command}"
             ));
         }
         exit();

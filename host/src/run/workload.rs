@@ -97,6 +97,8 @@ pub struct Measured {
     pub exit: Exit,
     /// The requests that were allowed only because the target is a simulator.
     pub missing_grants: MissingGrants,
+    /// Whether the report is that of a benchmark's dry run.
+    pub is_dry_run: bool,
 }
 
 impl From<Report> for Measured {
@@ -107,6 +109,7 @@ impl From<Report> for Measured {
             has_all_requests: false,
             exit: Exit::Success,
             missing_grants: MissingGrants::default(),
+            is_dry_run: false,
         }
     }
 }

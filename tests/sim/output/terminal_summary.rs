@@ -196,7 +196,7 @@ fn recorded_errors_have_their_exit_codes() {
     for (outcome, code, reason) in [
         ("incomplete", 1, "results are missing"),
         ("unreachable", 4, "cannot use the target"),
-        ("failed", 5, "a plugin failed"),
+        ("failed", 5, "the benchmark could not finish"),
         ("left-behind", 7, "objects are left over"),
     ] {
         report["answer"]["outcome"] = outcome.into();

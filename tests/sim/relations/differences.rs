@@ -4,13 +4,12 @@ use kperf_host::process::exit_code::Exit;
 
 use super::scenario::{Event, Kind};
 
-/// Phases that a benchmark measures besides the workload of the relations: the deletions of an operator file, and the
-/// objects that a kperf scenario creates. They are the plugin's own work, so they count towards the totals.
-pub(super) const OTHER_MEASURED_PHASES: [&str; 2] = ["delete", "create ConfigMaps"];
+/// Phases that a benchmark measures besides the workload of the relations: the deletions of an operator file.
+pub(super) const OTHER_MEASURED_PHASES: [&str; 1] = ["delete"];
 
 /// A benchmark's report has phases for its set-up, which count towards no total. An incident has one for each entry.
 pub(super) fn is_setup_phase(name: &str) -> bool {
-    name == "setup" || name.starts_with("objects ")
+    matches!(name, "setup" | "create ConfigMaps") || name.starts_with("objects ")
 }
 
 /// The command that a run with leftover objects prints. An experiment cleans up when it is resumed.

@@ -37,8 +37,13 @@ fn dry_run_names_what_the_run_uses() {
         execution
             .kperf
             .write("kubeconfig", &kubeconfig.replace(&sim.url(), &proxy.url()));
-        let preview = execution.start(&["--dry-run"]).wait();
+        let earlier = execution.kperf.write("earlier.md", "an earlier result");
+        let preview = execution
+            .start(&["--dry-run", "--output=markdown=earlier.md"])
+            .wait();
         execution.kperf.write("kubeconfig", &kubeconfig);
+        let text = std::fs::read_to_string(earlier).unwrap();
+        violations.require_eq("the earlier output", text.as_str(), "an earlier result");
         violations.record(&preview);
         violations.require_eq("exit code of the dry run", preview.code, Some(0));
         let requests = execution.cluster.log.read();

@@ -198,7 +198,7 @@ impl Findings {
             findings.extend(texts.values.entries.iter().map(|(text, names)| {
                 let is_unanimous = runners > 1 && names.count >= runners;
                 let message = if is_unanimous {
-                    format!("{text} (all {runners} runners)")
+                    format!("{text} (each of {runners} runners)")
                 } else {
                     format!("{names}: {text}")
                 };

@@ -49,6 +49,10 @@ impl ResultLine {
                 Some("results are missing".to_owned())
             }
             RunResult::Error if has_timed_out => Some("timed out".to_owned()),
+            // The cause may be the server or the set-up instead of the plugin. The conclusion names it.
+            RunResult::Error if is_failed_benchmark(report) => {
+                Some("the benchmark could not finish".to_owned())
+            }
             RunResult::Completed | RunResult::Error => None,
         };
         Self::new(kind, reason.unwrap_or_default())
@@ -104,6 +108,12 @@ impl ResultLine {
             style.paint(&format!("RESULT: {word}"), tone)
         )
     }
+}
+
+fn is_failed_benchmark(report: &Report) -> bool {
+    let mut plugins = report.plugins.iter();
+    report.answer.outcome() == Some(Outcome::Error)
+        && plugins.any(|plugin| plugin.world == "benchmark")
 }
 
 /// Returns `1 of 2 thresholds failed`, or `None` if no threshold has the status.

@@ -463,6 +463,9 @@ impl InProcessLoad {
                 *work = add_work(*work, &report_builder::interval(interval).series, &classes);
             }
         });
+        if session.stop().is_stopped() {
+            return Err(interrupted());
+        }
         let mut listener = IntervalListener {
             stop: stop.clone(),
             feed,

@@ -31,7 +31,7 @@ use super::{
 use crate::{
     input::common_keys::substitute_run_scope,
     monitoring::server_metrics::ServerMetrics,
-    output::live_progress::LiveView,
+    output::{live_progress::LiveView, sink::Destination},
     plugins::Plugins,
     process::{
         exit_code::{Exit, ExitError, OrExit as _, bail_usage},
@@ -175,7 +175,7 @@ pub fn validate_silently(
 /// Runs the plugin with all its writes denied, and returns what it has declared.
 pub(super) fn run(
     mut job: Job,
-    workload: BenchmarkWorkload,
+    mut workload: BenchmarkWorkload,
     live: &LiveView,
 ) -> Result<DryRun, ExitError> {
     signals::new_stop();
@@ -184,8 +184,12 @@ pub(super) fn run(
     // A dry run has no samples to evaluate.
     job.thresholds.clear();
     job.server = ServerMetrics::Off;
-    // Its empty report must not replace the results of a real run on a server.
-    job.outputs.retain(|output| !output.destination.is_remote());
+    job.outputs
+        .retain(|output| accepts_dry_run(&output.destination, live));
+    workload
+        .benchmark
+        .kperf
+        .take_if(|result| !accepts_dry_run(&result.destination, live));
     let id = job
         .setup
         .run_id()
@@ -244,6 +248,17 @@ pub(super) fn run(
         components,
     });
     Ok(DryRun { exit, plan })
+}
+
+/// The empty report of a dry run must not replace the results of a real run, in a file or on a server.
+fn accepts_dry_run(destination: &Destination, live: &LiveView) -> bool {
+    if destination.has_content() {
+        live.print_message(&format!(
+            "dry run: {destination} exists, and is left unchanged"
+        ));
+        return false;
+    }
+    !destination.is_remote()
 }
 
 /// Warns about the grants that the plugin's own calls lack. Returns the namespaces of these calls that already exist.

@@ -138,6 +138,8 @@ struct RecorderState {
     subjects: Subjects,
     /// The subject of the plugin's next finding.
     next_subject: Option<String>,
+    /// The name of the plugin's next bulk, if that bulk is set-up or cleanup.
+    unmeasured_bulk: Option<String>,
     values: usize,
     rows: usize,
     /// Per-second records, each with the name of its phase.
@@ -291,6 +293,15 @@ impl Recorder {
         if state.admit(fits) {
             state.phases.push(phase);
         }
+    }
+
+    pub(crate) fn set_unmeasured_bulk(&self, name: String) {
+        self.0.lock().unmeasured_bulk = Some(name);
+    }
+
+    /// Returns whether the plugin has marked the bulk that is starting as set-up or cleanup.
+    pub(crate) fn take_unmeasured_bulk(&self, name: &str) -> bool {
+        self.0.lock().unmeasured_bulk.take().as_deref() == Some(name)
     }
 
     /// Reads the phases in the order in which they ended.

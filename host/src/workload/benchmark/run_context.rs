@@ -13,6 +13,10 @@ use kperf_runtime::{
 
 use super::host_state::Host;
 
+/// The document by which a plugin marks its next bulk as set-up or cleanup. Its text is the name of the bulk. The released
+/// `bulk-options` have no such field.
+const UNMEASURED_BULK_DOCUMENT: &str = "kperf-host.io/unmeasured-bulk";
+
 #[async_trait]
 impl RunHost for Host {
     async fn read_file(&self, path: String) -> Result<String, Failure> {
@@ -115,6 +119,9 @@ impl RunHost for Host {
     }
 
     async fn report_document(&self, name: String, labels: Vec<Label>, text: String) {
+        if name == UNMEASURED_BULK_DOCUMENT {
+            return self.recorder.set_unmeasured_bulk(text);
+        }
         let labels = labels.into_iter().map(Into::into);
         self.recorder.add_document(name, labels, text);
     }

@@ -5,6 +5,7 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
+use anyhow::anyhow;
 use kperf_cluster::{
     access::{
         authorization_gate::{Access, Gate},
@@ -222,6 +223,7 @@ impl Measurement for LoadMeasurement<'_> {
         let runtime = BlockingRuntime::new().or_exit(Exit::Failure)?;
         let opening = self.warm_up(run, live);
         self.wait_for_group(run)?;
+        let is_standalone = self.load.is_standalone();
         let launcher = match &mut self.load.role {
             Role::Standalone => None,
             Role::Runner(member) => member.listener.take(),
@@ -236,6 +238,11 @@ impl Measurement for LoadMeasurement<'_> {
         }
         runtime.block_on(run.period.open(opening));
         let stop = &run.job.stop;
+        // The launcher expects a report from each runner that has agreed to start.
+        if stop.is_stopped() && is_standalone {
+            let error = anyhow!("interrupted before the load started; nothing was measured");
+            return Err(Exit::Interrupted.with_error(error));
+        }
         let mut listener = ProgressListener {
             live,
             launcher,

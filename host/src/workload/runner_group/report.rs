@@ -32,7 +32,8 @@ pub(super) fn build(
     let mut measured = match result.and_then(|result| merge(result, live_results, run, live)) {
         // Runners that are stopped before their start deliver no report.
         Err(error) if is_interrupted && error.exit == Exit::Failure => {
-            return Err(Exit::Interrupted.with_error(error.error));
+            let error = error.error.context("interrupted; nothing was measured");
+            return Err(Exit::Interrupted.with_error(error));
         }
         Err(error) => {
             return Err(match run.stop_reason() {

@@ -15,7 +15,10 @@ use kperf_text as text;
 
 pub(super) use kperf_pods::runner_group::MissingRunner;
 
-use crate::process::exit_code::{Exit, ExitError, OrExit as _};
+use crate::{
+    process::exit_code::{Exit, ExitError, OrExit as _},
+    run::add_group_totals,
+};
 
 /// Clock offsets are measured to half a second, so a larger difference than this is real skew.
 const MAX_CLOCK_SKEW_MS: u64 = 2_000;
@@ -234,6 +237,7 @@ impl ReportCollector {
                 round_rates(&mut report.report);
             }
             flag_start_skew(&mut report.report);
+            add_group_totals(&mut report.report);
             report
         });
         GroupResult {

@@ -36,6 +36,7 @@ use crate::{
     process::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _, bail_usage},
+        shutdown,
     },
     run::{
         driver,
@@ -109,7 +110,13 @@ pub fn run(mut runner: RunnerConfig, live: LiveView) -> Result<Exit, ExitError> 
                     .ok();
             }
             delivered.or_exit(Exit::Output)?;
-            Ok(exit)
+            // A runner that its launcher or a threshold has stopped must not count as a failed pod.
+            let was_told_to_stop = exit == Exit::Interrupted && !shutdown::is_requested();
+            Ok(if was_told_to_stop {
+                Exit::Success
+            } else {
+                exit
+            })
         }
         Err(run_error) => {
             status.message = run_error.to_string();

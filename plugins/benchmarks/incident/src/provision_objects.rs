@@ -22,6 +22,7 @@ pub(crate) fn create(name: &str, objects: &Objects, count: u64) -> Result<BulkOu
 /// Deletes the objects that [`create`] created, which ends the incident.
 pub(crate) fn delete(name: &str, objects: &Objects, count: u64) -> Result<(), Failure> {
     let options = BulkOptions::unpaced(format!("{name}: delete"), MAX_IN_FLIGHT);
+    workload::bulk_operations::exclude_from_totals(&options.name);
     run_bulk(&options, count, |index| deletion(objects, index)).map(|_| ())
 }
 

@@ -381,6 +381,7 @@ impl<'a> CreateJob<'a> {
         for entry in self.entries.iter_mut().filter(|entry| should_delete(entry)) {
             let selection = Selection::new(&entry.kind, &entry.selector(plan, execution.run_id))?;
             let name = format!("delete {} of {}", entry.kind.kind, plan.job.name);
+            workload::bulk_operations::exclude_from_totals(&name);
             let count = selection.delete_in_foreground(&name, None, problems)?;
             if let Some(group) = &mut entry.group {
                 group.record_deletions(count)?;

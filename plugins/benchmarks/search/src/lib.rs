@@ -190,6 +190,7 @@ impl Benchmark for Search {
                 let load = request_rate_step::RequestWorkload::new(profile, &config)?;
                 register_thresholds(load.thresholds())?;
                 load.validate(config.from)?;
+                warn_before_start(load.short_step_warning(config.from));
                 if context.dry_run {
                     findings::info(code::DRY_RUN, &load.describe_plan());
                     return Ok(Verdict::passed("no requests were sent"));
@@ -203,6 +204,7 @@ impl Benchmark for Search {
                     &config,
                     dimension,
                     |rate| load.step_seconds(rate) as f64,
+                    |rate| load.short_step_warning(rate),
                     |rate, name| load.run_step(rate, name),
                 )
             }
@@ -231,6 +233,7 @@ impl Benchmark for Search {
                     &config,
                     dimension,
                     |rate| workload.step_seconds(rate),
+                    |_| None,
                     |rate, name| workload.run_step(rate, name),
                 )
             }
@@ -278,6 +281,7 @@ fn search_operator(
         &config,
         OBJECTS,
         |rate| steps.step_seconds(rate),
+        |_| None,
         |rate, name| steps.run_step(rate, name),
     )
 }
@@ -291,6 +295,7 @@ fn search_growth(
     let mut workload = scale_step::GrowthWorkload::new(context, grow, config)?;
     register_thresholds(workload.thresholds())?;
     workload.validate()?;
+    warn_before_start(workload.short_step_warning());
     if context.dry_run {
         findings::info(code::DRY_RUN, &workload.describe_plan());
         if let scale_step::Grow::Objects { manifest, .. } = grow {
@@ -311,8 +316,16 @@ fn search_growth(
         config,
         dimension,
         |_| workload.step_seconds() as f64,
+        |_| workload.short_step_warning(),
         |size, name| workload.run_step(size, name),
     )
+}
+
+/// Logs the warning, because a finding would appear only after the search.
+fn warn_before_start(warning: Option<String>) {
+    if let Some(warning) = warning {
+        kperf_sdk::warn!("{warning}");
+    }
 }
 
 /// Validates the thresholds before any load is sent, and records their limits.
@@ -395,11 +408,12 @@ impl TimeBudget {
 }
 
 /// Searches for the highest rate at which `run_step` passes. `step_seconds` returns the duration of a step at a given
-/// rate.
+/// rate, and `short_step_warning` explains why a pass at that rate is unreliable.
 fn search(
     config: &Config,
     dimension: Dimension,
     step_seconds: impl Fn(f64) -> f64,
+    short_step_warning: impl Fn(f64) -> Option<String>,
     run_step: impl Fn(f64, &str) -> Result<StepResult, Failure>,
 ) -> Result<Verdict, Failure> {
     let unit = dimension.display_unit;
@@ -502,7 +516,7 @@ fn search(
         Some(EarlyStop::Exhausted(_)) => rate_search.is_close(),
         Some(EarlyStop::StepError(_)) => false,
     };
-    let verdict = conclude(
+    let mut verdict = conclude(
         dimension,
         highest_passed,
         lowest_failed,
@@ -510,6 +524,9 @@ fn search(
         early_stop,
         is_conclusive,
     );
+    if let Some(warning) = rate_search.highest_passed().and_then(short_step_warning) {
+        verdict.message.push_str(&format!(". Warning: {warning}"));
+    }
     if !verdict.passed {
         findings::info(code::INCONCLUSIVE, "the search did not find the capacity");
     }

@@ -144,20 +144,47 @@ impl RequestWorkload {
 
     /// Describes the search for a dry run.
     pub(crate) fn describe_plan(&self) -> String {
-        format!(
-            "runs steps of at least {} s and {:.0} requests each, until one of these thresholds fails: {}",
+        let (min, max) = (
             self.step_seconds(f64::INFINITY),
-            self.min_requests,
+            self.max_seconds.ceil() as u64,
+        );
+        let length = if min < max {
+            format!(
+                "at least {min} s each, and of up to {max} s to reach {:.0} requests",
+                self.min_requests
+            )
+        } else {
+            format!("{min} s each")
+        };
+        format!(
+            "runs steps of {length}, until one of these thresholds fails: {}",
             self.thresholds.join(", ")
         )
     }
 
     /// Returns the duration of a step at `rate`, in seconds.
     pub(crate) fn step_seconds(&self, rate: f64) -> u64 {
+        self.step_seconds_within(rate, self.max_seconds)
+    }
+
+    fn step_seconds_within(&self, rate: f64, max_seconds: f64) -> u64 {
         let iteration_seconds = self.iteration_seconds(self.max_latency_seconds);
         let seconds = (self.min_requests / rate).max(iteration_seconds * STEP_LATENCY_FACTOR);
-        let seconds = seconds.min(self.max_seconds).ceil() as u64;
+        let seconds = seconds.min(max_seconds).ceil() as u64;
         seconds.max(self.min_seconds)
+    }
+
+    /// Returns a warning if the time limit of the search makes a step at `rate` too short for its thresholds.
+    pub(crate) fn short_step_warning(&self, rate: f64) -> Option<String> {
+        let seconds = self.step_seconds(rate);
+        let needed = self.step_seconds_within(rate, MAX_STEP_SECONDS);
+        (rate > 0.0 && seconds < needed).then(|| {
+            format!(
+                "--timeout shortens a step at {rate}/s from {needed} s to {seconds} s, which is too short for its \
+                 thresholds, so a pass is unreliable; raise --timeout to {:.0}s",
+                needed as f64 * MIN_STEPS
+            )
+        })
     }
 
     /// Sends requests at `rate`, and evaluates the thresholds.

@@ -140,6 +140,12 @@ impl<'c> GrowthWorkload<'c> {
         })
     }
 
+    /// See [`RequestWorkload::short_step_warning`].
+    pub(crate) fn short_step_warning(&self) -> Option<String> {
+        let load = self.load.as_ref()?;
+        load.short_step_warning(load.profile_rate())
+    }
+
     /// Has the host compile the watchers' generator, or creates the namespace for the objects and detects whether their
     /// kind is namespaced.
     pub(crate) fn prepare(&mut self) -> Result<(), Failure> {
@@ -354,7 +360,9 @@ impl<'c> GrowthWorkload<'c> {
             let tracker = Tracker::start(&options.milestone(Milestone::new("seen")))?;
             let delete =
                 |object: &String| Operation::delete(kind.clone(), &self.namespace, object.as_str());
-            run_bulk("delete objects", &surplus, delete)?;
+            let name = "delete objects";
+            workload::bulk_operations::exclude_from_totals(name);
+            run_bulk(name, &surplus, delete)?;
             tracker.wait("present", remaining as u64, WAIT_TIMEOUT_MS)?;
         }
         Ok(remaining)

@@ -6,6 +6,8 @@ use kperf_sdk::benchmark::prelude::*;
 const BATCH_SIZE: usize = 64;
 /// Maximum number of concurrent operations in a bulk without a rate limit.
 const MAX_IN_FLIGHT: u32 = 50;
+/// The host takes the text of this document as the name of a bulk, and does not add the document to the report.
+const UNMEASURED_BULK_DOCUMENT: &str = "kperf-host.io/unmeasured-bulk";
 
 /// A token-bucket rate limit.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -14,6 +16,12 @@ pub struct RateLimit {
     pub per_sec: f64,
     /// Burst size; at least 1.
     pub burst: u64,
+}
+
+/// Marks the next bulk with this name as set-up or cleanup. Its phase is reported, but counts towards no total and no
+/// threshold.
+pub fn exclude_from_totals(name: &str) {
+    run::report_document(UNMEASURED_BULK_DOCUMENT, &[], name);
 }
 
 /// Creates a bulk operation with a rate limit. Without a limit, it runs as fast as the server allows.

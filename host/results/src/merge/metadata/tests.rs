@@ -20,7 +20,7 @@ fn deduplicates_findings_and_summarises_similar_findings_beyond_limit() {
     assert_eq!(
         texts,
         [
-            "a closed loop (all 10 runners)",
+            "a closed loop (each of 10 runners)",
             "r0: a shard used 0 %",
             "r1: a shard used 1 %",
             "r2: a shard used 2 % (similar findings from r3, r4, r5 and 4 more)",

@@ -3,9 +3,9 @@
 //! Each load has its own group. The runners' measurements are added to the run's report as if this process had recorded
 //! them. The group is deleted when the load or the run ends.
 //!
-//! Runners' requests bypass this process, so its gate cannot deny them. A group therefore starts only if the
-//! benchmark's grants cover every permission that the profile needs, and pods get a service account with exactly those
-//! permissions.
+//! Runners' requests bypass this process, so its gate cannot deny them. A group with a third-party plugin
+//! therefore starts only if the benchmark's grants cover every permission that the profile needs. Pods get a service
+//! account with exactly those permissions.
 
 mod group_load;
 
@@ -81,9 +81,10 @@ impl Host {
             .flat_map(|phase| &phase.generators)
             .all(|generator| generator.is_builtin);
         for grant in &group.grants {
-            // Only the runners' service account gets this permission; their generators have the grants of the run.
-            if self.benchmark.has_user_profile
-                && (is_builtin || grant.to_string() == "impersonate:users")
+            // Only the runners' service account gets this permission. Their generators need the same grants as in this
+            // process, where the built-in generators of a built-in benchmark need none.
+            if self.benchmark.is_builtin && is_builtin
+                || self.benchmark.has_user_profile && grant.to_string() == "impersonate:users"
             {
                 continue;
             }

@@ -20,7 +20,8 @@ use kperf_runtime::{
 
 use super::{bulk_intervals::BulkIntervals, parse_patch_type};
 use crate::{
-    run::LiveThresholds,
+    monitoring::server_metrics::request_labels::SeriesClasses,
+    run::{LiveThresholds, Observation, add_work},
     workload::benchmark::{
         host_state::{Host, to_plugin_failure},
         result_recorder::Recorder,
@@ -38,6 +39,25 @@ pub(super) struct RunningBulk {
     recorder: Arc<Recorder>,
     thresholds: LiveThresholds,
     _intervals: Option<Arc<BulkIntervals>>,
+    /// Set if the bulk is set-up or cleanup.
+    unmeasured: Option<UnmeasuredWork>,
+}
+
+/// The components are observed during a plugin's own set-up, so its requests count towards the denominators of their
+/// costs, as those of a warm-up do.
+struct UnmeasuredWork {
+    observation: Option<Arc<Observation>>,
+    classes: Arc<SeriesClasses>,
+}
+
+impl UnmeasuredWork {
+    fn record(&self, phase: &MeasuredPhase) {
+        if let Some(observation) = &self.observation
+            && let Some(work) = &mut *observation.warm_ups.lock()
+        {
+            *work = add_work(*work, &phase.report.series, &self.classes);
+        }
+    }
 }
 
 impl RunningBulk {
@@ -52,9 +72,19 @@ impl RunningBulk {
         };
         let bulk = Bulk::start(&host.session, &session_options).map_err(to_plugin_failure)?;
         host.progress.add_bulk(&options.name, bulk.unfinished());
+        let is_unmeasured = host.recorder.take_unmeasured_bulk(&options.name);
+        let intervals = if is_unmeasured {
+            None
+        } else {
+            BulkIntervals::start(&bulk, &options.name, &host.loads.thresholds)
+        };
         Ok(Self {
             thresholds: host.loads.thresholds.clone(),
-            _intervals: BulkIntervals::start(&bulk, &options.name, &host.loads.thresholds),
+            _intervals: intervals,
+            unmeasured: is_unmeasured.then(|| UnmeasuredWork {
+                observation: host.observation.clone(),
+                classes: Arc::clone(&host.loads.classes),
+            }),
             bulk,
             options: session_options,
             recorder: Arc::clone(&host.recorder),
@@ -119,7 +149,12 @@ impl BulkHandle for RunningBulk {
         if self.thresholds.has_aborted() {
             outcome.phase.counters.insert(counter::DROPPED, 0);
         }
-        self.recorder.add_phase(to_phase(&self.options, &outcome));
+        let mut phase = to_phase(&self.options, &outcome);
+        if let Some(unmeasured) = &self.unmeasured {
+            unmeasured.record(&phase);
+            phase = phase.into_setup();
+        }
+        self.recorder.add_phase(phase);
         match outcome.error {
             Some(error) => Err(to_plugin_failure(error)),
             None => Ok(to_plugin_outcome(&outcome)),

@@ -236,23 +236,21 @@ impl Sampler<'_> {
         Ok(in_phase as u32)
     }
 
-    /// An upper bound of the number of requests that one instance yields in the phase.
+    /// An upper bound of the number of requests that one instance yields, in the phase or in its warm-up.
     fn total(&self, is_scheduled: bool) -> u64 {
         let config = &self.phase.config;
-        if self.phase.warm_up.is_some() {
-            return u64::MAX;
-        }
         // The number of Poisson arrivals has no upper bound.
         let is_exact = config.pacing.is_open_loop() && config.arrivals == ArrivalProcess::Uniform;
-        let paced = config
-            .duration
-            .filter(|_| is_exact && !is_scheduled)
-            .map(|duration| config.pacing.count_by(duration).ceil() as u64);
-        paced
-            .into_iter()
-            .chain(config.total)
-            .min()
-            .unwrap_or(u64::MAX)
+        let within = |duration| {
+            if is_exact && !is_scheduled {
+                config.pacing.count_by(duration).ceil() as u64
+            } else {
+                u64::MAX
+            }
+        };
+        let paced = config.duration.map_or(u64::MAX, within);
+        let in_phase = paced.min(config.total.unwrap_or(u64::MAX));
+        in_phase.max(self.phase.warm_up.map_or(0, within))
     }
 
     fn open(&self) -> Result<Box<dyn Source>, SourceError> {

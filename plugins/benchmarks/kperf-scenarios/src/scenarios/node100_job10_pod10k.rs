@@ -108,7 +108,9 @@ impl Scenario for Node100Job10Pod10k {
 }
 
 fn create_jobs(config: &Config) -> Result<(), Failure> {
-    let bulk = Bulk::new(&BulkOptions::unpaced("create Jobs", 10).stop_on_failure());
+    let options = BulkOptions::unpaced("create Jobs", 10).stop_on_failure();
+    workload::bulk_operations::exclude_from_totals(&options.name);
+    let bulk = Bulk::new(&options);
     for index in 0..config.jobs {
         let name = format!("benchmark-jobs-{index}");
         let job = JobParams {

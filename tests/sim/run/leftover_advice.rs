@@ -1,0 +1,49 @@
+//! What a run says about the objects that it leaves behind.
+
+use kperf_tests::{kperf, report_assertions::finding};
+
+const CREATES: &str = "version: 1
+specs:
+  - rate: 20
+    total: 7
+    requests: [{request: {verb: create, manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: c-$unique, namespace: default}}}}]
+";
+
+#[test]
+fn note_counts_the_objects_of_all_runners() {
+    let kperf = kperf!();
+    let sim = kperf.start_sim(&[]);
+    kperf.write("load.yaml", CREATES);
+    let command = ["run", "load.yaml", "--runners=2", "--local", "-o", "r.json"];
+    let output = kperf.run(&[&command[..], &["--kubeconfig", sim.kubeconfig()]].concat());
+    let _ = output.assert_exit_code(0);
+    let report = kperf.json("r.json");
+    let note = finding(&report, "cleanup/remaining").unwrap();
+    assert!(note.starts_with("the load created configmaps,"), "{note}");
+    assert!(note.ends_with("; 7 objects in total"), "{note}");
+}
+
+#[test]
+fn run_that_loses_its_server_names_the_cleanup_command() {
+    let kperf = kperf!();
+    let sim = kperf.start_sim(&[]);
+    kperf.write(
+        "load.yaml",
+        "version: 1
+setup: [{manifest: {apiVersion: v1, kind: Secret, metadata: {name: s}}}]
+specs: [{rate: 50, total: 1000000, requests: [{request: {path: /api/v1/nodes/node-0}}]}]
+",
+    );
+    let command = "run load.yaml --namespace=default --max-outage=1s --cleanup-timeout=1s --server-metrics=off -o r.json --kubeconfig";
+    let arguments = Vec::from_iter(command.split(' ').chain([sim.kubeconfig()]));
+    let mut run = kperf.start_load(&arguments);
+    drop(sim);
+    let _ = run.wait().assert_exit_code(4);
+    let report = kperf.json("r.json");
+    let id = report["run_id"].as_str().unwrap();
+    let advice = finding(&report, "cleanup/left").unwrap();
+    assert!(
+        advice.contains(&format!("cleanup --run {id} --namespace default")),
+        "{advice}"
+    );
+}

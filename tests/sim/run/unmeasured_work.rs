@@ -1,0 +1,93 @@
+//! A benchmark's own set-up and cleanup, a warm-up, and a step that is too short do not pass for a measurement.
+
+use kperf_tests::kperf;
+use serde_json::Value;
+
+fn sent_in_setup(report: &Value, name: &str) -> Option<u64> {
+    let mut phases = report["phases"].as_array()?.iter();
+    let phase =
+        phases.find(|phase| phase["name"] == name && phase["settings"]["setup"] == "true")?;
+    phase["overall"]["sent"].as_u64()
+}
+
+#[test]
+fn test_objects_of_a_scenario_count_towards_no_threshold() {
+    let kperf = kperf!();
+    let command = "bench list_configmaps --sim --configmap-amount=20 --runners=2 --total=5 --threshold=sent==10 -o r.json";
+    let _ = kperf
+        .run(&Vec::from_iter(command.split(' ')))
+        .assert_exit_code(0);
+    let report = kperf.json("r.json");
+    assert_eq!(report["overall"]["sent"], 10);
+    assert_eq!(sent_in_setup(&report, "create ConfigMaps"), Some(20));
+}
+
+/// The runners also read a Secret, which the incident itself has no grant for.
+#[test]
+fn deletion_that_ends_an_incident_counts_towards_no_total() {
+    let kperf = kperf!();
+    let sim = kperf.start_sim(&[]);
+    kperf.write(
+        "incident.yaml",
+        "incident: test
+periods: {before: 8s, during: 8s, after: 8s}
+setup: [{manifest: {apiVersion: v1, kind: Secret, metadata: {name: s}}}]
+loads: [{name: r, rate: 10, requests: [{request: {path: /api/v1/namespaces/$namespace/secrets/s}}]}]
+disruptions: [{name: maps, count: 4, manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: e-$index}}}]
+",
+    );
+    let command = "run incident.yaml --runners=2 --local -o r.json --kubeconfig";
+    let output = kperf.run(&Vec::from_iter(
+        command.split(' ').chain([sim.kubeconfig()]),
+    ));
+    let report = kperf.json("r.json");
+    assert_eq!(
+        sent_in_setup(&report, "maps: delete"),
+        Some(4),
+        "{}",
+        output.text()
+    );
+    let phases = report["phases"].as_array().unwrap().iter();
+    let reads: u64 = phases
+        .filter(|phase| phase["name"].as_str().unwrap().starts_with("r "))
+        .map(|phase| phase["overall"]["sent"].as_u64().unwrap())
+        .sum();
+    assert!(reads > 0);
+    assert_eq!(report["overall"]["sent"], reads + 4);
+}
+
+#[test]
+fn signal_in_the_warm_up_measures_nothing() {
+    let kperf = kperf!();
+    kperf.write(
+        "load.yaml",
+        "version: 1\nwarmUp: 600\nspecs: [{rate: 10, total: 5, requests: [{request: {path: /api/v1/nodes}}]}]\n",
+    );
+    let mut run = kperf.start(&["run", "load.yaml", "--sim", "-o", "r.json"]);
+    run.wait_for_stderr("warming up");
+    run.interrupt();
+    run.wait()
+        .assert_exit_code(130)
+        .assert_stderr_contains(&["nothing was measured"]);
+    assert!(!kperf.path("r.json").exists());
+}
+
+#[test]
+fn search_warns_about_steps_that_its_timeout_shortens() {
+    let kperf = kperf!();
+    let command = "search --plugin=stale_get --set=name=node-0 --sim --from=10 --to=10 --step=1s --timeout=1s -o r.json";
+    let arguments = Vec::from_iter(command.split(' ').chain(["--threshold=errors ratio < 1%"]));
+    let warning = "--timeout shortens a step at 10/s from 60 s to 1 s";
+    let preview = kperf.run(&[&arguments[..], &["--dry-run"]].concat());
+    assert!(
+        preview.text().contains("runs steps of 1 s each"),
+        "{}",
+        preview.text()
+    );
+    preview.assert_stderr_contains(&[warning]);
+
+    kperf.run(&arguments).assert_stderr_contains(&[warning]);
+    let report = kperf.json("r.json");
+    let conclusion = report["answer"]["message"].as_str().unwrap();
+    assert!(conclusion.contains(warning), "{conclusion}");
+}
