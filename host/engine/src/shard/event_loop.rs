@@ -341,6 +341,10 @@ async fn drive(
             () = assignment.stop_all.stopped(), if !is_stopped => with_phase(phase, Phase::stop),
             () = sleep_until(end) => {
                 end = None;
+                // After a pause of the load generator, idle clients still send the requests that became due meanwhile.
+                if !grace.is_zero() {
+                    with_phase(phase, Phase::release);
+                }
                 with_phase(phase, Phase::on_duration_elapsed);
             }
             () = sleep_until(next_timer) => with_phase(phase, Phase::fire_timers),
