@@ -106,6 +106,13 @@
       severity: [error]
       meaning: "A threshold with `abortOnFail` failed and ended the load."
       fix: "To run the load to its end, remove `abortOnFail` or set `delayAbortEval`."
+    - code: threshold/inconclusive
+      severity: [warning]
+      meaning: "The [bounds](../guides/thresholds.md#uncertainty) of a value lie on both sides of the limit. Names the bounds, their reason and the remedy."
+    - code: threshold/bucket
+      severity: [warning]
+      meaning: "The limit lies inside the histogram bucket of a quantile, so the result depends on the interpolation."
+      fix: "Use the mean, a client-side latency, or a limit at a boundary of a bucket."
     - code: threshold/window
       severity: [info]
       meaning: "Names the worst window of a threshold that did not fail, unless all windows had the same value, or notes that the run was shorter than the window."

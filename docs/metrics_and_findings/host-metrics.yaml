@@ -155,6 +155,7 @@
     - {name: server_requests, unit: requests, labels: [verb, resource], meaning: "Requests that the server completed."}
     - {name: server_requests_failed, unit: requests, labels: [verb, resource, code], meaning: "Responses with status 400 or higher."}
     - {name: server_latency, unit: seconds, labels: [verb, resource, quantile, bound], meaning: "Request latency, as the server measures it."}
+    - {name: server_bucket_boundary, unit: seconds, labels: [metric, le], meaning: "A boundary of a bucket from which a quantile of `metric` was interpolated."}
     - {name: server_answered, unit: requests, labels: [instance], meaning: "Requests that an instance completed."}
     - {name: server_observed_time, unit: seconds, labels: [instance], meaning: "Time between the scrapes."}
     - {name: server_cores, unit: cores, labels: [instance], meaning: "Available CPU cores."}
@@ -225,6 +226,7 @@
     - {name: component_instances, unit: count, labels: [component], meaning: "Largest number of concurrent instances."}
     - {name: component_resolution, unit: seconds, labels: [component], meaning: "Longest time between two readings, apart from gaps. A shorter peak can be missed."}
     - {name: component_leader, unit: count, labels: [component, instance, bound], meaning: "1 if the instance was the elected leader at some time, and 0 for a standby. `bound` is `at-most` if an unobserved replica was the leader for part of the run."}
+    - {name: component_bucket_boundary, unit: varies, labels: [component, metric, le], meaning: "A boundary of a bucket from which a quantile of `metric` was interpolated."}
     - {name: component_metric, unit: varies, labels: [component, metric, statistic, bound], meaning: "An entry of `metrics`, with the labels of its selector, summed over series and instances. A gauge has `mean` and `max`; a counter `count`, `rate` and its peak rate `max`; a histogram `count`, `mean`, `p50`, `p90` and `p99`."}
 
 - title: Merged reports

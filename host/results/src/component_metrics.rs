@@ -14,12 +14,13 @@ pub type Definition = (
     &'static [&'static str],
 );
 
-pub const DEFINITIONS: [Definition; 16] = [
+pub const DEFINITIONS: [Definition; 17] = [
     (metric::COMPONENT_CPU, Some("cores"), USAGE),
     (metric::COMPONENT_MEMORY, Some("bytes"), USAGE),
     (metric::COMPONENT_INSTANCE_CPU, Some("cores"), USAGE),
     (metric::COMPONENT_INSTANCE_MEMORY, Some("bytes"), USAGE),
     (metric::COMPONENT_METRIC, None, ANY_TYPE),
+    (metric::COMPONENT_BUCKET_BOUNDARY, None, &[]),
     (metric::COMPONENT_CPU_TIME, Some("seconds"), &[]),
     (metric::COMPONENT_CPU_PER_REQUEST, Some("seconds"), &[]),
     (metric::COMPONENT_CPU_PER_OBJECT, Some("seconds"), &[]),

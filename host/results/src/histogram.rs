@@ -76,5 +76,13 @@ pub(crate) fn decode_validated(times: &report::Histogram) -> Result<TimeHistogra
     Ok(buckets)
 }
 
+/// Returns the quantile that the report stores, which may be exact. Otherwise computes it from the buckets.
+pub(crate) fn quantile_seconds(times: &kperf_report::Histogram, q: f64) -> Option<f64> {
+    let ns = times
+        .quantile_ns(q)
+        .or_else(|| decode(times).ok()?.quantile(q))?;
+    Some(ns as f64 / 1e9)
+}
+
 #[cfg(test)]
 mod tests;

@@ -11,7 +11,8 @@
 //! | [`response_counts`] | counts the responses whose duration the client and the server measure |
 //! | [`traffic_summary`] | ranks the users, user agents and request types of recorded traffic |
 //! | [`component_metrics`] | identifies the metrics of observed components |
-//! | [`lower_bound`] | identifies peaks with too few samples |
+//! | [`lower_bound`] | reads the label of a metric that is only a bound |
+//! | [`estimate`] | bounds a measured value, and judges it |
 //! | [`merge`] | merges the reports of many runners |
 //! | [`threshold`] | parses thresholds and evaluates them on a report |
 //! | [`overall_result`] | determines the overall result of a run, for the exit code and all outputs |
@@ -24,6 +25,7 @@
 
 pub mod compare;
 pub mod component_metrics;
+pub mod estimate;
 pub mod histogram;
 pub mod interval_buffer;
 pub mod lower_bound;

@@ -1,4 +1,4 @@
-//! Identifies peaks with too few samples, whose true value may be higher than the reported value.
+//! Reads the label of a metric whose value is only a bound.
 
 use kperf_report::{Metric, Report};
 use run_result::experiment::Bound;
@@ -25,13 +25,4 @@ pub(crate) fn bound_of(metric: &Metric, report: &Report) -> Option<Bound> {
 pub(crate) fn is_lower_bound(metric: &Metric, report: &Report) -> bool {
     matches!(metric.label(BOUND_LABEL), None | Some(AT_LEAST | PARTIAL))
         && bound_of(metric, report).is_some()
-}
-
-pub(crate) fn describe_bound(metric: &Metric) -> &'static str {
-    match metric.label(BOUND_LABEL) {
-        None | Some(AT_LEAST) => "only a lower bound: it was not sampled throughout the run",
-        Some(PARTIAL) => "only an estimate: the samples do not cover the same period as the run",
-        Some(AT_MOST) => "only an upper bound",
-        Some(_) => "only the bound of a histogram bucket",
-    }
 }

@@ -5,9 +5,7 @@
 use kperf_engine::{phase_result::counter, request::redaction::redact_output};
 use kperf_formats::report_names::FindingCode;
 use kperf_report::{Answer, EndState, Finding, LoadGeneratorStatus, Outcome, Report, Threshold};
-use run_result::{
-    GeneratorState, InvalidMeasurement, ThresholdStatus, is_comparison, rates::Rates,
-};
+use run_result::{InvalidMeasurement, ThresholdStatus, is_comparison, rates::Rates};
 
 use crate::{
     names::{code, metric},
@@ -37,20 +35,6 @@ pub fn conclude(report: &mut Report, inputs: &ConclusionInputs) -> Outcome {
     // Every report passes through here, and the result may quote a finding.
     for finding in &mut report.findings {
         finding.message = redact_output(&finding.message);
-    }
-    if is_generator_bottleneck(report) {
-        let cause = match GeneratorState::of(report) {
-            Some(GeneratorState::Failed) => InvalidMeasurement::GeneratorFailed,
-            _ => InvalidMeasurement::GeneratorSaturated,
-        };
-        let mut thresholds = std::mem::take(&mut report.thresholds);
-        for threshold in &mut thresholds {
-            if depends_on_generator(threshold, report) {
-                threshold.passed = false;
-                threshold.reason = cause.reason().to_owned();
-            }
-        }
-        report.thresholds = thresholds;
     }
     InvalidMeasurement::record(report);
     advice::remove_redundant(report);
@@ -111,26 +95,6 @@ pub(crate) fn is_quoted_cause(finding: &Finding, report: &Report) -> bool {
 fn is_generator_bottleneck(report: &Report) -> bool {
     report.load_generator_status() == Some(LoadGeneratorStatus::Saturated)
         && !report.is_server_behind()
-}
-
-/// True if a saturated load generator may have changed the result of the threshold.
-fn depends_on_generator(threshold: &Threshold, report: &Report) -> bool {
-    let Ok(spec) = ThresholdSpec::parse(&threshold.expression) else {
-        return false;
-    };
-    // The components have not received the planned load.
-    if spec.applies_to_components(report) {
-        return threshold.passed;
-    }
-    let report = &*spec.scope(report);
-    let options = spec.options();
-    // A threshold that failed during the load always has a reason, which says when.
-    let has_other_cause = if options.is_empty() {
-        !threshold.reason.is_empty() || spec.fails_on_server_errors(report)
-    } else {
-        !threshold.passed && spec.window_fails_on_server_errors(report)
-    };
-    spec.is_load_threshold() && !has_other_cause
 }
 
 /// Message of the first finding with this code.

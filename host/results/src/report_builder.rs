@@ -19,7 +19,7 @@ use run_result::rates::total_length_ns;
 
 pub use self::measured_phase::MeasuredPhase;
 pub(crate) use self::{
-    failure_findings::{ERROR_THRESHOLD_ADVICE, HIGH_ERROR_RATIO},
+    failure_findings::{HIGH_ERROR_RATIO, error_ratio_finding},
     phase_metrics::{add_rates, cpu_per_request, rate_metrics},
     totals::Totals,
 };
@@ -178,13 +178,8 @@ pub fn build(
 /// Builds a report of a part of a run, without metadata, on which thresholds can be evaluated.
 pub fn build_part(phases: &[MeasuredPhase], results: ExtraResults) -> report::Report {
     let metadata = RunMetadata {
-        run_id: String::new(),
-        description: String::new(),
-        labels: Vec::new(),
-        server: String::new(),
-        environment: Vec::new(),
-        plugins: Vec::new(),
         start: UNIX_EPOCH,
+        ..RunMetadata::now(String::new())
     };
     build(&metadata, phases, results)
 }

@@ -1,6 +1,7 @@
 //! Thresholds: pass/fail criteria such as `pod_startup p99 <= 5s`, `errors ratio <= 0.1%` or `achieved_rate >= 950`.
 //!
-//! - A threshold on a metric with no samples does not pass, so a run without measurements passes no threshold.
+//! - A threshold passes if every value within the bounds of its [estimate](crate::estimate) passes, and fails if every
+//!   value fails. Otherwise it is inconclusive, as it is if its metric has no samples.
 //! - NaN, as from 0/0, counts as no sample. Infinity counts as a sample, and exceeds any limit.
 //! - Requests, iterations and objects without a latency count as slower than the limit (`missing_samples`).
 //! - Scheduled requests that were never sent count as errors, and unfinished iterations as failed.
@@ -24,31 +25,37 @@
 //!
 //! If several distributions, series or metrics match, the worst value is used.
 
-use kperf_report::{Histogram, Metric, Report, Series, Threshold};
+use kperf_report::{Histogram, Report, Series, Threshold};
 
 use self::{
+    evaluation::Evaluation,
     load_metric_names::status_of,
-    missing_samples::{Failures, never_sent_ratio},
+    measurement::Measurement,
+    missing_samples::Failures,
     parse::Limit,
     selector::{Selector, names_match},
     unit::Unit,
 };
-use crate::{histogram, names::metric};
+use crate::{
+    estimate::{Judgement, Uncertainty},
+    names::code,
+};
 
 pub(crate) mod advice;
 mod api_slos;
 mod column;
 mod components;
-mod errors_under_saturation;
+mod evaluation;
 mod load_metric_names;
 mod load_scope;
+mod measurement;
 mod missing_samples;
 mod monitor;
 mod options;
 mod parse;
-mod peaks;
 mod selector;
 mod selector_inspection;
+mod server_errors;
 mod server_metric_names;
 mod unit;
 mod workflows;
@@ -59,6 +66,7 @@ pub use load_metric_names::{
     LOAD_DISTRIBUTIONS, LOAD_METRICS, is_series_counter, is_workflow_result,
 };
 pub use load_scope::{add_load_distributions, load_distributions};
+pub(crate) use missing_samples::never_sent_ratio;
 pub(crate) use monitor::evaluate_stored_intervals;
 pub use monitor::{LoadId, Monitor, ObjectProgress, parse_counters};
 pub use options::Options;
@@ -125,36 +133,6 @@ enum Operator {
     Equal,
 }
 
-struct Measurement {
-    value: f64,
-    unit: String,
-}
-
-impl From<&Metric> for Measurement {
-    fn from(metric: &Metric) -> Self {
-        Self {
-            value: metric.value,
-            unit: metric.unit.clone(),
-        }
-    }
-}
-
-impl Measurement {
-    fn seconds(ns: f64) -> Self {
-        Self {
-            value: ns / 1e9,
-            unit: "seconds".to_owned(),
-        }
-    }
-
-    fn count(value: u64) -> Self {
-        Self {
-            value: value as f64,
-            unit: "count".to_owned(),
-        }
-    }
-}
-
 impl ThresholdSpec {
     /// Parses a threshold. The caller must reject the options that its kind of run cannot evaluate.
     pub fn parse(expression: &str) -> Result<Self, ParseError> {
@@ -185,19 +163,20 @@ impl ThresholdSpec {
             .location()
             .map_or_else(String::new, |location| format!("{location}: "));
         kperf_text::line(&match &self.column {
-            Some(column) => {
-                // The examples in `problem` are thresholds, but a column has no limit.
-                let parts = problem
-                    .split('`')
-                    .filter_map(|part| part.split(" <").next()?.split(" >").next());
-                let problem = Vec::from_iter(parts).join("`");
-                format!("the column `{column}` would be empty: {problem}")
-            }
+            Some(column) => format!("the column `{column}` would be empty: {problem}"),
             None => format!(
                 "{location}the threshold `{}` can never pass: {problem}",
                 self.expression
             ),
         })
+    }
+
+    /// Formats an example for a [rejection](Self::rejection). A column has no `comparison`.
+    pub fn example(&self, subject: &str, comparison: &str) -> String {
+        match self.column {
+            Some(_) => subject.to_owned(),
+            None => format!("{subject} {comparison}"),
+        }
     }
 
     /// Returns a warning if the threshold stands for a column that has no value in a completed run.
@@ -272,160 +251,61 @@ impl ThresholdSpec {
     pub fn is_worse(&self, value: f64, other: f64) -> bool {
         self.operator.is_worse(value, other, self.limit)
     }
-
-    /// Evaluates a part of a run, such as a window. Failures count against the result for the whole run.
-    fn evaluate(&self, report: &Report) -> Threshold {
-        self.evaluate_with(report, Failures::EvaluatedElsewhere)
-    }
-
-    fn evaluate_with(&self, report: &Report, failures: Failures) -> Threshold {
-        let values = self.measurements(report);
-        // For a plugin's latency with the name of a component's metric, `m` stands for minutes.
-        if self.unit == Unit::Cores && !values.is_empty() {
-            let mut spec = self.clone();
-            (spec.limit, spec.unit) = (self.limit * 1e3 * 60.0, Unit::Seconds);
-            return spec.evaluate_values(values, report, failures);
-        }
-        self.evaluate_values(values, report, failures)
-    }
-
-    fn evaluate_values(
-        &self,
-        values: Vec<Measurement>,
-        report: &Report,
-        failures: Failures,
-    ) -> Threshold {
-        let mut other_unit = None;
-        let measured = values
-            .into_iter()
-            .filter(|measurement| !measurement.value.is_nan())
-            .filter_map(|measurement| {
-                let converted = self.unit.convert(&measurement);
-                if converted.is_none() {
-                    other_unit = Some(measurement.unit);
-                }
-                converted
-            })
-            .reduce(|worst, measurement| {
-                if self.is_worse(measurement.value, worst.value) {
-                    measurement
-                } else {
-                    worst
-                }
-            });
-        let passed = measured
-            .as_ref()
-            .is_some_and(|measurement| self.operator.holds(measurement.value, self.limit));
-        let reason = match (&measured, other_unit) {
-            (None, Some(other)) => {
-                format!(
-                    "the metric's unit is {other}, but the threshold's unit is {}",
-                    self.unit.as_str()
-                )
-            }
-            (None, None) if self.is_preset => api_slos::NO_CALLS.to_owned(),
-            (None, None) if self.needs_api_calls() => self
-                .missing_samples_reason(report, failures)
-                .unwrap_or_default(),
-            (Some(_), _) if passed => self
-                .missing_samples_reason(report, failures)
-                .unwrap_or_default(),
-            _ => String::new(),
-        };
-        let (value, unit) = match measured {
-            Some(Measurement { value, unit }) => (Some(value), unit),
-            None => (None, self.unit.as_str().to_owned()),
-        };
-        Threshold {
-            expression: self.expression.clone(),
-            measured: value,
-            limit: self.limit,
-            unit,
-            passed: passed && reason.is_empty(),
-            reason,
-        }
-    }
-
-    /// All values that the threshold applies to.
-    fn measurements(&self, report: &Report) -> Vec<Measurement> {
-        match &self.subject {
-            // A load that never ran has no counts, rather than counts of 0.
-            _ if self.load.is_some() && report.phases.is_empty() => Vec::new(),
-            Subject::Latency(selector, kind) => selector
-                .series(report)
-                .into_iter()
-                .filter_map(|series| self.latency_statistic(kind.histogram(series)))
-                .collect(),
-            Subject::Errors(selector) => selector
-                .series(report)
-                .into_iter()
-                .filter_map(|series| {
-                    self.error_statistic(series, never_sent_ratio(report, &[series]))
-                })
-                .collect(),
-            Subject::Named(selector)
-                if self.is_on(metric::WORKFLOW_FAILED) && !self.has_statistic() =>
-            {
-                workflows::failures(selector, report)
-            }
-            Subject::Named(selector)
-                if self.is_on(metric::WORKFLOW_ERROR_RATIO) && !self.has_statistic() =>
-            {
-                workflows::error_ratios(selector, report)
-            }
-            Subject::Named(selector) if self.statistic == Statistic::Value => {
-                let metrics = selector.metrics(report);
-                if metrics.is_empty() {
-                    selector.counter(report).into_iter().collect()
-                } else {
-                    metrics
-                }
-            }
-            Subject::Named(selector) => selector
-                .distributions(report)
-                .filter_map(|distribution| match self.statistic {
-                    Statistic::Missing => Some(Measurement::count(distribution.missing)),
-                    _ => self.latency_statistic(&distribution.times),
-                })
-                .collect(),
-        }
-    }
-
-    fn latency_statistic(&self, times: &Histogram) -> Option<Measurement> {
-        if self.statistic == Statistic::Count {
-            return Some(Measurement::count(times.count));
-        }
-        if times.count == 0 {
-            return None;
-        }
-        let ns = match self.statistic {
-            Statistic::Quantile(q) => quantile_ns(times, q)? as f64,
-            Statistic::Min => times.min_ns as f64,
-            Statistic::Max => times.max_ns as f64,
-            Statistic::Mean => times.mean_ns,
-            // The parser rejects these statistics for latencies.
-            _ => return None,
-        };
-        Some(Measurement::seconds(ns))
-    }
-
-    /// The error count or ratio of a series. `never_sent` is the fraction of the scheduled requests that were never
-    /// sent, in all phases with this series. Their series is unknown, so the same fraction is assumed for each series.
-    fn error_statistic(&self, series: &Series, never_sent: f64) -> Option<Measurement> {
-        let arrivals = series.sent as f64 / (1.0 - never_sent);
-        let errors = series.failed as f64 + (arrivals - series.sent as f64);
-        if self.statistic == Statistic::Count {
-            return Some(Measurement::count(errors.round() as u64));
-        }
-        (series.sent > 0).then(|| Measurement {
-            value: errors / arrivals,
-            unit: "ratio".to_owned(),
-        })
-    }
 }
 
 /// Evaluates the thresholds on the whole run, in order. A preset yields one result for each of its thresholds.
 pub fn evaluate(report: &Report, specs: &[ThresholdSpec]) -> Vec<Threshold> {
+    let evaluations = evaluate_run(report, specs);
+    evaluations.iter().map(Evaluation::to_threshold).collect()
+}
+
+/// Evaluates the thresholds on the whole run, and stores the results and their findings in the report. The results that
+/// the report already has, from windows and aborts, take precedence.
+pub fn add_results(report: &mut Report, specs: &[ThresholdSpec]) {
+    let evaluations = evaluate_run(report, specs);
+    let mut live = std::mem::take(&mut report.thresholds);
+    // A merged report has the findings of its parts.
+    let is_outdated = |code: &str| {
+        code == code::THRESHOLD_INCONCLUSIVE.as_str() || code == code::THRESHOLD_BUCKET.as_str()
+    };
+    report
+        .findings
+        .retain(|finding| !is_outdated(&finding.code));
+    for evaluation in &evaluations {
+        let expression = evaluation.spec.expression();
+        let live = live.iter().find(|live| live.expression == expression);
+        match live.filter(|live| !overrides_live_result(evaluation, live, report)) {
+            Some(live) => report.thresholds.push(live.clone()),
+            None => {
+                report.thresholds.push(evaluation.to_threshold());
+                report.findings.extend(evaluation.finding());
+            }
+        }
+    }
+    live.retain(|live| {
+        let mut results = report.thresholds.iter();
+        results.all(|result| result.expression != live.expression)
+    });
+    report.thresholds.extend(live);
+}
+
+/// A window shows neither the work that the whole run has left without a latency, nor whether the load was delivered.
+fn overrides_live_result(whole_run: &Evaluation, live: &Threshold, report: &Report) -> bool {
+    let spec = &whole_run.spec;
+    let is_undelivered = matches!(
+        whole_run.uncertainty(),
+        Some(Uncertainty::UndeliveredLoad | Uncertainty::GeneratorFailed)
+    );
+    if live.passed {
+        is_undelivered || whole_run.is_within_limit() && whole_run.judgement != Judgement::Pass
+    } else {
+        is_undelivered
+            && spec.is_load_threshold()
+            && !spec.has_only_server_errors(&spec.scope(report))
+    }
+}
+
+fn evaluate_run(report: &Report, specs: &[ThresholdSpec]) -> Vec<Evaluation> {
     // The report already has the thresholds that were evaluated during the load.
     let all: Vec<ThresholdSpec> = report
         .thresholds
@@ -438,14 +318,13 @@ pub fn evaluate(report: &Report, specs: &[ThresholdSpec]) -> Vec<Threshold> {
         .flat_map(|spec| spec.expand(report))
         .map(|spec| {
             if spec.applies_to_components(report) {
-                return spec.evaluate_components(&report.metrics);
+                return spec.evaluate_components(report);
+            }
+            if let Some(reason) = spec.missing_load_reason(report) {
+                return spec.without_value(Some(reason));
             }
             let scope = &*spec.scope(report);
-            let mut threshold = spec.evaluate_with(scope, spec.failures_among(&all, scope));
-            if let Some(reason) = spec.missing_load_reason(report) {
-                (threshold.passed, threshold.reason) = (false, reason);
-            }
-            spec.check_lower_bound(threshold, scope)
+            spec.evaluate_with(scope, spec.failures_among(&all, scope))
         })
         .collect()
 }
@@ -478,14 +357,6 @@ impl Operator {
             Self::Equal => (value - limit).abs() > (other - limit).abs(),
         }
     }
-}
-
-/// Returns the quantile stored in the report, which may be exact. Otherwise computes it from the histogram.
-fn quantile_ns(times: &Histogram, q: f64) -> Option<u64> {
-    times.quantile_ns(q).or_else(|| {
-        let buckets = histogram::decode(times).ok()?;
-        buckets.quantile(q)
-    })
 }
 
 #[cfg(test)]

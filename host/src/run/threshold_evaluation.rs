@@ -1,6 +1,6 @@
 //! Evaluates the thresholds of a run against its report.
 
-use kperf_report::{Finding, Report, Threshold};
+use kperf_report::{Finding, Report};
 use kperf_results::{
     names::code,
     threshold::{self, ThresholdSpec},
@@ -18,19 +18,7 @@ pub fn evaluate_thresholds(
     // The unreported metrics are part of the report only during the evaluation.
     let reported = report.metrics.len();
     report.metrics.extend(queries.unreported_metrics);
-    let mut results = threshold::evaluate(report, &[thresholds, &queries.required].concat());
-    for live in std::mem::take(&mut report.thresholds) {
-        let is_same = |result: &Threshold| result.expression == live.expression;
-        if !results.iter().any(is_same) {
-            results.push(live.clone());
-        }
-        // Passing windows do not outweigh the work that the whole run left without a latency.
-        let same = results
-            .iter_mut()
-            .filter(|result| is_same(result) && (!live.passed || result.reason.is_empty()));
-        same.for_each(|result| result.clone_from(&live));
-    }
-    report.thresholds = results;
+    threshold::add_results(report, &[thresholds, &queries.required].concat());
     let warn_only = threshold::evaluate(report, &queries.warn_only);
     report.metrics.truncate(reported);
     for failed in warn_only.into_iter().filter(|threshold| !threshold.passed) {

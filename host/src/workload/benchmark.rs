@@ -15,6 +15,7 @@ mod dry_run;
 mod grant_preflight;
 mod host_state;
 mod impact_and_diagnosis;
+mod judged_parts;
 mod kperf_bench_output;
 mod measurement;
 mod object_tracking;
@@ -66,7 +67,7 @@ pub struct Benchmark {
     /// Whether the plugin is built in. A built-in plugin creates only the pods that the user's configuration describes,
     /// so the host enforces no Pod Security level of its own.
     pub is_builtin: bool,
-    /// Whether the user wrote the profile of the loads. As in a load test, its `as` and its built-in generators then need no grants.
+    /// Whether the user wrote the profile of the loads. As in a load test, its `as` then needs no grant.
     pub has_user_profile: bool,
     /// Names of local programs that the plugin may run.
     pub allowed_programs: Vec<String>,

@@ -52,9 +52,9 @@ pub(crate) fn distributions() -> impl Iterator<Item = &'static str> {
 }
 
 /// Examples of thresholds, each with the names that other tools give to its metric.
-const SYNONYMS: [(&str, &[&str]); 6] = [
+const SYNONYMS: [((&str, &str), &[&str]); 6] = [
     (
-        "response p99 < 100ms",
+        ("response p99", "< 100ms"),
         &[
             "latency",
             "latencies",
@@ -63,9 +63,12 @@ const SYNONYMS: [(&str, &[&str]); 6] = [
             "http_req_duration",
         ],
     ),
-    ("service p99 < 100ms", &["service_time", "http_req_waiting"]),
     (
-        "errors ratio < 1%",
+        ("service p99", "< 100ms"),
+        &["service_time", "http_req_waiting"],
+    ),
+    (
+        ("errors ratio", "< 1%"),
         &[
             "error",
             "error_rate",
@@ -79,9 +82,12 @@ const SYNONYMS: [(&str, &[&str]); 6] = [
             "checks",
         ],
     ),
-    ("achieved_rate >= 100", &["rate", "qps", "rps", "http_reqs"]),
-    ("request_throughput >= 100", &["throughput"]),
-    ("dropped == 0", &["dropped_iterations"]),
+    (
+        ("achieved_rate", ">= 100"),
+        &["rate", "qps", "rps", "http_reqs"],
+    ),
+    (("request_throughput", ">= 100"), &["throughput"]),
+    (("dropped", "== 0"), &["dropped_iterations"]),
 ];
 
 /// A load, as far as it determines which results exist.
@@ -207,14 +213,15 @@ impl<'a> PlannedLoad<'a> {
                 ));
         let is_server_metric = SERVER_METRICS.contains(&name);
         if is_server_metric && threshold.has_statistic() {
+            let example = threshold.example(r#"server_latency{quantile="0.99"}"#, "< 1s");
             return Some(format!(
-                "`{name}` takes no statistic; select a percentile with a label, as in `server_latency{{quantile=\"0.99\"}} < 1s`"
+                "`{name}` takes no statistic; select a percentile with a label, as in `{example}`"
             ));
         }
         let is_load_metric =
             threshold.unknown_load_metric().is_none() && !threshold.is_server_threshold();
         if !is_load_metric && !is_server_metric && !is_group_metric {
-            return Some(describe_unknown_metric(name));
+            return Some(describe_unknown_metric(threshold, name));
         }
         let label =
             threshold
@@ -287,13 +294,15 @@ pub(crate) fn window_problem(threshold: &ThresholdSpec, interval: Duration) -> O
     })
 }
 
-fn describe_unknown_metric(name: &str) -> String {
+fn describe_unknown_metric(threshold: &ThresholdSpec, name: &str) -> String {
     let metrics = LOAD_METRICS.map(|metric| metric.replace('-', "_"));
     if distributions().any(|distribution| distribution == name) {
-        return format!("`{name}` needs a statistic, as in `{name} p99 < 1s`");
+        let example = threshold.example(&format!("{name} p99"), "< 1s");
+        return format!("`{name}` needs a statistic, as in `{example}`");
     }
     if metrics.iter().any(|metric| metric == name) || is_series_counter(name) {
-        return format!("`{name}` is a single value; remove the statistic, as in `{name} <= 10`");
+        let example = threshold.example(name, "<= 10");
+        return format!("`{name}` is a single value; remove the statistic, as in `{example}`");
     }
     let lowercase = name.to_lowercase();
     let is_statistic = matches!(&*lowercase, "min" | "max" | "mean" | "avg" | "med" | "p")
@@ -309,7 +318,10 @@ fn describe_unknown_metric(name: &str) -> String {
         .chain(component_metrics::names())
         .chain(SERVER_METRICS);
     let hint = match (example, closest_match(name, candidates)) {
-        (Some((example, _)), _) => format!("write it like `{example}`;"),
+        (Some(((subject, comparison), _)), _) => format!(
+            "write it like `{}`;",
+            threshold.example(subject, comparison)
+        ),
         (None, Some(closest)) => format!("did you mean `{closest}`?"),
         (None, None) => "the main metrics are `response`, `errors` and `achieved_rate`;".to_owned(),
     };
@@ -321,7 +333,10 @@ fn series_label_problem(threshold: &ThresholdSpec) -> Option<String> {
         .required_labels()
         .find(|label| !matches!(*label, "name" | "series"))?;
     let hint = match label {
-        "load" | "phase" => r#"select a load with a suffix, as in `response p99 < 1s in "NAME"`"#,
+        "load" | "phase" => &format!(
+            r#"select a load with a suffix, as in `{} in "NAME"`"#,
+            threshold.example("response p99", "< 1s")
+        ),
         _ => r#"select a request by its name, as in `response{name="NAME"}`"#,
     };
     Some(format!(

@@ -31,7 +31,8 @@ pub const COLUMNS: [Column; 13] = [
     ("OOM kills", metric::COMPONENT_OOM_KILLS, None),
     ("Resolution", metric::COMPONENT_RESOLUTION, None),
 ];
-const OTHER_METRICS: [&MetricName<'_>; 5] = [
+const OTHER_METRICS: [&MetricName<'_>; 6] = [
+    metric::COMPONENT_BUCKET_BOUNDARY,
     metric::COMPONENT_CPU_TIME,
     metric::COMPONENT_INSTANCE_CPU,
     metric::COMPONENT_INSTANCE_MEMORY,
@@ -106,7 +107,9 @@ impl<'a> Component<'a> {
 
     /// Returns the selector and the [`STATISTICS`] of each metric that the user named.
     pub fn named_metrics(&self) -> impl Iterator<Item = (String, [Option<&'a Metric>; 7])> {
-        let groups = group_by(self.metrics.clone(), |metric| selector(&metric.labels));
+        let groups = group_by(self.metrics.clone(), |metric| {
+            selector(&metric.labels).filter(|_| metric.name == metric::COMPONENT_METRIC)
+        });
         groups.into_iter().map(|(selector, metrics)| {
             let find = |name| {
                 let mut metrics = metrics.iter().copied();

@@ -5,17 +5,23 @@ use kperf_report::{Document, Report, Threshold, labels};
 
 use crate::{GENERATOR_SATURATED, legacy_messages};
 
-/// The reason why the value of a threshold does not describe the server.
+/// The reason why the value of a threshold decides nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum InvalidMeasurement {
     GeneratorSaturated,
     GeneratorFailed,
+    /// Work without a sample could change the result.
+    MissingSamples,
 }
 
 impl InvalidMeasurement {
     /// The text of this document is the code. Its label `index` is the position of the threshold in the report.
     pub const DOCUMENT: &str = "threshold-code";
-    const ALL: [Self; 2] = [Self::GeneratorSaturated, Self::GeneratorFailed];
+    const ALL: [Self; 3] = [
+        Self::GeneratorSaturated,
+        Self::GeneratorFailed,
+        Self::MissingSamples,
+    ];
 
     pub fn of(threshold: &Threshold, report: &Report) -> Option<Self> {
         let mut documents = report.documents.iter();
@@ -63,6 +69,7 @@ impl InvalidMeasurement {
         match self {
             Self::GeneratorSaturated => GENERATOR_SATURATED,
             Self::GeneratorFailed => "a generator plugin failed",
+            Self::MissingSamples => "missing samples could change the result",
         }
     }
 
@@ -70,6 +77,7 @@ impl InvalidMeasurement {
         match self {
             Self::GeneratorSaturated => "generator-saturated",
             Self::GeneratorFailed => "generator-failed",
+            Self::MissingSamples => "missing-samples",
         }
     }
 }

@@ -126,11 +126,13 @@ fn baseline_after_the_start_of_the_runners_makes_the_cost_a_lower_bound() {
 }
 
 #[test]
-fn warns_during_the_run_that_a_histogram_has_no_peak() {
+fn abort_on_the_peak_of_a_histogram_ends_the_run() {
     let (endpoint, mut file) = (MetricsEndpoint::planted(1.0, 1), profile());
     file["observe"] = json!([{"name": "x", "url": endpoint.url(), "metrics": ["job_seconds"]}]);
     file["thresholds"] = json!([r#"component_metric{metric="job_seconds"} max < 1ms abort"#]);
-    let (text, _) = run(&file, &[], 3);
+    file["specs"][0]["duration"] = json!(600);
+    let (text, report) = run(&file, &[], 3);
+    assert_eq!(report["answer"]["outcome"], "no-answer");
     assert_eq!(
         text.matches("cannot be evaluated: job_seconds is a histogram")
             .count(),

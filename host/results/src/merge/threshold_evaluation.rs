@@ -81,8 +81,7 @@ impl EvaluatedReport {
     fn evaluate(&mut self) {
         // A stored error threshold decides whether failures count against latency thresholds.
         self.report.thresholds.clone_from(&self.stored);
-        self.report.thresholds = threshold::evaluate(&self.report, &self.specs);
-        self.report.thresholds.extend_from_slice(&self.stored);
+        threshold::add_results(&mut self.report, &self.specs);
     }
 
     /// Returns the report with only the stored results, and the thresholds that remain to be evaluated on it.

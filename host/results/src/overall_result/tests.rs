@@ -70,30 +70,6 @@ fn run_with_zero_successful_requests_is_inconclusive_or_target_unreachable() {
 }
 
 #[test]
-fn saturated_load_generator_makes_latency_thresholds_inconclusive() {
-    for passed in [true, false] {
-        let mut report = load_report(100, "");
-        report.verdict = "invalid".to_owned();
-        report.thresholds = vec![threshold(Some(0.5), passed)];
-        report.findings = vec![error("self-check/send-lag", "late")];
-        assert_eq!(
-            conclude(&mut report, &ConclusionInputs::default()),
-            Outcome::Inconclusive
-        );
-        assert!(!report.thresholds[0].passed);
-        assert_eq!(report.thresholds[0].reason, run_result::GENERATOR_SATURATED);
-    }
-    // Pod startup latency does not depend on the load generator.
-    let mut report = load_report(100, "");
-    report.verdict = "invalid".to_owned();
-    report.thresholds = vec![Threshold {
-        expression: "pod_startup p99 < 1s".to_owned(),
-        ..threshold(Some(0.5), true)
-    }];
-    assert_eq!(conclude_default(report).0, Outcome::Passed);
-}
-
-#[test]
 fn thresholds_determine_pass_fail_or_inconclusive() {
     let conclude_with = |thresholds: &[Threshold]| {
         let mut report = load_report(100, "");

@@ -13,7 +13,7 @@ pub(super) fn findings(overall: &report::Series, is_load: bool) -> Vec<report::F
     let findings = [
         auth_failure_finding(overall, is_load),
         content_type_finding(overall),
-        error_ratio_finding(overall, is_load),
+        error_ratio_finding(overall, is_load, true),
     ];
     findings.into_iter().flatten().collect()
 }
@@ -72,17 +72,21 @@ fn content_type_finding(overall: &report::Series) -> Option<report::Finding> {
 
 /// Error ratio at which the percentiles no longer describe the requested load.
 pub(crate) const HIGH_ERROR_RATIO: f64 = 0.01;
-pub(crate) const ERROR_THRESHOLD_ADVICE: &str =
-    ", and set a threshold such as `errors ratio <= 1%`";
 
 /// Returns a finding if the error ratio is high. Percentiles include only successes and timeouts, so with many other
 /// failures they do not describe the requested load.
-fn error_ratio_finding(overall: &report::Series, is_load: bool) -> Option<report::Finding> {
+pub(crate) fn error_ratio_finding(
+    overall: &report::Series,
+    is_load: bool,
+    suggests_threshold: bool,
+) -> Option<report::Finding> {
     let ratio = overall.failed as f64 / overall.sent.max(1) as f64;
     let advice = if overall.failed > overall.succeeded {
         "and latency thresholds cannot pass when most requests fail; check the errors"
+    } else if suggests_threshold {
+        "but include timeouts; check the errors, and set a threshold such as `errors ratio <= 1%`"
     } else {
-        &format!("but include timeouts; check the errors{ERROR_THRESHOLD_ADVICE}")
+        "but include timeouts; check the errors"
     };
     (ratio >= HIGH_ERROR_RATIO && overall.succeeded > 0).then(|| {
         let message = format!(
@@ -119,7 +123,7 @@ mod tests {
                 failed,
                 ..report::Series::default()
             };
-            error_ratio_finding(&overall, true).map(|finding| finding.message)
+            error_ratio_finding(&overall, true, true).map(|finding| finding.message)
         };
         assert!(warning(10, 90).unwrap().starts_with("90.0 %"));
         assert_eq!(warning(999, 1), None);
@@ -162,7 +166,7 @@ mod tests {
                 errors: report::counts([(class, 1)]),
                 ..report::Series::default()
             };
-            let finding = error_ratio_finding(&overall, is_load).unwrap();
+            let finding = error_ratio_finding(&overall, is_load, true).unwrap();
             finding.message.contains("`expect`")
         };
         assert!(suggests_expect("http/409", true) && suggests_expect("http/200", true));

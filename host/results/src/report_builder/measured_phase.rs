@@ -117,16 +117,6 @@ impl MeasuredPhase {
         }
     }
 
-    /// True if the load generator was saturated for a reason other than a slow or failing server.
-    pub fn is_generator_bottleneck(&self) -> bool {
-        let mut errors = self.findings.iter().filter(|finding| finding.is_error());
-        errors.any(|finding| {
-            finding.code.starts_with("self-check/")
-                && finding.code != code::SELF_CHECK_DROPPED
-                && finding.code != code::SELF_CHECK_NO_SUCCESS
-        })
-    }
-
     /// True for a load, false for a benchmark's bulk operation.
     pub fn is_load(&self) -> bool {
         !self.report.is_bulk()

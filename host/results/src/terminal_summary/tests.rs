@@ -188,7 +188,10 @@ fn unevaluated_thresholds_are_not_shown_as_failed() {
         ended: "completed".to_owned(),
         verdict: "invalid".to_owned(),
         thresholds: vec![
-            threshold("response p99 <= 100ms", Some(1.91), false),
+            report::Threshold {
+                reason: run_result::GENERATOR_SATURATED.to_owned(),
+                ..threshold("response p99 <= 100ms", Some(1.91), false)
+            },
             threshold("pod_startup p99 <= 100ms", None, false),
             threshold("pod_startup p50 <= 100ms", Some(0.05), true),
         ],

@@ -1,10 +1,9 @@
 //! Removes the advice to set a threshold from the findings of a run that already has the threshold.
 
-use kperf_report::{Finding, Report};
+use kperf_report::{Finding, Phase, Report};
 
 use crate::{
-    names::metric, report_builder::ERROR_THRESHOLD_ADVICE, threshold::ThresholdSpec,
-    workflow_results,
+    names::metric, report_builder::error_ratio_finding, threshold::ThresholdSpec, workflow_results,
 };
 
 /// The findings are built before the report has thresholds, so they always include the advice.
@@ -22,9 +21,9 @@ pub(crate) fn remove_redundant(report: &mut Report) {
         .iter()
         .any(|spec| spec.is_error_ratio() || spec.is_on(metric::WORKFLOW_FAILED));
     if limits_errors {
-        for finding in &mut report.findings {
-            finding.message = finding.message.replace(ERROR_THRESHOLD_ADVICE, "");
-        }
+        let is_load = !report.phases.iter().any(Phase::is_bulk);
+        let finding = error_ratio_finding(&report.overall, is_load, false);
+        replace(&mut report.findings, finding);
     }
     let phases = Vec::from_iter(&report.phases);
     // Findings that were copied from runners, or from a benchmark's runner group, describe only a part of the run.

@@ -1,10 +1,14 @@
 //! The left side of a threshold as a column of a table.
 
 use kperf_report::Report;
-use run_result::experiment::Bound;
+use run_result::{experiment::Bound, workflow::Workflow};
 
-use super::{Failures, Limit, Measurement, ParseError, Statistic, ThresholdSpec, parse};
-use crate::{compare::Measure, lower_bound::bound_of};
+use super::{Failures, Limit, ParseError, Statistic, Subject, ThresholdSpec, parse};
+use crate::{
+    compare::Measure,
+    estimate::{Estimate, Uncertainty},
+    lower_bound::bound_of,
+};
 
 /// A latency is only a lower bound if the work without a latency could raise it by more than this factor.
 const MISSING_SAMPLES_MARGIN: f64 = 1.05;
@@ -16,6 +20,7 @@ pub(crate) struct ColumnValue {
     pub(crate) unit: String,
     pub(crate) bound: Option<Bound>,
     pub(crate) caveat: Option<String>,
+    pub(crate) estimate: Estimate,
 }
 
 impl ThresholdSpec {
@@ -47,6 +52,17 @@ impl ThresholdSpec {
         }
     }
 
+    /// The number of requests or iterations behind an error ratio. Of several matches, the smallest counts.
+    pub(crate) fn trials(&self, report: &Report) -> Option<f64> {
+        let report = &*self.scope(report);
+        let counts: Vec<u64> = match &self.subject {
+            _ if !self.is_error_ratio() => return None,
+            Subject::Errors(selector) => selector.series(report).iter().map(|series| series.sent).collect(),
+            _ => Workflow::from_metrics(&report.metrics).iter().map(Workflow::finished).collect(),
+        };
+        counts.into_iter().filter(|count| *count > 0).min().map(|count| count as f64)
+    }
+
     /// Returns the worst matching value.
     pub(crate) fn column_value(&self, report: &Report) -> Option<ColumnValue> {
         let report = &*self.scope(report);
@@ -55,17 +71,39 @@ impl ThresholdSpec {
             self.selector().matches_metric(metric)
                 && metric.label("statistic").unwrap_or_default() == statistic
         });
-        let mut values = match self.applies_to_components(report) {
-            true => metrics.clone().map(Measurement::from).collect(),
-            false => self.measurements(report),
+        let is_on_components = self.applies_to_components(report);
+        let measurements = |spec: &Self| match is_on_components {
+            true => spec.component_measurements(report),
+            false => spec.measurements(report, Failures::CountAsSlow),
         };
+        let mut values = measurements(self);
         let matches = values.len();
-        values.retain(|measurement| measurement.value.is_finite());
+        values.retain(|measurement| measurement.value().is_finite());
         let has_unknown = values.len() < matches;
         let sign = self.measure(&values.first()?.unit).sign();
-        let Measurement { value, mut unit } = values
+        let worst = values
             .into_iter()
-            .max_by(|a, b| (sign * a.value).total_cmp(&(sign * b.value)))?;
+            .max_by(|a, b| (sign * a.value()).total_cmp(&(sign * b.value())))?;
+        let value = worst.value();
+        // Whether timeouts hide a higher latency depends on the limit.
+        let mut threshold = self.clone();
+        threshold.limit = value * MISSING_SAMPLES_MARGIN;
+        let mut estimate = Estimate::exact(value).within(worst.bucket);
+        for other in measurements(&threshold) {
+            for reason in &other.estimate.reasons {
+                // Unlike a threshold, a column does not count missing work as slow.
+                let (lower, upper) = match other.value().total_cmp(&value).is_eq() {
+                    true => (other.estimate.lower, other.estimate.upper),
+                    false if sign > 0.0 => (value, other.estimate.upper),
+                    false => (other.estimate.lower, value),
+                };
+                estimate = estimate.widen(lower, upper, *reason);
+                if !estimate.is_exact() && !estimate.reasons.contains(reason) {
+                    estimate.reasons.push(*reason);
+                }
+            }
+        }
+        let mut unit = worst.unit;
         // Counters have no unit.
         if self.measure(&unit) == Measure::Size && unit == "count" {
             "bytes".clone_into(&mut unit);
@@ -74,9 +112,10 @@ impl ThresholdSpec {
             bound_of(metric, report)
                 .filter(|bound| *bound != Bound::AtMost || metric.value == value)
         });
-        let mut threshold = self.clone();
-        threshold.limit = value * MISSING_SAMPLES_MARGIN;
-        let missing = threshold.missing_samples_reason(report, Failures::CountAsSlow);
+        let missing = (estimate.reasons.iter())
+            .find(|reason| matches!(reason, Uncertainty::MissingSamples { .. }))
+            .filter(|_| estimate.upper > threshold.limit)
+            .map(|missing| format!("{missing}, so their latency is unknown"));
         Some(ColumnValue {
             value,
             unit,
@@ -85,6 +124,7 @@ impl ThresholdSpec {
                 (matches > 1)
                     .then(|| format!("the worst of {matches} matching values; labels select one"))
             }),
+            estimate,
         })
     }
 }

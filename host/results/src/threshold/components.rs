@@ -1,13 +1,14 @@
 //! Thresholds on observed components. Their statistic selects the label `statistic`.
 
-use kperf_report::{Metric, Report, Threshold};
+use kperf_report::{Metric, Report};
 use run_result::names::metric;
 
-use super::{Failures, Measurement, Statistic, Subject, ThresholdSpec, selector::names_match};
+use super::{
+    Evaluation, Failures, Measurement, Statistic, Subject, ThresholdSpec, selector::names_match,
+};
 use crate::{
     component_metrics::{DEFINITIONS, Definition, component_of, components},
-    lower_bound::{AT_MOST, BOUND_LABEL, PARTIAL, describe_bound},
-    terminal_summary::format_value,
+    estimate::{GeneratorEffect, Judgement},
 };
 
 impl Subject {
@@ -45,7 +46,7 @@ impl ThresholdSpec {
         let unknown_label = self.required_labels().find(|label| match *label {
             "component" | "statistic" | "part" | "runner" => false,
             "instance" if is_on_instances || name == metric::COMPONENT_LEADER => false,
-            _ => name != metric::COMPONENT_METRIC,
+            _ => name != metric::COMPONENT_METRIC && name != metric::COMPONENT_BUCKET_BOUNDARY,
         });
         let problem = if statistics.is_empty() && !statistic.is_empty() {
             "is a single value; remove the statistic".to_owned()
@@ -110,20 +111,31 @@ impl ThresholdSpec {
     pub(crate) fn applies_to_components(&self, report: &Report) -> bool {
         self.is_on_components()
             && components(&report.metrics).next().is_some()
-            && self.measurements(report).is_empty()
+            && self.measurements(report, Failures::CountAsSlow).is_empty()
     }
 
-    /// Fails if any value is certain to fail, and passes if every selected component is certain to pass.
-    pub(super) fn evaluate_components(&self, metrics: &[Metric]) -> Threshold {
-        let statistic = self.statistic_label();
-        let (certain, uncertain): (Vec<&Metric>, Vec<&Metric>) = metrics
+    pub(super) fn component_measurements(&self, report: &Report) -> Vec<Measurement> {
+        let (metrics, statistic) = (&report.metrics, self.statistic_label());
+        metrics
             .iter()
             .filter(|metric| self.selector().matches_metric(metric))
             .filter(|metric| metric.label("statistic").unwrap_or_default() == statistic)
-            .filter(|metric| component_of(metric, metrics).is_some())
-            .partition(|metric| self.is_decided_by(metric));
-        let values = certain.iter().copied().map(Measurement::from).collect();
-        let result = self.evaluate_values(values, &Report::default(), Failures::EvaluatedElsewhere);
+            .filter_map(|metric| {
+                Some(Measurement {
+                    component: Some(component_of(metric, metrics)?.to_owned()),
+                    ..Measurement::from_metric(metric, report)
+                })
+            })
+            .collect()
+    }
+
+    /// Passes only if every selected component has a value.
+    pub(super) fn evaluate_components(&self, report: &Report) -> Evaluation {
+        let metrics = &report.metrics;
+        if let Some(problem) = self.component_problem().or(self.type_problem(metrics)) {
+            return self.without_value(Some(problem));
+        }
+        let values = self.component_measurements(report);
         // In a merged report, a component may lack data in only one of the runs.
         let has_no_data = |name| {
             metrics.iter().any(|metric| {
@@ -132,47 +144,19 @@ impl ThresholdSpec {
                     && metric.label("component") == Some(name)
             })
         };
+        let has_value =
+            |name| (values.iter()).any(|value| value.component.as_deref() == Some(name));
         let unmeasured = components(metrics)
             .filter(|name| self.label("component").is_none_or(|wanted| wanted == *name))
-            .find(|name| {
-                has_no_data(*name)
-                    || certain
-                        .iter()
-                        .all(|metric| metric.label("component") != Some(name))
-            });
-        let distance = |metric: &&Metric| (metric.value - self.limit).abs();
-        let closest = uncertain
-            .into_iter()
-            .min_by(|a, b| distance(a).total_cmp(&distance(b)));
-        let problem = self.component_problem().or(self.type_problem(metrics));
-        let reason = match (problem, closest, unmeasured) {
-            (Some(problem), ..) => problem,
-            _ if result.measured.is_some() && !result.passed => return result,
-            (_, Some(metric), _) => {
-                let value = format_value(metric.value, &metric.unit);
-                let component = metric.label("component").unwrap_or_default();
-                format!("{value} for {component} is {}", describe_bound(metric))
-            }
-            (.., Some(name)) => format!("the value was not measured for component {name}"),
-            _ => return result,
-        };
-        Threshold {
-            measured: None,
-            passed: false,
-            reason,
-            ..result
+            .find(|name| has_no_data(*name) || !has_value(*name));
+        let evaluation = self.judge(values.clone(), GeneratorEffect::of(report));
+        let is_undecided = evaluation.judgement == Judgement::Pass || values.is_empty();
+        match unmeasured.filter(|_| is_undecided) {
+            Some(name) => self.without_value(Some(format!(
+                "the value was not measured for component {name}"
+            ))),
+            None => evaluation,
         }
-    }
-
-    /// False if the metric is only a bound, and its true value could change the result.
-    fn is_decided_by(&self, metric: &Metric) -> bool {
-        let extreme = match metric.label(BOUND_LABEL) {
-            None => return true,
-            Some(PARTIAL) => return false,
-            Some(AT_MOST) => 0.0,
-            Some(_) => f64::MAX,
-        };
-        self.operator.holds(extreme, self.limit) == self.operator.holds(metric.value, self.limit)
     }
 }
 

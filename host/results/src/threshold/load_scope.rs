@@ -91,6 +91,8 @@ impl ThresholdSpec {
             distributions: load_distributions(report, load),
             phases,
             ended: report.ended.clone(),
+            verdict: report.verdict.clone(),
+            findings: report.findings.clone(),
             ..Report::default()
         })
     }

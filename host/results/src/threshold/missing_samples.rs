@@ -1,6 +1,7 @@
 //! Accounts for requests, iterations and objects whose latency is unknown, so that they cannot make a threshold pass.
 //!
-//! All three follow one rule: work without a latency counts as slower than the threshold's limit.
+//! Work that the server has failed or left unfinished counts as slower than any limit. Other missing samples may have any
+//! latency, so they widen the bounds.
 
 use kperf_engine::phase_result::counter;
 use kperf_formats::report_names::MetricName;
@@ -11,10 +12,16 @@ use run_result::{
 };
 
 use super::{Statistic, Subject, ThresholdSpec, api_slos, workflows};
-use crate::{histogram, names::metric, workflow_results};
+use crate::{
+    estimate::{Estimate, GeneratorEffect, Latencies, MissingCause, Uncertainty},
+    histogram,
+    names::metric,
+    workflow_results,
+};
 
 /// Up to this ratio of failures does not affect latency thresholds.
 const NEGLIGIBLE_FAILURES: f64 = 0.01;
+const MAJORITY: f64 = 0.5;
 
 /// Which threshold a failed request or iteration counts against.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,9 +32,9 @@ pub(super) enum Failures {
 }
 
 /// The work that one histogram should describe.
-struct Population<'a> {
+pub(super) struct Population<'a> {
     noun: &'static str,
-    times: &'a Histogram,
+    pub(super) latencies: Latencies<'a>,
     /// Samples that are only a lower bound of the latency.
     timed_out: u64,
     /// Failures without a sample.
@@ -35,28 +42,66 @@ struct Population<'a> {
     unfinished: u64,
     /// Work that finished without a sample.
     untimed: u64,
+    /// The highest possible latency of that work, in seconds.
+    max_untimed: f64,
     never_sent_ratio: f64,
+}
+
+/// The fractions of the planned work that have no latency, and that count against a threshold.
+struct Missing {
+    by_cause: [(MissingCause, f64); 5],
+    /// No statistic is representative without most of the work.
+    is_majority: bool,
+}
+
+impl Missing {
+    fn sum(&self, includes: impl Fn(MissingCause) -> bool) -> f64 {
+        let included = self.by_cause.iter().filter(|(cause, _)| includes(*cause));
+        included.map(|(_, ratio)| ratio).sum()
+    }
+
+    /// Names the most frequent of these causes.
+    fn reason(
+        &self,
+        noun: &'static str,
+        includes: impl Fn(MissingCause) -> bool,
+    ) -> Option<Uncertainty> {
+        let (cause, ratio) = (self.by_cause.into_iter())
+            .filter(|(cause, ratio)| *ratio > 0.0 && includes(*cause))
+            .max_by(|a, b| a.1.total_cmp(&b.1))?;
+        Some(Uncertainty::MissingSamples { ratio, noun, cause })
+    }
 }
 
 impl<'a> Population<'a> {
     fn new(noun: &'static str, times: &'a Histogram) -> Self {
         Self {
             noun,
-            times,
+            latencies: Latencies {
+                times,
+                service_times: None,
+                requests: 1.0,
+            },
             timed_out: 0,
             failed: 0,
             unfinished: 0,
             untimed: 0,
+            max_untimed: f64::INFINITY,
             never_sent_ratio: 0.0,
         }
     }
 
-    fn from_series(series: &Series, times: &'a Histogram, report: &Report) -> Self {
+    fn from_series(series: &'a Series, times: &'a Histogram, report: &Report) -> Self {
         let timed_out = times
             .count
             .saturating_sub(series.succeeded)
             .min(series.failed);
         Self {
+            latencies: Latencies {
+                times,
+                service_times: Some(&series.service_time),
+                requests: 1.0,
+            },
             timed_out,
             failed: series.failed - timed_out,
             never_sent_ratio: never_sent_ratio(report, &[series]),
@@ -80,10 +125,17 @@ impl<'a> Population<'a> {
                 .find(|workflow| latency.label(NAME_LABEL) == Some(&workflow.name))
                 .unwrap_or_default()
         };
+        let workflow = find(Workflow::from_metrics(&report.metrics));
+        let step_prefix = format!("{}/", workflow.name);
+        let steps = measured::series(report).filter(|series| series.name.starts_with(&step_prefix));
+        let requests: f64 = steps.map(|series| series.sent as f64).sum();
         Self {
-            timed_out: find(Workflow::from_metrics(&report.metrics))
-                .failed()
-                .saturating_sub(latency.missing),
+            latencies: Latencies {
+                times: &latency.times,
+                service_times: None,
+                requests: (requests / workflow.started.max(1) as f64).max(1.0),
+            },
+            timed_out: workflow.failed().saturating_sub(latency.missing),
             failed: latency.missing,
             unfinished: find(workflows::uninterrupted(report)).unfinished(),
             never_sent_ratio: never_sent_ratio(report, &[&report.overall]),
@@ -104,24 +156,34 @@ impl<'a> Population<'a> {
         Self {
             unfinished,
             untimed: latency.missing - unfinished,
+            max_untimed: match report.length_ns {
+                0 => f64::INFINITY,
+                length_ns => length_ns as f64 / 1e9,
+            },
             ..Self::new("objects", &latency.times)
         }
     }
 
     /// Returns `count` as a fraction of the planned work.
     fn ratio(&self, count: u64) -> f64 {
-        let started = [self.times.count, self.failed, self.unfinished, self.untimed]
-            .into_iter()
-            .fold(0, u64::saturating_add);
+        let started = [
+            self.latencies.times.count,
+            self.failed,
+            self.unfinished,
+            self.untimed,
+        ]
+        .into_iter()
+        .fold(0, u64::saturating_add);
         count as f64 / started.max(1) as f64 * (1.0 - self.never_sent_ratio)
     }
 
     /// Returns the fraction of the planned work whose sample exceeds `seconds`.
     fn ratio_above(&self, seconds: f64) -> f64 {
-        let buckets = histogram::decode(self.times).unwrap_or_default();
+        let times = self.latencies.times;
+        let buckets = histogram::decode(times).unwrap_or_default();
         let slow = buckets
             .counts()
-            .filter(|(bucket, _)| bucket.highest().min(self.times.max_ns) as f64 / 1e9 > seconds);
+            .filter(|(bucket, _)| bucket.highest().min(times.max_ns) as f64 / 1e9 > seconds);
         self.ratio(slow.map(|(_, count)| count).sum())
     }
 }
@@ -184,21 +246,19 @@ impl ThresholdSpec {
         selector.matches_series(&series.name, &series.labels)
     }
 
-    /// Returns the reason why the threshold cannot pass, although its measured value is within the limit.
-    pub(super) fn missing_samples_reason(
+    /// Describes the missing samples of a threshold that has no value.
+    pub(super) fn main_missing_samples(
         &self,
         report: &Report,
         failures: Failures,
-    ) -> Option<String> {
-        if !self.is_latency() {
-            return self.unfinished_iterations_reason(report);
-        }
-        self.populations(report)
-            .iter()
-            .find_map(|population| self.check_population(population, failures))
+    ) -> Option<Uncertainty> {
+        self.populations(report).iter().find_map(|population| {
+            let missing = self.missing(population, failures);
+            missing.reason(population.noun, |_| true)
+        })
     }
 
-    fn populations<'a>(&self, report: &'a Report) -> Vec<Population<'a>> {
+    pub(super) fn populations<'a>(&self, report: &'a Report) -> Vec<Population<'a>> {
         if let Subject::Latency(selector, kind) = &self.subject {
             return selector
                 .series(report)
@@ -216,19 +276,64 @@ impl ThresholdSpec {
             .collect()
     }
 
-    /// The fraction of the work that may be arbitrarily slow without failing the threshold.
-    fn allowed_slow_ratio(&self) -> f64 {
+    /// Extends the bounds of a latency by the work that has no sample.
+    pub(super) fn add_missing_samples(
+        &self,
+        mut estimate: Estimate,
+        population: &Population<'_>,
+        failures: Failures,
+        generator: Option<&GeneratorEffect>,
+    ) -> Estimate {
+        let missing = self.missing(population, failures);
+        let slowest = population.latencies.times.max_ns as f64 / 1e9;
+        let is_excused = generator.is_some_and(|generator| generator.explains_timeouts(slowest));
+        let counts_as_slow = |cause| match cause {
+            MissingCause::Failed | MissingCause::Unfinished => true,
+            MissingCause::TimedOut | MissingCause::NeverSent => !is_excused,
+            MissingCause::Untimed => missing.is_majority,
+        };
+        if let Some(reason) = missing.reason(population.noun, counts_as_slow) {
+            let slow = missing.sum(counts_as_slow);
+            if slow > MAJORITY {
+                (estimate.lower, estimate.upper) = (self.worst_value(), self.worst_value());
+                estimate.reasons.push(reason);
+                return estimate;
+            }
+            estimate = count_as_worse(estimate, self.with_slow_work(population, slow), reason);
+        }
+        if let Some(reason) = missing.reason(population.noun, |cause| !counts_as_slow(cause)) {
+            let is_timed = |cause| cause != MissingCause::Untimed;
+            let without_untimed = self.with_slow_work(population, missing.sum(is_timed));
+            let with_all = self.with_slow_work(population, missing.sum(|_| true));
+            let upper = with_all.min(population.max_untimed).max(without_untimed);
+            let value = estimate.value;
+            estimate = estimate.widen(value, upper, reason);
+        }
+        estimate
+    }
+
+    /// Returns the statistic if the fraction `slow` of the work were infinitely slow, or 0 if that cannot fail the threshold.
+    fn with_slow_work(&self, population: &Population<'_>, slow: f64) -> f64 {
+        let times = population.latencies.times;
         match self.statistic {
-            _ if !self.is_upper_bound() || self.limit.is_infinite() => 1.0,
-            // Floating-point numbers are not exact: 1 - 0.9 is a little less than 0.1.
-            Statistic::Quantile(q) => 1.0 - q + 1e-9,
-            Statistic::Max | Statistic::Mean => 0.0,
-            _ => 1.0,
+            _ if slow == 0.0 || !self.is_upper_bound() => 0.0,
+            Statistic::Quantile(q) => {
+                // Floating-point numbers are not exact: 1 - 0.9 is a little less than 0.1.
+                let slow_samples = (1.0 - q + 1e-9 - slow) / population.ratio(times.count);
+                if slow_samples < 0.0 {
+                    return f64::INFINITY;
+                }
+                let level = (1.0 - slow_samples).max(0.0);
+                let seconds = histogram::quantile_seconds(times, level).unwrap_or(f64::INFINITY);
+                seconds.min(times.max_ns as f64 / 1e9)
+            }
+            Statistic::Max | Statistic::Mean => f64::INFINITY,
+            _ => 0.0,
         }
     }
 
-    fn check_population(&self, population: &Population<'_>, failures: Failures) -> Option<String> {
-        let [mut timed_out, mut failed, unfinished, mut untimed] = [
+    fn missing(&self, population: &Population<'_>, failures: Failures) -> Missing {
+        let [mut timed_out, mut failed, unfinished, untimed] = [
             population.timed_out,
             population.failed,
             population.unfinished,
@@ -236,52 +341,42 @@ impl ThresholdSpec {
         ]
         .map(|count| population.ratio(count));
         let never_sent = population.never_sent_ratio;
-        let without_latency = timed_out + failed + unfinished + untimed + never_sent;
-        if without_latency == 0.0 {
-            return None;
-        }
-        // No statistic is representative without most of the work.
-        if without_latency <= 0.5 {
-            let slow = population.ratio_above(self.limit);
+        let is_majority = timed_out + failed + unfinished + untimed + never_sent > MAJORITY;
+        if !is_majority {
             // Timeouts are usually the slowest samples. Those above the limit are already in the measured value.
-            timed_out = (timed_out - slow).max(0.0);
-            untimed = 0.0;
+            if timed_out > 0.0 {
+                timed_out = (timed_out - population.ratio_above(self.limit)).max(0.0);
+            }
             if failures == Failures::EvaluatedElsewhere || failed <= NEGLIGIBLE_FAILURES {
                 failed = 0.0;
             }
-            let unknown = timed_out + failed + unfinished + never_sent;
-            if unknown == 0.0 || slow + unknown <= self.allowed_slow_ratio() {
-                return None;
-            }
         }
-        let noun = population.noun;
-        let (ratio, cause) = [
-            (timed_out, format!("{noun} timed out")),
-            (failed, format!("{noun} failed or were rejected")),
-            (unfinished, format!("{noun} did not finish")),
-            (untimed, format!("{noun} were not timed")),
-            (never_sent, format!("scheduled {noun} were never sent")),
-        ]
-        .into_iter()
-        .max_by(|a, b| a.0.total_cmp(&b.0))?;
-        Some(format!(
-            "{} of the {cause}, so their latency is unknown",
-            percent(ratio)
-        ))
+        Missing {
+            by_cause: [
+                (MissingCause::TimedOut, timed_out),
+                (MissingCause::Failed, failed),
+                (MissingCause::Unfinished, unfinished),
+                (MissingCause::Untimed, untimed),
+                (MissingCause::NeverSent, never_sent),
+            ],
+            is_majority,
+        }
     }
 }
 
-pub(super) fn percent(ratio: f64) -> String {
-    if ratio < 0.01 {
-        "less than 1 %".to_owned()
-    } else {
-        format!("{:.0} %", ratio * 100.0)
+/// Moves both bounds, so that the estimate is judged as if `worse` had been measured.
+pub(super) fn count_as_worse(mut estimate: Estimate, worse: f64, reason: Uncertainty) -> Estimate {
+    if worse > estimate.upper {
+        estimate.lower += worse - estimate.upper;
+        estimate.upper = worse;
+        estimate.reasons.push(reason);
     }
+    estimate
 }
 
 /// Fraction of the scheduled iterations that were never started because the server was too slow or unreachable, in the
 /// phases with any of these series. Always below 1; a very small fraction counts as 0.
-pub(super) fn never_sent_ratio(report: &Report, series: &[&Series]) -> f64 {
+pub(crate) fn never_sent_ratio(report: &Report, series: &[&Series]) -> f64 {
     /// Up to this fraction may be dropped at the end of a phase if the load generator's machine is busy, so it is not
     /// attributed to the server.
     const NEGLIGIBLE: f64 = 0.01;

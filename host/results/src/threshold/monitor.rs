@@ -17,11 +17,11 @@ use self::{
     concurrent_loads::ConcurrentLoads,
     target::Target,
     timeline::{Step, Timeline},
-    tracker::{Evaluation, Tracker},
+    tracker::{Tracker, WindowResult},
 };
 pub use self::{concurrent_loads::LoadId, objects::ObjectProgress};
-use super::{Failures, SeriesKind, ThresholdSpec};
-use crate::names::code;
+use super::{SeriesKind, ThresholdSpec};
+use crate::{estimate::Judgement, names::code};
 
 mod concurrent_loads;
 mod in_flight;
@@ -60,7 +60,7 @@ impl MonitoredThreshold {
         interval: &Interval,
         step: &Step,
         kind_of: &dyn Fn(&str) -> SeriesKind,
-    ) -> Option<Evaluation> {
+    ) -> Option<WindowResult> {
         let kinds: Vec<SeriesKind> = interval
             .series
             .iter()
@@ -124,7 +124,7 @@ impl Monitor {
     ) -> bool {
         self.loads.end(load);
         let failure = self.observe_sums(kind_of);
-        can_abort && self.abort_on(failure.map(Evaluation::into_abort))
+        can_abort && self.abort_on(failure.map(WindowResult::into_abort))
     }
 
     /// Evaluates the next interval of a run without concurrent loads. Returns true, at most once, if the load must be
@@ -157,10 +157,10 @@ impl Monitor {
                 failure = failure.or(threshold.observe(interval, &step, kind_of));
             }
         }
-        can_abort && self.abort_on(failure.map(Evaluation::into_abort))
+        can_abort && self.abort_on(failure.map(WindowResult::into_abort))
     }
 
-    fn observe_sums(&mut self, kind_of: &dyn Fn(&str) -> SeriesKind) -> Option<Evaluation> {
+    fn observe_sums(&mut self, kind_of: &dyn Fn(&str) -> SeriesKind) -> Option<WindowResult> {
         let mut failure = None;
         while let Some((sum, step)) = self.loads.pop() {
             for threshold in &mut self.thresholds {
@@ -190,11 +190,19 @@ impl Monitor {
 
     /// Evaluates the metrics of components that have been observed for `elapsed`. Returns the same as [`Monitor::observe`].
     pub fn observe_components(&mut self, metrics: &[Metric], elapsed: Duration) -> bool {
+        let report = Report {
+            metrics: metrics.to_vec(),
+            ..Report::default()
+        };
+        // A threshold that can never be evaluated would leave the load unguarded.
         let failure = self
             .aborting_specs(elapsed)
             .filter(|spec| spec.is_on_components())
-            .map(|spec| spec.evaluate_components(metrics))
-            .find(|result| result.measured.is_some() && !result.passed);
+            .map(|spec| spec.evaluate_components(&report))
+            .find(|result| {
+                result.judgement == Judgement::Fail || result.spec.type_problem(metrics).is_some()
+            })
+            .map(|result| result.to_threshold());
         self.abort_on(failure.map(|failure| (failure, elapsed)))
     }
 
@@ -259,32 +267,29 @@ impl Monitor {
                     .extend((!has_result).then(|| Finding::info(code::THRESHOLD_WINDOW, message)));
                 continue;
             }
-            let mut worst: BTreeMap<String, Evaluation> = BTreeMap::new();
+            let mut worst: BTreeMap<String, WindowResult> = BTreeMap::new();
             for evaluation in trackers.into_values().filter_map(Tracker::into_worst) {
-                let expression = &evaluation.threshold.expression;
+                let expression = evaluation.expression();
                 if worst
                     .get(expression)
-                    .is_none_or(|other| evaluation.is_worse(other, &spec))
+                    .is_none_or(|other| evaluation.is_worse(other))
                 {
-                    worst.insert(expression.clone(), evaluation);
+                    worst.insert(expression.to_owned(), evaluation);
                 }
             }
-            for (mut result, note) in worst.into_values().map(Evaluation::into_result) {
+            for (mut result, note) in worst.into_values().map(WindowResult::into_result) {
                 // An iteration that never finished is in no window.
-                if result.passed
-                    && spec.is_on_workflows()
-                    && let Some(reason) = spec
-                        .missing_samples_reason(&spec.scope(report), Failures::EvaluatedElsewhere)
-                {
-                    (result.passed, result.reason) = (false, reason);
+                if result.passed && spec.is_on_workflows() {
+                    let whole_run = spec.evaluate(&spec.scope(report));
+                    if whole_run.is_within_limit() && whole_run.judgement != Judgement::Pass {
+                        result = whole_run.to_threshold();
+                    }
                 }
                 if results
                     .iter()
                     .all(|other| other.expression != result.expression)
                 {
-                    report
-                        .findings
-                        .extend(note.map(|note| Finding::info(code::THRESHOLD_WINDOW, note)));
+                    report.findings.extend(note);
                     results.push(result);
                 }
             }

@@ -64,7 +64,7 @@ impl Selector {
                 .iter()
                 .filter(|metric| self.matches_metric(metric))
                 .filter(|metric| component_of(metric, metrics).is_none())
-                .map(Measurement::from)
+                .map(|metric| Measurement::from_metric(metric, report))
                 .collect()
         };
         let run_metrics = matching(&report.metrics);

@@ -1,9 +1,10 @@
 //! The server-side metrics that thresholds can refer to. A test compares these lists with the metrics reference.
 
+use super::ThresholdSpec;
 use crate::names::metric;
 
 /// Names of all server-side metrics.
-pub const SERVER_METRICS: [&str; 40] = [
+pub const SERVER_METRICS: [&str; 41] = [
     metric::SERVER_REQUESTS.as_str(),
     metric::SERVER_REQUESTS_FAILED.as_str(),
     metric::SERVER_LATENCY.as_str(),
@@ -39,6 +40,7 @@ pub const SERVER_METRICS: [&str; 40] = [
     metric::SERVER_TERMINATED_WATCHERS.as_str(),
     metric::SERVER_OBJECTS.as_str(),
     metric::SERVER_STORAGE_SIZE.as_str(),
+    metric::SERVER_BUCKET_BOUNDARY.as_str(),
     metric::SERVER_OBSERVED_SINCE.as_str(),
     metric::SERVER_INTERVAL_CORES_USED.as_str(),
     metric::SERVER_INTERVAL_MEMORY.as_str(),
@@ -47,14 +49,16 @@ pub const SERVER_METRICS: [&str; 40] = [
 ];
 
 /// The labels that any server-side metric has.
-pub const SERVER_LABELS: [&str; 16] = [
+pub const SERVER_LABELS: [&str; 18] = [
     "at",
     "bound",
     "code",
     "executed",
     "flow_schema",
     "instance",
+    "le",
     "length",
+    "metric",
     "operation",
     "priority_level",
     "quantile",
@@ -65,3 +69,18 @@ pub const SERVER_LABELS: [&str; 16] = [
     "webhook",
     "when",
 ];
+
+impl ThresholdSpec {
+    /// True if the threshold needs scrapes of the API servers during the run.
+    pub fn needs_server_samples(&self) -> bool {
+        let mut labels = self.selector().labels.iter();
+        let includes_peak = labels.all(|(key, value)| key != "when" || value == "max");
+        self.is_on(metric::SERVER_MEMORY) && includes_peak || self.is_on_server_intervals()
+    }
+
+    /// True if the threshold applies to each interval between two scrapes.
+    pub fn is_on_server_intervals(&self) -> bool {
+        let name = self.metric_name().unwrap_or_default();
+        name.replace('-', "_").starts_with("server_interval_")
+    }
+}

@@ -1,6 +1,7 @@
 use kperf_report::{Distribution, Metric, Phase, Quantiles, counts, labels};
 
 use super::*;
+use crate::histogram;
 
 fn exact_histogram(values_ns: &[u64]) -> Histogram {
     let buckets = values_ns.iter().copied().collect();
@@ -359,9 +360,9 @@ fn threshold_fails_if_most_objects_lack_a_latency() {
         evaluate(&report, &[ThresholdSpec::parse(expression).unwrap()]).remove(0)
     };
     for (expression, measured, missing, passed) in [
-        ("d p99 <= 5s", 9, 1, true),
-        ("d p99 <= 5s", 5, 5, true),
-        ("d p99 <= 5s", 4, 6, false),
+        ("d p90 <= 5s", 9, 1, true),
+        ("d p25 <= 5s", 5, 5, true),
+        ("d p25 <= 5s", 4, 6, false),
         ("d max <= 5s", 1, 9, false),
         ("d count >= 1", 1, 99, true),
     ] {
@@ -631,4 +632,92 @@ fn threshold_on_an_unknown_phase_lists_the_phases() {
     let spec = ThresholdSpec::parse(r#"errors count == 0 in "reads""#).unwrap();
     let result = &super::evaluate(&report, &[spec])[0];
     assert!(!result.passed && result.reason.ends_with(r#"only "reads during""#));
+}
+
+/// Ten seconds of an open loop whose requests take `service_ms`. The last 2 % were sent `lag_ms` late.
+fn lagging_report(service_ms: u64, lag_ms: u64) -> Report {
+    let service = [service_ms * 1_000_000; 1000];
+    let mut response = service;
+    response[980..].fill((service_ms + lag_ms) * 1_000_000);
+    let mut overall = series("overall", &response, 0);
+    overall.service_time = exact_histogram(&service);
+    let lag = |name, ms: u64| metric(name, ms as f64 / 1e3, "seconds", &[]);
+    let lags = vec![
+        lag("send_lag_p50", 0),
+        lag("send_lag_p99", lag_ms),
+        lag("send_lag_max", lag_ms),
+    ];
+    let mut load = phase(&[], lags);
+    (load.overall, load.length_ns) = (overall.clone(), 10_000_000_000);
+    let late = kperf_report::Finding::error("self-check/send-lag", "late".to_owned());
+    Report {
+        verdict: "invalid".to_owned(),
+        findings: vec![late],
+        overall,
+        phases: vec![load],
+        metrics: vec![metric("server_cores_used", 0.5, "cores", &[])],
+        distributions: vec![distribution("pod_startup", &[], &[1_000_000_000], 0)],
+        ..Report::default()
+    }
+}
+
+#[track_caller]
+fn assert_statuses(report: &Report, cases: &[(&str, run_result::ThresholdStatus)]) {
+    for (expression, expected) in cases {
+        let result = &evaluate(report, &[ThresholdSpec::parse(expression).unwrap()])[0];
+        let status = run_result::ThresholdStatus::of(result, report);
+        assert_eq!(status, *expected, "{result:?}");
+    }
+}
+
+#[test]
+fn send_lag_voids_only_a_failure_that_it_explains() {
+    use run_result::ThresholdStatus::{Failed, NotEvaluated, Passed};
+    let mut report = lagging_report(100, 60);
+    assert_statuses(
+        &report,
+        &[
+            ("response p99 < 200ms", Passed),
+            ("response p99 < 150ms", NotEvaluated),
+            ("response max < 150ms", NotEvaluated),
+            ("response p99 < 90ms", Failed),
+            ("errors count == 0", Passed),
+            ("succeeded == 1000", Passed),
+            ("server_cores_used < 1", Passed),
+        ],
+    );
+    // The server has not received the planned load. Pods do not depend on the load generator.
+    report.phases[0].counters = counts([("dropped", 500)]);
+    assert_statuses(
+        &report,
+        &[
+            ("response p50 < 10s", NotEvaluated),
+            ("response p99 < 90ms", Failed),
+            ("errors ratio < 1%", NotEvaluated),
+            ("errors ratio < 90%", NotEvaluated),
+            ("server_cores_used < 1", NotEvaluated),
+            ("server_cores_used < 0.1", Failed),
+            ("pod_startup p99 < 5s", Passed),
+        ],
+    );
+}
+
+#[test]
+fn untimed_objects_void_only_the_limits_that_they_could_exceed() {
+    use run_result::ThresholdStatus::{Failed, NotEvaluated, Passed};
+    let report = Report {
+        length_ns: 10_000_000_000,
+        distributions: vec![distribution("d", &[], &[1_000_000_000; 14], 6)],
+        ..Report::default()
+    };
+    assert_statuses(
+        &report,
+        &[
+            ("d p50 < 2s", Passed),
+            ("d p99 < 2s", NotEvaluated),
+            ("d p99 < 500ms", Failed),
+            // No object can have taken longer than the run.
+            ("d max < 1m", Passed),
+        ],
+    );
 }

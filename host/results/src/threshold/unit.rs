@@ -1,7 +1,5 @@
 //! Units of thresholds, and conversion of measured values to them.
 
-use super::Measurement;
-
 /// Base unit of a threshold's limit.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Unit {
@@ -15,19 +13,6 @@ pub(super) enum Unit {
 }
 
 impl Unit {
-    /// Converts a measured value to this unit; `None` if the units are incompatible. A limit without a unit takes the
-    /// unit of the measured value.
-    pub(super) fn convert(self, measured: &Measurement) -> Option<Measurement> {
-        let unit = match self {
-            Self::Plain => measured.unit.as_str(),
-            Self::Seconds | Self::Ratio | Self::Bytes | Self::Cores => self.as_str(),
-        };
-        Some(Measurement {
-            value: measured.value / self.divisor_for(&measured.unit)?,
-            unit: unit.to_owned(),
-        })
-    }
-
     /// The divisor that converts a value in `unit` to this unit; `None` if the units are incompatible.
     pub(super) fn divisor_for(self, unit: &str) -> Option<f64> {
         match (self, unit) {

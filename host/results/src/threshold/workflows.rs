@@ -4,9 +4,14 @@ use kperf_report::{Phase, Report, labels};
 use run_result::workflow::{NAME_LABEL, REASON_LABEL, Workflow};
 
 use super::{
-    Measurement, ThresholdSpec, missing_samples::percent, never_sent_ratio, selector::Selector,
+    Measurement, ThresholdSpec, missing_samples::count_as_worse, never_sent_ratio,
+    selector::Selector,
 };
-use crate::{names::metric, workflow_results};
+use crate::{
+    estimate::{Estimate, MissingCause, Uncertainty},
+    names::metric,
+    workflow_results,
+};
 
 /// Returns the iterations of the phases that no interruption of the run cut short. Of a load that a benchmark
 /// stopped, the iterations that were still on time are omitted.
@@ -65,29 +70,32 @@ impl ThresholdSpec {
             && selects(self.selector(), workflow)
     }
 
-    /// Returns a reason if a threshold on the failures of a workflow would fail, had its unfinished iterations failed.
-    pub(super) fn unfinished_iterations_reason(&self, report: &Report) -> Option<String> {
+    /// Counts the unfinished iterations of a workflow against a threshold on its failures.
+    pub(super) fn count_unfinished_as_failed(
+        &self,
+        mut estimate: Estimate,
+        report: &Report,
+    ) -> Estimate {
         if !self.is_on_workflow_failures() {
-            return None;
+            return estimate;
         }
-        uninterrupted(report)
-            .iter()
-            .filter(|workflow| workflow.unfinished() > 0 && self.counts_unfinished(workflow))
-            .find_map(|workflow| {
-                let (unfinished, started) = (workflow.unfinished() as f64, workflow.started as f64);
-                let failed = unfinished + selected_failures(self.selector(), workflow) as f64;
-                let value = if self.is_error_ratio() {
-                    failed / started
-                } else {
-                    failed
-                };
-                (!self.operator.holds(value, self.limit)).then(|| {
-                    format!(
-                        "{} of the iterations did not finish, and count as failed",
-                        percent(unfinished / started)
-                    )
-                })
-            })
+        for workflow in uninterrupted(report) {
+            if workflow.unfinished() == 0 || !self.counts_unfinished(&workflow) {
+                continue;
+            }
+            let (unfinished, started) = (workflow.unfinished() as f64, workflow.started as f64);
+            let mut failed = unfinished + selected_failures(self.selector(), &workflow) as f64;
+            if self.is_error_ratio() {
+                failed /= started;
+            }
+            let reason = Uncertainty::MissingSamples {
+                ratio: unfinished / started,
+                noun: "iterations",
+                cause: MissingCause::Unfinished,
+            };
+            estimate = count_as_worse(estimate, failed, reason);
+        }
+        estimate
     }
 }
 
@@ -119,7 +127,7 @@ pub(super) fn error_ratios(selector: &Selector, report: &Report) -> Vec<Measurem
     let never_started = never_sent_ratio(report, &[&report.overall]);
     let mut ratios = selector.metrics(report);
     for ratio in &mut ratios {
-        ratio.value += never_started * (1.0 - ratio.value);
+        ratio.estimate = Estimate::exact(ratio.value() + never_started * (1.0 - ratio.value()));
     }
     ratios
 }

@@ -2,7 +2,11 @@
 
 use kperf_engine::histogram::TimeHistogram;
 use kperf_report::Distribution;
-use kperf_results::{histogram::decode, names::metric};
+use kperf_results::{
+    estimate::{GeneratorEffect, Uncertainty},
+    histogram::decode,
+    names::metric,
+};
 use run_result::workflow::NAME_LABEL;
 
 use super::{cause::MIN_GENERATOR_SHARE, client_totals::Load};
@@ -42,13 +46,21 @@ pub(crate) struct Period<'a> {
     pub(crate) medians: Vec<f64>,
     /// The p99 of the same seconds.
     pub(crate) p99s: Vec<f64>,
-    /// The result of the load generator's self-check, apart from the effects of a slow server.
+    /// See [`Period::is_disturbed_by`].
     pub(crate) is_generator_saturated: bool,
     /// The latencies of the load's workflows.
     pub(crate) workflows: Vec<&'a Distribution>,
 }
 
 impl Period<'_> {
+    /// Whether a load generator has caused more than the brief pauses that no check counts as impact.
+    pub(crate) fn is_disturbed_by(generator: GeneratorEffect) -> bool {
+        match generator.reason {
+            Uncertainty::SendLag { seconds } => seconds >= MIN_PAUSE,
+            _ => true,
+        }
+    }
+
     fn workflow_times(&self, name: &str) -> TimeHistogram {
         let mut times = TimeHistogram::default();
         for workflow in &self.workflows {

@@ -7,7 +7,10 @@ use kperf_cluster::{
     server_metrics::Buckets,
 };
 use kperf_report::{Finding, Labels, Metric, Report};
-use kperf_results::lower_bound::{AT_LEAST, AT_MOST, BOUND_LABEL};
+use kperf_results::{
+    estimate::{Bucket, bucket_boundaries},
+    lower_bound::{AT_LEAST, AT_MOST, BOUND_LABEL},
+};
 use run_result::{
     names::metric,
     time_series::{Event, EventKind, Timeline},
@@ -53,6 +56,7 @@ struct Row<'a> {
     unit: &'static str,
     samples: &'a Samples,
     statistics: Vec<Statistic>,
+    histogram: Option<&'a Buckets>,
 }
 
 /// The name, value, unit and bound of a statistic.
@@ -106,7 +110,13 @@ impl Recorder {
             for (statistic, value, unit, bound) in row.statistics {
                 let mut labels = row.labels.clone();
                 labels.insert("statistic".to_owned(), statistic.to_owned());
-                metrics.extend(new_metric(row.name, value, unit, labels, bound));
+                let Some(metric) = new_metric(row.name, value, unit, labels, bound) else {
+                    continue;
+                };
+                if let Some(bucket) = row.histogram.and_then(|times| bucket_of(times, statistic)) {
+                    metrics.extend(bucket_boundaries(&metric, bucket, &metrics));
+                }
+                metrics.push(metric);
             }
         }
         for (name, record) in &self.instances {
@@ -204,6 +214,7 @@ impl Recorder {
                 unit,
                 samples,
                 statistics: self.statistics(quantity, "mean", values, unit, instance),
+                histogram: None,
             };
             let values = total.samples.mean_and_peak(self.increase(quantity));
             rows.push(row(name, None, &total.samples, values));
@@ -258,6 +269,7 @@ impl Recorder {
             unit,
             samples: &total.samples,
             statistics,
+            histogram: total.histogram.as_ref(),
         }
     }
 
@@ -311,6 +323,16 @@ impl Recorder {
         let instance = instance.map(|name| ("instance", name));
         kperf_report::labels([("component", &self.spec.name)].into_iter().chain(instance))
     }
+}
+
+/// Returns the bucket from which a statistic was interpolated.
+fn bucket_of(histogram: &Buckets, statistic: &str) -> Option<Bucket> {
+    let (_, q) = QUANTILES.into_iter().find(|(name, _)| *name == statistic)?;
+    let estimate = histogram.quantile(q)?;
+    estimate.bound_side().is_none().then_some(Bucket {
+        lower: estimate.lower_bound,
+        upper: estimate.upper_bound,
+    })
 }
 
 fn new_metric(

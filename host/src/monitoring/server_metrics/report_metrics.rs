@@ -7,6 +7,7 @@ use kperf_cluster::server_metrics::{Buckets, Counters, InstanceDelta, RequestKey
 use kperf_formats::report_names::MetricName;
 use kperf_report as report;
 use kperf_results::{
+    estimate::{Bucket, bucket_boundaries},
     lower_bound::{AT_LEAST, BOUND_LABEL},
     names::metric,
 };
@@ -52,6 +53,11 @@ impl MetricsBuilder {
             .map(|side| (BOUND_LABEL, side.label()));
         let pairs: Vec<_> = pairs.iter().copied().chain(bound).collect();
         self.add(name, estimate.value, "seconds", &pairs);
+        if let Some(quantile) = self.0.last().filter(|_| bound.is_none()) {
+            let (lower, upper) = (estimate.lower_bound, estimate.upper_bound);
+            let boundaries = bucket_boundaries(quantile, Bucket { lower, upper }, &self.0);
+            self.0.extend(boundaries);
+        }
     }
 
     fn add_latency(&mut self, name: &MetricName, buckets: &Buckets, pairs: &[(&str, &str)]) {

@@ -5,7 +5,11 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use kperf_formats::latency_component::Component;
 use kperf_report::{Phase, Severity};
-use kperf_results::{names::metric, report_builder::MeasuredPhase};
+use kperf_results::{
+    estimate::GeneratorEffect,
+    names::metric,
+    report_builder::{self, ExtraResults, MeasuredPhase},
+};
 use kperf_runtime::{
     Failure,
     benchmark::{self as wit, ComponentTime, DiagnosisFinding, LoadImpact},
@@ -91,7 +95,7 @@ impl Host {
                 message: finding.message,
             });
         let cause = diagnosis.cause();
-        Ok(wit::Diagnosis {
+        let mut diagnosis = wit::Diagnosis {
             components: components.collect(),
             cause: cause.map(|(component, _)| component.as_str().to_owned()),
             cause_share: cause.map_or(0.0, |(_, share)| share),
@@ -100,7 +104,17 @@ impl Host {
             explanation: diagnosis.explain(),
             server_pressure: diagnosis.describe_pressure(),
             findings: findings.collect(),
-        })
+        };
+        // A mean hides the short pause that makes a percentile fail.
+        if let Some(finding) = self.thresholds.judged.inconclusive(part) {
+            diagnosis.is_generator_limited = true;
+            diagnosis.findings.push(DiagnosisFinding {
+                severity: finding.severity,
+                code: finding.code,
+                message: finding.message,
+            });
+        }
+        Ok(diagnosis)
     }
 
     pub(super) fn record_diagnosis(&self, load: &str, diagnosis: wit::Diagnosis) {
@@ -184,12 +198,14 @@ impl Host {
                 )
             })
             .unzip();
+        let report = report_builder::build_part(phases, ExtraResults::default());
         Period {
             load: self.load_of(phases),
             medians,
             p99s,
             workflows: phases.iter().flat_map(|phase| &phase.workflows).collect(),
-            is_generator_saturated: phases.iter().any(MeasuredPhase::is_generator_bottleneck),
+            is_generator_saturated: GeneratorEffect::of(&report)
+                .is_some_and(Period::is_disturbed_by),
         }
     }
 

@@ -117,6 +117,15 @@ fn config_location(error: &PluginError, benchmark: &Benchmark) -> Option<String>
 }
 
 pub(super) fn describe_error(error: &PluginError, benchmark: &Benchmark) -> String {
+    // The plugin only passes on these errors of the host.
+    let details = error.details();
+    if let (Some("unreachable" | "setup"), Some(message), true) = (
+        details.plugin_code.as_deref(),
+        &details.plugin_message,
+        benchmark.is_builtin,
+    ) {
+        return message.clone();
+    }
     match config_location(error, benchmark) {
         Some(location) => format!("{location}: {error}"),
         None => error.to_string(),
@@ -178,6 +187,10 @@ impl PluginOutcome {
                     message => message,
                 };
                 add_finding(severity, code, format!("{name}: {message}"));
+                let inconclusive = host.thresholds.judged.only_inconclusive();
+                if let Some(explanation) = inconclusive.filter(|_| !verdict.passed) {
+                    add_finding(Severity::Info, code::INCONCLUSIVE, explanation.message);
+                }
                 EndReason::Completed
             }
             Self::Failed(error) => {

@@ -6,7 +6,9 @@ use kperf_report::{Metric, Threshold};
 use kperf_results::{report_builder, threshold::ThresholdSpec};
 use kperf_runtime::{Failure, benchmark::Judged, failure};
 
-use super::{result_recorder::Recorder, threshold_validation::PlannedBenchmark};
+use super::{
+    judged_parts::JudgedParts, result_recorder::Recorder, threshold_validation::PlannedBenchmark,
+};
 use crate::{
     monitoring::server_metrics::prometheus::QueryThresholds,
     run::{LiveThresholds, evaluate_thresholds},
@@ -22,6 +24,7 @@ pub(super) struct PluginThresholds {
     pub(super) planned: PlannedBenchmark,
     pub(super) live: LiveThresholds,
     pub(super) recorder: Arc<Recorder>,
+    pub(super) judged: Arc<JudgedParts>,
 }
 
 impl PluginThresholds {
@@ -96,6 +99,9 @@ impl PluginThresholds {
             ));
         }
         evaluate_thresholds(&mut report, &specs, QueryThresholds::default());
+        if !part.is_empty() {
+            self.judged.record(part, &report);
+        }
         // A preset has several results.
         let worst_results = specs.iter().filter_map(|spec| {
             let expanded = spec.expand(&report);

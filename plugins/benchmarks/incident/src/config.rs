@@ -333,6 +333,11 @@ impl Periods {
 }
 
 impl MeasuredLoad {
+    /// Includes the thresholds that the host evaluates.
+    pub(crate) fn has_thresholds(&self) -> bool {
+        !self.thresholds.is_empty() || self.spec.contains_key("thresholds")
+    }
+
     fn from_value(key: &str, value: Value) -> Result<Self, Failure> {
         let (name, mut spec) = take_name(key, value)?;
         let (written, thresholds) = key_aliases::select(

@@ -31,8 +31,8 @@ pub(crate) struct LoadResult {
     pub(crate) has_stalled_baseline: bool,
     pub(crate) diagnosis: Diagnosis,
     recovery_seconds: Option<f64>,
-    /// A message for each threshold that failed during the incident.
-    pub(crate) failed_thresholds: Vec<String>,
+    /// The expression and a message for each threshold that failed during the incident.
+    pub(crate) failed_thresholds: Vec<(String, String)>,
 }
 
 impl LoadResult {
@@ -63,12 +63,11 @@ impl LoadResult {
         if let Some(seconds) = recovery_seconds {
             run::report_metric(metric::INCIDENT_RECOVERY, seconds, "seconds", &labels);
         }
-        let failures = evaluate(&during, &load.thresholds, &[])?
-            .failures
-            .into_iter();
-        let failed_thresholds = failures
-            .map(|failure| format!("{}: {failure}", line(&during)))
-            .collect();
+        let evaluation = evaluate(&during, &load.thresholds, &[])?;
+        let failures = evaluation.failures.iter();
+        let messages = failures.map(|failure| format!("{}: {failure}", line(&during)));
+        let expressions = evaluation.failed_thresholds.into_iter();
+        let failed_thresholds = expressions.zip(messages).collect();
 
         let is_delayed = impact_during.worsened.is_empty()
             && !impact_after.worsened.is_empty()

@@ -3,7 +3,7 @@
 use kperf_sdk::benchmark::prelude::*;
 
 use crate::{
-    config::{DisruptionKind, Incident},
+    config::{DisruptionKind, Incident, MeasuredLoad},
     load_result::LoadResult,
     names::{code, metric},
     timeline::Timeline,
@@ -72,28 +72,42 @@ pub(crate) fn conclude(incident: &Incident, timeline: &Timeline) -> Result<Verdi
     sentences.extend(
         results
             .iter()
-            .flat_map(|result| result.failed_thresholds.clone()),
+            .flat_map(|result| &result.failed_thresholds)
+            .map(|(_, message)| message.clone()),
     );
     let sentences = sentences.join(". ");
     // Send lag that is small next to the largest effect does not change the conclusion.
     let mut deciding = results
         .iter()
         .take(if worst.is_degraded() { 1 } else { usize::MAX });
-    if let Some(invalid) = deciding.find(|result| !result.impact.is_valid) {
+    let doubt = if let Some(invalid) = deciding.find(|result| !result.impact.is_valid) {
         run::conclude_from(&invalid.phase);
-        return Ok(inconclusive(&format!(
-            "the load generator was saturated; run kperf-host on a machine with idle CPU cores. {sentences}"
-        )));
-    }
-    if !worst.is_degraded() && results.iter().any(|result| result.has_stalled_baseline) {
-        return Ok(inconclusive(&format!(
-            "the server stalled before the incident, so there is no usable baseline; repeat the run. {sentences}"
-        )));
-    }
+        Some("the load generator was saturated; run kperf-host on a machine with idle CPU cores")
+    } else if !worst.is_degraded() && results.iter().any(|result| result.has_stalled_baseline) {
+        Some("the server stalled before the incident, so there is no usable baseline; repeat the run")
+    } else {
+        None
+    };
+    // Thresholds have bounds of their own, and need no baseline.
+    let has_thresholds = incident.loads.iter().any(MeasuredLoad::has_thresholds);
+    let sentences = match doubt {
+        None => sentences,
+        Some(doubt) if has_thresholds => format!("{sentences}. The impact is uncertain: {doubt}"),
+        Some(doubt) => return Ok(inconclusive(&format!("{doubt}. {sentences}"))),
+    };
+    results.iter().for_each(report_failed_thresholds);
     let passed = results
         .iter()
         .all(|result| result.failed_thresholds.is_empty());
     Ok(Verdict::passed_if(passed, sentences))
+}
+
+/// The subject of each finding names a JUnit test case, so it must not change.
+fn report_failed_thresholds(result: &LoadResult) {
+    for (expression, message) in &result.failed_thresholds {
+        workload::finding_subjects::set_next(&format!("{}: {expression}", result.name));
+        findings::error(code::THRESHOLD_EXCEEDED, message);
+    }
 }
 
 /// Reports the breakdown of each load. Loads share the servers, so each finding is reported once.

@@ -3,6 +3,8 @@
 use kperf_sdk::benchmark::{prelude::*, run::Diagnosis};
 use kperf_text::seconds;
 
+use crate::names::code;
+
 /// How long a step waits for a scrape of the server metrics.
 const SCRAPE_TIMEOUT_MS: u64 = 15_000;
 /// Requests with a lower mean latency did not fail because something timed out, so their latency is not the cause.
@@ -92,6 +94,8 @@ fn diagnose_attempt(attempt: &Evidence, baseline: Option<&Evidence>) -> Result<D
         None => reason,
     };
     (diagnosis.cause, diagnosis.cause_share) = (None, 0.0);
-    diagnosis.is_generator_limited = false;
+    let mut findings = diagnosis.findings.iter();
+    diagnosis.is_generator_limited =
+        findings.any(|finding| finding.code == code::THRESHOLD_INCONCLUSIVE);
     Ok(diagnosis)
 }

@@ -101,7 +101,10 @@ fn installed_fork_does_everything_that_the_builtin_does() {
         assert!(metric(&report, "incident_slowdown", &[]) > Some(2.0));
         assert!(!metrics(&report, "added_latency").is_empty(), "{output:?}");
         let junit = fs::read_to_string(kperf.path("r.xml")).unwrap();
-        assert!(junit.contains("response p50 &lt; 5ms"), "{junit}");
+        assert!(
+            junit.contains("[threshold] reads: response p50 &lt; 5ms"),
+            "{junit}"
+        );
         kperf.assert_no_leftovers(server.kubeconfig(), report["run_id"].as_str());
         report
     });

@@ -178,5 +178,6 @@ fn reason_quotes_the_bound_closest_to_the_limit() {
         component_instance_memory 32 bytes component=a statistic=max instance=y bound=at-least",
     );
     let spec = ThresholdSpec::parse("component_instance_memory max < 100").unwrap();
-    assert!(evaluate(&report, &[spec])[0].reason.starts_with("32 B"));
+    let reason = &evaluate(&report, &[spec])[0].reason;
+    assert!(reason.contains("for a is at least 32 B"), "{reason}");
 }

@@ -32,7 +32,7 @@ impl ThresholdSpec {
             distributions: vec![distribution],
             ..Report::default()
         });
-        let value = result.measured.filter(|_| !result.passed)?;
+        let value = result.value().filter(|_| !result.is_within_limit())?;
         let fails = |seconds: f64| !self.operator.holds(seconds, self.limit);
         let started = values_ns.len() as f64;
         let planned = started.max(*planned as f64);
@@ -53,7 +53,7 @@ impl ThresholdSpec {
                 "measured at least {} for the first {started} of {planned} objects, including unfinished objects",
                 kperf_text::seconds(value)
             ),
-            ..result
+            ..result.to_threshold()
         })
     }
 }

@@ -42,7 +42,7 @@ pub(crate) fn evaluate_stored_intervals(report: &mut Report, spec: &ThresholdSpe
             measured: None,
             passed: false,
             reason: problem.to_owned(),
-            ..spec.evaluate(&spec.scope(report))
+            ..spec.evaluate(&spec.scope(report)).to_threshold()
         };
     }
     // Requests that were in flight for a whole window, yet have a shorter latency, are held watches.
@@ -67,7 +67,7 @@ pub(crate) fn evaluate_stored_intervals(report: &mut Report, spec: &ThresholdSpe
     let earlier = report.thresholds.len();
     monitor.finish(report);
     let result = report.thresholds.split_off(earlier).pop();
-    result.unwrap_or_else(|| spec.evaluate(&spec.scope(report)))
+    result.unwrap_or_else(|| spec.evaluate(&spec.scope(report)).to_threshold())
 }
 
 fn median_length<'a>(intervals: impl Iterator<Item = &'a report::Interval>) -> Option<Duration> {

@@ -114,8 +114,12 @@ impl Target {
     /// Builds the report of a run that consists of the window alone.
     pub(super) fn report(&self, window: &Slice) -> Report {
         let counters = report::counts(window.counters.iter().map(|(name, count)| (*name, *count)));
+        let length_ns = u64::try_from(window.length.as_nanos()).unwrap_or(u64::MAX);
+        let pause = Metric::new(metric::SEND_LAG_MAX, window.pause.as_secs_f64(), "seconds");
         let mut phase = Phase {
             counters,
+            length_ns,
+            metrics: vec![pause],
             ..Phase::default()
         };
         phase.overall.sent = phase.counter(counter::SENT);
@@ -124,7 +128,6 @@ impl Target {
         match self {
             Self::AllRequests => {
                 report.overall = series();
-                let length_ns = u64::try_from(window.length.as_nanos()).unwrap_or(u64::MAX);
                 let rates = Rates::from_series(&report.overall, length_ns);
                 report.metrics.extend(report_builder::rate_metrics(rates));
                 let iterations =

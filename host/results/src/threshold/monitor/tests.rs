@@ -399,6 +399,7 @@ fn windows_do_not_pass_if_most_iterations_did_not_finish() {
         metrics: crate::workflow_results::metrics(&workflows),
         ..kperf_report::Phase::default()
     });
+    report.metrics = crate::workflow_results::metrics(&workflows);
     let started = Interval {
         workflows,
         ..interval(vec![series("rmw/read", 10, 0, 10)])

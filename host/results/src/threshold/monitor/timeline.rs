@@ -7,7 +7,7 @@ use kperf_engine::phase_result::{Interval, counter};
 use super::in_flight::{InFlight, Waiting};
 
 /// Shorter delays of the load generator excuse nothing. The self-check has the same limit for saturation.
-pub(super) const MIN_PAUSE: Duration = Duration::from_millis(20);
+const MIN_PAUSE: Duration = Duration::from_millis(20);
 
 /// The times of one interval. Instants count from the start of the load, without the gaps between phases.
 #[derive(Clone, Debug)]

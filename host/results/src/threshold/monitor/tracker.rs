@@ -6,9 +6,8 @@ use kperf_engine::{
     histogram::TimeHistogram,
     phase_result::{Interval, Series, counter},
 };
-use kperf_report::Threshold;
+use kperf_report::{Finding, Threshold};
 use kperf_text::Amount;
-use run_result::{GENERATOR_SATURATED, ThresholdStatus};
 
 use super::{
     in_flight::Waiting,
@@ -16,13 +15,17 @@ use super::{
     timeline::Step,
     window::{Rounding, Slice, Window},
 };
-use crate::{terminal_summary::number_format, threshold::ThresholdSpec};
+use crate::{
+    estimate::Judgement,
+    names::code,
+    terminal_summary::number_format,
+    threshold::{Evaluation, ThresholdSpec},
+};
 
 /// The result of a threshold in one window.
 #[derive(Clone, Debug)]
-pub(super) struct Evaluation {
-    pub(super) threshold: Threshold,
-    status: ThresholdStatus,
+pub(super) struct WindowResult {
+    evaluation: Evaluation,
     start: Duration,
     end: Duration,
     /// The number of requests that count although they have no response yet.
@@ -31,13 +34,18 @@ pub(super) struct Evaluation {
     is_distinct: bool,
 }
 
-impl Evaluation {
-    pub(super) fn is_worse(&self, other: &Self, spec: &ThresholdSpec) -> bool {
-        match (self.threshold.measured, other.threshold.measured) {
-            (Some(value), Some(other_value)) if self.status == other.status => {
-                spec.is_worse(value, other_value)
+impl WindowResult {
+    pub(super) fn expression(&self) -> &str {
+        self.evaluation.spec.expression()
+    }
+
+    pub(super) fn is_worse(&self, other: &Self) -> bool {
+        let (own, other) = (&self.evaluation, &other.evaluation);
+        match own.value().zip(other.value()) {
+            Some((value, other_value)) if own.judgement == other.judgement => {
+                own.spec.is_worse(value, other_value)
             }
-            _ => self.status < other.status,
+            _ => own.judgement < other.judgement,
         }
     }
 
@@ -49,19 +57,24 @@ impl Evaluation {
 
     /// Returns the result for the report. The window is in the result's `reason`, or else in the returned note.
     /// There is no note if all windows passed with the same value.
-    pub(super) fn into_result(self) -> (Threshold, Option<String>) {
-        let mut threshold = self.threshold;
+    pub(super) fn into_result(self) -> (Threshold, Option<Finding>) {
+        let mut threshold = self.evaluation.to_threshold();
         let [start, end] = [self.start, self.end].map(|time| time.as_secs_f64());
         let period = format!("from {start:.1} s to {end:.1} s of the load");
-        let is_saturated =
-            self.status == ThresholdStatus::NotEvaluated && threshold.measured.is_some();
-        if threshold.passed || is_saturated {
-            let note = format!(
-                "the worst window of threshold `{}` was {period}",
-                threshold.expression
-            );
-            let is_relevant = self.is_distinct || !threshold.passed;
-            return (threshold, is_relevant.then_some(note));
+        let worst_window = format!(
+            "the worst window of threshold `{}` was {period}",
+            threshold.expression
+        );
+        let note = |message| Finding::info(code::THRESHOLD_WINDOW, message);
+        match (self.evaluation.judgement, self.evaluation.uncertainty()) {
+            (Judgement::Pass, _) => {
+                return (threshold, self.is_distinct.then(|| note(worst_window)));
+            }
+            (Judgement::Inconclusive, Some(reason)) => {
+                let message = format!("{worst_window}, in which {reason}; {}", reason.remedy());
+                return (threshold, Some(note(message)));
+            }
+            _ => {}
         }
         let bound = if self.stalled > 0 { "at least " } else { "" };
         let value = threshold.measured.map_or_else(
@@ -99,7 +112,7 @@ pub(super) struct Tracker {
     tolerance: Duration,
     /// An interval that ended during a pause of the load generator. It is evaluated together with the next one.
     deferred: Option<Slice>,
-    worst: Option<Evaluation>,
+    worst: Option<WindowResult>,
 }
 
 impl Tracker {
@@ -131,7 +144,7 @@ impl Tracker {
         mut series: Series,
         waiting: Vec<Waiting>,
         step: &Step,
-    ) -> Option<Evaluation> {
+    ) -> Option<WindowResult> {
         let spec = &self.spec;
         self.waiting = waiting;
         self.tolerance = step.tolerance;
@@ -178,20 +191,20 @@ impl Tracker {
         }
     }
 
-    fn add(&mut self, slice: Slice) -> Option<Evaluation> {
+    fn add(&mut self, slice: Slice) -> Option<WindowResult> {
         let spec = &self.spec;
         // A pause never leaves the window of a whole run, so it must excuse only the latencies of its own interval.
         if spec.options.window.is_none() && spec.is_latency() {
-            let report = self.target.report(&slice);
-            let value = spec.evaluate(&report).measured;
-            if value.is_some_and(|value| spec.is_explained_by_pause(value, &slice, &report)) {
+            let evaluation = spec.evaluate(&self.target.report(&slice));
+            if evaluation.uncertainty().is_some() && evaluation.judgement == Judgement::Inconclusive
+            {
                 return None;
             }
             self.window.clear_pauses();
         }
         self.window.push(slice, self.tolerance);
-        let (mut evaluation, sum) = self.evaluate()?;
-        let value = evaluation.threshold.measured;
+        let (mut result, sum) = self.evaluate()?;
+        let value = result.evaluation.value();
         let is_decided = value.is_some_and(|value| spec.is_irreversible(value))
             || match spec.options.window {
                 Some(_) => self.window.is_full(),
@@ -203,19 +216,19 @@ impl Tracker {
         let is_worst = self
             .worst
             .as_ref()
-            .is_none_or(|worst| evaluation.is_worse(worst, spec));
+            .is_none_or(|worst| result.is_worse(worst));
         if let Some(worst) = &mut self.worst {
-            worst.is_distinct |= worst.threshold.measured != value;
-            evaluation.is_distinct = worst.is_distinct;
+            worst.is_distinct |= worst.evaluation.value() != value;
+            result.is_distinct = worst.is_distinct;
         }
         if is_worst && spec.options.window.is_some() {
-            self.worst = Some(evaluation.clone());
+            self.worst = Some(result.clone());
         }
         let may_abort = spec
             .options
             .abort_after
             .is_some_and(|delay| sum.end.saturating_add(self.tolerance) >= delay);
-        (may_abort && evaluation.status == ThresholdStatus::Failed).then_some(evaluation)
+        (may_abort && result.evaluation.judgement == Judgement::Fail).then_some(result)
     }
 
     pub(super) fn has_full_window(&self) -> bool {
@@ -223,15 +236,15 @@ impl Tracker {
     }
 
     /// The worst window. A target that appeared too late to fill a window is evaluated as a whole.
-    pub(super) fn into_worst(self) -> Option<Evaluation> {
+    pub(super) fn into_worst(self) -> Option<WindowResult> {
         if self.spec.options.window.is_none() || self.window.is_full() {
             return self.worst;
         }
-        self.evaluate().map(|(evaluation, _)| evaluation)
+        self.evaluate().map(|(result, _)| result)
     }
 
     /// Evaluates the current window. Returns `None` if the window has nothing to evaluate.
-    fn evaluate(&self) -> Option<(Evaluation, Slice)> {
+    fn evaluate(&self) -> Option<(WindowResult, Slice)> {
         let mut sum = self.window.sum()?;
         if self.is_idle(&sum) {
             return None;
@@ -250,24 +263,19 @@ impl Tracker {
             };
         }
         let report = self.target.report(&sum);
-        let mut threshold = self.spec.evaluate(&report);
-        match threshold.measured {
-            None if self.spec.is_latency() && finished(&sum.series) > 0 => {}
-            None => return None,
-            Some(value) if self.spec.is_explained_by_pause(value, &sum, &report) => {
-                GENERATOR_SATURATED.clone_into(&mut threshold.reason);
-            }
-            Some(_) => {}
+        let evaluation = self.spec.evaluate(&report);
+        let has_only_failures = self.spec.is_latency() && finished(&sum.series) > 0;
+        if evaluation.value().is_none() && !has_only_failures {
+            return None;
         }
-        let evaluation = Evaluation {
-            status: ThresholdStatus::of(&threshold, &report),
-            threshold,
+        let result = WindowResult {
+            evaluation,
             start: sum.start,
             end: sum.end,
             stalled,
             is_distinct: false,
         };
-        Some((evaluation, sum))
+        Some((result, sum))
     }
 
     /// True if no request of the target was due, in flight or finished.

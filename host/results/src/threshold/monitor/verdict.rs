@@ -1,11 +1,8 @@
-//! Decides what the failure of a threshold on a part of the run means: whether it will last, and whether the load generator
-//! can have caused it.
+//! Decides whether the failure of a threshold on a part of the run will last.
 
 use std::time::Duration;
 
-use kperf_report::Report;
-
-use super::{target::finished, timeline::MIN_PAUSE, window::Slice};
+use super::{target::finished, window::Slice};
 use crate::threshold::{LatencyKind, Operator, Statistic, Subject, ThresholdSpec};
 
 /// A mean, or another statistic without a test of significance, needs this many samples to abort a run.
@@ -49,29 +46,6 @@ impl ThresholdSpec {
                 exceeds_significantly(value * requests as f64, requests as f64, self.limit)
             }
             _ => requests >= MIN_SAMPLES,
-        }
-    }
-
-    /// True if the threshold might have passed without the delays of the load generator.
-    pub(super) fn is_explained_by_pause(
-        &self,
-        value: f64,
-        window: &Slice,
-        report: &Report,
-    ) -> bool {
-        if window.pause < MIN_PAUSE || self.operator.holds(value, self.limit) {
-            return false;
-        }
-        // Counted twice: a load generator that sends late also reads responses late.
-        let delay = 2.0 * window.pause.as_secs_f64();
-        let share = delay / window.length.as_secs_f64();
-        if self.is_latency() {
-            self.operator.holds(value - delay, self.limit)
-        } else if self.is_upper_bound() {
-            // Only a long pause makes requests time out, or drops them.
-            self.is_on_errors() && share >= 0.5 && !self.fails_on_server_errors(report)
-        } else {
-            share >= 1.0 || self.operator.holds(value / (1.0 - share), self.limit)
         }
     }
 }

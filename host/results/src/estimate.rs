@@ -1,0 +1,115 @@
+//! A measured value with a lower and an upper bound, and the one rule that judges it.
+//!
+//! Thresholds, aborts, the steps of a search, tables and comparisons all use [`Estimate::judge`].
+
+mod generator;
+mod histogram_bucket;
+mod uncertainty;
+
+use kperf_report::{Metric, Report};
+use run_result::experiment::Bound;
+
+pub use self::{
+    generator::{GeneratorEffect, Latencies, LatencyStatistic},
+    histogram_bucket::{Bucket, bucket_boundaries},
+    uncertainty::{MissingCause, Uncertainty},
+};
+use crate::lower_bound::bound_of;
+
+/// A measured value, and the bounds of the true value. Most values are exact.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Estimate {
+    pub value: f64,
+    /// May be infinite.
+    pub lower: f64,
+    /// May be infinite.
+    pub upper: f64,
+    /// Why the bounds differ from the value.
+    pub reasons: Vec<Uncertainty>,
+}
+
+/// Ordered from worst to best.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Judgement {
+    Fail,
+    Inconclusive,
+    Pass,
+}
+
+impl Estimate {
+    pub fn exact(value: f64) -> Self {
+        Self {
+            value,
+            lower: value,
+            upper: value,
+            reasons: Vec::new(),
+        }
+    }
+
+    /// Has the bounds of the metric's label `bound`, and of the bucket from which a quantile was interpolated.
+    pub fn from_metric(metric: &Metric, report: &Report) -> Self {
+        Self::from_bound_label(metric, report).within(Bucket::of(metric, &report.metrics))
+    }
+
+    /// Has only the bounds of the metric's label `bound`.
+    pub(crate) fn from_bound_label(metric: &Metric, report: &Report) -> Self {
+        let (value, estimate) = (metric.value, Self::exact(metric.value));
+        match bound_of(metric, report) {
+            None => estimate,
+            Some(Bound::AtLeast) if Bucket::is_overflow(metric) => {
+                estimate.widen(value, f64::INFINITY, Uncertainty::HistogramBucket)
+            }
+            Some(Bound::AtLeast) => estimate.widen(value, f64::INFINITY, Uncertainty::ScrapeGap),
+            Some(Bound::AtMost) if Bucket::is_quantile(metric) => {
+                estimate.widen(0.0, value, Uncertainty::HistogramBucket)
+            }
+            Some(Bound::AtMost) => estimate.widen(0.0, value, Uncertainty::ScrapeGap),
+            Some(Bound::Partial) => {
+                estimate.widen(f64::NEG_INFINITY, f64::INFINITY, Uncertainty::PartialPeriod)
+            }
+        }
+    }
+
+    /// Extends the bounds to include `lower` and `upper`. Records the reason only if that changes a bound.
+    #[must_use]
+    pub fn widen(mut self, lower: f64, upper: f64, reason: Uncertainty) -> Self {
+        if lower < self.lower || upper > self.upper {
+            self.lower = self.lower.min(lower);
+            self.upper = self.upper.max(upper);
+            self.reasons.push(reason);
+        }
+        self
+    }
+
+    #[must_use]
+    pub(crate) fn within(self, bucket: Option<Bucket>) -> Self {
+        match bucket {
+            Some(Bucket { lower, upper }) => self.widen(lower, upper, Uncertainty::HistogramBucket),
+            None => self,
+        }
+    }
+
+    /// Converts the estimate to a unit that is `divisor` times as large.
+    #[must_use]
+    pub(crate) fn divide(self, divisor: f64) -> Self {
+        Self {
+            value: self.value / divisor,
+            lower: self.lower / divisor,
+            upper: self.upper / divisor,
+            reasons: self.reasons,
+        }
+    }
+
+    pub fn is_exact(&self) -> bool {
+        self.reasons.is_empty()
+    }
+
+    /// Passes if every value within the bounds passes, and fails if every value fails. `passes` must be monotonic.
+    pub fn judge(&self, passes: impl Fn(f64) -> bool) -> Judgement {
+        match (passes(self.lower), passes(self.upper)) {
+            (true, true) => Judgement::Pass,
+            (false, false) => Judgement::Fail,
+            _ => Judgement::Inconclusive,
+        }
+    }
+}

@@ -1,0 +1,193 @@
+//! Bounds the effect of a late or saturated load generator on the measurements of a run.
+//!
+//! Response time includes the send lag, so lag can only make a latency look worse. An undelivered load can also make the
+//! server look better.
+
+use kperf_engine::phase_result::counter;
+use kperf_formats::report_names::FindingCode;
+use kperf_report::{Histogram, LoadGeneratorStatus, Phase, Report};
+use run_result::{GeneratorState, rates::measured};
+
+use super::{Estimate, Uncertainty};
+use crate::{
+    histogram::quantile_seconds,
+    names::{code, metric},
+    threshold::never_sent_ratio,
+};
+
+/// A shorter lag, in seconds, is the jitter of any machine. The self-check has the same limit for saturation.
+const MIN_LAG: f64 = 0.02;
+/// A load generator whose median lag exceeds this fraction of a phase has not kept up with the rate.
+const MAX_MEDIAN_LAG_RATIO: f64 = 0.05;
+/// A load generator that sends late also reads responses late.
+const DELAYS_PER_REQUEST: f64 = 2.0;
+/// Only a delay of this fraction of the longest wait makes requests time out.
+const MIN_TIMEOUT_RATIO: f64 = 0.5;
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum LatencyStatistic {
+    /// From 0 for the minimum to 1 for the maximum.
+    Quantile(f64),
+    Mean,
+}
+
+/// The samples of a latency that the load generator has measured.
+#[derive(Clone, Copy, Debug)]
+pub struct Latencies<'a> {
+    pub times: &'a Histogram,
+    /// The same work without its waits for a client or a stream, if that is known.
+    pub service_times: Option<&'a Histogram>,
+    /// The number of consecutive requests in one sample.
+    pub requests: f64,
+}
+
+/// The send lag of the slowest phase, in seconds. A statistic is infinite if the report lacks it.
+#[derive(Clone, Copy, Debug)]
+struct SendLag {
+    p50: f64,
+    p99: f64,
+    max: f64,
+    mean: f64,
+}
+
+impl SendLag {
+    fn of(phases: &[&Phase]) -> Self {
+        let highest = |name: &str| {
+            let values = phases.iter().filter_map(|phase| phase.metric(name));
+            values.reduce(f64::max).unwrap_or(f64::INFINITY)
+        };
+        Self {
+            p50: highest(metric::SEND_LAG_P50),
+            p99: highest(metric::SEND_LAG_P99),
+            max: highest(metric::SEND_LAG_MAX),
+            mean: highest(metric::SEND_LAG_MEAN),
+        }
+    }
+}
+
+/// How a load generator has affected the measurements.
+#[derive(Clone, Copy, Debug)]
+pub struct GeneratorEffect {
+    pub reason: Uncertainty,
+    lag: SendLag,
+    /// The total length of the phases, in seconds.
+    length: f64,
+    /// The shortest service time in seconds. No delay explains a latency below it.
+    fastest: f64,
+}
+
+impl GeneratorEffect {
+    /// Returns `None` if the load generator has kept its schedule in all measured phases.
+    pub fn of(report: &Report) -> Option<Self> {
+        Self::in_phases(report, &Vec::from_iter(measured::phases(&report.phases)))
+    }
+
+    /// Returns `None` if the load generator has kept its schedule in these phases of the report.
+    pub fn in_phases(report: &Report, phases: &[&Phase]) -> Option<Self> {
+        let lag = SendLag::of(phases);
+        let is_saturated = report.load_generator_status() == Some(LoadGeneratorStatus::Saturated)
+            && !report.is_server_behind();
+        let reason = if GeneratorState::of(report) == Some(GeneratorState::Failed) {
+            Uncertainty::GeneratorFailed
+        } else if is_saturated && !(lag.max.is_finite() && was_only_late(report, phases)) {
+            Uncertainty::UndeliveredLoad
+        } else if is_saturated || (MIN_LAG..f64::INFINITY).contains(&lag.max) {
+            Uncertainty::SendLag { seconds: lag.max }
+        } else {
+            return None;
+        };
+        let service_times = phases.iter().map(|phase| &phase.overall.service_time);
+        let fastest_ns = service_times
+            .filter(|times| times.count > 0)
+            .map(|times| times.min_ns)
+            .min();
+        Some(Self {
+            reason,
+            lag,
+            length: phases
+                .iter()
+                .map(|phase| phase.length_ns as f64 / 1e9)
+                .sum(),
+            fastest: fastest_ns.unwrap_or(0) as f64 / 1e9,
+        })
+    }
+
+    pub fn is_load_delivered(&self) -> bool {
+        matches!(self.reason, Uncertainty::SendLag { .. })
+    }
+
+    /// Whether the load generator may have caused timeouts, or requests that were never sent. `slowest` is the highest
+    /// service time in seconds, or 0 if that is unknown.
+    pub(crate) fn explains_timeouts(&self, slowest: f64) -> bool {
+        let wait = if slowest > 0.0 { slowest } else { self.length };
+        !self.is_load_delivered() || DELAYS_PER_REQUEST * self.lag.max >= wait * MIN_TIMEOUT_RATIO
+    }
+
+    /// Lowers the lower bound of a latency by the part that the load generator may have caused.
+    pub fn bound_latency(
+        &self,
+        estimate: Estimate,
+        latencies: Latencies<'_>,
+        statistic: LatencyStatistic,
+    ) -> Estimate {
+        let delays = DELAYS_PER_REQUEST - 1.0 + latencies.requests;
+        let lag = self.lag;
+        let mut lower_bounds = vec![self.fastest];
+        // The lag does not show how long an undelivered load has waited inside the load generator.
+        let delivered = self.is_load_delivered().then_some(latencies.times);
+        lower_bounds.extend(delivered.map(|_| estimate.value - delays * lag.max));
+        match (latencies.service_times.or(delivered), statistic) {
+            (None, _) => {}
+            (Some(times), LatencyStatistic::Mean) => {
+                lower_bounds.push(times.mean_ns / 1e9 - delays * lag.mean);
+            }
+            // At most the fraction `late` of the samples was delayed by more than `lag`.
+            (Some(times), LatencyStatistic::Quantile(q)) => {
+                for (late, lag) in [(0.0, lag.max), (0.01, lag.p99), (0.5, lag.p50)] {
+                    let level = q - late * latencies.requests;
+                    let latency = quantile_seconds(times, level).filter(|_| level >= 0.0);
+                    lower_bounds.extend(latency.map(|latency| latency - delays * lag));
+                }
+            }
+        }
+        let (lower, value) = (lower_bounds.into_iter().fold(0.0, f64::max), estimate.value);
+        estimate.widen(lower, value, self.reason)
+    }
+
+    /// Raises the upper bound of a rate, or of a count in a fixed time, by the time that the load generator has lost.
+    pub fn bound_rate(&self, estimate: Estimate) -> Estimate {
+        let remaining = 1.0 - DELAYS_PER_REQUEST * self.lag.max / self.length;
+        let value = estimate.value;
+        let upper = if self.is_load_delivered() && remaining > 0.0 {
+            value / remaining
+        } else {
+            f64::INFINITY
+        };
+        estimate.widen(value, upper, self.reason)
+    }
+}
+
+/// Whether a saturated load generator has still sent the planned load.
+fn was_only_late(report: &Report, phases: &[&Phase]) -> bool {
+    let mut findings = report.findings.iter();
+    // A closed loop has no schedule: its load is what the load generator's CPU allows.
+    let is_closed_loop = findings
+        .clone()
+        .any(|finding| finding.code == code::SELF_CHECK_CLOSED_LOOP);
+    let has_other_bottleneck = findings.any(|finding| {
+        finding.is_error()
+            && match &FindingCode(&finding.code) {
+                code::SELF_CHECK_SEND_LAG | code::SELF_CHECK_NO_SUCCESS => false,
+                code::SELF_CHECK_SHARD_CPU => is_closed_loop,
+                _ => finding.code.starts_with("self-check/"),
+            }
+    });
+    let has_kept_up = |phase: &&Phase| {
+        let median_lag = phase.metric(metric::SEND_LAG_P50).unwrap_or(0.0);
+        phase.counter(counter::SCHEDULED) == 0
+            || median_lag <= phase.length_ns as f64 / 1e9 * MAX_MEDIAN_LAG_RATIO
+    };
+    !has_other_bottleneck
+        && never_sent_ratio(report, &[&report.overall]) == 0.0
+        && phases.iter().all(has_kept_up)
+}

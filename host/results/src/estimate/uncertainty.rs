@@ -1,0 +1,105 @@
+//! The reasons for the bounds of an estimate, and their remedies.
+
+use std::fmt;
+
+/// Why a measured value may differ from the true value.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Uncertainty {
+    /// The load generator sent requests, and so also read responses, up to this many seconds late.
+    SendLag { seconds: f64 },
+    /// The load generator was the bottleneck, so the server did not receive the planned load.
+    UndeliveredLoad,
+    /// A load ended with an error of its generator plugin.
+    GeneratorFailed,
+    /// This fraction of the requests, iterations or objects has no latency.
+    MissingSamples {
+        ratio: f64,
+        noun: &'static str,
+        cause: MissingCause,
+    },
+    /// A quantile comes from a histogram of a server or of a component.
+    HistogramBucket,
+    /// A scrape was late or failed, or an instance restarted.
+    ScrapeGap,
+    /// The samples cover another period than the run.
+    PartialPeriod,
+    /// The capacity lies between two steps of a search.
+    SearchPrecision,
+}
+
+/// Why work has no latency.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MissingCause {
+    TimedOut,
+    Failed,
+    Unfinished,
+    /// The work finished, but its start or its end was not observed.
+    Untimed,
+    NeverSent,
+}
+
+impl Uncertainty {
+    pub fn remedy(&self) -> &'static str {
+        match self {
+            Self::SendLag { .. } => {
+                "free one CPU core for each thread of the load generator, or leave a wider margin to the limit"
+            }
+            Self::UndeliveredLoad => {
+                "follow the warnings of the load generator, lower the rate, or add runners"
+            }
+            Self::GeneratorFailed => "fix the error of the generator plugin",
+            Self::MissingSamples { cause, .. } => match cause {
+                MissingCause::TimedOut => "raise --deadline or --drain",
+                MissingCause::Failed => "fix the errors, or limit them with a threshold",
+                MissingCause::Unfinished => "allow more time for the work to finish",
+                MissingCause::Untimed => {
+                    "use objects that stay in each state long enough to be observed, or a lower rate"
+                }
+                MissingCause::NeverSent => "use --client auto, or lower the rate",
+            },
+            Self::HistogramBucket => {
+                "use the mean, a client-side latency, or a limit at a boundary of a bucket"
+            }
+            Self::ScrapeGap | Self::PartialPeriod => {
+                "check the warnings about the scrapes, or scrape more often during a longer run"
+            }
+            Self::SearchPrecision => "lower --precision",
+        }
+    }
+}
+
+impl fmt::Display for Uncertainty {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::SendLag { seconds } => write!(
+                f,
+                "the load generator was up to {} late",
+                kperf_text::seconds(*seconds)
+            ),
+            Self::UndeliveredLoad => {
+                f.write_str("the load generator did not deliver the planned load")
+            }
+            Self::GeneratorFailed => f.write_str("a generator plugin failed"),
+            Self::MissingSamples { ratio, noun, cause } => {
+                if *ratio < 0.01 {
+                    f.write_str("less than 1 % of the ")?;
+                } else {
+                    write!(f, "{:.0} % of the ", ratio * 100.0)?;
+                }
+                match cause {
+                    MissingCause::TimedOut => write!(f, "{noun} timed out"),
+                    MissingCause::Failed => write!(f, "{noun} failed or were rejected"),
+                    MissingCause::Unfinished => write!(f, "{noun} did not finish"),
+                    MissingCause::Untimed => write!(f, "{noun} were not timed"),
+                    MissingCause::NeverSent => write!(f, "scheduled {noun} were never sent"),
+                }
+            }
+            Self::HistogramBucket => f.write_str("a histogram shows only the bucket of a quantile"),
+            Self::ScrapeGap => f.write_str("the metric was not sampled throughout the run"),
+            Self::PartialPeriod => {
+                f.write_str("the samples do not cover the same period as the run")
+            }
+            Self::SearchPrecision => f.write_str("a search finds only a range"),
+        }
+    }
+}

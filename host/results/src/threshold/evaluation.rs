@@ -1,0 +1,266 @@
+//! Judges the values of a threshold, and converts the result to the report's format.
+
+use kperf_report::{Finding, Report, Threshold};
+use run_result::InvalidMeasurement;
+
+use super::{Failures, Measurement, Operator, ThresholdSpec, Unit, api_slos};
+use crate::{
+    estimate::{Estimate, GeneratorEffect, Judgement, MissingCause, Uncertainty},
+    names::code,
+    terminal_summary::format_value,
+};
+
+/// The result of one threshold.
+#[derive(Clone, Debug)]
+pub(super) struct Evaluation {
+    pub(super) spec: ThresholdSpec,
+    pub(super) judgement: Judgement,
+    /// The value that has decided the result, in the unit of the limit.
+    pub(super) measurement: Option<Measurement>,
+    /// The worst of all values. It differs from that of `measurement` only if bounds have decided the result.
+    value: Option<f64>,
+    /// Why there is no value, unless the metric just has no samples.
+    problem: Option<String>,
+}
+
+impl ThresholdSpec {
+    /// Evaluates a part of a run, such as a window. Failures count against the result for the whole run.
+    pub(super) fn evaluate(&self, report: &Report) -> Evaluation {
+        self.evaluate_with(report, Failures::EvaluatedElsewhere)
+    }
+
+    pub(super) fn evaluate_with(&self, report: &Report, failures: Failures) -> Evaluation {
+        let values = self.measurements(report, failures);
+        // For a plugin's latency with the name of a component's metric, `m` stands for minutes.
+        if self.unit == Unit::Cores && !values.is_empty() {
+            let mut spec = self.clone();
+            (spec.limit, spec.unit) = (self.limit * 1e3 * 60.0, Unit::Seconds);
+            return spec.evaluate_with(report, failures);
+        }
+        if values.is_empty() && self.is_preset {
+            return self.without_value(Some(api_slos::NO_CALLS.to_owned()));
+        }
+        if values.is_empty() && self.needs_api_calls() {
+            let missing = self.main_missing_samples(report, failures);
+            return self.without_value(missing.map(|missing| describe_missing(self, missing)));
+        }
+        let depends_on_load = self.is_load_threshold() || self.is_server_threshold();
+        self.judge(
+            values,
+            GeneratorEffect::of(report).filter(|_| depends_on_load),
+        )
+    }
+
+    /// The value with the worst result decides. `generator` is set if the values depend on the load.
+    pub(super) fn judge(
+        &self,
+        values: Vec<Measurement>,
+        generator: Option<GeneratorEffect>,
+    ) -> Evaluation {
+        let mut evaluation = self.without_value(None);
+        for mut measurement in values.into_iter().filter(|value| !value.value().is_nan()) {
+            let Some(divisor) = self.unit.divisor_for(&measurement.unit) else {
+                evaluation.problem = Some(format!(
+                    "the metric's unit is {}, but the threshold's unit is {}",
+                    measurement.unit,
+                    self.unit.as_str()
+                ));
+                continue;
+            };
+            if self.unit != Unit::Plain {
+                self.unit.as_str().clone_into(&mut measurement.unit);
+            }
+            measurement.estimate = measurement.estimate.divide(divisor);
+            if let Some(generator) = generator.filter(|generator| !generator.is_load_delivered()) {
+                let (value, worst) = (measurement.value(), self.worst_value());
+                let (lower, upper) = (value.min(worst), value.max(worst));
+                measurement.estimate = measurement.estimate.widen(lower, upper, generator.reason);
+            }
+            let value = measurement.value();
+            if (evaluation.value).is_none_or(|worst| self.is_worse(value, worst)) {
+                evaluation.value = Some(value);
+            }
+            let judgement = self.judge_estimate(&measurement.estimate);
+            let is_worst = evaluation.measurement.as_ref().is_none_or(|worst| {
+                judgement < evaluation.judgement
+                    || judgement == evaluation.judgement
+                        && self.is_worse(value, worst.value())
+            });
+            if is_worst {
+                (evaluation.judgement, evaluation.measurement) = (judgement, Some(measurement));
+            }
+        }
+        evaluation
+    }
+
+    fn judge_estimate(&self, estimate: &Estimate) -> Judgement {
+        let judge = |operator: Operator| estimate.judge(|value| operator.holds(value, self.limit));
+        match self.operator {
+            Operator::Equal => judge(Operator::AtMost).min(judge(Operator::AtLeast)),
+            operator => judge(operator),
+        }
+    }
+
+    /// A value that fails every finite limit.
+    pub(super) fn worst_value(&self) -> f64 {
+        if self.is_upper_bound() {
+            f64::INFINITY
+        } else {
+            f64::NEG_INFINITY
+        }
+    }
+
+    pub(super) fn without_value(&self, problem: Option<String>) -> Evaluation {
+        Evaluation {
+            spec: self.clone(),
+            judgement: Judgement::Inconclusive,
+            measurement: None,
+            value: None,
+            problem,
+        }
+    }
+}
+
+impl Evaluation {
+    pub(super) fn value(&self) -> Option<f64> {
+        self.value
+    }
+
+    /// Whether the measured value is within the limit, whatever its bounds.
+    pub(super) fn is_within_limit(&self) -> bool {
+        let spec = &self.spec;
+        self.value()
+            .is_some_and(|value| spec.operator.holds(value, spec.limit))
+    }
+
+    /// The reason for the bound that contradicts the measured value.
+    pub(super) fn uncertainty(&self) -> Option<Uncertainty> {
+        let reasons = self.measurement.as_ref()?.estimate.reasons.iter().copied();
+        let is_missing =
+            |reason: &Uncertainty| matches!(reason, Uncertainty::MissingSamples { .. });
+        match self.judgement {
+            Judgement::Pass => None,
+            Judgement::Fail => reasons.filter(|_| self.is_within_limit()).find(is_missing),
+            Judgement::Inconclusive => reasons.min_by_key(|reason| match reason {
+                Uncertainty::GeneratorFailed | Uncertainty::UndeliveredLoad => 0,
+                Uncertainty::MissingSamples {
+                    cause: MissingCause::Untimed,
+                    ..
+                } if self.is_within_limit() => 1,
+                Uncertainty::MissingSamples { .. } => 3,
+                _ => 2,
+            }),
+        }
+    }
+
+    pub(super) fn to_threshold(&self) -> Threshold {
+        let spec = &self.spec;
+        let mut threshold = Threshold {
+            expression: spec.expression.clone(),
+            measured: self.value(),
+            limit: spec.limit,
+            unit: spec.unit.as_str().to_owned(),
+            passed: self.judgement == Judgement::Pass,
+            reason: String::new(),
+        };
+        let Some(measurement) = &self.measurement else {
+            threshold.reason = self.problem.clone().unwrap_or_default();
+            return threshold;
+        };
+        threshold.unit.clone_from(&measurement.unit);
+        threshold.reason = match self.uncertainty() {
+            None => String::new(),
+            Some(missing) if self.judgement == Judgement::Fail => describe_missing(spec, missing),
+            Some(reason) => match invalid_measurement(reason) {
+                Some(invalid) => invalid.reason().to_owned(),
+                // A bound of a scraped metric is not a measured value.
+                None => {
+                    threshold.measured = None;
+                    format!("{}, because {reason}", describe_bounds(measurement))
+                }
+            },
+        };
+        threshold
+    }
+
+    /// Explains an inconclusive result, or a result that depends on the interpolation within a bucket.
+    pub(super) fn finding(&self) -> Option<Finding> {
+        let (expression, measurement) = (&self.spec.expression, self.measurement.as_ref()?);
+        let (code, problem, measurement, reason) = if self.judgement == Judgement::Inconclusive {
+            let (measurement, reason) = (measurement.clone(), self.uncertainty()?);
+            (
+                code::THRESHOLD_INCONCLUSIVE,
+                "is inconclusive",
+                measurement,
+                reason,
+            )
+        } else {
+            let estimate = measurement.estimate.clone().within(measurement.bucket);
+            if self.spec.judge_estimate(&estimate) == self.judgement {
+                return None;
+            }
+            let measurement = Measurement {
+                estimate,
+                ..measurement.clone()
+            };
+            let problem = "uses an interpolated value";
+            (
+                code::THRESHOLD_BUCKET,
+                problem,
+                measurement,
+                Uncertainty::HistogramBucket,
+            )
+        };
+        let (bounds, remedy) = (describe_bounds(&measurement), reason.remedy());
+        let message =
+            format!("threshold `{expression}` {problem}: {bounds}, because {reason}; {remedy}");
+        Some(Finding::warning(code, message))
+    }
+}
+
+/// The report's code for an inconclusive threshold that has a measured value.
+fn invalid_measurement(reason: Uncertainty) -> Option<InvalidMeasurement> {
+    match reason {
+        Uncertainty::SendLag { .. } | Uncertainty::UndeliveredLoad => {
+            Some(InvalidMeasurement::GeneratorSaturated)
+        }
+        Uncertainty::GeneratorFailed => Some(InvalidMeasurement::GeneratorFailed),
+        Uncertainty::MissingSamples { .. } => Some(InvalidMeasurement::MissingSamples),
+        Uncertainty::HistogramBucket
+        | Uncertainty::ScrapeGap
+        | Uncertainty::PartialPeriod
+        | Uncertainty::SearchPrecision => None,
+    }
+}
+
+fn describe_missing(spec: &ThresholdSpec, missing: Uncertainty) -> String {
+    if spec.is_latency() {
+        format!("{missing}, so their latency is unknown")
+    } else {
+        format!("{missing}, and count as failed")
+    }
+}
+
+fn describe_bounds(measurement: &Measurement) -> String {
+    let Estimate {
+        value,
+        lower,
+        upper,
+        ..
+    } = measurement.estimate;
+    let format = |value| format_value(value, &measurement.unit);
+    let subject = match &measurement.component {
+        Some(component) => format!("the value for {component}"),
+        None => "the value".to_owned(),
+    };
+    match (lower > 0.0 && lower.is_finite(), upper.is_finite()) {
+        (true, true) => format!(
+            "{subject} is between {} and {}",
+            format(lower),
+            format(upper)
+        ),
+        (true, false) => format!("{subject} is at least {}", format(lower)),
+        (false, true) => format!("{subject} is at most {}", format(upper)),
+        (false, false) => format!("{subject} may be higher or lower than {}", format(value)),
+    }
+}

@@ -1,0 +1,191 @@
+//! Finds the values that a threshold applies to, and their bounds.
+
+use kperf_report::{Histogram, Metric, Report, Series};
+
+use super::{
+    Statistic, Subject, ThresholdSpec,
+    missing_samples::{Failures, Population, never_sent_ratio},
+    workflows,
+};
+use crate::{
+    estimate::{Bucket, Estimate, GeneratorEffect, LatencyStatistic},
+    histogram::quantile_seconds,
+    lower_bound::{AT_MOST, BOUND_LABEL},
+    names::metric,
+};
+
+#[derive(Clone, Debug)]
+pub(super) struct Measurement {
+    pub(super) estimate: Estimate,
+    pub(super) unit: String,
+    /// The bucket of an interpolated quantile. As in Prometheus, a threshold uses the interpolated value, so the bucket is
+    /// not part of `estimate`.
+    pub(super) bucket: Option<Bucket>,
+    /// The observed component that the value describes.
+    pub(super) component: Option<String>,
+}
+
+impl Measurement {
+    pub(super) fn new(value: f64, unit: &str) -> Self {
+        Self {
+            estimate: Estimate::exact(value),
+            unit: unit.to_owned(),
+            bucket: None,
+            component: None,
+        }
+    }
+
+    pub(super) fn count(value: u64) -> Self {
+        Self::new(value as f64, "count")
+    }
+
+    pub(super) fn from_metric(metric: &Metric, report: &Report) -> Self {
+        let mut measurement = Self::new(metric.value, &metric.unit);
+        measurement.bucket = Bucket::of(metric, &report.metrics);
+        // The upper boundary of a server's first bucket stands for its interpolated value.
+        if metric.name.starts_with("server_") && metric.label(BOUND_LABEL) == Some(AT_MOST) {
+            let (lower, upper) = (0.0, metric.value);
+            measurement.bucket = Some(Bucket { lower, upper });
+        } else {
+            measurement.estimate = Estimate::from_bound_label(metric, report);
+        }
+        measurement
+    }
+
+    pub(super) fn value(&self) -> f64 {
+        self.estimate.value
+    }
+}
+
+impl ThresholdSpec {
+    /// All values that the threshold applies to, except those of observed components.
+    pub(super) fn measurements(&self, report: &Report, failures: Failures) -> Vec<Measurement> {
+        // A load that never ran has no counts, rather than counts of 0.
+        if self.load.is_some() && report.phases.is_empty() {
+            return Vec::new();
+        }
+        let generator = GeneratorEffect::of(report).filter(|_| self.is_load_threshold());
+        if self.is_latency() {
+            let populations = self.populations(report).into_iter();
+            return populations
+                .filter_map(|population| self.latency(&population, failures, generator.as_ref()))
+                .collect();
+        }
+        let mut measurements = self.exact_measurements(report);
+        for measurement in &mut measurements {
+            let mut estimate = std::mem::take(&mut measurement.estimate);
+            if let Some(generator) = &generator {
+                estimate = self.bound_by_generator(estimate, generator, report);
+            }
+            measurement.estimate = self.count_unfinished_as_failed(estimate, report);
+        }
+        measurements
+    }
+
+    fn latency(
+        &self,
+        population: &Population<'_>,
+        failures: Failures,
+        generator: Option<&GeneratorEffect>,
+    ) -> Option<Measurement> {
+        let mut estimate = Estimate::exact(self.latency_seconds(population.latencies.times)?);
+        if let Some(generator) = generator {
+            let statistic = match self.statistic {
+                Statistic::Quantile(q) => LatencyStatistic::Quantile(q),
+                Statistic::Min => LatencyStatistic::Quantile(0.0),
+                Statistic::Max => LatencyStatistic::Quantile(1.0),
+                _ => LatencyStatistic::Mean,
+            };
+            estimate = generator.bound_latency(estimate, population.latencies, statistic);
+        }
+        Some(Measurement {
+            estimate: self.add_missing_samples(estimate, population, failures, generator),
+            ..Measurement::new(0.0, "seconds")
+        })
+    }
+
+    fn latency_seconds(&self, times: &Histogram) -> Option<f64> {
+        match self.statistic {
+            _ if times.count == 0 => None,
+            Statistic::Quantile(q) => quantile_seconds(times, q),
+            Statistic::Min => Some(times.min_ns as f64 / 1e9),
+            Statistic::Max => Some(times.max_ns as f64 / 1e9),
+            _ => Some(times.mean_ns / 1e9),
+        }
+    }
+
+    /// Extends the bounds of a count, a ratio or a rate towards the value that a punctual load generator would have measured.
+    fn bound_by_generator(
+        &self,
+        estimate: Estimate,
+        generator: &GeneratorEffect,
+        report: &Report,
+    ) -> Estimate {
+        let value = estimate.value;
+        let is_on_failures = self.is_on_errors() || self.is_on_workflow_failures();
+        if is_on_failures && self.is_upper_bound() {
+            let slowest = report.overall.service_time.max_ns as f64 / 1e9;
+            if generator.explains_timeouts(slowest) {
+                return estimate.widen(self.server_errors(report), value, generator.reason);
+            }
+            estimate
+        } else if !generator.is_load_delivered() {
+            estimate.widen(0.0, f64::INFINITY, generator.reason)
+        } else if !self.is_upper_bound() && (self.is_rate() || self.options.window.is_some()) {
+            generator.bound_rate(estimate)
+        } else {
+            estimate
+        }
+    }
+
+    /// The values that are no statistic of a latency.
+    fn exact_measurements(&self, report: &Report) -> Vec<Measurement> {
+        match &self.subject {
+            Subject::Latency(selector, kind) => selector
+                .series(report)
+                .into_iter()
+                .map(|series| Measurement::count(kind.histogram(series).count))
+                .collect(),
+            Subject::Errors(selector) => selector
+                .series(report)
+                .into_iter()
+                .filter_map(|series| {
+                    self.error_statistic(series, never_sent_ratio(report, &[series]))
+                })
+                .collect(),
+            Subject::Named(selector) if self.has_statistic() => selector
+                .distributions(report)
+                .filter_map(|distribution| match self.statistic {
+                    Statistic::Missing => Some(Measurement::count(distribution.missing)),
+                    Statistic::Count => Some(Measurement::count(distribution.times.count)),
+                    _ => None,
+                })
+                .collect(),
+            Subject::Named(selector) if self.is_on(metric::WORKFLOW_FAILED) => {
+                workflows::failures(selector, report)
+            }
+            Subject::Named(selector) if self.is_on(metric::WORKFLOW_ERROR_RATIO) => {
+                workflows::error_ratios(selector, report)
+            }
+            Subject::Named(selector) => {
+                let metrics = selector.metrics(report);
+                if metrics.is_empty() {
+                    selector.counter(report).into_iter().collect()
+                } else {
+                    metrics
+                }
+            }
+        }
+    }
+
+    /// The error count or ratio of a series. `never_sent` is the fraction of the scheduled requests that were never
+    /// sent, in all phases with this series. Their series is unknown, so the same fraction is assumed for each series.
+    fn error_statistic(&self, series: &Series, never_sent: f64) -> Option<Measurement> {
+        let arrivals = series.sent as f64 / (1.0 - never_sent);
+        let errors = series.failed as f64 + (arrivals - series.sent as f64);
+        if self.statistic == Statistic::Count {
+            return Some(Measurement::count(errors.round() as u64));
+        }
+        (series.sent > 0).then(|| Measurement::new(errors / arrivals, "ratio"))
+    }
+}

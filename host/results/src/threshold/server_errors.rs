@@ -1,0 +1,97 @@
+//! Counts the failures that the load generator cannot have caused.
+
+use kperf_formats::report_names::MetricName;
+use kperf_report::{Report, Series};
+use run_result::workflow::{NAME_LABEL, Workflow};
+
+use super::{Selector, Statistic, Subject, ThresholdSpec, never_sent_ratio};
+use crate::names::metric;
+
+/// Error classes whose members are mostly timeouts and local errors.
+const CLIENT_CLASSES: [&str; 2] = ["connection/", "unknown/"];
+/// The members of those classes that the server or the network causes.
+const CLOSED_BY_SERVER: [&str; 4] = [
+    "connection/connection refused",
+    "connection/connection reset by peer",
+    "connection/EOF",
+    "connection/unexpected EOF",
+];
+
+impl ThresholdSpec {
+    /// The value of an upper limit on failures, had every request succeeded that timed out or was never sent.
+    pub(super) fn server_errors(&self, report: &Report) -> f64 {
+        if self.is_on_workflows() {
+            return workflow_errors(self.selector(), report);
+        }
+        let values = self.error_series(report).into_iter().map(|series| {
+            let errors = server_errors(series) as f64;
+            let arrivals = series.sent as f64 / (1.0 - never_sent_ratio(report, &[series]));
+            match self.statistic {
+                Statistic::Ratio => errors / arrivals,
+                _ => errors,
+            }
+        });
+        values.fold(0.0, f64::max)
+    }
+
+    /// True if the failure of this threshold in a window cannot be due to the load generator. The report does not show
+    /// in which window an error occurred.
+    pub(super) fn has_only_server_errors(&self, report: &Report) -> bool {
+        self.error_series(report).into_iter().any(|series| {
+            series.failed > 0
+                && server_errors(series) == series.failed
+                && never_sent_ratio(report, &[series]) == 0.0
+        })
+    }
+
+    /// The series whose errors this threshold limits. Empty for any other threshold.
+    fn error_series<'a>(&self, report: &'a Report) -> Vec<&'a Series> {
+        match &self.subject {
+            _ if !self.is_upper_bound() => Vec::new(),
+            Subject::Errors(selector) => selector.series(report),
+            Subject::Named(selector) if self.is_on_errors() => selector.labelled_series(report),
+            Subject::Named(_) | Subject::Latency(..) => Vec::new(),
+        }
+    }
+}
+
+/// The reasons for failed iterations are free text, so each request that failed on the client is assumed to have failed
+/// one iteration of the selected workflow.
+fn workflow_errors(selector: &Selector, report: &Report) -> f64 {
+    let client_errors = report
+        .overall
+        .failed
+        .saturating_sub(server_errors(&report.overall));
+    let workflows = Workflow::from_metrics(&report.metrics);
+    let metrics = report.metrics.iter();
+    metrics
+        .filter(|metric| selector.matches_metric(metric))
+        .map(|metric| {
+            let is_named = |workflow: &&Workflow| metric.label(NAME_LABEL) == Some(&workflow.name);
+            match (&MetricName(&metric.name), workflows.iter().find(is_named)) {
+                (metric::WORKFLOW_FAILED, _) => metric.value - client_errors as f64,
+                (metric::WORKFLOW_ERROR_RATIO, Some(workflow)) => {
+                    let never_sent = never_sent_ratio(report, &[&report.overall]);
+                    let errors = workflow.failed().saturating_sub(client_errors);
+                    errors as f64 * (1.0 - never_sent) / workflow.finished() as f64
+                }
+                _ => 0.0,
+            }
+        })
+        .fold(0.0, f64::max)
+}
+
+fn server_errors(series: &Series) -> u64 {
+    let is_server_error = |class: &str| {
+        let is_client_class = CLIENT_CLASSES
+            .iter()
+            .any(|prefix| class.starts_with(prefix));
+        !is_client_class || CLOSED_BY_SERVER.contains(&class)
+    };
+    series
+        .errors
+        .iter()
+        .filter(|(class, _)| is_server_error(class))
+        .map(|(_, count)| *count)
+        .fold(0, u64::saturating_add)
+}

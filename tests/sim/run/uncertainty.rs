@@ -1,0 +1,113 @@
+//! A threshold passes or fails only if every value within its bounds does. An uncertainty that cannot change the result
+//! does not void it.
+
+use std::{thread, time::Duration};
+
+use kperf_tests::{Kperf, kperf, report_assertions::finding, send_signal};
+use run_result::ThresholdStatus::{self, Failed, NotEvaluated, Passed};
+use serde_json::{Value, json};
+
+fn statuses(report: &Value) -> Vec<ThresholdStatus> {
+    let report: kperf_report::Report = serde_json::from_value(report.clone()).unwrap();
+    let thresholds = report.thresholds.iter();
+    thresholds
+        .map(|threshold| ThresholdStatus::of(threshold, &report))
+        .collect()
+}
+
+/// Evaluates thresholds on a stored report.
+fn evaluate(kperf: &Kperf, report: &Value, thresholds: &[&str]) -> Value {
+    kperf.write("stored.json", &report.to_string());
+    let mut arguments = vec!["merge", "stored.json", "--output=json=merged.json"];
+    for threshold in thresholds {
+        arguments.extend(["--threshold", threshold]);
+    }
+    let _ = kperf.run(&arguments);
+    kperf.json("merged.json")
+}
+
+#[test]
+fn pause_voids_only_the_thresholds_that_it_could_have_changed() {
+    let kperf = kperf!();
+    let sim = kperf.start_sim(&["--faults=latency=100ms"]);
+    let mut load = kperf.start_load(&[
+        "run",
+        "--plugin=stale_get",
+        "--set=name=node-0",
+        "--rate=20",
+        "--client=100",
+        "--duration=10s",
+        "--server-metrics=off",
+        "--output=json=r.json",
+        "--kubeconfig",
+        sim.kubeconfig(),
+    ]);
+    send_signal(load.id(), "STOP");
+    thread::sleep(Duration::from_millis(2100));
+    send_signal(load.id(), "CONT");
+    let _ = load.wait().assert_exit_code(0);
+    let report = kperf.json("r.json");
+    assert_eq!(report["verdict"], "invalid");
+    assert_eq!(report["overall"]["succeeded"], 200);
+
+    let (thresholds, expected): (Vec<_>, Vec<_>) = [
+        ("response p99 < 1m", Passed),
+        ("errors ratio < 1%", Passed),
+        ("response p99 < 1500ms", NotEvaluated),
+        ("response p99 < 50ms", Failed),
+        ("response mean < 50ms", Failed),
+    ]
+    .into_iter()
+    .unzip();
+    let merged = evaluate(&kperf, &report, &thresholds);
+    assert_eq!(statuses(&merged), expected, "{merged:#}");
+    let explanation = finding(&merged, "threshold/inconclusive").unwrap();
+    assert!(
+        explanation.contains("late; free one CPU core"),
+        "{explanation}"
+    );
+
+    // The same latencies do not pass if the load generator has dropped a part of the load.
+    let mut undelivered = report;
+    undelivered["phases"][0]["counters"]["dropped"] = json!(10);
+    let merged = evaluate(&kperf, &undelivered, &thresholds);
+    let expected = [NotEvaluated, NotEvaluated, NotEvaluated, Failed, Failed];
+    assert_eq!(statuses(&merged), expected, "{merged:#}");
+}
+
+#[test]
+fn limit_inside_a_bucket_keeps_its_result_with_a_warning() {
+    let kperf = kperf!();
+    let _ = kperf
+        .run(&[
+            "run",
+            "--plugin=stale_get",
+            "--set=name=node-0",
+            "--sim=nodes=1,pods=0",
+            "--sim-faults=latency=1100ms",
+            "--total=10",
+            "--client=10",
+            "--output=json=r.json",
+        ])
+        .assert_exit_code(0);
+    let report = kperf.json("r.json");
+    let is_median = |metric: &&Value| {
+        metric["name"] == "server_latency"
+            && metric["labels"]["resource"] == "nodes"
+            && metric["labels"]["quantile"] == "0.5"
+    };
+    let mut metrics = report["metrics"].as_array().unwrap().iter();
+    let median = metrics.find(is_median).unwrap()["value"].as_f64().unwrap();
+    for (limit, expected, is_in_bucket) in [
+        (median + 0.001, Passed, true),
+        (median - 0.001, Failed, true),
+        (100.0, Passed, false),
+        (0.5, Failed, false),
+    ] {
+        let threshold = format!(r#"server_latency{{resource="nodes",quantile="0.5"}} < {limit}s"#);
+        let merged = evaluate(&kperf, &report, &[&threshold]);
+        assert_eq!(statuses(&merged), [expected], "{threshold}");
+        let has_warning = finding(&merged, "threshold/bucket").is_some();
+        assert_eq!(has_warning, is_in_bucket, "{threshold}");
+    }
+}
