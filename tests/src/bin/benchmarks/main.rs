@@ -38,6 +38,7 @@ mod scrape_overhead;
 mod search_accuracy;
 mod startup_and_latency;
 mod table_accuracy;
+mod threshold_accuracy;
 mod tracking_overhead;
 
 use event_counter::EventCounter;
@@ -48,7 +49,7 @@ struct Cli {
     /// The binary to measure.
     #[arg(long, default_value = "target/release/kperf-host")]
     kperf: PathBuf,
-    /// An earlier build to compare with. `cost`, `throughput`, `idle`, `audit-log`, `start` and `peers` measure both builds.
+    /// An earlier build to compare with. `cost`, `throughput`, `idle`, `audit-log`, `start`, `peers` and `thresholds` measure both builds.
     #[arg(long)]
     before: Option<PathBuf>,
     #[command(subcommand)]
@@ -163,6 +164,8 @@ enum Benchmark {
         #[arg(last = true)]
         more: Vec<String>,
     },
+    /// Rates of false passes and false alarms of thresholds and gates, on an idle and on a busy machine.
+    Thresholds(threshold_accuracy::Arguments),
     /// False positive and detection rates of `kperf-host compare`.
     Verdicts {
         /// Number of runs against each server.
@@ -291,6 +294,10 @@ fn main() -> anyhow::Result<()> {
         Benchmark::Track { objects, rounds } => tracking_overhead::track(&kperf, objects, rounds),
         Benchmark::Peers(arguments) => cpu_vs_peers::peers(&builds, &arguments),
         Benchmark::Watch { file, more } => pod_latency_accuracy::watch(&kperf, &file, &more),
+        Benchmark::Thresholds(arguments) => {
+            threshold_accuracy::measure(&builds, &arguments);
+            Ok(())
+        }
         Benchmark::Verdicts { runs, comparisons } => {
             regression_accuracy::verdicts(&kperf, runs, comparisons)
         }
