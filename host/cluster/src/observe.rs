@@ -11,13 +11,14 @@ mod pod_cache;
 mod process_history;
 mod replicas;
 mod round;
+mod sample_clock;
 mod spec;
 
 pub use endpoint_client::EndpointClient;
 pub use endpoint_poller::EndpointPoller;
 pub use kubelet_poller::KubeletPoller;
 pub use replicas::Replica;
-pub use round::{Instance, InstanceEvent, Quantity, Reading, Round, Value};
+pub use round::{Instance, InstanceEvent, Quantity, Reading, Round, SampleTimes, Value};
 pub use spec::{
     Address, ComponentSpec, EndpointSpec, MetricSelector, ObjectName, PodSelector, Source,
     Verification,

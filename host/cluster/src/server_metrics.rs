@@ -16,6 +16,7 @@
 mod address_scrape;
 mod counters;
 mod delta;
+mod duplicate_series;
 mod error;
 mod histogram;
 pub(crate) mod http_get;

@@ -334,6 +334,71 @@ fn scrapes_every_replica_of_a_service_despite_a_slow_one() {
 }
 
 #[test]
+fn quantile_is_the_highest_of_all_series_and_replicas() {
+    let summary = |seconds: [&str; 3]| {
+        let series = ["a", "b", "idle"].into_iter().zip(seconds);
+        series
+            .map(|(queue, value)| {
+                format!("sync_seconds{{queue=\"{queue}\",quantile=\"0.99\"}} {value}\n")
+            })
+            .fold(process(1000, 1), |text, line| text + &line)
+    };
+    let selectors = ["sync_seconds{quantile=\"0.99\"}"];
+    let components = json!([{"name": "app", "service": "shop/front:stats", "metrics": selectors}]);
+    let run = Run::with_mock(&components, move |path, _| match path {
+        "services/front" => (200, service()),
+        "pods" => (200, pod_list(&["first", "second"])),
+        "pods/first:8080/proxy/metrics" => (200, summary(["0.1", "0.2", "NaN"])),
+        _ => (200, summary(["0.25", "0.1", "NaN"])),
+    });
+    for statistic in ["mean", "max"] {
+        assert_eq!(
+            run.value("app", "component_metric", &[("statistic", statistic)]),
+            0.25
+        );
+    }
+}
+
+#[test]
+fn ignores_duplicate_series_and_uses_the_timestamps_of_samples() {
+    let duplicates = MetricsEndpoint::start(|request| planted(request).repeat(2));
+    // Two processes use 0.5 and 0.1 cores. Their samples are refreshed in turn.
+    let cached = MetricsEndpoint::start(|_| {
+        let now_ms = UNIX_EPOCH.elapsed().unwrap().as_millis();
+        let series = [(0.5, 0), (0.1, 500)].map(|(cores, offset_ms)| {
+            let at_ms = now_ms - (now_ms + offset_ms) % 1000;
+            let seconds = cores * (at_ms % 1_000_000_000) as f64 / 1e3;
+            format!("process_cpu_seconds_total{{cores=\"{cores}\"}} {seconds} {at_ms}\n")
+        });
+        series.concat()
+    });
+    let components = json!([
+        {"name": "duplicates", "url": duplicates.url(), "metrics": ["job_seconds", "queue_depth"]},
+        {"name": "cached", "url": cached.url(), "interval": "100ms"},
+    ]);
+    let run = Run::with_sim(&kperf!(), &components);
+    for (name, statistic, expected) in [
+        ("job_seconds", "mean", 0.15),
+        ("job_seconds", "p99", 0.199),
+        ("queue_depth", "max", 7.0),
+    ] {
+        let value = run.value(
+            "duplicates",
+            "component_metric",
+            &[("metric", name), ("statistic", statistic)],
+        );
+        assert!(
+            (value - expected).abs() < 1e-6,
+            "{name} {statistic}: {value}"
+        );
+    }
+    // The mean is also a minimum of the peak, and depends on where the period starts.
+    let mean = run.value("cached", "component_cpu", &[("statistic", "mean")]);
+    let peak = run.value("cached", "component_cpu", &[MAX]);
+    assert!((peak - mean.max(0.6)).abs() < 1e-3, "{mean}, {peak}");
+}
+
+#[test]
 fn falls_back_to_the_proxy_of_a_service() {
     let names = ["unreadable", "without-selector", "without-pod-proxy"];
     let components = names.map(|name| json!({"name": name, "service": format!("shop/{name}:90")}));

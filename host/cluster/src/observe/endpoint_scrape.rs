@@ -2,7 +2,6 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher},
     time::{Duration, Instant, UNIX_EPOCH},
 };
 
@@ -24,18 +23,20 @@ const COUNTER_SUFFIXES: [&str; 4] = ["_total", "_sum", "_count", "_bucket"];
 pub(super) const MAX_SAMPLES: usize = 50_000;
 const RETRY_DURATION: Duration = Duration::from_secs(1);
 
+/// A quantity and the hash of the labels of a series.
+pub(super) type SeriesKey = (Quantity, u64);
+
 pub(super) struct Scrape {
     pub(super) at: Instant,
     pub(super) latency: f64,
     /// The time of the scrape on the clock of the process, in Unix seconds.
     pub(super) time: f64,
     pub(super) start_time: Option<f64>,
-    pub(super) cpu_seconds: Option<f64>,
     pub(super) is_leader: Option<bool>,
-    /// The values since the start of the process, by the hash of their labels.
-    pub(super) series: BTreeMap<(Quantity, u64), Value>,
-    /// The latest timestamp among the samples of each quantity, in Unix milliseconds.
-    pub(super) timestamps_ms: BTreeMap<Quantity, i64>,
+    /// The values since the start of the process.
+    pub(super) series: BTreeMap<SeriesKey, Value>,
+    /// The timestamps of the series that have one, in Unix milliseconds.
+    pub(super) timestamps_ms: BTreeMap<SeriesKey, i64>,
     /// The quantities with a sample that is not finite, or is negative although it cannot be.
     pub(super) invalid: BTreeSet<Quantity>,
     selected_samples: usize,
@@ -48,7 +49,6 @@ impl Scrape {
             latency: 0.0,
             time,
             start_time: None,
-            cpu_seconds: None,
             is_leader: None,
             series: BTreeMap::new(),
             timestamps_ms: BTreeMap::new(),
@@ -99,19 +99,40 @@ impl Scrape {
     }
 
     pub(super) fn has(&self, quantity: Quantity) -> bool {
-        let keys = (quantity, 0)..=(quantity, u64::MAX);
-        self.series.range(keys).next().is_some()
+        self.series_of(quantity).next().is_some()
+    }
+
+    pub(super) fn series_of(
+        &self,
+        quantity: Quantity,
+    ) -> impl Iterator<Item = (&SeriesKey, &Value)> {
+        self.series.range((quantity, 0)..=(quantity, u64::MAX))
+    }
+
+    pub(super) fn cpu_seconds(&self) -> Option<f64> {
+        self.series_of(Quantity::Cpu)
+            .filter_map(|(_, value)| value.as_increase())
+            .reduce(|a, b| a + b)
+    }
+
+    /// Replaces each sample that is no newer than in the previous scrape, because Prometheus drops such a sample.
+    pub(super) fn drop_out_of_order_samples(&mut self, previous: &Self) {
+        for (key, timestamp_ms) in &mut self.timestamps_ms {
+            if let Some(&previous_ms) = previous.timestamps_ms.get(key)
+                && *timestamp_ms <= previous_ms
+                && let Some(value) = previous.series.get(key)
+            {
+                *timestamp_ms = previous_ms;
+                self.series.insert(*key, value.clone());
+            }
+        }
     }
 
     pub(super) fn record(&mut self, selectors: &[MetricSelector], sample: &Sample<'_>) {
         let Sample { name, value, .. } = *sample;
         match name {
             START_TIME if value.is_finite() => self.start_time = self.start_time.or(Some(value)),
-            CPU => {
-                self.insert(Quantity::Cpu, sample, Value::Increase(value));
-                let is_valid = !self.invalid.contains(&Quantity::Cpu);
-                self.cpu_seconds = is_valid.then_some(self.cpu_seconds.unwrap_or(0.0) + value);
-            }
+            CPU => _ = self.insert(Quantity::Cpu, sample, Value::Increase(value)),
             MEMORY => _ = self.insert(Quantity::Memory, sample, Value::Gauge(value)),
             _ if LEADER.contains(&name) && !value.is_nan() => {
                 self.is_leader = self.is_leader.max(Some(value > 0.0))
@@ -119,16 +140,34 @@ impl Scrape {
             _ => {}
         }
         for (index, selector) in selectors.iter().enumerate() {
-            let labels = &selector.labels;
-            // The quantiles of a summary cannot be summed.
-            let is_other_quantile = !sample.label("quantile").is_empty()
-                && labels.iter().all(|(key, _)| key != "quantile");
-            if let Some(suffix) = name.strip_prefix(&selector.name)
-                && labels.iter().all(|(key, value)| sample.label(key) == value)
-                && !is_other_quantile
-            {
-                self.record_selected(Quantity::Metric(index), suffix, sample);
+            let mut labels = selector.labels.iter();
+            let Some(suffix) = name.strip_prefix(&selector.name) else {
+                continue;
+            };
+            if !labels.all(|(key, value)| sample.label(key) == value) {
+                continue;
             }
+            if sample.label("quantile").is_empty() {
+                self.record_selected(Quantity::Metric(index), suffix, sample);
+            } else if suffix.is_empty() && selector.selects_quantile() {
+                self.record_quantile(Quantity::Metric(index), sample);
+            }
+        }
+    }
+
+    /// Keeps only the highest series. A summary without recent observations has the quantile NaN.
+    fn record_quantile(&mut self, quantity: Quantity, sample: &Sample<'_>) {
+        if sample.value.is_nan() {
+            return;
+        }
+        let unlabelled = Sample {
+            labels: Vec::new(),
+            ..*sample
+        };
+        if let Some(Value::Gauge(highest)) =
+            self.insert(quantity, &unlabelled, Value::Gauge(sample.value))
+        {
+            *highest = highest.max(sample.value);
         }
     }
 
@@ -168,19 +207,15 @@ impl Scrape {
             return None;
         }
         self.selected_samples += 1;
+        if self.selected_samples > MAX_SAMPLES {
+            return None;
+        }
+        let bound_label = matches!(new, Value::Histogram(_)).then_some("le");
+        let key = (quantity, sample.labels_hash(bound_label));
         if let Some(timestamp_ms) = sample.timestamp_ms {
-            let latest_ms = self.timestamps_ms.entry(quantity).or_insert(timestamp_ms);
+            let latest_ms = self.timestamps_ms.entry(key).or_insert(timestamp_ms);
             *latest_ms = timestamp_ms.max(*latest_ms);
         }
-        let is_histogram = matches!(new, Value::Histogram(_));
-        // The hash does not depend on the order of the labels.
-        let hash = sample
-            .labels
-            .iter()
-            .filter(|(key, _)| !is_histogram || *key != "le")
-            .map(|label| BuildHasherDefault::<DefaultHasher>::new().hash_one(label))
-            .fold(0, u64::wrapping_add);
-        (self.selected_samples <= MAX_SAMPLES)
-            .then(|| self.series.entry((quantity, hash)).or_insert(new))
+        Some(self.series.entry(key).or_insert(new))
     }
 }

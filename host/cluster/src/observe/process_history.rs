@@ -7,7 +7,8 @@ use std::{
 
 use super::{
     InstanceEvent, Quantity, Reading, Value,
-    endpoint_scrape::{MAX_SAMPLES, Scrape},
+    endpoint_scrape::{MAX_SAMPLES, Scrape, SeriesKey},
+    sample_clock::SampleClock,
 };
 use crate::server_metrics::is_same_start_time;
 
@@ -25,9 +26,8 @@ const SEVERAL_PROCESSES: &str = "the scrapes reached several processes, as behin
 pub(super) struct ProcessHistory {
     previous: Option<Scrape>,
     /// The latest value of each series. A counter that is missing from a scrape may return with its old value.
-    counters: BTreeMap<(Quantity, u64), Value>,
-    /// The latest timestamp of each quantity, and its time on the local clock.
-    timestamps: BTreeMap<Quantity, (i64, Instant)>,
+    counters: BTreeMap<SeriesKey, Value>,
+    clock: SampleClock,
     follows_baseline: bool,
     has_several_processes: bool,
 }
@@ -46,6 +46,9 @@ impl ProcessHistory {
             .filter(|age| *age < observed_seconds)
             .map(|age| at - Duration::from_secs_f64(age));
         let mut incomplete = scrape.invalid.clone();
+        if let Some(previous) = &self.previous {
+            scrape.drop_out_of_order_samples(previous);
+        }
         scrape.series.retain(|key, _| !incomplete.contains(&key.0));
         // Only a process that started during the observation counts from 0.
         let is_baseline = self.previous.is_none() && started.is_none();
@@ -71,11 +74,11 @@ impl ProcessHistory {
         }
         let mut sums = BTreeMap::new();
         for (key, value) in &scrape.series {
-            let mut before = self.counters.get(key).or(is_baseline.then_some(value));
             if self.lacks_baseline(&scrape, key, value) {
                 incomplete.insert(key.0);
-                before = Some(value);
+                self.counters.insert(*key, value.clone());
             }
+            let before = self.counters.get(key).or(is_baseline.then_some(value));
             let value = increase(before, value).unwrap_or_else(|| value.clone());
             match (sums.get_mut(&key.0), value) {
                 (Some(Value::Gauge(sum)), Value::Gauge(value))
@@ -89,10 +92,16 @@ impl ProcessHistory {
         if self.counters.len() > MAX_SAMPLES {
             self.counters.clear();
         }
-        self.counters.extend(scrape.series.clone());
+        let timestamps = self.clock.advance(&scrape);
+        // The increase of a series that lags behind the others counts once the quantity has a newer timestamp.
+        let new_series = scrape
+            .series
+            .iter()
+            .filter(|(key, _)| !self.clock.is_repeated(key.0));
+        self.counters
+            .extend(new_series.map(|(key, value)| (*key, value.clone())));
         self.counters
             .retain(|_, value| !matches!(value, Value::Gauge(_)));
-        let timestamps = self.local_timestamps(&scrape);
         let (latency, values) = (scrape.latency, sums.into_iter().collect());
         (self.previous, self.follows_baseline) = (Some(scrape), is_baseline);
         Ok(Reading {
@@ -105,26 +114,8 @@ impl ProcessHistory {
         })
     }
 
-    /// A repeated sample keeps its time, although each scrape estimates the offset of the clocks anew.
-    fn local_timestamps(&mut self, scrape: &Scrape) -> BTreeMap<Quantity, Instant> {
-        self.timestamps.retain(|quantity, (known_ms, _)| {
-            scrape.timestamps_ms.get(quantity) == Some(&*known_ms)
-        });
-        for (&quantity, &timestamp_ms) in &scrape.timestamps_ms {
-            if let Some(at) = scrape.to_local(timestamp_ms) {
-                self.timestamps
-                    .entry(quantity)
-                    .or_insert((timestamp_ms, at));
-            }
-        }
-        self.timestamps
-            .iter()
-            .map(|(quantity, (_, at))| (*quantity, *at))
-            .collect()
-    }
-
     /// Many counters are exposed only from their first increase. Detects an older counter that the previous scrape lacked.
-    fn lacks_baseline(&self, scrape: &Scrape, key: &(Quantity, u64), value: &Value) -> bool {
+    fn lacks_baseline(&self, scrape: &Scrape, key: &SeriesKey, value: &Value) -> bool {
         let (previous, count) = match (&self.previous, value) {
             (Some(previous), Value::Increase(count)) => (previous, *count),
             (Some(previous), Value::Histogram(buckets)) => (previous, buckets.count()),
@@ -150,7 +141,10 @@ enum Process {
 
 fn compare(previous: &Scrape, scrape: &Scrape, observed_seconds: f64) -> Process {
     let start_times = previous.start_time.zip(scrape.start_time);
-    let is_new = match (start_times, previous.cpu_seconds.zip(scrape.cpu_seconds)) {
+    let is_new = match (
+        start_times,
+        previous.cpu_seconds().zip(scrape.cpu_seconds()),
+    ) {
         (Some((before, start)), _) if !is_same_start_time(before, start) => {
             start > before.max(scrape.time - observed_seconds - MAX_CLOCK_SKEW_SECONDS)
         }

@@ -46,9 +46,19 @@ pub struct Reading {
     /// A quantity without a valid value is omitted. Its next increase covers its absence.
     pub values: Vec<(Quantity, Value)>,
     /// When the source took the values that have a timestamp of their own, as those of a cached endpoint do.
-    pub timestamps: BTreeMap<Quantity, Instant>,
+    pub timestamps: BTreeMap<Quantity, SampleTimes>,
     /// The quantities with a series that is invalid, disappeared, returned or has no baseline.
     pub incomplete: BTreeSet<Quantity>,
+}
+
+/// The timestamps of the series of one quantity, on the local clock.
+#[derive(Clone, Copy, Debug)]
+pub struct SampleTimes {
+    /// The time of the value. If it has not changed since the previous reading, the value is not new.
+    pub newest: Instant,
+    pub oldest: Instant,
+    /// The sum of the rates of a counter's series, if they are refreshed rarely or at different times.
+    pub rate: Option<f64>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -69,6 +79,15 @@ pub enum Value {
     Increase(f64),
     /// The new observations of a histogram. A summary has only the bucket `+Inf`.
     Histogram(Buckets),
+}
+
+impl Value {
+    pub(super) fn as_increase(&self) -> Option<f64> {
+        match self {
+            Self::Increase(increase) => Some(*increase),
+            Self::Gauge(_) | Self::Histogram(_) => None,
+        }
+    }
 }
 
 impl Instance {

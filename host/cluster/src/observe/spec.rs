@@ -2,6 +2,8 @@
 
 use std::{fmt, time::Duration};
 
+use super::Quantity;
+
 /// One source of a component's values. A component with both `pods` and a port has two specs with the same name.
 #[derive(Clone, Debug)]
 pub struct ComponentSpec {
@@ -72,11 +74,19 @@ pub enum Verification {
     Skip,
 }
 
-/// Selects the series of a Prometheus metric that have these labels. Their values are summed.
+/// Selects the series of a Prometheus metric that have these labels. Their values are summed, except for quantiles.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MetricSelector {
     pub name: String,
     pub labels: Vec<(String, String)>,
+}
+
+impl MetricSelector {
+    /// Quantiles cannot be aggregated, so the highest series stands for all.
+    pub(super) fn selects_quantile(&self) -> bool {
+        let mut labels = self.labels.iter();
+        labels.any(|(key, value)| key == "quantile" && !value.is_empty())
+    }
 }
 
 impl fmt::Display for MetricSelector {
@@ -95,6 +105,10 @@ impl ComponentSpec {
             Source::Kubelets(_) => &[],
             Source::Endpoint(endpoint) => &endpoint.metrics,
         }
+    }
+
+    pub fn is_quantile(&self, quantity: Quantity) -> bool {
+        matches!(quantity, Quantity::Metric(index) if self.metrics().get(index).is_some_and(MetricSelector::selects_quantile))
     }
 
     /// Whether this source provides the component's CPU, memory and restarts.

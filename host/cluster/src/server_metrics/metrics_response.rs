@@ -7,11 +7,12 @@ use std::{
 
 use bytes::{Buf as _, Bytes};
 use flate2::write::MultiGzDecoder;
-use http::{Request, Response, header, request::Builder};
+use http::{HeaderValue, Request, Response, header, request::Builder};
 use http_body_util::BodyExt as _;
 use hyper::body::Body;
 
 use super::{
+    duplicate_series::Deduplicator,
     error::ScrapeError,
     http_get::connection_error,
     prometheus_parser::{Parser, Sample},
@@ -55,7 +56,7 @@ pub(crate) fn server_time<B>(response: &Response<B>) -> Option<f64> {
     )
 }
 
-/// `max_bytes` limits the decompressed size.
+/// Calls `on_sample` once for each series. `max_bytes` limits the decompressed size.
 pub(crate) async fn read_metrics(
     response: Response<impl Body<Data = Bytes, Error: Error + 'static> + Unpin>,
     max_bytes: usize,
@@ -67,13 +68,16 @@ pub(crate) async fn read_metrics(
     let mut decoder = encoding
         .filter(|name| *name == "gzip")
         .map(|_| MultiGzDecoder::new(Vec::new()));
-    let (mut parser, mut bytes) = (Parser::default(), 0);
+    let content_type = head.headers.get(header::CONTENT_TYPE);
+    let mut parser = Parser::for_content_type(content_type.map_or(&[], HeaderValue::as_bytes));
+    let (mut series, mut bytes) = (Deduplicator::default(), 0);
     let mut parse = |text: &[u8]| {
         bytes += text.len();
         if bytes > max_bytes {
             return Err(ScrapeError::TooLarge(max_bytes));
         }
-        Ok(parser.feed(text, &mut wanted, &mut on_sample)?)
+        let add = |sample: &Sample<'_>| series.add(sample, &mut on_sample);
+        Ok(parser.feed(text, &mut wanted, add)?)
     };
     let corrupt =
         |error: std::io::Error| ScrapeError::Connection(format!("invalid gzip data: {error}"));
@@ -102,7 +106,9 @@ pub(crate) async fn read_metrics(
     if has_header(header::CONTENT_LENGTH) || has_header(header::TRANSFER_ENCODING) {
         parse(b"\n")?;
     }
-    Ok(parser.finish()?)
+    parser.finish()?;
+    series.finish(on_sample);
+    Ok(())
 }
 
 #[cfg(test)]

@@ -4,7 +4,10 @@
 //! exposes several megabytes, of which little is needed: for other lines the parser reads only the name, and it never
 //! buffers more than one line.
 
-use std::borrow::Cow;
+use std::{
+    borrow::Cow,
+    hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash},
+};
 
 use memchr::{memchr, memchr2};
 
@@ -49,6 +52,29 @@ impl Sample<'_> {
             .find(|(key, _)| *key == name)
             .map_or("", |(_, value)| value)
     }
+
+    pub(crate) fn series_hash(&self) -> u64 {
+        hash((self.name, self.labels_hash(None)))
+    }
+
+    /// As in Prometheus, neither the order of the labels, nor empty labels, nor the notation of a bound matter.
+    pub(crate) fn labels_hash(&self, ignored: Option<&str>) -> u64 {
+        self.labels
+            .iter()
+            .filter(|(key, value)| !value.is_empty() && Some(*key) != ignored)
+            .map(|(key, value)| {
+                let bound = matches!(*key, "le" | "quantile").then(|| value.parse::<f64>());
+                match bound {
+                    Some(Ok(bound)) => hash((key, bound.to_bits())),
+                    _ => hash((key, value)),
+                }
+            })
+            .fold(0, u64::wrapping_add)
+    }
+}
+
+fn hash(value: impl Hash) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::new().hash_one(value)
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -68,9 +94,17 @@ pub(crate) struct Parser {
     /// The last name that the filter rejected. Most lines have the same name as the previous line.
     last_skipped_name: Vec<u8>,
     type_declaration: String,
+    is_open_metrics: bool,
 }
 
 impl Parser {
+    pub(crate) fn for_content_type(content_type: &[u8]) -> Self {
+        Self {
+            is_open_metrics: content_type.starts_with(b"application/openmetrics-text"),
+            ..Self::default()
+        }
+    }
+
     pub(crate) fn feed(
         &mut self,
         mut bytes: &[u8],
@@ -103,12 +137,13 @@ impl Parser {
                 }
                 is_wanted
             };
-            parse_line(line, &self.type_declaration, wanted, &mut on_sample).map_err(|reason| {
-                MetricsParseError {
+            let (declaration, is_open_metrics) = (&self.type_declaration, self.is_open_metrics);
+            parse_line(line, declaration, is_open_metrics, wanted, &mut on_sample).map_err(
+                |reason| MetricsParseError {
                     line: self.line,
                     reason,
-                }
-            })?;
+                },
+            )?;
         }
         if self.partial_line.len() + bytes.len() > MAX_LINE_BYTES {
             return Err(MetricsParseError {
@@ -136,6 +171,7 @@ impl Parser {
 fn parse_line(
     line: &[u8],
     type_declaration: &str,
+    is_open_metrics: bool,
     wanted: impl FnOnce(&str) -> bool,
     on_sample: &mut impl FnMut(&Sample<'_>),
 ) -> Result<(), String> {
@@ -161,7 +197,7 @@ fn parse_line(
         Some(inside) => parse_labels(inside).map_err(|reason| format!("{name}: {reason}"))?,
         None => (Vec::new(), rest),
     };
-    // In OpenMetrics, an exemplar may follow `#`, and a timestamp is in seconds with a fraction.
+    // In OpenMetrics, an exemplar may follow `#`.
     let mut fields = rest
         .split_ascii_whitespace()
         .take_while(|field| *field != "#");
@@ -169,12 +205,13 @@ fn parse_line(
     let value = value
         .parse()
         .map_err(|_| format!("{name}: {value:?} is not a number"))?;
-    let timestamp = fields.next();
-    if let Some(timestamp) = timestamp
-        && timestamp.parse::<f64>().is_err()
-    {
-        return Err(format!("{name}: {timestamp:?} is not a timestamp"));
-    }
+    let timestamp_ms = fields
+        .next()
+        .map(|text| {
+            parse_timestamp_ms(text, is_open_metrics)
+                .ok_or_else(|| format!("{name}: {text:?} is not a timestamp"))
+        })
+        .transpose()?;
     if fields.next().is_some() {
         return Err(format!("{name}: unexpected text after the timestamp"));
     }
@@ -182,10 +219,18 @@ fn parse_line(
         name,
         labels,
         value,
-        timestamp_ms: timestamp.and_then(|text| text.parse().ok()),
+        timestamp_ms,
         metric_type: MetricType::from_declaration(type_declaration, name),
     });
     Ok(())
+}
+
+/// A timestamp is in whole milliseconds, but in seconds in OpenMetrics. Only OpenMetrics allows a fraction.
+fn parse_timestamp_ms(text: &str, is_open_metrics: bool) -> Option<i64> {
+    match text.parse() {
+        Ok(milliseconds) if !is_open_metrics => Some(milliseconds),
+        _ => Some((text.parse::<f64>().ok()? * 1e3).round() as i64),
+    }
 }
 
 type Labels<'a> = Vec<(&'a str, Cow<'a, str>)>;

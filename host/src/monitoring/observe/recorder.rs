@@ -62,7 +62,7 @@ pub(super) struct Recorder {
     pub(super) events: Vec<(f64, InstanceEvent, String)>,
 }
 
-/// The sum of a quantity over the instances.
+/// The sum of a quantity over the instances, or the highest value of a quantile.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Total {
     /// For a histogram, the mean of each round.
@@ -380,10 +380,11 @@ impl Recorder {
         }
         for (quantity, value) in &reading.values {
             let timestamp = reading.timestamps.get(quantity);
-            let taken = timestamp.map_or(at, |timestamp| self.offset(*timestamp));
+            let taken = timestamp.map_or(at, |times| self.offset(times.newest));
             let last_seen = record.last_seen.insert(*quantity, taken);
-            if timestamp.is_some() {
-                self.gaps.track_age(*quantity, at - taken);
+            if let Some(times) = timestamp {
+                self.gaps
+                    .track_age(*quantity, at - self.offset(times.oldest));
                 if last_seen == Some(taken) {
                     continue;
                 }
@@ -411,13 +412,16 @@ impl Recorder {
                     let idle = || Counter::idle(first_reading, span.start, end);
                     let counter = record.counters.entry(*quantity).or_insert_with(idle);
                     let increase = Increase::new(span.start, span.end, value);
-                    let increase = counter.add(increase, reading.latency, end);
+                    // A slow response does not distort a timestamp.
+                    let latency = timestamp.map_or(reading.latency, |_| 0.0);
+                    let increase = counter.add(increase, latency, end);
                     if counter.min_peak > 0.0 {
                         let samples = record.samples.entry(*quantity).or_default();
                         samples.raise_peak(counter.min_peak);
                         total.samples.raise_peak(counter.min_peak);
                     }
-                    increase.map(|increase| (increase.since, increase.rate()))
+                    let rate = timestamp.and_then(|times| times.rate);
+                    increase.map(|increase| (increase.since, rate.unwrap_or(increase.rate())))
                 }
                 Value::Histogram(ref buckets) => {
                     if (0.0..span.end).contains(&span.start) {
@@ -459,8 +463,9 @@ impl Recorder {
             .collect();
         for (quantity, total) in &mut self.totals {
             let latest = current.iter().filter_map(|record| record.latest(quantity));
+            let is_quantile = self.spec.is_quantile(*quantity);
             let sum = latest
-                .reduce(|a, b| a + b)
+                .reduce(|a, b| if is_quantile { a.max(b) } else { a + b })
                 .or(std::mem::take(&mut total.round_histogram).mean());
             let is_complete =
                 has_all_instances && !current.iter().any(|record| record.awaits_value(quantity));

@@ -159,3 +159,33 @@ async fn only_a_named_gauge_may_be_negative() {
     let result = poll("a", &[&process(100.0, 9.0), &text]).await;
     assert_eq!(result, Ok((Value::Gauge(-2.0), 0)));
 }
+
+#[tokio::test]
+async fn uses_the_latest_sample_of_each_series() {
+    for (texts, increase) in [
+        (&["a_total 1", "a_total 3\na_total{b=\"\"} 9"][..], 2.0),
+        (
+            &[
+                "a_total 1 1000",
+                "a_total 2 2000\na_total 5 4000\na_total 3 3000",
+            ],
+            4.0,
+        ),
+        (&["a_total 5 2000", "a_total 1 1000", "a_total 6 3000"], 1.0),
+    ] {
+        let result = poll("a_total", texts).await;
+        assert_eq!(result, Ok((Value::Increase(increase), 0)), "{texts:?}");
+    }
+}
+
+#[tokio::test]
+async fn lagging_series_keeps_its_increase_and_its_own_rate() {
+    let texts = [
+        "a_total 0 1000\na_total{b=\"c\"} 0 9000",
+        "a_total 8 5000\na_total{b=\"c\"} 0 9000",
+        "a_total 8 5000\na_total{b=\"c\"} 1 10000",
+    ];
+    let (reading, _) = read("a_total", &texts).await.unwrap();
+    assert_eq!(reading.values[0].1, Value::Increase(9.0));
+    assert_eq!(reading.timestamps[&Quantity::Metric(0)].rate, Some(3.0));
+}

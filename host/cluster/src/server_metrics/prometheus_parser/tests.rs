@@ -82,7 +82,7 @@ fn reads_types_and_timestamps_and_skips_extensions() {
     let expected = [
         (1.0, MetricType::Gauge, Some(1_700_000_000_123)),
         (2.0, MetricType::Untyped, None),
-        (4.0, MetricType::Cumulative, None),
+        (4.0, MetricType::Cumulative, Some(1_700_000_000_500)),
         (5.0, MetricType::Untyped, None),
     ];
     assert_eq!(samples, expected);

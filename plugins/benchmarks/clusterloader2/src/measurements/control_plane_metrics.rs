@@ -1,7 +1,7 @@
 //! `MetricsForE2E` and `SchedulingMetrics`, the parts of `TestMetrics` that scrape the control plane through the API
 //! server.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use kperf_formats::go_json;
 use kperf_sdk::benchmark::prelude::*;
@@ -182,7 +182,12 @@ impl SchedulerHistograms {
                 .get(&*format!("{name}_bucket"))
                 .into_iter()
                 .flatten();
-            for Sample { metric, value } in buckets.filter_map(|line| line.sample()) {
+            // Prometheus keeps only the first sample of a duplicate series.
+            let mut seen = BTreeSet::new();
+            let samples = buckets
+                .filter_map(|line| line.sample())
+                .filter(|sample| seen.insert(sample.metric.clone()));
+            for Sample { metric, value } in samples {
                 let Some(Ok(bound)) = metric.get("le").map(|le| le.parse::<f64>()) else {
                     continue;
                 };
