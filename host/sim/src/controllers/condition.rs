@@ -33,6 +33,11 @@ pub(super) fn set<'a>(
     condition
 }
 
+pub(super) fn transition_time<'a>(object: &'a Value, kind: &str) -> Option<&'a str> {
+    let condition = array_items(&object["status"]["conditions"]).find(|c| c["type"] == kind)?;
+    condition["lastTransitionTime"].as_str()
+}
+
 /// True if a condition has the status True.
 pub(super) fn is_true(object: &Value, kind: &str) -> bool {
     array_items(&object["status"]["conditions"]).any(|c| c["type"] == kind && c["status"] == "True")

@@ -82,6 +82,9 @@ async fn vmi_runs_in_launcher_pod_until_deleted() {
         last["metadata"]["finalizers"],
         json!(["foregroundDeleteVirtualMachine"])
     );
+    // Ready follows the phase in a separate write.
+    assert_eq!(last["status"]["conditions"][0]["status"], "False");
+    let (_, last) = events.next().await.unwrap();
     let true_conditions: Vec<&str> = last["status"]["conditions"]
         .as_array()
         .unwrap()
@@ -105,6 +108,11 @@ async fn vmi_runs_in_launcher_pod_until_deleted() {
     assert!(name.starts_with("virt-launcher-vmi-"), "{name}");
     assert_eq!(pod["metadata"]["ownerReferences"][0]["uid"], uid);
     assert_eq!(pod["spec"]["nodeName"], last["status"]["nodeName"]);
+    let ready_since = |object: &Value| {
+        let mut conditions = object["status"]["conditions"].as_array().unwrap().iter();
+        conditions.find(|c| c["type"] == "Ready").unwrap()["lastTransitionTime"].clone()
+    };
+    assert_eq!(ready_since(&last), ready_since(pod));
 
     client.delete(&format!("{VMIS}/vmi")).await;
     let mut succeeded = false;

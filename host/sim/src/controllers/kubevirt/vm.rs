@@ -128,7 +128,11 @@ impl Worker {
                 (None, _) => "VMINotExists",
                 (Some(_), false) => "GuestNotRunning",
             };
-            condition::set(value, "Ready", ready, (reason, ""), &now_rfc3339());
+            let since = instance
+                .as_ref()
+                .and_then(|instance| condition::transition_time(&instance.value, "Ready"))
+                .map_or_else(now_rfc3339, str::to_owned);
+            condition::set(value, "Ready", ready, (reason, ""), &since);
             let paused = instance
                 .as_ref()
                 .is_some_and(|instance| condition::is_true(&instance.value, "Paused"));

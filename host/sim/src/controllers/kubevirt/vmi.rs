@@ -1,5 +1,7 @@
 //! Controller for VirtualMachineInstances. Phases: Pending; Scheduling, while the launcher pod starts; Scheduled, once
 //! the pod runs; Running, once virt-handler has booted the VM; and Succeeded, before the object is removed.
+//!
+//! As in KubeVirt, the condition Ready follows the phase Running in a separate write.
 
 use serde_json::{Value, json};
 
@@ -77,8 +79,22 @@ impl Worker {
                     set_ready(value, false, "PodTerminating");
                 });
             }
+            ("Running", Some((pod, member))) if member.ready => {
+                self.copy_ready_condition(&instance, &pod)
+            }
             _ => {}
         }
+    }
+
+    /// The condition keeps the transition time of the pod, which precedes the phase Running.
+    fn copy_ready_condition(&mut self, instance: &Object, pod: &Object) {
+        let since =
+            condition::transition_time(&pod.value, "Ready").map_or_else(now_rfc3339, str::to_owned);
+        self.write_status(Kind::VirtualMachineInstance, instance, |value| {
+            if value["status"]["phase"] == "Running" {
+                condition::set(value, "Ready", true, ("", ""), &since);
+            }
+        });
     }
 
     /// Sets an instance to Running, as virt-handler on the node does.
@@ -88,7 +104,6 @@ impl Worker {
             instance.uid() == task.uid && instance.value["status"]["phase"] == "Scheduled"
         }) {
             self.transition_vmi(&instance, "Running", |value| {
-                set_ready(value, true, "");
                 condition::set(value, "LiveMigratable", true, ("", ""), &now_rfc3339());
                 if value["spec"]["startStrategy"] == "Paused" {
                     condition::set(value, "Paused", true, ("PausedByUser", ""), &now_rfc3339());
