@@ -191,6 +191,15 @@ fn container_name(name: &str) -> Option<&'static str> {
     })
 }
 
+/// Returns perfscale-audit's label matchers for the containers of a component.
+fn container_matchers(component: &str) -> String {
+    let containers = match component {
+        "virt-handler" => "container=\"virt-handler\"",
+        _ => "container!=\"POD\",container!=\"\"",
+    };
+    format!("pod=~\"{component}.*\",{containers}")
+}
+
 /// Returns the query for a result name of perfscale-audit.
 fn query_for_result(name: &str) -> Option<Query> {
     percentile(name)
@@ -263,7 +272,7 @@ fn memory(name: &str) -> Option<Query> {
         return None;
     }
     let container = container_name(component)?;
-    let rss = format!("container_memory_rss{{namespace=\"kubevirt\",container=\"{container}\"}}");
+    let rss = format!("container_memory_rss{{{}}}", container_matchers(container));
     let used = format!("{aggregation}_over_time({rss}[$window])");
     let expr = match container {
         // Only the leader does any work.
@@ -286,9 +295,13 @@ fn cpu(name: &str) -> Option<Query> {
     {
         return None;
     }
-    let used = format!(
-        "rate(container_cpu_usage_seconds_total{{namespace=\"kubevirt\",container=\"{container}\"}}[$window])"
-    );
+    // Only these two queries of perfscale-audit select a namespace.
+    let namespace = match container {
+        "virt-api" | "virt-controller" => "namespace=\"kubevirt\",",
+        _ => "",
+    };
+    let matchers = container_matchers(container);
+    let used = format!("rate(container_cpu_usage_seconds_total{{{namespace}{matchers}}}[$window])");
     let expr = match container {
         "virt-controller" => format!("max({used})"),
         "virt-handler" => format!("{aggregation}({})", per_vmi(&used)),

@@ -44,7 +44,7 @@ fn virt_handler_memory_is_aggregated_across_nodes() {
     let memory = query_for_result("maxVirtHandlerMemoryUsageInMB").unwrap();
     assert_eq!(
         memory.expr,
-        "max(avg_over_time((sum by (node) (container_memory_rss{namespace=\"kubevirt\",container=\"virt-handler\"}) \
+        "max(avg_over_time((sum by (node) (container_memory_rss{pod=~\"virt-handler.*\",container=\"virt-handler\"}) \
          / sum by (node) (node:kubevirt_vmi_phase:sum or kubevirt_vmi_phase_count))[$window:])) / 1024 / 1024"
     );
 }
