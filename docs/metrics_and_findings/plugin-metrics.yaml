@@ -153,7 +153,7 @@
     kind of object: for example `created`, `scheduled`, `running`, `ready`, `bound` or `complete`.
   metrics:
     - {name: ORIGIN_to_STATE, in: [distributions], meaning: "Time until a watch observes the state. `ORIGIN` is `sent` (the create request), or `created` for objects with generated names."}
-    - {name: created_to_STATE, in: [distributions], labels: [clock], meaning: "With `clock=\"api\"`: time from the creation to the state, by the object's own timestamps."}
+    - {name: created_to_STATE, in: [distributions], labels: [clock], meaning: "With `clock=\"api\"`: time from the creation to the state, by the object's own timestamps. For `ready` of KubeVirt's VMs and VMIs: time from the create response to the watch event."}
     - {name: deletion, in: [distributions], meaning: "Time from the delete request until an object is gone. Only `kubevirt_density`."}
     - {name: watch_events, unit: events, meaning: "Events of the watch on the objects."}
     - {name: watch_reconnects, unit: connections, meaning: "Reconnects of the watch. States that are reached while it is disconnected have no sample."}

@@ -394,6 +394,7 @@ impl TrackerHandle for PluginTracker {
         let latency::Latencies {
             values_ns,
             missing,
+            preexisting,
             has_unfinished,
         } = self.latencies(from, to, clock)?;
         let labels = labels.into_iter().map(Into::into);
@@ -415,7 +416,7 @@ impl TrackerHandle for PluginTracker {
         let quantile = |q| times.quantile_ns(q).unwrap_or(0);
         Ok(Latency {
             count: times.count,
-            missing,
+            missing: missing + preexisting,
             min_ns: times.min_ns,
             p50_ns: quantile(0.5),
             p90_ns: quantile(0.9),

@@ -5,7 +5,7 @@
 //! | kind | name | labels |
 //! | --- | --- | --- |
 //! | distribution | `sent_to_<milestone>`: from the create request to the watch event for the milestone | `workload`, `kind`, `iteration` |
-//! | distribution | `created_to_<milestone>`: based on the objects' own timestamps | the same, and `clock` |
+//! | distribution | `created_to_<milestone>`: based on the objects' own timestamps, except for KubeVirt's `ready` | the same, and `clock` |
 //! | distribution | `deletion`: from the request that deletes all objects to each object's watch event | the same |
 //! | metric | `creation-rate`, objects actually created per second | the same |
 //! | metric | `watch_events` received, `watch_reconnects` | the same |
@@ -297,7 +297,7 @@ fn clean_up(
             entry
                 .group
                 .wait_deleted(deadline, settings.max_wait_ns, problems)?;
-            entry.group.report_deletion(requested_ns)?;
+            entry.group.report_deletion(requested_ns);
         }
     }
     for namespace in namespaces {

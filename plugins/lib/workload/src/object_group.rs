@@ -1,9 +1,13 @@
 //! A group of objects of one kind that a benchmark creates together. One watch tracks them from creation to deletion.
 
+mod latencies;
+
+use std::cell::Cell;
+
 use kperf_sdk::benchmark::prelude::*;
 
 use crate::{
-    Problems, label, manifest, ms,
+    Problems, manifest, ms,
     names::{code, metric},
     readiness::Readiness,
 };
@@ -47,6 +51,9 @@ pub struct Group {
     never_ran: u64,
     /// Number of created objects that are no longer waited for; see [`Group::abandon_pending`].
     abandoned: u64,
+    /// The index of the last milestone that the benchmark has waited for.
+    awaited: Cell<Option<usize>>,
+    has_follow_up_timed_out: Cell<bool>,
 }
 
 impl Group {
@@ -69,6 +76,8 @@ impl Group {
             deleted: 0,
             never_ran: 0,
             abandoned: 0,
+            awaited: Cell::new(None),
+            has_follow_up_timed_out: Cell::new(false),
         })
     }
 
@@ -127,6 +136,8 @@ impl Group {
         let readiness = &self.readiness;
         let kind = &self.kind.kind;
         let expected = self.expected_running();
+        let last = readiness.follow_up.as_ref().unwrap_or(&readiness.running);
+        self.awaited.set(readiness.position(last));
         loop {
             run::progress(
                 &format!("wait for {kind} objects to be running"),
@@ -140,7 +151,7 @@ impl Group {
                 expected,
                 remaining_ms.min(POLL_INTERVAL_MS),
             ) {
-                Ok(()) => return Ok(()),
+                Ok(()) => return self.wait_follow_up(deadline),
                 Err(failure) if failure.code != "timeout" => return Err(failure),
                 Err(_) => {}
             }
@@ -161,6 +172,43 @@ impl Group {
             problems.add(code::CREATION_TIMEOUT, message);
             return Ok(());
         }
+    }
+
+    /// Waits until the running objects have reached the follow-up milestone, or have ended. Churn waits in every cycle,
+    /// so a timeout disables later waits.
+    fn wait_follow_up(&self, deadline: u64) -> Result<(), Failure> {
+        let (Some(name), Some(index)) = (&self.readiness.follow_up, self.awaited.get()) else {
+            return Ok(());
+        };
+        let (kind, expected) = (&self.kind.kind, self.expected_running());
+        while !self.has_follow_up_timed_out.get() {
+            let step = format!("wait for {kind} objects to be {name}");
+            run::progress(&step, self.reached(name), expected);
+            let timeout_ms = ms(deadline.saturating_sub(run::now_ns())).min(POLL_INTERVAL_MS);
+            match crate::background_task::wait(&self.tracker, name, expected, timeout_ms) {
+                Err(failure) if failure.code == "timeout" => {}
+                result => return result,
+            }
+            // All later milestones are final.
+            let is_pending = |object: &Tracked| {
+                let mut stamps = object.stamps.iter().skip(index);
+                stamps.all(|stamp| stamp.received_ns == 0)
+            };
+            let pending = crate::tracked_objects::objects(&self.tracker)
+                .filter(is_pending)
+                .count();
+            if pending == 0 {
+                break;
+            }
+            if run::now_ns() >= deadline {
+                let message = format!(
+                    "{pending} of {expected} {kind} objects were running, but not {name} at the timeout; check their readiness probes, or raise the timeout"
+                );
+                findings::warning(code::NOT_RUNNING, &message);
+                self.has_follow_up_timed_out.set(true);
+            }
+        }
+        Ok(())
     }
 
     /// Stops waiting for objects that never appeared. Call this after some creations have failed.
@@ -199,14 +247,8 @@ impl Group {
             // Some objects were created and deleted while the watch was interrupted.
             _ => {}
         }
-        let milestones = &self.readiness.milestones;
-        let running = &self.readiness.running;
-        let running = milestones
-            .iter()
-            .position(|milestone| milestone.name == *running);
-        let gone = milestones
-            .iter()
-            .position(|milestone| milestone.on_deletion);
+        let running = self.readiness.position(&self.readiness.running);
+        let gone = self.readiness.position("deleted");
         let mut never_ran = 0;
         self.for_each_object(|object| {
             let has_reached = |index: Option<usize>| {
@@ -226,10 +268,7 @@ impl Group {
     /// Reports the first ten objects that are not running, each with its last milestone.
     fn report_not_running(&self) {
         let milestones = &self.readiness.milestones;
-        let Some(running) = milestones
-            .iter()
-            .position(|milestone| milestone.name == self.readiness.running)
-        else {
+        let Some(running) = self.readiness.position(&self.readiness.running) else {
             return;
         };
         let describe = |object: Tracked| {
@@ -306,36 +345,6 @@ impl Group {
         }
     }
 
-    /// Reports the latency to every milestone except deletion.
-    pub fn report_creation(&self) -> Result<(), Failure> {
-        let milestones = &self.readiness.milestones;
-        for milestone in milestones.iter().filter(|milestone| !milestone.on_deletion) {
-            let name = &milestone.name;
-            if self.latency_origin == name || self.reached(name) == 0 {
-                continue;
-            }
-            self.tracker.report_latency(
-                &format!("{}_to_{name}", self.latency_origin),
-                &self.labels,
-                self.latency_origin,
-                name,
-                clock::RECEIVED,
-            )?;
-            if name != "created" && milestone.api_time.is_some() {
-                let mut labels = self.labels.clone();
-                labels.push(label("clock", "api"));
-                self.tracker.report_latency(
-                    &format!("created_to_{name}"),
-                    &labels,
-                    "created",
-                    name,
-                    clock::API,
-                )?;
-            }
-        }
-        Ok(())
-    }
-
     /// Reports the number of watch events and reconnects. Milestones reached while the watch was disconnected have no
     /// exact timestamp.
     pub fn report_watch(&self) {
@@ -354,27 +363,6 @@ impl Group {
         );
     }
 
-    /// Reports deletion latencies, measured from the request that deleted all objects.
-    pub fn report_deletion(&self, requested_ns: u64) -> Result<(), Failure> {
-        let milestones = &self.readiness.milestones;
-        let Some(deleted) = milestones
-            .iter()
-            .position(|milestone| milestone.on_deletion)
-        else {
-            return Ok(());
-        };
-        let mut values = Vec::new();
-        self.for_each_object(|object| {
-            let timestamp = object.stamps.get(deleted);
-            // Objects deleted by churn were gone before this request.
-            let after_request = timestamp
-                .filter(|timestamp| timestamp.exact && timestamp.received_ns >= requested_ns);
-            values.extend(after_request.map(|timestamp| timestamp.received_ns - requested_ns));
-            Ok(())
-        })?;
-        run::report_distribution(metric::DELETION, &self.labels, &values);
-        Ok(())
-    }
     /// Reports every object with its timestamps, and stops the watch.
     pub fn finish(&self) {
         self.tracker.report_objects();

@@ -180,6 +180,8 @@ pub struct Milestone {
     pub checks: Vec<Check>,
     /// Path of the field in which the object records when it reached the milestone, as an RFC 3339 timestamp.
     pub api_time: Option<String>,
+    /// True if the object's own timestamp is wrong, so that the watch event must replace it.
+    pub is_timed_by_watch: bool,
     /// True if the milestone is reached when the object is deleted, regardless of its checks.
     pub on_deletion: bool,
 }
@@ -190,6 +192,7 @@ impl Milestone {
             name: name.to_owned(),
             checks,
             api_time: None,
+            is_timed_by_watch: false,
             on_deletion: false,
         }
     }
@@ -207,6 +210,8 @@ pub struct Readiness {
     pub milestones: Vec<Milestone>,
     /// Name of the milestone that means "running".
     pub running: String,
+    /// A milestone that follows `running`. The run waits for it too, but does not fail without it.
+    pub follow_up: Option<String>,
     /// Milestones after which an object will never run.
     pub failed: Vec<String>,
 }
@@ -228,12 +233,10 @@ impl Readiness {
             );
         }
         match (group, kind) {
-            ("kubevirt.io", "VirtualMachineInstance") => virtual_machine_instance(),
+            ("kubevirt.io", "VirtualMachineInstance") => virtual_machine_instance(object),
             ("kubevirt.io", "VirtualMachine") => {
-                let ready = vec![Check::new("/status/ready", Op::Equals, json!(true))];
-                let ready = Milestone::new("ready", ready)
-                    .with_api_time(&condition_path("Ready", "lastTransitionTime"));
-                Self::from_milestones(vec![ready], "ready", &[])
+                let ready = Check::new("/status/ready", Op::Equals, json!(true));
+                Self::from_milestones(vec![kubevirt_ready(ready)], "ready", &[])
             }
             ("kubevirt.io", "VirtualMachineInstanceReplicaSet") => {
                 replicas(object, "/status/readyReplicas", false)
@@ -291,6 +294,12 @@ impl Readiness {
         self.running == "created"
     }
 
+    /// Returns the index of a milestone, which is also the index of its stamp in a tracked object.
+    pub(crate) fn position(&self, name: &str) -> Option<usize> {
+        let mut milestones = self.milestones.iter();
+        milestones.position(|milestone| milestone.name == name)
+    }
+
     /// Adds the milestones to a tracker's options.
     pub fn add_to_tracker(&self, mut options: TrackerOptions) -> TrackerOptions {
         for definition in &self.milestones {
@@ -328,6 +337,7 @@ impl Readiness {
         Self {
             milestones,
             running: running.to_owned(),
+            follow_up: None,
             failed: failed.iter().map(|&name| name.to_owned()).collect(),
         }
     }
@@ -337,9 +347,13 @@ fn condition_path(kind: &str, field: &str) -> String {
     format!("/status/conditions/[type={kind}]/{field}")
 }
 
+fn condition_is_true(kind: &str) -> Check {
+    Check::new(&condition_path(kind, "status"), Op::Equals, json!("True"))
+}
+
 fn condition_milestone(name: &str, kind: &str) -> Milestone {
-    let check = Check::new(&condition_path(kind, "status"), Op::Equals, json!("True"));
-    Milestone::new(name, vec![check]).with_api_time(&condition_path(kind, "lastTransitionTime"))
+    Milestone::new(name, vec![condition_is_true(kind)])
+        .with_api_time(&condition_path(kind, "lastTransitionTime"))
 }
 
 fn phase_is(phase: &str) -> Check {
@@ -352,7 +366,16 @@ fn generation_observed() -> Check {
     Check::new("/status/observedGeneration", Op::AtLeastField, generation)
 }
 
-fn virtual_machine_instance() -> Readiness {
+/// KubeVirt copies the transition time of the condition Ready from the launcher pod, which is ready before the guest runs
+/// (`syncReadyConditionFromPod`, `syncReadyConditionFromVMI`).
+fn kubevirt_ready(check: Check) -> Milestone {
+    Milestone {
+        is_timed_by_watch: true,
+        ..Milestone::new("ready", vec![check])
+    }
+}
+
+fn virtual_machine_instance(object: &Value) -> Readiness {
     let timestamp_path = |phase: &str| {
         format!("/status/phaseTransitionTimestamps/[phase={phase}]/phaseTransitionTimestamp")
     };
@@ -367,21 +390,22 @@ fn virtual_machine_instance() -> Readiness {
             Milestone::new(&phase.to_lowercase(), vec![check]).with_api_time(&timestamp_path(phase))
         })
         .collect();
-    milestones.insert(4, condition_milestone("ready", "Ready"));
+    milestones.insert(4, kubevirt_ready(condition_is_true("Ready")));
     milestones.push(
         Milestone::new("failed", vec![phase_is("Failed")]).with_api_time(&timestamp_path("Failed")),
     );
-    Readiness::from_milestones(milestones, "running", &["failed"])
+    // virt-handler sets the phase Running, and virt-controller then sets Ready. A paused VMI is never ready.
+    let is_paused = object["spec"]["startStrategy"] == "Paused";
+    Readiness {
+        follow_up: (!is_paused).then(|| "ready".to_owned()),
+        ..Readiness::from_milestones(milestones, "running", &["failed"])
+    }
 }
 
 fn pod() -> Readiness {
     let phase = |values: Value| vec![Check::new("/status/phase", Op::OneOf, values)];
     let mut ready = phase(json!(["Running"]));
-    ready.push(Check::new(
-        &condition_path("Ready", "status"),
-        Op::Equals,
-        json!("True"),
-    ));
+    ready.push(condition_is_true("Ready"));
     let milestones = vec![
         condition_milestone("scheduled", "PodScheduled"),
         // The pod's `startTime` is when the kubelet accepted it, before images are pulled, so use a container's start

@@ -32,7 +32,9 @@ fn kubevirt_density_measures_vmi_phases_and_cleans_up() {
         "sent_to_scheduling",
         "sent_to_scheduled",
         "sent_to_running",
+        "sent_to_ready",
         "created_to_running",
+        "created_to_ready",
         "deletion",
     ] {
         let phase = distribution(&report, name);
@@ -45,6 +47,9 @@ fn kubevirt_density_measures_vmi_phases_and_cleans_up() {
     };
     assert!(p50("sent_to_scheduling") <= p50("sent_to_scheduled"));
     assert!(p50("sent_to_scheduled") <= p50("sent_to_running"));
+    assert!(p50("sent_to_running") <= p50("sent_to_ready"));
+    // The transition time of Ready is that of the launcher pod, so it must not be used.
+    assert!(distribution(&report, "created_to_ready")["labels"]["clock"].is_null());
     let table = &report["objects"][0];
     assert_eq!(table["kind"], "VirtualMachineInstance", "{table}");
     kperf.assert_no_leftovers(sim.kubeconfig(), Some(&output.run_id()));
@@ -246,6 +251,19 @@ fn density_workload_applies_and_validates_options() {
         output.stdout
     );
     kperf.assert_no_leftovers(sim.kubeconfig(), Some(&output.run_id()));
+
+    // VMIs that cannot be scheduled count as missing, although no VMI has a sample.
+    let unschedulable = kperf.write(
+        "unschedulable.yaml",
+        "workloads:\n- name: pending\n  iterationCreationWait: true\n  maxWaitTimeout: 100ms\n  objects:\n  - replicas: 2\n    \
+         inputVars: {namespace: pending}\n    objectTemplate: |\n      apiVersion: kubevirt.io/v1\n      \
+         kind: VirtualMachineInstance\n      metadata: {name: \"vmi-{{.replica}}\"}\n      spec: {nodeSelector: {pool: none}}\n",
+    );
+    run(&unschedulable, 3);
+    let report = kperf.json("r.json");
+    for name in ["sent_to_running", "sent_to_ready"] {
+        assert_eq!(distribution(&report, name)["missing"], 2, "{name}");
+    }
 
     let misspelt =
         kperf.write_density_workload(|text| quick(text).replace("replicas:", "replica:"));

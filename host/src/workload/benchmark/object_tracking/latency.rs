@@ -23,7 +23,9 @@ enum Clock {
 pub(super) struct Latencies {
     pub(super) values_ns: Vec<u64>,
     pub(super) missing: u64,
-    /// True if an object is missing because its end was not observed, so that it may have been arbitrarily slow.
+    /// The objects without a latency that predate the measurement, so that no sample was due.
+    pub(super) preexisting: u64,
+    /// True if an object is missing because its end was not observed in time, so that it may have been arbitrarily slow.
     pub(super) has_unfinished: bool,
 }
 
@@ -58,24 +60,34 @@ impl PluginTracker {
         self.named
             .for_each(|object| match self.latency_ns(object, &from, to, clock) {
                 Some(latency_ns) => latencies.values_ns.push(latency_ns),
+                None if self.is_preexisting(object, &from) => latencies.preexisting += 1,
                 None => {
                     latencies.missing += 1;
-                    latencies.has_unfinished |= self.is_unfinished(object, &from, to);
+                    latencies.has_unfinished |= self.is_unfinished(object, &from, to, clock);
                 }
             });
         Ok(latencies)
     }
 
-    fn is_unfinished(&self, object: &ObjectRecord, from: &StartPoint, to: usize) -> bool {
-        let is_measured = match from {
-            StartPoint::Milestone(_) => !object
-                .timestamps
-                .iter()
-                .flatten()
-                .any(|stamp| stamp.initial),
-            _ => self.creation_timestamps(object).is_some(),
-        };
-        is_measured && object.timestamps.get(to).is_none_or(Option::is_none)
+    fn is_preexisting(&self, object: &ObjectRecord, from: &StartPoint) -> bool {
+        let mut stamps = object.timestamps.iter().flatten();
+        stamps.any(|stamp| stamp.initial) && !self.has_request(object, from)
+    }
+
+    fn has_request(&self, object: &ObjectRecord, from: &StartPoint) -> bool {
+        !matches!(from, StartPoint::Milestone(_)) && self.creation_timestamps(object).is_some()
+    }
+
+    fn is_unfinished(
+        &self,
+        object: &ObjectRecord,
+        from: &StartPoint,
+        to: usize,
+        clock: Clock,
+    ) -> bool {
+        let has_start = matches!(from, StartPoint::Milestone(_)) || self.has_request(object, from);
+        let end = object.timestamps.get(to).and_then(Option::as_ref);
+        has_start && end.is_none_or(|end| clock == Clock::Received && !end.is_exact())
     }
 
     fn latency_ns(

@@ -94,9 +94,10 @@ impl PvcResize {
                 }));
             }
         }
-        if !samples_ns.is_empty() {
+        if total > 0 {
             let labels = [label("job", job), label("condition", "Resize")];
-            run::report_distribution(metric::PVC_LATENCY, &labels, &samples_ns);
+            let missing = total as usize - samples_ns.len();
+            workload::report_latencies(metric::PVC_LATENCY, &labels, &samples_ns, missing);
         }
         let latency = latency_evaluation::summarise(&samples_ns, total);
         let violations = self.thresholds.iter().filter_map(|threshold| {
