@@ -6,6 +6,7 @@
 
 mod access_reviews;
 mod any_ending;
+mod any_output;
 mod any_way_to_run;
 mod audit_log;
 mod cluster;
@@ -14,9 +15,12 @@ mod differences;
 mod execution;
 mod input_files;
 mod live_and_stored;
+mod live_and_stored_gates;
 mod only_the_measurement_counts;
+mod output_readers;
 mod preview_and_run;
 mod scenario;
+mod stored_reports;
 
 use std::{
     env,

@@ -4,7 +4,7 @@
 
 use std::{
     fs,
-    time::{Duration, Instant, SystemTime},
+    time::{Duration, Instant, SystemTime, UNIX_EPOCH},
 };
 
 use kperf_tests::{
@@ -295,6 +295,10 @@ impl Counts {
     }
 }
 
+fn start_of(phase: &Value) -> SystemTime {
+    UNIX_EPOCH + Duration::from_micros(phase["start_unix_us"].as_u64().unwrap())
+}
+
 impl Outcome {
     fn workload_phases(&self) -> impl Iterator<Item = &Value> {
         items(&self.report["phases"]).filter(|phase| {
@@ -316,20 +320,23 @@ impl Outcome {
 
     /// The workload according to the server. Only its time distinguishes a request of the warm-up.
     pub(super) fn audited(&self, scenario: &Scenario) -> Counts {
-        let mut start = SystemTime::UNIX_EPOCH;
+        let mut measured = Vec::from_iter(self.workload());
         if scenario.has_warm_up || differences::warms_up_by_itself(scenario.kind) {
-            let starts = self.workload_phases().map(|phase| &phase["start_unix_us"]);
-            start = starts
-                .filter_map(Value::as_u64)
-                .min()
-                .map_or_else(SystemTime::now, |micros| {
-                    start + Duration::from_micros(micros)
-                });
+            let start = self.workload_phases().map(start_of).min();
+            measured.retain(|request| start.is_some_and(|start| request.received >= start));
         }
-        let measured = || self.workload().filter(|request| request.received >= start);
+        if scenario.kind == Kind::Search {
+            measured.sort_by_key(|request| request.received);
+            // Each step has a warm-up of 1 s, which may begin before the reported end of an aborted step.
+            for step in self.workload_phases().skip(1) {
+                let rate: f64 = step["settings"]["rate"].as_str().unwrap().parse().unwrap();
+                let end = measured.partition_point(|request| request.received < start_of(step));
+                measured.drain(end.saturating_sub(rate.ceil() as usize)..end);
+            }
+        }
         Counts {
-            sent: measured().count() as u64,
-            succeeded: measured().filter(|request| request.succeeded).count() as u64,
+            sent: measured.len() as u64,
+            succeeded: measured.iter().filter(|request| request.succeeded).count() as u64,
         }
     }
 

@@ -1,0 +1,192 @@
+//! Live and stored, for gates: an experiment, `report --by` of its results and `compare` of the same reports agree.
+
+use kperf_tests::{
+    Kperf,
+    report_assertions::{experiment_table, metric},
+};
+use serde_json::{Value, json};
+
+use super::{Violations, binary, check_rows, execution::items, stored_reports};
+
+const PERCENTILES: [&str; 2] = ["p50", "p99"];
+/// No flag sets a significance level, but the released levels are equal for these numbers of rows and columns. For each
+/// side of a test, the rows of `compare` share 0.2%, and the columns of a table after the first share 0.75%.
+const COMPARED_ROWS: usize = 4;
+const TABLE_COLUMNS: usize = 16;
+
+/// The test of one metric.
+#[derive(Debug, PartialEq)]
+struct Test {
+    change: Option<i64>,
+    interval: [Option<i64>; 2],
+    fails: bool,
+}
+
+/// Ignores rounding errors.
+fn millionths(value: Option<f64>) -> Option<i64> {
+    value.map(|value| (value * 1e6).round() as i64)
+}
+
+impl Test {
+    fn from_table(report: &Value, percentile: &str) -> Self {
+        let cells = &report["experiment"]["rows"][1]["cells"];
+        let change = &cells[format!("response {percentile}")]["change"];
+        Self {
+            change: millionths(change["relative"].as_f64()),
+            interval: ["low", "high"].map(|end| millionths(change["interval"][end].as_f64())),
+            fails: change["exceeds_tolerance"] == true,
+        }
+    }
+
+    fn from_comparison(report: &Value, load: &str, percentile: &str) -> Self {
+        let labels = [("number", load), ("measure", percentile)];
+        let value = |name| millionths(metric(report, name, &labels));
+        Self {
+            change: value("change"),
+            interval: ["change_low", "change_high"].map(value),
+            fails: has_verdict(report, load, percentile, "worse"),
+        }
+    }
+}
+
+fn has_verdict(comparison: &Value, load: &str, percentile: &str, verdict: &str) -> bool {
+    let labels = [
+        ("number", load),
+        ("measure", percentile),
+        ("verdict", verdict),
+    ];
+    metric(comparison, "change", &labels).is_some()
+}
+
+/// Returns the exit code and the JSON output.
+fn run(kperf: &Kperf, arguments: &[&str], violations: &mut Violations) -> (Option<i32>, Value) {
+    let (command, arguments) = arguments.split_at(1);
+    let output = kperf.run(
+        &[
+            command,
+            &["--tolerance=10%", "--output=json=out.json"],
+            arguments,
+        ]
+        .concat(),
+    );
+    violations.record(&output);
+    (output.code, kperf.json("out.json"))
+}
+
+#[test]
+fn stored_runs_have_the_gate_of_their_experiment() {
+    check_rows(&["6ms", "100ms"], &["100ms"], |latency, violations| {
+        let kperf = binary();
+        let gate = ["--baseline=sim-faults=latency=5ms", "--column=response p50"];
+        let experiment = format!(
+            "run --plugin=stale_get --sim=nodes=2,pods=0 --set=name=node-1 --total=10 --client=10 --server-metrics=off \
+             --vary=sim-faults=latency=5ms,latency={latency} --repeat=3 --results-dir=results"
+        );
+        let experiment = Vec::from_iter(experiment.split(' ').chain(gate));
+        let (code, live) = run(&kperf, &experiment, violations);
+        for command in ["report results", "report results --by=sim-faults"] {
+            let arguments = Vec::from_iter(command.split(' ').chain(gate));
+            let (stored_code, stored) = run(&kperf, &arguments, violations);
+            violations.require_eq(&format!("exit code of `{command}`"), stored_code, code);
+            let cells = |report| {
+                Vec::from_iter(
+                    items(&experiment_table(report)["rows"]).map(|row| row["cells"].clone()),
+                )
+            };
+            violations.require_eq(
+                &format!("cells of `{command}`"),
+                cells(&stored),
+                cells(&live),
+            );
+            violations.require_eq(
+                &format!("result of `{command}`"),
+                &stored["answer"],
+                &live["answer"],
+            );
+        }
+
+        let [before, after] = [0, 1].map(|row| {
+            let runs = items(&live["experiment"]["rows"][row]["runs"]);
+            Vec::from_iter(runs.map(|run| format!("results/{}", run["report"].as_str().unwrap())))
+        });
+        let load = kperf.json(&before[0])["phases"][0]["name"].clone();
+        let arguments = [
+            vec!["compare".to_owned()],
+            before,
+            vec!["--".to_owned()],
+            after,
+        ]
+        .concat();
+        let arguments = Vec::from_iter(arguments.iter().map(String::as_str));
+        let (_, comparison) = run(&kperf, &arguments, violations);
+        let compared = Test::from_comparison(&comparison, load.as_str().unwrap(), "p50");
+        let tabulated = Test::from_table(&live, "p50");
+        // `compare` has the stricter level.
+        violations.require(
+            tabulated.fails || !compared.fails,
+            format_args!("only `compare` fails: {compared:?}, {tabulated:?}"),
+        );
+    });
+}
+
+/// Leaves four metrics for `compare`, and adds constant metrics that only a table reads.
+fn equalise_levels(report: &mut Value) {
+    let memory =
+        json!({"name": "server_memory", "value": 1e9, "unit": "bytes", "labels": {"when": "max"}});
+    let constants = (0..TABLE_COLUMNS)
+        .map(|index| json!({"name": format!("constant_{index}"), "value": 1, "unit": "count"}));
+    report["metrics"] = constants.chain([memory]).collect();
+    report["phases"][0]["series"]
+        .as_array_mut()
+        .unwrap()
+        .truncate(1);
+}
+
+#[test]
+fn table_and_comparison_agree_at_the_same_significance_level() {
+    let mut rows = Vec::new();
+    for slowdown in [0.5, 1.0, 1.15, 1.3, 3.0] {
+        rows.extend([0.02, 0.1, 1.0].map(|noise| (slowdown, noise)));
+    }
+    check_rows(
+        &rows,
+        &[(1.3, 0.02), (1.3, 0.1)],
+        |&(slowdown, noise), violations| {
+            let kperf = binary();
+            stored_reports::write_versions(&kperf, slowdown, noise, equalise_levels);
+            let (_, comparison) = run(&kperf, &["compare", "a", "b"], violations);
+            let deciding = items(&comparison["metrics"]).filter(|metric| {
+                let labels = &metric["labels"];
+                metric["name"] == "before"
+                    && labels["informational"].is_null()
+                    && labels["measure"] != "together"
+            });
+            violations.require_eq("rows of `compare`", deciding.count(), COMPARED_ROWS);
+
+            let measured = ["response p50", "response p99", "errors ratio"].map(str::to_owned);
+            let constants =
+                (measured.len()..TABLE_COLUMNS).map(|index| format!("constant_{index}"));
+            let columns = Vec::from_iter(
+                constants
+                    .chain(measured)
+                    .map(|column| format!("--column={column}")),
+            );
+            let mut arguments = vec!["report", "a", "b", "--by=version", "--baseline=version=a"];
+            arguments.extend(columns.iter().map(String::as_str));
+            let (_, table) = run(&kperf, &arguments, violations);
+
+            let report = kperf.json("a/0.json");
+            let load = report["phases"][0]["name"].as_str().unwrap();
+            for percentile in PERCENTILES {
+                let tabulated = Test::from_table(&table, percentile);
+                let mut compared = Test::from_comparison(&comparison, load, percentile);
+                // An equivalent metric has the uncorrected interval.
+                if has_verdict(&comparison, load, percentile, "same") {
+                    compared.interval = tabulated.interval;
+                }
+                violations.require(tabulated.change.is_some(), "the table has no change");
+                violations.require_eq(percentile, tabulated, compared);
+            }
+        },
+    );
+}
