@@ -31,7 +31,7 @@
       fix: "See `not-running`, and raise the timeout if they were only slow."
     - code: not-running
       severity: [warning]
-      meaning: "The states of the objects that are not running, and the first false condition."
+      meaning: "The states of the objects that are not running, and the first false condition. Also the number of running VMIs that are not ready."
       fix: "Fix the cause in the message."
     - code: deletion-timeout
       severity: [error]

@@ -419,10 +419,11 @@ impl JobMeasurements {
             namespace_filter,
             ..
         } = tracked;
-        // The tracker's statistics would count pre-existing objects as missing, and cannot measure from VM creation.
+        // The tracker's statistics cannot select the objects of a job, or measure from VM creation.
         let uses_tracker_statistics =
             *preexisting == 0 && vms.is_empty() && namespace_filter.is_none();
         let counts = tracker.counts();
+        let (distribution, total) = (definition.distribution, tracked.count());
         let mut violations = Vec::new();
         for (name, condition) in definition.conditions {
             // An object without a VM is measured from its own creation.
@@ -443,14 +444,19 @@ impl JobMeasurements {
             {
                 let (samples_ns, total) = services.finish()?;
                 let missing = total as usize - samples_ns.len();
-                workload::report_latencies(definition.distribution, &labels, &samples_ns, missing);
+                workload::report_latencies(distribution, &labels, &samples_ns, missing);
                 let latency = latency_evaluation::summarise(&samples_ns, total);
                 violations.extend(applicable.iter().filter_map(|threshold| {
                     evaluate(SERVICE_LATENCY, threshold, &latency, &samples_ns)
                 }));
                 continue;
             }
+            // Without a distribution, a threshold would evaluate only the other jobs.
+            let is_awaited = self.waits_for_ready && *name == definition.ready_condition;
             if reached.is_none_or(|count| count.reached == 0) {
+                if is_awaited {
+                    workload::report_latencies(distribution, &labels, &[], total as usize);
+                }
                 // A threshold on `Lost` passes if no PVC was lost.
                 let applicable = applicable.iter().filter(|_| *name != "Lost");
                 violations.extend(applicable.map(|threshold| {
@@ -465,16 +471,16 @@ impl JobMeasurements {
             let needs_samples = !applicable.is_empty() || !uses_tracker_statistics;
             let samples_ns = needs_samples.then(|| latencies_ns(tracked, name, vms));
             let samples_ns = samples_ns.unwrap_or_default();
-            let distribution = definition.distribution;
             let latency = if uses_tracker_statistics {
                 let (from, clock) = ("created", clock::RECEIVED);
                 tracker.report_latency(distribution, &labels, from, name, clock)?
             } else {
-                if samples_ns.is_empty() && applicable.is_empty() {
+                if samples_ns.is_empty() && applicable.is_empty() && !is_awaited {
                     continue;
                 }
-                run::report_distribution(distribution, &labels, &samples_ns);
-                latency_evaluation::summarise(&samples_ns, tracked.count())
+                let missing = (total as usize).saturating_sub(samples_ns.len());
+                workload::report_latencies(distribution, &labels, &samples_ns, missing);
+                latency_evaluation::summarise(&samples_ns, total)
             };
             let to_evaluate = applicable.into_iter();
             violations.extend(to_evaluate.filter_map(|threshold| {
