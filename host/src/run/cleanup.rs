@@ -13,7 +13,10 @@ use kperf_results::names::code;
 use tokio::{sync::watch, time::Instant};
 
 use super::{Run, signals, workload::ActiveRun};
-use crate::{output::live_progress::LiveView, process::exit_code::ExitError};
+use crate::{
+    output::live_progress::LiveView,
+    process::exit_code::{Exit, ExitError},
+};
 
 /// Most cleanups end before their progress is first shown.
 const PROGRESS_DELAY: Duration = Duration::from_secs(2);
@@ -90,6 +93,7 @@ pub(super) fn clean_up(active: &mut ActiveRun<'_>, live: &LiveView) {
         run, measurement, ..
     } = active;
     let guard = active.cleanup_guard.take();
+    let is_interrupted = matches!(&active.measured, Err(error) if error.exit == Exit::Interrupted);
     let report = match &mut active.measured {
         Ok(Some(measured)) => Some(&mut measured.report),
         _ => None,
@@ -115,7 +119,11 @@ pub(super) fn clean_up(active: &mut ActiveRun<'_>, live: &LiveView) {
     drop(guard);
     active.has_leftovers = outcome.has_leftovers;
     let Some(report) = report else {
-        return outcome.print(live);
+        outcome.print(live);
+        if is_interrupted {
+            run.print_load_objects(&loads, &outcome, live);
+        }
+        return;
     };
     if loads.is_deletion_requested {
         // Runners report the objects that they have left to this cleanup.

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use kperf_cluster::{
     RunId,
-    access::load_objects::LoadObjects,
+    access::{grant::Verb, load_objects::LoadObjects},
     api::{Cluster, count_objects},
     session::cleanup,
 };
@@ -15,6 +15,7 @@ use super::{
     Run,
     cleanup::{CleanupOutcome, cleanup_command},
 };
+use crate::output::live_progress::LiveView;
 
 /// Counting must not delay the report for long.
 const COUNT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -53,6 +54,28 @@ impl Run {
         add_missing(objects, found, report);
     }
 
+    /// Like [`Self::report_load_objects`], for a run without a report. Its warm-up may have created objects.
+    pub(super) fn print_load_objects(
+        &self,
+        objects: &LoadObjects,
+        cleanup: &CleanupOutcome,
+        live: &LiveView,
+    ) {
+        let mut report = Report::default();
+        self.report_load_objects(objects, cleanup, &mut report);
+        for finding in &report.findings {
+            live.print_message(&finding.message);
+        }
+        if let Some(run) = self.label_value()
+            && runners_may_leave_objects(objects)
+        {
+            live.print_message(&format!(
+                "the runners may have left objects behind; run {} to delete them",
+                cleanup_command(run, self.job.setup.existing_namespace())
+            ));
+        }
+    }
+
     /// Like [`Self::report_load_objects`], for a runner. It sends no request, because all runners of a group share one
     /// label, and because the launcher deletes the objects.
     pub fn report_runner_objects(&self, objects: &LoadObjects, run: &str, report: &mut Report) {
@@ -71,6 +94,17 @@ impl Run {
     fn label_value(&self) -> Option<RunId> {
         self.id.parse().ok().filter(|_| !self.has_own_simulator())
     }
+}
+
+fn runners_may_leave_objects(objects: &LoadObjects) -> bool {
+    let is_deleted = |namespace| objects.containers.namespaces.contains(namespace);
+    let mut grants = objects.runner_grants.iter();
+    !objects.is_deletion_requested
+        && grants.any(|grant| {
+            grant.requests().any(|request| request.verb == Verb::Create)
+                && !grant.is_run_scoped()
+                && !grant.namespace().is_some_and(is_deleted)
+        })
 }
 
 /// Adds the sums of the runners' objects to the findings of a group's merged report.

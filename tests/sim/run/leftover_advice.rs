@@ -1,6 +1,9 @@
 //! What a run says about the objects that it leaves behind.
 
-use kperf_tests::{kperf, report_assertions::finding};
+use std::path::Path;
+
+use kperf_control_plane::Client;
+use kperf_tests::{eventually, kperf, report_assertions::finding};
 
 const CREATES: &str = "version: 1
 specs:
@@ -21,6 +24,31 @@ fn note_counts_the_objects_of_all_runners() {
     let note = finding(&report, "cleanup/remaining").unwrap();
     assert!(note.starts_with("the load created configmaps,"), "{note}");
     assert!(note.ends_with("; 7 objects in total"), "{note}");
+}
+
+#[test]
+fn interrupted_warm_up_names_the_cleanup_command() {
+    let kperf = kperf!();
+    let sim = kperf.start_sim(&[]);
+    let client = Client::from_kubeconfig(Path::new(sim.kubeconfig())).unwrap();
+    let count = || {
+        let list = client.get("/api/v1/namespaces/default/configmaps").unwrap();
+        list.json()["items"].as_array().unwrap().len()
+    };
+    kperf.write("load.yaml", &format!("{CREATES}warmUp: 600\n"));
+    for flags in [&[][..], &["--runners=2", "--local"]] {
+        let before = count();
+        let command = ["run", "load.yaml", "--kubeconfig", sim.kubeconfig()];
+        let mut run = kperf.start(&[&command[..], flags].concat());
+        eventually("an object of the warm-up", || {
+            (count() > before).then_some(()).ok_or_else(String::new)
+        });
+        run.interrupt();
+        run.wait().assert_exit_code(130).assert_stderr_contains(&[
+            "behind; run `kperf-host cleanup --run",
+            "nothing was measured",
+        ]);
+    }
 }
 
 #[test]
