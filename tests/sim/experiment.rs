@@ -6,3 +6,4 @@ mod experiment_input;
 mod experiment_outputs;
 mod experiment_runs;
 mod report_tables;
+mod table_uncertainty;

@@ -14,13 +14,15 @@ mod change_points;
 mod comparability;
 mod component_rows;
 mod conclusion;
+pub(crate) mod effect;
 mod formatting;
 mod history;
 mod inconclusive;
 pub(crate) mod metric_extraction;
 pub(crate) mod own_traffic;
 pub(crate) mod run_selection;
-pub(crate) mod significance;
+pub(crate) mod samples;
+mod significance;
 
 use kperf_report::{Finding, Metric, Outcome, Report};
 use run_result::experiment::Bound;
@@ -34,8 +36,10 @@ pub use self::{
     metric_extraction::Measure,
 };
 use self::{
+    effect::Criteria,
     metric_extraction::{Observation, observations},
-    significance::{Samples, Sampling},
+    samples::{Sample, Samples, is_quorum},
+    significance::Sampling,
 };
 use crate::names::code;
 
@@ -87,6 +91,11 @@ pub enum Verdict {
     Increase,
     /// Inconclusive: the send lag is large enough to hide a regression.
     MaskedBySendLag,
+    /// Inconclusive: a regression only if both sides vary equally. Contains an estimate of the additional runs, like
+    /// `Inconclusive`.
+    Unconfirmed(Option<usize>),
+    /// Inconclusive: the runs show no regression, but send lag makes the interval too wide for equivalence.
+    WidenedBySendLag,
     /// The variance between runs is too high. Contains an estimate of the additional runs needed on each side; `None`
     /// if more than 100 would be needed in total.
     Inconclusive(Option<usize>),
@@ -98,6 +107,28 @@ pub enum Verdict {
     Improvement,
     /// The confidence interval lies within the tolerance, or within 5 % if there is no tolerance.
     Equivalent,
+}
+
+impl Verdict {
+    pub fn is_inconclusive(self) -> bool {
+        self.prevents_pass()
+            || matches!(
+                self,
+                Self::WidenedBySendLag
+                    | Self::Inconclusive(_)
+                    | Self::TooFewRuns
+                    | Self::MixedSampling
+            )
+    }
+
+    fn is_caused_by_send_lag(self) -> bool {
+        matches!(self, Self::MaskedBySendLag | Self::WidenedBySendLag)
+    }
+
+    /// True if the runs show signs of a regression that they cannot confirm.
+    fn prevents_pass(self) -> bool {
+        matches!(self, Self::MaskedBySendLag | Self::Unconfirmed(_))
+    }
 }
 
 /// One metric before and after the change.
@@ -145,8 +176,8 @@ pub struct Comparison {
     pub findings: Vec<Finding>,
 }
 
-/// Compares runs. Excludes runs that did not complete, had no successful request, or had a saturated load generator. A
-/// run whose only problem is send lag is excluded only if the lag could change the result.
+/// Compares runs. Excludes runs that did not complete, had no successful request, or had a saturated load generator. Send
+/// lag affects only the metrics that it could have changed.
 pub fn compare(before: &[Report], after: &[Report], tolerances: &[Tolerance]) -> Comparison {
     let input = (before, after);
     let (mut before, mut after) = (run_selection::valid(before), run_selection::valid(after));
@@ -154,16 +185,10 @@ pub fn compare(before: &[Report], after: &[Report], tolerances: &[Tolerance]) ->
         // If no run after the change has a successful request, that is the result of the comparison.
         after = run_selection::without_success(input.1);
     }
-    let mut comparison = compare_runs(&before, &after, tolerances);
-    let is_masked = comparison
-        .rows
-        .iter()
-        .any(|row| row.verdict == Verdict::MaskedBySendLag);
-    if is_masked && !comparison.has_regression() {
-        before.retain(|run| !run_selection::has_lag_bias(run));
-        after.retain(|run| !run_selection::has_lag_bias(run));
-        comparison = compare_runs(&before, &after, tolerances);
+    for runs in [&mut before, &mut after] {
+        runs.sort_by_key(|run| repetition(run));
     }
+    let mut comparison = compare_runs(&before, &after, tolerances);
     let mut findings = run_selection::exclusion_findings(input.0, &before, "before");
     findings.extend(run_selection::exclusion_findings(input.1, &after, "after"));
     findings.append(&mut comparison.findings);
@@ -178,7 +203,17 @@ pub fn compare(before: &[Report], after: &[Report], tolerances: &[Tolerance]) ->
         let finding = breakdown::one_sided_finding(&before, &after);
         comparison.findings.extend(finding);
     }
+    if comparison.outcome() == Outcome::Passed {
+        comparison
+            .findings
+            .extend(inconclusive::unconfirmed_finding(&comparison.rows));
+    }
     comparison
+}
+
+/// The runs of an experiment with the same repetition are a pair.
+fn repetition(report: &Report) -> Option<usize> {
+    report.label("repetition")?.parse().ok()
 }
 
 fn compare_runs(before: &[&Report], after: &[&Report], tolerances: &[Tolerance]) -> Comparison {
@@ -199,7 +234,7 @@ fn compare_runs(before: &[&Report], after: &[&Report], tolerances: &[Tolerance])
     metrics.retain(|metric| {
         !metric.after.is_empty() || metric.is_primary && metric.before.len() == runs.0
     });
-    let (existing, new): (Vec<MetricSamples>, Vec<MetricSamples>) = metrics
+    let (mut existing, new): (Vec<MetricSamples>, Vec<MetricSamples>) = metrics
         .into_iter()
         .partition(|metric| !metric.before.is_empty());
     let new: Vec<String> = new
@@ -208,7 +243,16 @@ fn compare_runs(before: &[&Report], after: &[&Report], tolerances: &[Tolerance])
         .collect();
     findings.extend(new_metrics_finding(new));
 
-    let overall = overall_latency(&existing, runs);
+    let mut overall = overall_latency(&existing, runs);
+    let lagged = overall
+        .iter_mut()
+        .chain(&mut existing)
+        .filter_map(|metric| {
+            metric
+                .exclude_lagged(tolerances)
+                .then(|| metric.measure.title(&metric.name))
+        });
+    findings.extend(run_selection::lag_finding(lagged.collect()));
     let measures = existing.iter().map(|metric| metric.measure);
     let alpha = alpha_per_row(measures, overall.is_some(), tolerances);
     let overall = overall
@@ -253,7 +297,7 @@ fn new_metrics_finding(names: Vec<String>) -> Option<Finding> {
 }
 
 /// Joins the first five names, followed by the number of remaining names.
-fn abbreviate_list(mut names: Vec<String>) -> String {
+pub(crate) fn abbreviate_list(mut names: Vec<String>) -> String {
     let more = names.len().saturating_sub(5);
     names.truncate(5);
     if more > 0 {
@@ -265,17 +309,16 @@ fn abbreviate_list(mut names: Vec<String>) -> String {
 fn collect_samples(before: &[&Report], after: &[&Report]) -> Vec<MetricSamples> {
     let mut metrics: Vec<MetricSamples> = Vec::new();
     for (side, reports) in [before, after].into_iter().enumerate() {
-        for observation in reports.iter().flat_map(|report| observations(report)) {
-            let is_same_metric = |metric: &&mut MetricSamples| {
-                metric.measure == observation.measure && metric.name == observation.name
-            };
-            match metrics.iter_mut().find(is_same_metric) {
-                Some(metric) => metric.add(side, &observation),
-                None => {
-                    let mut metric = MetricSamples::for_metric(&observation);
-                    metric.add(side, &observation);
-                    metrics.push(metric);
-                }
+        for report in reports {
+            for observation in observations(report) {
+                let is_same_metric = |metric: &MetricSamples| {
+                    metric.measure == observation.measure && metric.name == observation.name
+                };
+                let index = metrics.iter().position(is_same_metric).unwrap_or_else(|| {
+                    metrics.push(MetricSamples::for_metric(&observation));
+                    metrics.len() - 1
+                });
+                metrics[index].add(side, &observation, report);
             }
         }
     }
@@ -324,7 +367,7 @@ impl MetricSamples {
         }
     }
 
-    fn add(&mut self, side: usize, observation: &Observation) {
+    fn add(&mut self, side: usize, observation: &Observation, report: &Report) {
         self.is_mixed |= self.bound != observation.bound;
         self.bound = Bound::combine(self.bound, observation.bound);
         let samples = if side == 0 {
@@ -332,22 +375,29 @@ impl MetricSamples {
         } else {
             &mut self.after
         };
-        let value = self.measure.scaled(observation.value);
-        samples.add(value, observation.min_std_dev, observation.lag_bias);
+        samples.0.push(Sample {
+            repetition: repetition(report),
+            ..observation.sample(report)
+        });
+    }
+
+    /// Returns true if a run was excluded.
+    fn exclude_lagged(&mut self, tolerances: &[Tolerance]) -> bool {
+        let tolerance = self
+            .measure
+            .scaled_regression(tolerance(tolerances, self.measure).unwrap_or(0.0));
+        let runs = self.before.len() + self.after.len();
+        self.before = self.before.without_lagged(tolerance);
+        self.after = self.after.without_lagged(tolerance);
+        self.before.len() + self.after.len() < runs
     }
 
     fn row(&self, sampling: Sampling, alpha: f64, tolerances: &[Tolerance]) -> Row {
         let measure = self.measure;
         let is_informational = measure.is_informational(tolerances);
         let before = self.before.mean();
-        let result = significance::t_test(
-            &self.before,
-            &self.after,
-            sampling,
-            measure,
-            alpha,
-            tolerance(tolerances, measure),
-        );
+        let criteria = Criteria::new(measure, alpha, tolerance(tolerances, measure));
+        let result = significance::test(&self.before, &self.after, sampling, criteria);
         Row {
             name: self.name.clone(),
             measure,
@@ -378,8 +428,13 @@ fn overall_latency(metrics: &[MetricSamples], runs: (usize, usize)) -> Option<Me
         .filter(|metric| metric.is_primary && matches!(metric.measure, Measure::P50 | Measure::P99))
         .filter(|metric| (metric.before.len(), metric.after.len()) == runs)
         .collect();
-    let mean_per_run = |side: fn(&MetricSamples) -> &Samples| {
-        Samples::means(latencies.iter().map(|metric| side(metric)))
+    let mean_per_run = |side: fn(&MetricSamples) -> &Samples, runs: usize| {
+        let mean = |run: usize| {
+            Sample::mean(&Vec::from_iter(
+                latencies.iter().map(|metric| side(metric).0[run]),
+            ))
+        };
+        Samples((0..runs).map(mean).collect())
     };
     (!latencies.is_empty()).then(|| MetricSamples {
         name: OVERALL_LATENCY_NAME.to_owned(),
@@ -388,8 +443,8 @@ fn overall_latency(metrics: &[MetricSamples], runs: (usize, usize)) -> Option<Me
         is_primary: true,
         bound: None,
         is_mixed: false,
-        before: mean_per_run(|metric| &metric.before),
-        after: mean_per_run(|metric| &metric.after),
+        before: mean_per_run(|metric| &metric.before, runs.0),
+        after: mean_per_run(|metric| &metric.after, runs.1),
     })
 }
 
@@ -407,8 +462,7 @@ impl Comparison {
 
     /// True if each side has at least two valid runs, and at least half of its runs are valid.
     pub fn has_enough_runs(&self) -> bool {
-        let is_enough = |valid: usize, total: usize| valid >= 2 && 2 * valid >= total;
-        is_enough(self.runs.0, self.input_runs.0) && is_enough(self.runs.1, self.input_runs.1)
+        is_quorum(self.runs.0, self.input_runs.0) && is_quorum(self.runs.1, self.input_runs.1)
     }
 
     /// Makes a passed comparison inconclusive if a primary metric may hide a regression.

@@ -1,5 +1,8 @@
 //! Confidence intervals for small samples, based on Student's t distribution.
 
+pub(crate) mod line_fit;
+pub(crate) mod sampling_error;
+
 use serde::{Deserialize, Serialize};
 
 /// The sample mean of one metric, with its confidence interval.

@@ -3,31 +3,34 @@
 mod columns;
 mod conclusion;
 pub mod factors;
+mod gate;
 mod inference;
+mod noise;
 mod slopes;
+pub mod warnings;
 
 use std::collections::BTreeMap;
 
 use kperf_report::{Answer, Outcome, Report};
 use run_result::{
     RunResult,
-    experiment::{Baseline, Column, Factor, Row, Run, RunStatus, Table, Verdict},
+    experiment::{Baseline, Column, Factor, Row, Run, RunStatus, Table},
     names::metric::REQUEST_THROUGHPUT,
 };
 
 pub use self::columns::ColumnSpec;
-use self::{columns::Sample, inference::ColumnTest};
+use self::{columns::Reading, gate::Gate, inference::ColumnTest};
 use crate::compare::{
-    Measure, Tolerance, metric_extraction::observations, run_selection, tolerance,
+    Measure, Tolerance, effect::Effect, run_selection, samples::is_quorum, tolerance,
 };
 
-/// The probability of any false difference in a table (weighted Bonferroni correction).
+/// The probability of any false difference or slope in a table (weighted Bonferroni correction).
 const ALPHA: f64 = 0.05;
 /// The first column's share of [`ALPHA`]. Further columns therefore do not weaken the main result.
 const FIRST_COLUMN_SHARE: f64 = 0.7;
 
-/// A run, and its sample for each column that was known when the run was added.
-type Record = (Run, Vec<Option<Sample>>);
+/// A run, and its reading for each column that was known when the run was added.
+type Record = (Run, Vec<Option<Reading>>);
 
 #[derive(Default)]
 pub struct TableBuilder {
@@ -53,12 +56,12 @@ impl TableBuilder {
 
     /// Adds a run. Its report, if there is one, determines its status.
     pub fn add(&mut self, levels: Vec<String>, mut run: Run, report: Option<&Report>) {
-        let samples = report.and_then(|report| self.measure(&mut run, report));
+        let readings = report.and_then(|report| self.measure(&mut run, report));
         let records = self.variants.entry(levels).or_default();
-        records.push((run, samples.unwrap_or_default()));
+        records.push((run, readings.unwrap_or_default()));
     }
 
-    fn measure(&mut self, run: &mut Run, report: &Report) -> Option<Vec<Option<Sample>>> {
+    fn measure(&mut self, run: &mut Run, report: &Report) -> Option<Vec<Option<Reading>>> {
         let reports = std::slice::from_ref(report);
         let is_valid = !run_selection::valid(reports).is_empty();
         self.has_outage |= !run_selection::without_success(reports).is_empty();
@@ -84,16 +87,19 @@ impl TableBuilder {
                 self.columns.push(column);
             }
         }
-        let observations = observations(report);
-        let sample = |column: &ColumnSpec| column.sample(report, &observations);
-        Some(self.columns.iter().map(sample).collect())
+        Some(
+            self.columns
+                .iter()
+                .map(|column| column.read(report))
+                .collect(),
+        )
     }
 
     /// If a later run added a default column, removes all runs and returns true. The caller must add them again.
     pub fn clear_if_incomplete(&mut self) -> bool {
         let mut records = self.variants.values().flatten();
         let is_incomplete =
-            records.any(|(_, samples)| (1..self.columns.len()).contains(&samples.len()));
+            records.any(|(_, readings)| (1..self.columns.len()).contains(&readings.len()));
         self.variants.retain(|_, _| !is_incomplete);
         is_incomplete
     }
@@ -120,10 +126,13 @@ impl TableBuilder {
                 .extend(ColumnSpec::parse(columns::RUN_DURATION));
         }
         let mut table = self.lay_out(factors, baseline);
-        let may_hide_regression = self.add_columns(&mut table);
-        table.slopes = slopes::find(&table);
-        table.conclusions = conclusion::statements(&table, baseline.0);
-        let answer = self.result(&table, may_hide_regression, fail_on_inconclusive);
+        let effects = self.add_columns(&mut table);
+        table.conclusions = conclusion::statements(&table, baseline.0, &effects);
+        let answer = self.result(
+            &table,
+            Gate::evaluate(&table, &effects),
+            fail_on_inconclusive,
+        );
         (table, answer)
     }
 
@@ -158,24 +167,21 @@ impl TableBuilder {
         }
     }
 
-    /// Returns true if a gated column may hide a regression.
-    fn add_columns(&self, table: &mut Table) -> bool {
-        let comparisons = table.rows.iter().filter_map(|row| row.baseline_row).count();
-        let mut may_hide_regression = false;
+    /// Adds the columns with their cells and slopes. Returns the effect of each cell, by column.
+    fn add_columns(&self, table: &mut Table) -> Vec<Vec<Option<Effect>>> {
+        let lines = slopes::lines(table);
+        let comparisons =
+            table.rows.iter().filter_map(|row| row.baseline_row).count() + lines.len();
+        let mut effects = Vec::new();
         for (index, ColumnSpec { spec, title }) in self.columns.iter().enumerate() {
-            let samples_of = |row: &Row| {
+            let readings_of = |row: &Row| {
                 let records = self.variants[&row.levels].iter();
                 records
-                    .map(|(_, samples)| samples.get(index)?.as_ref())
+                    .map(|(_, readings)| readings.get(index)?.as_ref())
                     .collect()
             };
-            let samples: Vec<Vec<Option<&Sample>>> = table.rows.iter().map(samples_of).collect();
-            let values: Vec<_> = samples
-                .iter()
-                .flatten()
-                .flatten()
-                .map(|sample| &sample.measured)
-                .collect();
+            let readings: Vec<Vec<Option<&Reading>>> = table.rows.iter().map(readings_of).collect();
+            let values: Vec<_> = readings.iter().flatten().flatten().collect();
             let is_chosen = index < self.chosen;
             let is_needless = match self.chosen {
                 // Not every component has usage metrics, and reports of earlier releases lack the throughput.
@@ -183,12 +189,12 @@ impl TableBuilder {
                     values.is_empty() && (spec.is_on_components() || spec.is_on(REQUEST_THROUGHPUT))
                 }
                 // The user's columns are followed by an error column only if there are errors.
-                _ => !is_chosen && values.iter().all(|measured| measured.value == 0.0),
+                _ => !is_chosen && values.iter().all(|reading| reading.estimate.value == 0.0),
             };
             if is_needless {
                 continue;
             }
-            let unit = values.first().map_or("", |measured| &measured.unit);
+            let unit = values.first().map_or("", |reading| &reading.unit);
             let measure = spec.measure(unit);
             let is_gated = !self.tolerances.is_empty()
                 && (is_chosen || !measure.is_informational(&self.tolerances));
@@ -199,11 +205,16 @@ impl TableBuilder {
             let test = ColumnTest {
                 measure,
                 is_logarithmic: measure != Measure::ErrorRatio
-                    && values.iter().all(|measured| measured.value > 0.0),
+                    && values.iter().all(|reading| reading.estimate.value > 0.0),
                 alpha: ALPHA / 2.0 * share / comparisons.max(1) as f64,
                 tolerance: is_gated.then(|| tolerance(&self.tolerances, measure).unwrap_or(0.0)),
             };
-            may_hide_regression |= test.add_cells(&mut table.rows, &samples) && is_gated;
+            effects.push(test.add_cells(&mut table.rows, &readings));
+            let slopes = lines
+                .iter()
+                .filter_map(|line| line.slope(table, table.columns.len(), test.alpha));
+            let slopes = Vec::from_iter(slopes);
+            table.slopes.extend(slopes);
             table.columns.push(Column {
                 expression: spec.expression().to_owned(),
                 title: title.clone(),
@@ -212,10 +223,10 @@ impl TableBuilder {
                 tolerance: test.tolerance,
             });
         }
-        may_hide_regression
+        effects
     }
 
-    fn result(&self, table: &Table, may_hide_regression: bool, is_strict: bool) -> Answer {
+    fn result(&self, table: &Table, gate: Gate, is_strict: bool) -> Answer {
         let runs = table.rows.iter().flat_map(|row| &row.runs);
         let describe_runs = |predicate: &dyn Fn(&Run) -> bool, problem: &str| {
             let count = runs.clone().filter(|run| predicate(run)).count();
@@ -223,58 +234,42 @@ impl TableBuilder {
             (count > 0).then(|| format!("{count} of {total} {problem}"))
         };
         let is_gate = !self.tolerances.is_empty();
-        let (regression, untested) = evaluate_gate(table);
-        if let Some(message) =
-            regression.or_else(|| describe_runs(&|run| run.status == RunStatus::Failed, "failed"))
+        if let Some(message) = gate
+            .regression
+            .or_else(|| describe_runs(&|run| run.status == RunStatus::Failed, "failed"))
         {
             return Answer::new(Outcome::Failed, message);
         }
-        // An invalid run is replaceable by other repetitions, unless it has thresholds.
-        let needs_all_runs = self.has_thresholds || is_gate && self.has_outage;
+        // Other repetitions can stand in for an invalid run, but not for an outage.
+        let has_quorum = |row: &Row| is_quorum(row.count(RunStatus::Ok), row.runs.len());
+        let needs_all_runs = (is_gate || self.has_thresholds) && self.has_outage
+            || self.has_thresholds && !table.rows.iter().all(has_quorum);
         let is_undecided = |run: &Run| {
             run.reason.is_some() && (run.status != RunStatus::Invalid || needs_all_runs)
         };
         let has_empty_row = table.rows.iter().any(|row| row.count(RunStatus::Ok) == 0);
-        let doubt = may_hide_regression.then(|| "a regression cannot be ruled out".to_owned());
         let problem = describe_runs(&is_undecided, "had no conclusive result")
             .or(has_empty_row.then(|| "a variant has no valid run".to_owned()))
-            .or(untested.filter(|_| is_gate))
-            .or(doubt.clone().filter(|_| is_strict));
-        let found = table.conclusions.iter().take(1).cloned().chain(doubt);
-        let found = Vec::from_iter(found).join("; ");
-        match problem {
-            Some(problem) => Answer::new(Outcome::Inconclusive, problem),
-            None if is_gate || self.has_thresholds => Answer::new(Outcome::Passed, found),
-            None => Answer::new(Outcome::Completed, found),
-        }
+            .map(|problem| {
+                format!("{problem}; fix the cause in the footnotes, and repeat those runs")
+            })
+            .or(gate.obstacle);
+        let outcome = match is_gate || self.has_thresholds {
+            _ if problem.is_some() || is_strict && gate.doubt.is_some() => Outcome::Inconclusive,
+            true => Outcome::Passed,
+            false => Outcome::Completed,
+        };
+        let mut parts = match problem {
+            Some(problem) => vec![problem],
+            None => Vec::from_iter(
+                gate.doubt
+                    .into_iter()
+                    .chain(table.conclusions.first().cloned()),
+            ),
+        };
+        parts.extend(gate::describe_comparison(table).filter(|_| is_gate));
+        Answer::new(outcome, parts.join("; "))
     }
-}
-
-/// Describes the first regression, and the first reason why the gate cannot pass.
-fn evaluate_gate(table: &Table) -> (Option<String>, Option<String>) {
-    let (mut regression, mut untested) = (None, None);
-    if table.rows.len() < 2 {
-        untested = Some("a tolerance needs at least two variants".to_owned());
-    }
-    for (index, row) in table.rows.iter().enumerate() {
-        let variant = table.variant_name(row);
-        let is_baseline = table.rows.iter().any(|row| row.baseline_row == Some(index));
-        let cells = table.columns.iter().zip(&row.cells);
-        for (Column { title, .. }, cell) in cells.filter(|(column, _)| column.tolerance.is_some()) {
-            let change = cell.change.unwrap_or_default();
-            let values = cell.values.iter().flatten().count();
-            let lacks_values =
-                values < row.count(RunStatus::Ok).max(2) || 2 * values < row.runs.len();
-            if change.exceeds_tolerance {
-                regression.get_or_insert(format!("{title} regressed with {variant}"));
-            } else if lacks_values {
-                untested.get_or_insert(format!("too few valid runs of {variant} have {title}"));
-            } else if !is_baseline && change.verdict == Verdict::NotTested {
-                untested.get_or_insert(format!("{title} could not be tested for {variant}"));
-            }
-        }
-    }
-    (regression, untested)
 }
 
 /// Returns ` (size=10, kind=a)`: the row's levels of all factors but one.

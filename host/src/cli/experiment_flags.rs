@@ -58,7 +58,7 @@ pub struct ExperimentArgs {
     /// Continue the experiment in --results-dir, or the latest one of this file.
     ///
     /// Cleans up the interrupted run, and executes all runs that have no complete report. Fails if a file or flag has
-    /// changed. Starts the experiment if the directory has none.
+    /// changed, but a higher --repeat adds repetitions. Starts the experiment if the directory has none.
     #[arg(long, hide_short_help = true)]
     pub resume: bool,
     #[command(flatten)]

@@ -21,7 +21,7 @@ use crate::{
 /// A larger file, such as an audit log, is identified by its size and modification time.
 const MAX_HASHED_BYTES: u64 = 64 << 20;
 /// The flags that do not affect what a run measures.
-const IGNORED_FLAGS: &str = "resume results-dir output output-set column baseline tolerance fail-on-inconclusive verbose plain live \
+const IGNORED_FLAGS: &str = "resume repeat results-dir output output-set column baseline tolerance fail-on-inconclusive verbose plain live \
     yes token prometheus-token allow allow-protected-context command-timeout cleanup-timeout";
 
 pub(super) struct Inputs {
@@ -89,6 +89,8 @@ impl Inputs {
         let names: BTreeSet<&String> = self.digests.keys().chain(recorded.keys()).collect();
         names
             .into_iter()
+            // The journals of earlier releases record this flag.
+            .filter(|name| *name != "--repeat")
             .filter(|name| self.digests.get(*name) != recorded.get(*name))
             .cloned()
             .collect()

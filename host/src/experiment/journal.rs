@@ -1,4 +1,4 @@
-//! The journal of an experiment: a header line, then one line for each change of a run's state.
+//! The journal of an experiment: a header line, then one line for each change of a run's state or of the plan.
 //!
 //! Lines are only appended, so the journal survives a SIGKILL at any moment.
 
@@ -38,6 +38,17 @@ pub struct Header {
 pub struct Factor {
     pub name: String,
     pub levels: Vec<String>,
+    /// True if the levels are only names, which set no variable, key or flag to their own value.
+    #[serde(default)]
+    pub has_names: bool,
+}
+
+/// The repetitions that `--resume` added to the plan.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Extension {
+    /// Replaces the command of the header.
+    pub command: String,
+    pub added_runs: Vec<PlannedRun>,
 }
 
 /// The settings of a table, as written.
@@ -126,11 +137,27 @@ impl Progress {
             return Ok(None);
         };
         let mut lines = bytes.split_at(end).0.split(|byte| *byte == b'\n');
-        let header: Header = serde_json::from_slice(lines.next().unwrap_or_default())?;
+        let mut header: Header = serde_json::from_slice(lines.next().unwrap_or_default())?;
         ensure!(
             header.schema == SCHEMA,
             "unsupported schema; expected `{SCHEMA}`"
         );
+        let mut states = vec![RunState::default(); header.runs.len()];
+        let mut targets = None;
+        for line in lines {
+            if line.starts_with(b"{") {
+                let extension: Extension = serde_json::from_slice(line)?;
+                header.command = extension.command;
+                header.runs.extend(extension.added_runs);
+                states.resize(header.runs.len(), RunState::default());
+                continue;
+            }
+            let (index, state): (usize, RunState) = serde_json::from_slice(line)?;
+            targets.clone_from(&state.targets);
+            *states
+                .get_mut(index)
+                .context("a line refers to an unknown run")? = state;
+        }
         let is_valid = |run: &PlannedRun| {
             !run.report.contains('/') && run.levels.len() == header.factors.len()
         };
@@ -138,15 +165,6 @@ impl Progress {
             header.runs.iter().all(is_valid),
             "the list of runs is corrupt"
         );
-        let mut states = vec![RunState::default(); header.runs.len()];
-        let mut targets = None;
-        for line in lines {
-            let (index, state): (usize, RunState) = serde_json::from_slice(line)?;
-            targets.clone_from(&state.targets);
-            *states
-                .get_mut(index)
-                .context("a line refers to an unknown run")? = state;
-        }
         Ok(Some(Self {
             header,
             states,
@@ -190,7 +208,7 @@ impl Journal {
         Ok((Self { file, path }, progress))
     }
 
-    /// The first entry is the [`Header`]. Each later entry is the index of a run and its [`RunState`].
+    /// The first entry is the [`Header`]. Each later entry is the index of a run and its [`RunState`], or an [`Extension`].
     pub fn append(&self, entry: &impl Serialize) -> anyhow::Result<()> {
         let line = serde_json::to_string(entry)? + "\n";
         (&self.file)

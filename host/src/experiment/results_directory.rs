@@ -2,6 +2,7 @@
 
 use std::{
     fs,
+    iter::zip,
     path::{Path, PathBuf},
 };
 
@@ -11,7 +12,7 @@ use parking_lot::Mutex;
 use super::{
     Experiment,
     inputs::Inputs,
-    journal::{self, Header, Journal, PlannedRun, Progress, RunState},
+    journal::{self, Extension, Header, Journal, PlannedRun, Progress, RunState},
     schedule,
     variants::Variant,
 };
@@ -59,10 +60,11 @@ impl ResultsDirectory {
             None => experiment.base.seed.unwrap_or_else(run_id::random_seed),
         };
         let order = schedule::order(experiment.variants.len(), experiment.repeat, seed);
-        let runs = plan_runs(&experiment.variants, &order);
-        let (states, recorded_targets) = if let Some(progress) = progress {
+        let mut runs = plan_runs(&experiment.variants, &order);
+        let (states, recorded_targets) = if let Some(mut progress) = progress {
             let mut changed = inputs.differences(&progress.header.inputs);
-            if progress.header.runs != runs {
+            let recorded = progress.header.runs;
+            if zip(&recorded, &runs).any(|(before, now)| before.levels != now.levels) {
                 changed.push("the variants".to_owned());
             }
             ensure!(
@@ -70,6 +72,21 @@ impl ResultsDirectory {
                 "cannot resume the experiment in {name}, because its inputs have changed: {}; undo the change, or start a new experiment without --resume",
                 changed.join(", ")
             );
+            let repetitions = recorded.last().map_or(0, |run| run.repetition);
+            ensure!(
+                recorded.len() <= runs.len(),
+                "the experiment in {name} has {repetitions} repetitions; resume it with --repeat {repetitions} or more"
+            );
+            let added_runs = runs.split_off(recorded.len());
+            // The stored reports keep their names, although more runs may have longer numbers.
+            runs = [recorded, added_runs.clone()].concat();
+            if !added_runs.is_empty() {
+                journal.append(&Extension {
+                    command: experiment.redactor.command_line(),
+                    added_runs,
+                })?;
+            }
+            progress.states.resize(runs.len(), RunState::default());
             (progress.states, progress.targets)
         } else {
             let file = match &options.file {

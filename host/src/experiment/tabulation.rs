@@ -13,7 +13,11 @@ use kperf_results::{
     compare::{Tolerance, VERSION_KEY, chosen_settings},
     names::code,
     report_builder::{self, ExtraResults, RunMetadata},
-    table::{ColumnSpec, TableBuilder, factors},
+    table::{
+        ColumnSpec, TableBuilder,
+        factors::{self, LevelSource},
+        warnings::RunWarnings,
+    },
     terminal_summary::UNOPTIMISED_KEY,
     threshold::ThresholdSpec,
 };
@@ -38,11 +42,25 @@ pub fn validate(
     planned: &[Factor],
 ) -> Result<Vec<ThresholdSpec>, ExitError> {
     let (columns, _) = parse(options).or_exit(Exit::Usage)?;
-    let resolve = |factor: &Factor| factors::factor(&factor.name, &factor.levels, Vec::new());
+    let resolve = |factor: &Factor| {
+        factors::factor(
+            &factor.name,
+            level_source(factor.has_names),
+            &factor.levels,
+            Vec::new(),
+        )
+    };
     let planned: Vec<_> = planned.iter().map(resolve).collect();
     factors::baseline(&planned, options.baseline.as_deref()).or_exit(Exit::Usage)?;
     let columns = columns.into_iter();
     Ok(columns.filter_map(ColumnSpec::into_threshold).collect())
+}
+
+fn level_source(has_names: bool) -> LevelSource {
+    match has_names {
+        true => LevelSource::Name,
+        false => LevelSource::Setting,
+    }
 }
 
 fn parse(options: &TableOptions) -> anyhow::Result<(Vec<ColumnSpec>, Vec<Tolerance>)> {
@@ -94,6 +112,7 @@ pub fn tabulate(
     if reader.builder.clear_if_incomplete() {
         reader.runs.clear();
         reader.unreadable.clear();
+        reader.warnings = RunWarnings::default();
         reader.read(paths, &journals)?;
     }
     reader.finish(header, &options).or_exit(Exit::Usage)
@@ -119,6 +138,9 @@ struct Reader {
     settings: BTreeMap<Vec<String>, Labels>,
     mixed_settings: BTreeSet<String>,
     known_names: BTreeSet<String>,
+    /// The normalised names of the recorded settings, without labels.
+    setting_names: BTreeSet<String>,
+    warnings: RunWarnings,
     versions: BTreeMap<String, Vec<String>>,
     servers: BTreeSet<String>,
     descriptions: BTreeSet<String>,
@@ -191,6 +213,8 @@ impl Reader {
 
     fn add(&mut self, run: Run, planned: Labels, report: Option<&Report>) {
         let mut settings = report.map(chosen_settings).unwrap_or_default();
+        self.setting_names
+            .extend(settings.keys().map(|name| normalise(name)));
         settings.extend(planned.clone());
         let labels = report.iter().flat_map(|report| &report.labels);
         let entries: Vec<_> = planned.iter().chain(labels).chain(&settings).collect();
@@ -211,6 +235,9 @@ impl Reader {
             {
                 return;
             }
+            let pairs = self.by.iter().zip(&levels);
+            let variant = Vec::from_iter(pairs.map(|(name, level)| format!("{name}={level}")));
+            self.warnings.add(&variant.join(" "), report);
             self.record_versions(report);
             self.servers.insert(report.server.clone());
             self.descriptions.insert(report.description.clone());
@@ -277,14 +304,17 @@ impl Reader {
                 planned.is_some() || options.baseline.is_some() || options.tolerances.is_empty(),
                 "--tolerance needs the variant to compare with: add --baseline {name}=VALUE"
             );
+            let is_label = !self.setting_names.contains(&normalise(name));
+            let source = level_source(planned.map_or(is_label, |factor| factor.has_names));
             let planned = planned.map_or(&[][..], |factor| &factor.levels);
-            resolved.push(factors::factor(name, planned, found));
+            resolved.push(factors::factor(name, source, planned, found));
         }
         if !self.mixed_settings.is_empty() {
             let names = Vec::from_iter(self.mixed_settings).join(", ");
             let message = format!("the runs of one row differ in {names}; --by separates them");
             findings.push(Finding::warning(code::TABLE_SETTINGS, message));
         }
+        findings.extend(self.warnings.into_findings());
         let baseline = factors::baseline(&resolved, options.baseline.as_deref())?;
         let (mut table, mut answer) =
             self.builder

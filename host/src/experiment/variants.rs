@@ -168,7 +168,7 @@ pub(super) fn expand(
         .factors
         .iter()
         .map(|factor| check_factor(factor, &mut taken, redactor).with_context(|| origin(factor)));
-    let factors: Vec<Factor> = factors.collect::<Result<_, _>>()?;
+    let mut factors: Vec<Factor> = factors.collect::<Result<_, _>>()?;
     let words = spec
         .before
         .iter()
@@ -179,6 +179,9 @@ pub(super) fn expand(
         outline,
         used_by_commands: words.flat_map(|word| used_in(word, variables)).collect(),
     };
+    for (factor, shown) in zip(&spec.factors, &mut factors) {
+        shown.has_names = !scope.is_setting(factor);
+    }
     let mut variants = Vec::with_capacity(count);
     for index in 0..count {
         let mut variant = Variant {
@@ -297,6 +300,7 @@ fn check_factor(
     Ok(Factor {
         name: factor.name.clone(),
         levels,
+        has_names: false,
     })
 }
 
@@ -324,6 +328,16 @@ struct Scope<'a> {
 }
 
 impl Scope<'_> {
+    /// False for named values, and for a name that only commands use.
+    fn is_setting(&self, factor: &FactorSpec) -> bool {
+        let name = factor.name.as_str();
+        let is_only_argument = self.used_by_commands.contains(name)
+            && !self.variables.contains_key(name)
+            && !self.outline.plugin_keys.contains(&factor.name)
+            && find_unrestricted_flag(name).is_none();
+        names(factor).len() == 1 && !is_only_argument
+    }
+
     fn add_setting(
         &self,
         factor: &FactorSpec,

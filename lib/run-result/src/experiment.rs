@@ -43,15 +43,23 @@ impl Table {
             })
     }
 
+    /// The bounds of the cell and of its baseline.
+    fn bounds(&self, row: &Row, column: usize) -> Vec<Bound> {
+        let baseline = row.baseline_row.and_then(|index| self.rows.get(index));
+        let rows = baseline.into_iter().chain([row]);
+        rows.filter_map(|row| row.cells.get(column)?.bound)
+            .collect()
+    }
+
     /// Returns true if the cell or its baseline is not exact.
     pub fn compares_bound(&self, row: &Row, column: usize) -> bool {
-        let baseline = row.baseline_row.and_then(|index| self.rows.get(index));
-        let mut rows = baseline.into_iter().chain([row]);
-        rows.any(|row| {
-            row.cells
-                .get(column)
-                .is_some_and(|cell| cell.bound.is_some())
-        })
+        !self.bounds(row, column).is_empty()
+    }
+
+    /// Returns true if a significant change is at least as large as measured, because of lower or upper bounds.
+    pub fn compares_one_sided_bound(&self, row: &Row, column: usize) -> bool {
+        let bounds = self.bounds(row, column);
+        !bounds.is_empty() && !bounds.contains(&Bound::Partial)
     }
 
     /// Returns `cache=true, objects=1000`.
@@ -144,7 +152,7 @@ pub struct Cell {
     pub bound: Option<Bound>,
     /// One entry for each of the row's runs.
     pub values: Vec<Option<f64>>,
-    /// Explains a missing value of a valid run, a bound, or a distortion by send lag.
+    /// Explains a missing value of a valid run, a bound, a distortion by send lag, or the range of a search.
     pub reason: Option<String>,
     pub change: Option<Change>,
 }
@@ -162,7 +170,7 @@ pub struct Interval {
 pub enum Bound {
     AtLeast,
     AtMost,
-    /// Samples are missing, so the true value may be higher or lower.
+    /// The true value may be higher or lower, because samples are missing or the value is interpolated in a bucket.
     Partial,
 }
 

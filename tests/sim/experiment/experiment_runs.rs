@@ -319,6 +319,25 @@ fn failed_runs_are_marked_and_resume_retries_them() {
 }
 
 #[test]
+fn resume_with_a_higher_repeat_adds_repetitions() {
+    let kperf = kperf!();
+    write_profile(&kperf, "experiment: {vary: {client: [1, 2]}}");
+    let _ = run(&kperf, &[SIM]).assert_exit_code(0);
+    let first = reports(&kperf, "out");
+    // The second command finds the added runs in the journal.
+    for _ in 0..2 {
+        let _ = run(&kperf, &[SIM, "--resume", "--repeat=2"]).assert_exit_code(0);
+    }
+    let all = reports(&kperf, "out");
+    assert_eq!(all.len(), 4);
+    assert!(first.iter().all(|(name, report)| all[name] == *report));
+    assert_eq!(table(&kperf)["rows"][1]["runs"][1]["repetition"], 2);
+    run(&kperf, &[SIM, "--resume"])
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["resume it with --repeat 2 or more"]);
+}
+
+#[test]
 fn interrupted_and_killed_runs_are_cleaned_up() {
     let kperf = kperf!();
     let server = kperf.start_sim(&[OBJECTS]);

@@ -4,15 +4,15 @@ use kperf_tests::{Kperf, kperf, repo_root};
 use run_result::experiment::{Bound, RunStatus, Table, Verdict};
 use serde_json::{Value, json};
 
-const BASELINE: &str = "--baseline=x=a";
+pub(super) const BASELINE: &str = "--baseline=x=a";
 
-fn stored(name: &str) -> Value {
+pub(super) fn stored(name: &str) -> Value {
     let path = repo_root().join(format!("tests/data/{name}.json"));
     serde_json::from_slice(&std::fs::read(path).unwrap()).unwrap()
 }
 
 /// Writes five runs for each value of the variable `x`. `build` receives the value's index and a noise factor.
-fn write_runs(levels: &[&str], build: impl Fn(usize, f64) -> Value) -> Kperf {
+pub(super) fn write_runs(levels: &[&str], build: impl Fn(usize, f64) -> Value) -> Kperf {
     let kperf = kperf!();
     for (index, level) in levels.iter().enumerate() {
         for run in 0..5 {
@@ -27,7 +27,7 @@ fn write_runs(levels: &[&str], build: impl Fn(usize, f64) -> Value) -> Kperf {
 }
 
 /// A load without failures and thresholds.
-fn load(latency_ms: f64) -> Value {
+pub(super) fn load(latency_ms: f64) -> Value {
     let mut report = stored("summary/load");
     report["thresholds"] = json!([]);
     report["answer"] = json!(kperf_report::Answer::new(
@@ -40,13 +40,19 @@ fn load(latency_ms: f64) -> Value {
     report
 }
 
-fn with_metric(mut report: Value, name: &str, value: f64, unit: &str, labels: &Value) -> Value {
+pub(super) fn with_metric(
+    mut report: Value,
+    name: &str,
+    value: f64,
+    unit: &str,
+    labels: &Value,
+) -> Value {
     let metric = json!({"name": name, "value": value, "unit": unit, "labels": labels});
     report["metrics"].as_array_mut().unwrap().push(metric);
     report
 }
 
-fn tabulate(kperf: &Kperf, flags: &[&str], exit_code: i32) -> Table {
+pub(super) fn tabulate(kperf: &Kperf, flags: &[&str], exit_code: i32) -> Table {
     let arguments = [
         &["report", "runs", "-o", "runs/table.json", "--by", "x"],
         flags,
@@ -56,7 +62,7 @@ fn tabulate(kperf: &Kperf, flags: &[&str], exit_code: i32) -> Table {
     Table::from_report(&serde_json::from_value(kperf.json("runs/table.json")).unwrap()).unwrap()
 }
 
-fn verdict(table: &Table, column: usize) -> Verdict {
+pub(super) fn verdict(table: &Table, column: usize) -> Verdict {
     table.rows[1].cells[column].change.unwrap().verdict
 }
 
@@ -312,10 +318,8 @@ fn chooses_columns_for_each_kind_of_run() {
             &["--tolerance=5%", BASELINE],
             0,
         );
-        assert_eq!(
-            table.conclusions,
-            [format!("no significant difference in {title}")]
-        );
+        assert_eq!(table.columns[0].title, title);
+        assert_eq!(verdict(&table, 0), Verdict::NotSignificant);
     }
 }
 
@@ -347,7 +351,10 @@ fn footnotes_explain_a_coarse_search_and_a_table_without_valid_runs() {
     invalid["verdict"] = json!(kperf_report::LoadGeneratorStatus::Saturated.to_string());
     for (report, expected) in [
         (invalid, "[1] invalid (5 of 5 runs)"),
-        (stored("summary/search"), "[1] a search found only a range"),
+        (
+            stored("summary/search"),
+            "[1] capacity between 11.3 req/s and 16 req/s",
+        ),
     ] {
         let kperf = write_runs(&["a"], |_, _| report.clone());
         let text = kperf.run(&["report", "runs", "--by=x"]).text();

@@ -9,7 +9,7 @@ use kperf_formats::{latency_component::Component, report_names::MetricName};
 use kperf_report::{Finding, Metric, Report, labels};
 use run_result::Breakdown;
 
-use super::significance::ALPHA_PER_TAIL;
+use super::effect::ALPHA_PER_TAIL;
 use crate::{
     names::{code, metric},
     statistics::{t_critical, welch_satterthwaite},

@@ -58,7 +58,15 @@ impl Comparison {
 
     fn describe_changes(&self) -> String {
         if has_unresolved_metrics(&self.findings) {
-            return UNRESOLVED_SUMMARY.to_owned();
+            return match self
+                .rows
+                .iter()
+                .any(|row| row.verdict.is_caused_by_send_lag())
+            {
+                true => "inconclusive: the send lag is too high to rule out a regression",
+                false => UNRESOLVED_SUMMARY,
+            }
+            .to_owned();
         }
         Conclusion::from_rows(&self.rows).describe(|_| None)
     }
@@ -173,13 +181,7 @@ impl Row {
     }
 
     pub fn is_inconclusive(&self) -> bool {
-        matches!(
-            self.verdict,
-            Verdict::Inconclusive(_)
-                | Verdict::MaskedBySendLag
-                | Verdict::TooFewRuns
-                | Verdict::MixedSampling
-        )
+        self.verdict.is_inconclusive()
     }
 
     /// Describes a regression, for example `22.5ms before, 748ms after (33× higher)`; `None` for other verdicts.
@@ -243,6 +245,8 @@ impl Verdict {
             Self::Regression => "worse",
             Self::Increase => "higher",
             Self::MaskedBySendLag
+            | Self::Unconfirmed(_)
+            | Self::WidenedBySendLag
             | Self::Inconclusive(_)
             | Self::TooFewRuns
             | Self::MixedSampling => "cannot tell",
@@ -258,12 +262,19 @@ impl fmt::Display for Verdict {
             Self::Missing => f.write_str("missing"),
             Self::Regression => f.write_str("regression"),
             Self::Increase => f.write_str("increase (informational)"),
-            Self::MaskedBySendLag => f.write_str("inconclusive: send lag too high"),
+            Self::MaskedBySendLag | Self::WidenedBySendLag => {
+                f.write_str("inconclusive: send lag too high, needs a free CPU")
+            }
             Self::TooFewRuns => f.write_str("inconclusive: too few valid runs"),
-            Self::MixedSampling => f.write_str("inconclusive: only some runs sampled it fully"),
+            Self::MixedSampling => {
+                f.write_str("inconclusive: only some runs sampled it fully, needs equal sampling")
+            }
             Self::Improvement => f.write_str("improvement"),
             Self::Equivalent => f.write_str("equivalent"),
-            Self::Inconclusive(None) => f.write_str("inconclusive: variance too high"),
+            Self::Unconfirmed(_) => f.write_str("inconclusive: likely regression, needs more runs"),
+            Self::Inconclusive(None) => {
+                f.write_str("inconclusive: variance too high, needs longer runs")
+            }
             Self::Inconclusive(Some(runs)) => {
                 let runs = kperf_text::count(*runs, "more run");
                 write!(f, "inconclusive: needs about {runs} per side")

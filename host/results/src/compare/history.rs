@@ -15,10 +15,13 @@ use super::{
     Measure, MetricSamples, OVERALL_LATENCY_ALPHA, OVERALL_LATENCY_NAME, Row, Tolerance, Verdict,
     abbreviate_list, alpha_per_row,
     change_points::{MIN_SEGMENT_LEN, find_candidates},
-    comparability, inconclusive,
+    comparability,
+    effect::Criteria,
+    inconclusive,
     metric_extraction::observations,
     run_selection,
-    significance::{Samples, Sampling, SplitTest},
+    samples::{Sample, Samples},
+    significance::{Sampling, SplitTest},
     tolerance,
 };
 use crate::names::code;
@@ -184,9 +187,7 @@ fn collect_series(runs: &[&Report]) -> Vec<MetricSeries> {
         for observation in observations(report) {
             let value = DataPoint {
                 run,
-                scaled: observation.measure.scaled(observation.value),
-                min_std_dev: observation.min_std_dev,
-                lag_bias: observation.lag_bias,
+                sample: observation.sample(report),
                 bound: observation.bound,
             };
             let is_same_metric = |metric: &&mut MetricSeries| {
@@ -244,10 +245,7 @@ struct MetricSeries {
 
 struct DataPoint {
     run: usize,
-    /// On the measure's scale.
-    scaled: f64,
-    min_std_dev: f64,
-    lag_bias: f64,
+    sample: Sample,
     bound: Option<Bound>,
 }
 
@@ -270,17 +268,15 @@ fn overall_latency(series: &[&MetricSeries]) -> Option<MetricSeries> {
         .filter(|(other_runs, _)| other_runs == runs)
         .map(|(_, metric)| *metric)
         .collect();
-    let mean = |index: usize, field: fn(&DataPoint) -> f64| {
-        let values = latencies
+    let mean = |index: usize| {
+        let points = latencies
             .iter()
             .filter_map(|metric| metric.values.get(index));
-        values.map(field).sum::<f64>() / latencies.len() as f64
+        Sample::mean(&Vec::from_iter(points.map(|point| point.sample)))
     };
     let values = runs.iter().enumerate().map(|(index, run)| DataPoint {
         run: *run,
-        scaled: mean(index, |value| value.scaled),
-        min_std_dev: 0.0,
-        lag_bias: mean(index, |value| value.lag_bias),
+        sample: mean(index),
         bound: None,
     });
     Some(MetricSeries {
@@ -395,7 +391,7 @@ impl MetricSeries {
         let mut values = vec![None; runs];
         for value in &self.values {
             if let Some(slot) = values.get_mut(value.run) {
-                *slot = Some(self.measure.unscaled(value.scaled));
+                *slot = Some(self.measure.unscaled(value.sample.value));
             }
         }
         let trend = Trend {
@@ -410,7 +406,7 @@ impl MetricSeries {
     /// Starts with all candidates, and repeatedly removes the weakest insignificant candidate until only significant
     /// ones remain.
     fn significant_splits(&self, alpha: f64, tolerance: Option<f64>) -> (Vec<usize>, bool) {
-        let scaled: Vec<f64> = self.values.iter().map(|value| value.scaled).collect();
+        let scaled: Vec<f64> = self.values.iter().map(|value| value.sample.value).collect();
         let mut bounds = segment_bounds(&find_candidates(&scaled), self.values.len());
         let test_split = |bounds: &[usize]| match *bounds {
             [start, split, end] => {
@@ -418,9 +414,7 @@ impl MetricSeries {
                 Some(SplitTest::new(
                     &before,
                     &after,
-                    self.measure,
-                    alpha,
-                    tolerance,
+                    Criteria::new(self.measure, alpha, tolerance),
                 ))
             }
             _ => None,
@@ -455,11 +449,8 @@ impl MetricSeries {
     }
 
     fn segment(&self, start: usize, end: usize) -> Samples {
-        let mut samples = Samples::default();
-        for value in self.values.get(start..end).unwrap_or_default() {
-            samples.add(value.scaled, value.min_std_dev, value.lag_bias);
-        }
-        samples
+        let points = self.values.get(start..end).unwrap_or_default();
+        Samples(points.iter().map(|point| point.sample).collect())
     }
 }
 

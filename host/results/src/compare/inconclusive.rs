@@ -2,7 +2,7 @@
 
 use kperf_report::Finding;
 
-use super::{Measure, Row, Verdict, abbreviate_list};
+use super::{Measure, Row, Verdict, abbreviate_list, samples::LAG_REMEDY};
 use crate::names::code;
 
 /// The conclusion if there is an [`unresolved_finding`]. The finding names the metrics and the next step.
@@ -18,6 +18,38 @@ pub(super) fn withhold_passes<'a>(rows: impl Iterator<Item = &'a mut Row>) {
     }
 }
 
+/// Returns a finding that names the rows with signs of a regression that the runs cannot confirm, if there are any.
+pub(super) fn unconfirmed_finding(rows: &[Row]) -> Option<Finding> {
+    let rows = Vec::from_iter(
+        rows.iter()
+            .filter(|row| !row.is_informational && row.verdict.prevents_pass()),
+    );
+    // The rows are ordered by verdict, so send lag comes first.
+    let advice = match rows.first()?.verdict {
+        Verdict::MaskedBySendLag => {
+            format!("send lag could explain or hide it; {LAG_REMEDY}")
+        }
+        Verdict::Unconfirmed(Some(runs)) => format!(
+            "the runs vary too much to confirm it; add about {} on each side",
+            kperf_text::count(runs, "run")
+        ),
+        _ => "the runs vary too much to confirm it; add runs, or make them longer".to_owned(),
+    };
+    let message = format!(
+        "a regression cannot be ruled out in {}: {advice}",
+        titles(&rows)
+    );
+    Some(Finding::warning(code::COMPARE_INCONCLUSIVE, message))
+}
+
+fn titles(rows: &[&Row]) -> String {
+    abbreviate_list(
+        rows.iter()
+            .map(|row| format!("`{}`", row.title()))
+            .collect(),
+    )
+}
+
 /// Returns a finding that names the rows that may hide a regression, if there are any.
 pub(super) fn unresolved_finding<'a>(rows: impl Iterator<Item = &'a Row>) -> Option<Finding> {
     let rows: Vec<&Row> = rows.filter(|row| row.may_hide_regression).collect();
@@ -30,20 +62,20 @@ pub(super) fn unresolved_finding<'a>(rows: impl Iterator<Item = &'a Row>) -> Opt
     } else {
         "`--tolerance N%`"
     };
-    let names: Vec<String> = rows
-        .iter()
-        .map(|row| format!("`{}`", row.title()))
-        .collect();
-    (!names.is_empty()).then(|| {
+    let remedy = match rows.iter().any(|row| row.verdict.is_caused_by_send_lag()) {
+        true => "free a CPU core for each load generator thread",
+        false => "add runs, make them longer",
+    };
+    (!rows.is_empty()).then(|| {
         let message = format!(
-            "a regression cannot be ruled out in {}; add runs, make them longer, or raise the tolerance with {flags}",
-            abbreviate_list(names)
+            "a regression cannot be ruled out in {}; {remedy}, or raise the tolerance with {flags}",
+            titles(&rows)
         );
         Finding::warning(code::COMPARE_INCONCLUSIVE, message)
     })
 }
 
-/// Returns true if the finding from [`unresolved_finding`] is among `findings`.
+/// Returns true if an [`unconfirmed_finding`] or an [`unresolved_finding`] is among `findings`.
 pub(super) fn has_unresolved_metrics(findings: &[Finding]) -> bool {
     findings
         .iter()

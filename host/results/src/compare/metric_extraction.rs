@@ -5,14 +5,20 @@ use std::{collections::BTreeMap, fmt, str::FromStr};
 use kperf_formats::report_names::{FindingCode, MetricName};
 use kperf_report::{Finding, Histogram, Phase, Report, Series};
 use run_result::{
+    comparison::{RowKind, apf_queue_row},
     expected_statuses,
     experiment::Bound,
     rates::Rates,
     workflow::{self, Workflow},
 };
 
-use super::{Tolerance, component_rows, own_traffic::OwnTraffic};
+use super::{
+    Tolerance, component_rows,
+    own_traffic::OwnTraffic,
+    samples::{Sample, has_only_jitter, is_saturated},
+};
 use crate::{
+    estimate::{Estimate, GeneratorEffect, Latencies, LatencyStatistic},
     lower_bound::bound_of,
     names::{code, metric},
     terminal_summary::number_format::labels as format_labels,
@@ -20,18 +26,33 @@ use crate::{
 };
 
 /// The value of one metric in one run.
-pub(crate) struct Observation {
-    pub(crate) name: String,
-    pub(crate) measure: Measure,
+pub(super) struct Observation {
+    pub(super) name: String,
+    pub(super) measure: Measure,
     pub(super) unit: String,
-    pub(super) value: f64,
-    /// Lower bound of the standard deviation, on the measure's scale.
-    pub(crate) min_std_dev: f64,
-    /// Maximum bias caused by send lag: the true value may be better by this much, on the measure's scale.
-    pub(crate) lag_bias: f64,
+    /// Has only the bounds that the load generator causes.
+    pub(super) estimate: Estimate,
+    /// The denominator of an error ratio.
+    trials: Option<f64>,
     /// True for the primary metrics of a run, false for breakdowns and other secondary metrics.
-    pub(crate) is_primary: bool,
+    pub(super) is_primary: bool,
     pub(super) bound: Option<Bound>,
+}
+
+impl Observation {
+    pub(super) fn sample(&self, report: &Report) -> Sample {
+        let sample = Sample::from_estimate(
+            &self.estimate,
+            self.measure != Measure::ErrorRatio,
+            is_saturated(report),
+        );
+        Sample {
+            // A request type may have so few requests that any lag leaves room for a regression.
+            is_blocking: sample.is_blocking && self.is_primary,
+            trials: self.trials,
+            ..sample
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -68,13 +89,6 @@ pub enum Measure {
 /// errors matter as much as 5 % higher latency.
 const ERROR_RATIO_SCALE: f64 = 0.02;
 const QUANTILES: [(Measure, f64); 2] = [(Measure::P50, 0.5), (Measure::P99, 0.99)];
-/// Smaller send lags, in seconds, are ignored because they are equally likely before and after the change. This does
-/// not apply if a CPU core was saturated.
-const MIN_SEND_LAG: f64 = 0.02;
-/// With fewer requests, the p99 of the send lag is the maximum, which is not representative of the other requests.
-const MIN_LAG_SAMPLES: u64 = 100;
-/// Lag below this fraction of the service time is ignored, because runs vary by more than that.
-const NEGLIGIBLE_LAG_FRACTION: f64 = 0.05;
 
 impl Measure {
     const ALL: [Self; 14] = [
@@ -219,17 +233,11 @@ impl FromStr for Measure {
 }
 
 /// Returns all observations of a report. A name occurs at most once per measure.
-pub(crate) fn observations(report: &Report) -> Vec<Observation> {
+pub(super) fn observations(report: &Report) -> Vec<Observation> {
     let mut collector = Collector(Vec::new());
-    let is_busy =
-        |finding: &Finding| finding.is_error() && finding.code == code::SELF_CHECK_SHARD_CPU;
-    let min_lag = if report.findings.iter().any(is_busy) {
-        0.0
-    } else {
-        MIN_SEND_LAG
-    };
     for (name, phase) in loads(report) {
-        collector.add_phase(&name, phase, send_lags(phase, min_lag));
+        let generator = GeneratorEffect::in_phases(report, &[phase]);
+        collector.add_phase(&name, phase, generator.filter(|_| !has_only_jitter(report)));
     }
     if !has_success(report) {
         // Without a successful request, the latencies only show when requests were abandoned.
@@ -328,9 +336,8 @@ impl Collector {
             name: name.to_owned(),
             measure,
             unit: measure.unit().to_owned(),
-            value,
-            min_std_dev: 0.0,
-            lag_bias: 0.0,
+            estimate: Estimate::exact(value),
+            trials: None,
             is_primary,
             bound: None,
         });
@@ -345,20 +352,33 @@ impl Collector {
         }
     }
 
-    /// Adds the response times of a series. `lags` is the send lag at each of [`QUANTILES`].
+    /// Adds the response times of a series.
     fn add_response_times(
         &mut self,
         name: &str,
         series: &Series,
-        lags: [f64; 2],
+        generator: Option<GeneratorEffect>,
         is_primary: bool,
     ) {
-        for ((measure, q), lag) in QUANTILES.into_iter().zip(lags) {
+        let latencies = Latencies {
+            times: &series.response_time,
+            service_times: Some(&series.service_time),
+            requests: 1.0,
+        };
+        for (measure, q) in QUANTILES {
             if let Some(response) = quantile_seconds(&series.response_time, q)
                 && let Some(observation) = self.add(name, measure, response, is_primary)
-                && let Some(service) = quantile_seconds(&series.service_time, q)
+                && let Some(generator) = generator
             {
-                observation.lag_bias = max_lag_bias(response, service, lag);
+                // The server may be slower under the load that it did not receive.
+                let upper = if generator.is_load_delivered() {
+                    response
+                } else {
+                    f64::INFINITY
+                };
+                let estimate = Estimate::exact(response).widen(response, upper, generator.reason);
+                observation.estimate =
+                    generator.bound_latency(estimate, latencies, LatencyStatistic::Quantile(q));
             }
         }
     }
@@ -369,44 +389,39 @@ impl Collector {
         }
         let (failed, sent) = (failed as f64, sent as f64);
         if let Some(observation) = self.add(name, Measure::ErrorRatio, failed / sent, is_primary) {
-            // Laplace's rule of succession: the estimated error probability is above zero even if no request failed.
-            let probability = (failed + 1.0) / (sent + 2.0);
-            observation.min_std_dev = (probability * (1.0 - probability) / sent).sqrt();
+            observation.trials = Some(sent);
         }
     }
 
-    fn add_phase(&mut self, name: &str, phase: &Phase, lags: [f64; 2]) {
+    fn add_phase(&mut self, name: &str, phase: &Phase, generator: Option<GeneratorEffect>) {
         let Series { failed, sent, .. } = phase.overall;
-        self.add_response_times(name, &phase.overall, lags, true);
+        self.add_response_times(name, &phase.overall, generator, true);
         self.add_error_ratio(name, failed, sent, true);
         // An expected rejection is a fast success, so a server that rejects more requests would look like an improvement.
         let rejected = expected_statuses(&phase.overall)
             .map(|(status, count)| if status >= 400 { count } else { 0 })
             .reduce(u64::saturating_add);
         if let Some(rejected) = rejected {
-            let name = format!("{name}: expected 4xx/5xx");
+            let name = RowKind::EXPECTED_REJECTIONS.in_scope(name);
             self.add_error_ratio(&name, rejected.min(sent), sent, true);
         }
         // Retries within workflows raise the rate of requests, which is no improvement.
         let (rate_name, rate) = match phase.metric(metric::ITERATION_RATE) {
-            Some(rate) => (format!("{name}: iterations"), rate),
+            Some(rate) => (RowKind::ITERATION_RATE.in_scope(name), rate),
             None => (name.to_owned(), Rates::from_phases(&[phase]).throughput),
         };
-        if phase.setting("rate") == Some("0") && rate > 0.0 {
-            let observation = self.add(&rate_name, Measure::Rate, rate, true);
-            let [lag, _] = lags;
-            if let Some((observation, service)) =
-                observation.zip(quantile_seconds(&phase.overall.service_time, 0.5))
-            {
-                observation.lag_bias = max_lag_bias(service + lag, service, lag);
-            }
+        if phase.setting("rate") == Some("0")
+            && let Some(observation) = self.add(&rate_name, Measure::Rate, rate, true)
+            && let Some(generator) = generator
+        {
+            observation.estimate = generator.bound_rate(Estimate::exact(rate));
         }
         self.add_response_size(name, &phase.overall);
         if phase.series.len() > 1 {
             for series in &phase.series {
                 let labels = format_labels(&series.labels);
                 let name = format!("{name}: {}{labels}", series.name);
-                self.add_response_times(&name, series, lags, false);
+                self.add_response_times(&name, series, generator, false);
                 self.add_response_size(&name, series);
             }
         }
@@ -428,13 +443,23 @@ impl Collector {
         {
             let (name, measure) = match &MetricName(&metric.name) {
                 metric::RECONCILE_THROUGHPUT => (
-                    metric.label("operation").unwrap_or("all"),
+                    metric
+                        .label("operation")
+                        .unwrap_or(RowKind::CONTROLLER_THROUGHPUT.subject()),
                     Measure::Throughput,
                 ),
-                metric::CONTROLLER_CPU_PER_OBJECT => ("an object", Measure::Cpu),
-                metric::CONTROLLER_REQUESTS_PER_OBJECT => ("an object", Measure::Requests),
-                metric::CONTROLLER_PEAK_MEMORY => ("process", Measure::Memory),
-                metric::CONTROLLER_QUEUE_WAIT => ("queue wait", Measure::Mean),
+                metric::CONTROLLER_CPU_PER_OBJECT => {
+                    (RowKind::CONTROLLER_CPU.subject(), Measure::Cpu)
+                }
+                metric::CONTROLLER_REQUESTS_PER_OBJECT => {
+                    (RowKind::CONTROLLER_REQUESTS.subject(), Measure::Requests)
+                }
+                metric::CONTROLLER_PEAK_MEMORY => {
+                    (RowKind::CONTROLLER_MEMORY.subject(), Measure::Memory)
+                }
+                metric::CONTROLLER_QUEUE_WAIT => {
+                    (RowKind::CONTROLLER_QUEUE_WAIT.subject(), Measure::Mean)
+                }
                 _ => continue,
             };
             let name = format!("controller: {name}");
@@ -450,7 +475,12 @@ impl Collector {
         if let Some((failed, all)) =
             count(metric::CONTROLLER_RECONCILE_ERRORS).zip(count(metric::CONTROLLER_RECONCILES))
         {
-            self.add_error_ratio("controller: reconciles", failed.min(all), all, false);
+            self.add_error_ratio(
+                &RowKind::RECONCILE_ERRORS.in_scope("controller"),
+                failed.min(all),
+                all,
+                false,
+            );
         }
     }
 
@@ -458,22 +488,36 @@ impl Collector {
         let (metrics, own_traffic) = (&report.metrics, OwnTraffic::from_report(report));
         let named = |name: &'static str| metrics.iter().filter(move |metric| metric.name == name);
         if let Some(cpu) = own_traffic.server_cpu_per_request() {
-            self.add("server: a request", Measure::Cpu, cpu, false);
+            self.add(
+                &RowKind::SERVER_CPU.in_scope("server"),
+                Measure::Cpu,
+                cpu,
+                false,
+            );
         }
         if let Some(cpu) = own_traffic.etcd_cpu_per_request() {
-            self.add("server: per-request", Measure::EtcdCpu, cpu, false);
+            self.add(
+                &RowKind::ETCD_CPU.in_scope("server"),
+                Measure::EtcdCpu,
+                cpu,
+                false,
+            );
         }
         let mut peaks =
             named(metric::SERVER_MEMORY).filter(|metric| metric.label("when") == Some("max"));
         let memory = peaks.clone().map(|metric| metric.value).sum();
-        if let Some(observation) = self.add("server: all instances", Measure::Memory, memory, false)
-        {
+        if let Some(observation) = self.add(
+            &RowKind::SERVER_MEMORY.in_scope("server"),
+            Measure::Memory,
+            memory,
+            false,
+        ) {
             observation.bound = peaks.find_map(|peak| bound_of(peak, report));
         }
-        for (prefix, name) in [
-            ("", metric::SERVER_LATENCY),
-            ("etcd ", metric::SERVER_ETCD_LATENCY),
-            ("queue of ", metric::SERVER_QUEUE_WAIT),
+        for name in [
+            metric::SERVER_LATENCY,
+            metric::SERVER_ETCD_LATENCY,
+            metric::SERVER_QUEUE_WAIT,
         ] {
             for metric in named(name).filter(|metric| metric.label("quantile") == Some("mean")) {
                 let labels: Vec<&str> = metric
@@ -485,7 +529,12 @@ impl Collector {
                     .collect();
                 // Skip `(others)`: it may group different series in each run.
                 if !labels.contains(&"(others)") && own_traffic.includes(metric) {
-                    let name = format!("server: {prefix}{}", labels.join(" "));
+                    let labels = labels.join(" ");
+                    let name = match name {
+                        metric::SERVER_QUEUE_WAIT => apf_queue_row(&labels),
+                        metric::SERVER_ETCD_LATENCY => format!("server: etcd {labels}"),
+                        _ => format!("server: {labels}"),
+                    };
                     self.add(&name, Measure::Mean, metric.value, false);
                 }
             }
@@ -495,44 +544,4 @@ impl Collector {
 
 fn quantile_seconds(histogram: &Histogram, q: f64) -> Option<f64> {
     Some(histogram.quantile_ns(q)? as f64 / 1e9)
-}
-
-/// True if a phase sent enough requests to estimate its send lag.
-pub(super) fn has_enough_lag_samples(phase: &Phase) -> bool {
-    phase.overall.sent >= MIN_LAG_SAMPLES
-}
-
-/// The send lag in seconds at each of [`QUANTILES`]; 0 if it is unknown or below `min_lag`.
-fn send_lags(phase: &Phase, min_lag: f64) -> [f64; 2] {
-    // The user configured the tick, so waiting for the end of a tick does not count as lag.
-    let tick = phase.setting("tick").and_then(|tick| tick.parse().ok());
-    let tick = tick.map_or(0.0, |tick: jiff::SignedDuration| tick.as_secs_f64());
-    let max_lag = |name: &str| {
-        let lags = phase
-            .metrics
-            .iter()
-            .filter(|metric| metric.name == name)
-            .map(|metric| (metric.value - tick).max(0.0));
-        lags.reduce(f64::max)
-    };
-    match max_lag(metric::SEND_LAG_P99) {
-        Some(p99) if p99 >= min_lag && has_enough_lag_samples(phase) => {
-            // Without a p50, use the p99 as an upper bound.
-            [max_lag(metric::SEND_LAG_P50).unwrap_or(p99), p99]
-        }
-        _ => [0.0; 2],
-    }
-}
-
-/// Upper bound of the bias that send lag adds to a response time, as a difference of logarithms. A late request delays
-/// the response by at most the lag, and the response is read late by the same amount, so the lag counts twice. Waiting
-/// for a free client may delay a request further, but that wait is not part of the service time.
-fn max_lag_bias(response: f64, service: f64, lag: f64) -> f64 {
-    let generator_delay = 2.0 * lag;
-    if generator_delay <= service * NEGLIGIBLE_LAG_FRACTION {
-        return 0.0;
-    }
-    (response / (service - generator_delay).max(0.0))
-        .ln()
-        .max(0.0)
 }

@@ -7,9 +7,10 @@ use kperf_report::{Finding, LoadGeneratorStatus, Report};
 
 use super::{
     abbreviate_list,
-    metric_extraction::{has_enough_lag_samples, has_success, loads, observations},
+    metric_extraction::{has_success, observations},
+    samples::LAG_REMEDY,
 };
-use crate::names::code;
+use crate::{estimate::GeneratorEffect, names::code};
 
 /// Returns the runs that completed, had a successful request, and were not limited by the load generator. Runs with an
 /// overloaded server are valid, because a comparison should detect the overload. Runs with send lag are valid, because
@@ -43,24 +44,10 @@ fn self_check_errors(report: &Report) -> impl Iterator<Item = &Finding> {
 
 /// True if the report shows how much this error affected the metrics.
 fn has_known_effect(report: &Report, error: &Finding) -> bool {
-    let has = |check: &FindingCode| {
-        let mut codes = report.findings.iter().map(|finding| finding.code.as_str());
-        codes.any(|code| code == check)
-    };
     match &FindingCode(&error.code) {
         code::SELF_CHECK_DROPPED | code::SELF_CHECK_NO_SUCCESS | code::SELF_CHECK_SEND_LAG => true,
-        // A saturated core reads responses as late as it sends requests. The send lag therefore shows the effect,
-        // provided that a client was free whenever a request was scheduled.
         code::SELF_CHECK_SHARD_CPU => {
-            let masking_checks = [
-                code::SELF_CHECK_CLOSED_LOOP,
-                code::SELF_CHECK_CLIENTS_BUSY,
-                code::SELF_CHECK_STREAM_WAIT,
-                code::SELF_CHECK_DROPPED,
-            ];
-            let is_bounded =
-                has_lag_bias(report) && loads(report).all(|(_, load)| has_enough_lag_samples(load));
-            is_bounded && !masking_checks.into_iter().any(has)
+            GeneratorEffect::of(report).is_some_and(|effect| effect.is_load_delivered())
         }
         _ => false,
     }
@@ -70,7 +57,16 @@ fn has_known_effect(report: &Report, error: &Finding) -> bool {
 pub(super) fn has_lag_bias(report: &Report) -> bool {
     observations(report)
         .iter()
-        .any(|observation| observation.lag_bias > 0.0)
+        .any(|observation| observation.sample(report).is_blocking)
+}
+
+/// Returns a finding that names the metrics from which runs with send lag were excluded, if there are any.
+pub(super) fn lag_finding(metrics: Vec<String>) -> Option<Finding> {
+    (!metrics.is_empty()).then(|| {
+        let metrics = abbreviate_list(metrics);
+        let message = format!("excluded the runs with send lag from {metrics}; {LAG_REMEDY}");
+        Finding::warning(code::COMPARE_LEFT_OUT, message)
+    })
 }
 
 /// Returns one finding per reason for excluding runs.

@@ -81,7 +81,7 @@ fn detects_regressions_with_few_false_positives() {
             let mut five = |seconds| runs(5, loads, seconds, 0.015, &mut rng);
             let (before, same, slower) = (five(0.020), five(0.020), five(0.021));
             false_positives += u32::from(compare(&before, &same, &[]).has_regression());
-            detected += u32::from(compare(&before, &slower, &[]).has_regression());
+            detected += u32::from(compare(&before, &slower, &[]).outcome() != Outcome::Passed);
         }
         assert!(
             false_positives <= 8,
@@ -182,7 +182,7 @@ fn lagging_runs(count: usize, seconds: f64, lag: f64, rng: &mut NormalRng) -> Ve
         phase.overall.service_time = delayed(&times, lag);
         phase.overall.response_time = delayed(&times, 2.0 * lag);
         phase.metrics.push(kperf_report::Metric {
-            name: "send_lag_p99".to_owned(),
+            name: "send_lag_max".to_owned(),
             value: lag,
             unit: "seconds".to_owned(),
             ..kperf_report::Metric::default()
@@ -192,7 +192,7 @@ fn lagging_runs(count: usize, seconds: f64, lag: f64, rng: &mut NormalRng) -> Ve
 }
 
 #[test]
-fn send_lag_excludes_runs_only_if_it_could_change_result() {
+fn send_lag_voids_only_what_it_could_have_changed() {
     let mut rng = NormalRng(4);
     let baseline = runs(5, 1, 0.010, 0.015, &mut rng);
     let lagging = |seconds, rng: &mut NormalRng| lagging_runs(5, seconds, 0.025, rng);
@@ -220,7 +220,7 @@ fn send_lag_excludes_runs_only_if_it_could_change_result() {
         Outcome::Inconclusive,
         "{comparison:#?}"
     );
-    let expected = "inconclusive: only 5 of 5 runs before and 0 of 5 after are valid";
+    let expected = "inconclusive: the send lag is too high";
     assert!(
         comparison.summary().starts_with(expected),
         "{}",

@@ -1,15 +1,17 @@
 //! Parses columns, chooses the default columns of a run, and measures a column in a report.
 
 use anyhow::anyhow;
+use kperf_formats::latency_component::Component;
 use kperf_report::{Metric, Report};
 use run_result::{RunResult, experiment::Bound, named, names::metric};
 
 use crate::{
     compare::{
-        Measure,
-        metric_extraction::{Observation, loads},
+        metric_extraction::loads,
+        samples::{has_only_jitter, is_caused_by_generator, is_saturated, is_wide},
     },
     component_metrics::components,
+    estimate::{Estimate, Uncertainty},
     lower_bound::is_lower_bound,
     terminal_summary::format_value,
     threshold::{ColumnValue, ThresholdSpec, quote},
@@ -28,8 +30,6 @@ const CAPACITIES: [[&str; 2]; 2] = [
         metric::LOWEST_COUNT_MISSED.as_str(),
     ],
 ];
-/// A capacity gets a footnote if the next step of its search is higher by more than this factor.
-const MAX_STEP_RATIO: f64 = 1.15;
 /// Limits the default columns for loads, for components, and for the metrics of a benchmark.
 const MAX_SUBJECTS: usize = 4;
 
@@ -39,12 +39,30 @@ pub struct ColumnSpec {
     pub(super) title: String,
 }
 
-/// The value of a column in one run, and its uncertainty on the column's scale.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Sample {
-    pub(super) measured: ColumnValue,
-    pub(super) min_std_dev: f64,
-    pub(super) lag_bias: f64,
+/// The value of a column in one run.
+#[derive(Clone, Debug)]
+pub(super) struct Reading {
+    pub(super) estimate: Estimate,
+    pub(super) unit: String,
+    pub(super) bound: Option<Bound>,
+    pub(super) footnote: Option<String>,
+    /// The denominator of an error ratio.
+    pub(super) trials: Option<f64>,
+    /// Whether the run's load generator was saturated.
+    pub(super) is_saturated: bool,
+}
+
+impl Reading {
+    fn exact(value: f64, unit: &str) -> Self {
+        Self {
+            estimate: Estimate::exact(value),
+            unit: unit.to_owned(),
+            bound: None,
+            footnote: None,
+            trials: None,
+            is_saturated: false,
+        }
+    }
 }
 
 impl ColumnSpec {
@@ -86,53 +104,95 @@ impl ColumnSpec {
         Some(threshold)
     }
 
-    pub(super) fn sample(&self, report: &Report, observations: &[Observation]) -> Option<Sample> {
-        let (spec, mut sample) = (&self.spec, Sample::default());
+    pub(super) fn read(&self, report: &Report) -> Option<Reading> {
+        let spec = &self.spec;
         if let Some(names) = CAPACITIES.iter().find(|[name, _]| spec.is_on(name)) {
             return capacity(report, *names);
         }
         if spec.is_on(RUN_DURATION) && report.metric(RUN_DURATION).is_none() {
-            sample.measured.value = report.length_ns as f64 / 1e9;
-            sample.measured.unit = "seconds".to_owned();
-            return Some(sample);
+            return Some(Reading::exact(report.length_ns as f64 / 1e9, "seconds"));
         }
-        sample.measured = spec.column_value(report)?;
-        let measure = match spec.measure(&sample.measured.unit) {
-            Measure::Mean | Measure::OverallLatency => Measure::P99,
-            measure => measure,
-        };
-        for observation in observations.iter().filter(|_| spec.is_load_threshold()) {
-            let is_selected = spec.load().is_none_or(|load| load == observation.name);
-            if is_selected && observation.is_primary && observation.measure == measure {
-                sample.min_std_dev = sample.min_std_dev.max(observation.min_std_dev);
-                sample.lag_bias = sample.lag_bias.max(observation.lag_bias);
-            }
+        let ColumnValue {
+            value,
+            unit,
+            bound,
+            caveat,
+            mut estimate,
+        } = spec.column_value(report)?;
+        if has_only_jitter(report) && is_caused_by_generator(&estimate) {
+            estimate = Estimate::exact(value);
         }
-        if sample.lag_bias > 0.0 {
-            let caveat = "the load generator's send lag may have distorted the value";
-            sample.measured.caveat.get_or_insert(caveat.to_owned());
+        if bound == Some(Bound::AtLeast) && estimate.is_exact() {
+            // One of several matching series has no value.
+            estimate = estimate.widen(value, f64::INFINITY, Uncertainty::ScrapeGap);
         }
-        Some(sample)
+        let is_interpolated = estimate.reasons.contains(&Uncertainty::HistogramBucket);
+        let reason = estimate
+            .reasons
+            .iter()
+            .max_by_key(|reason| !matches!(reason, Uncertainty::SendLag { .. }));
+        let reason = reason.filter(|_| is_interpolated || is_wide(&estimate));
+        Some(Reading {
+            bound: bound.or(is_interpolated.then_some(Bound::Partial)),
+            footnote: reason
+                .map(|reason| explain(*reason, &estimate, &unit))
+                .or(caveat),
+            trials: spec.trials(report),
+            is_saturated: is_saturated(report),
+            unit,
+            estimate,
+        })
     }
 }
 
-fn capacity(report: &Report, names: [&str; 2]) -> Option<Sample> {
-    let [passed, failed] = names.map(|name| named(report, name).next());
-    let (step, mut sample) = (passed.or(failed)?, Sample::default());
-    sample.measured.value = step.value;
-    sample.measured.unit.clone_from(&step.unit);
-    match (passed, failed) {
-        (Some(passed), Some(failed)) if RunResult::of(report) == RunResult::Pass => {
-            // Even if all searches agree, the capacity is uniformly distributed between the two steps.
-            sample.min_std_dev = (failed.value / passed.value).ln() / 12_f64.sqrt();
-            let [low, high] = [passed, failed].map(|step| format_value(step.value, &step.unit));
-            sample.measured.caveat = (failed.value > MAX_STEP_RATIO * passed.value)
-                .then(|| format!("a search found only a range: {low} to {high}"));
+fn explain(reason: Uncertainty, estimate: &Estimate, unit: &str) -> String {
+    let range = match reason {
+        Uncertainty::HistogramBucket if estimate.upper.is_finite() => {
+            let [lower, upper] =
+                [estimate.lower, estimate.upper].map(|end| format_value(end, unit));
+            format!(", here between {lower} and {upper}")
         }
-        (Some(_), _) => sample.measured.bound = Some(Bound::AtLeast),
-        (None, _) => sample.measured.bound = Some(Bound::AtMost),
-    }
-    Some(sample)
+        _ => String::new(),
+    };
+    format!("{reason}{range}; {}", reason.remedy())
+}
+
+/// The highest passing step of a search, with the lowest failing step as its upper bound.
+fn capacity(report: &Report, names: [&str; 2]) -> Option<Reading> {
+    let [passed, failed] = names.map(|name| named(report, name).next());
+    let step = passed.or(failed)?;
+    let format = |value| format_value(value, &step.unit);
+    let (bound, [lower, upper], range) = match (passed, failed) {
+        (Some(passed), Some(failed)) if RunResult::of(report) == RunResult::Pass => {
+            let range = format!(
+                "capacity between {} and {}",
+                format(passed.value),
+                format(failed.value)
+            );
+            (None, [passed.value, failed.value], range)
+        }
+        (Some(_), _) => {
+            let reason = "the search did not reach the server's limit; its report has the remedy";
+            (
+                Some(Bound::AtLeast),
+                [step.value, f64::INFINITY],
+                reason.to_owned(),
+            )
+        }
+        (None, _) => {
+            let reason = "even the lowest step failed; start the search lower";
+            (Some(Bound::AtMost), [0.0, step.value], reason.to_owned())
+        }
+    };
+    let cause = named(report, metric::LATENCY_CAUSE)
+        .find_map(|cause| Component::parse(cause.label("component")?));
+    let bottleneck = cause.map_or("unknown", Component::title);
+    Some(Reading {
+        estimate: Estimate::exact(step.value).widen(lower, upper, Uncertainty::SearchPrecision),
+        bound,
+        footnote: Some(format!("{range}; bottleneck: {bottleneck}")),
+        ..Reading::exact(step.value, &step.unit)
+    })
 }
 
 /// Turns `component_cpu{component="etcd"} mean` into `etcd CPU mean`, and `response{verb="GET"} p50` into `response verb=GET p50`.

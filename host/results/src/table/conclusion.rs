@@ -1,16 +1,21 @@
 //! States what a table shows.
 
 use run_result::{
-    experiment::{Change, Row, Table, Verdict, formatting::FormattedTable},
+    experiment::{Change, Row, Table, formatting::FormattedTable},
     group_by,
 };
 
-use crate::terminal_summary::format_value;
+use super::noise::{self, digits};
+use crate::{compare::effect::Effect, terminal_summary::format_value};
 
 const MAX_STATEMENTS_PER_COLUMN: usize = 3;
 
 /// Returns a statement on the first column, and the significant changes and slopes of each column.
-pub(super) fn statements(table: &Table, factor: usize) -> Vec<String> {
+pub(super) fn statements(
+    table: &Table,
+    factor: usize,
+    tests: &[Vec<Option<Effect>>],
+) -> Vec<String> {
     let mut statements = Vec::new();
     for (index, column) in table.columns.iter().enumerate() {
         let compared = table.rows.iter().filter(|row| row.baseline_row.is_some());
@@ -43,29 +48,50 @@ pub(super) fn statements(table: &Table, factor: usize) -> Vec<String> {
             let size = describe_size(table, index, effect);
             statements.push(format!("{name}={level} {verb} {title} {size}{scope}"));
         }
-        let total = changes.clone().count();
-        if index == 0 && effects.is_empty() {
-            let title = &column.title;
-            let untested = changes.filter(|(_, change)| change.verdict == Verdict::NotTested);
-            statements.push(match untested.count() {
-                _ if table.rows.len() == 1 => {
-                    let formatted = FormattedTable::new(table, format_value);
-                    format!("{title}: {}", formatted.columns[0][0].value())
-                }
-                _ if total == 0 => "no variant has a baseline".to_owned(),
-                _ if table.rows.iter().all(|row| row.runs.len() < 2) => {
-                    format!("single runs cannot show a difference in {title}; use --repeat")
-                }
-                0 => format!("no significant difference in {title}"),
-                all if all == total => format!("the differences in {title} could not be tested"),
-                some => {
-                    format!("no significant difference in {title}; {some} of {total} not tested")
-                }
-            });
+        if index == 0 && effects.is_empty() && !is_line {
+            statements.push(describe_lack_of_change(table, &tests[0]));
         }
         statements.extend(slopes);
     }
     statements
+}
+
+/// The headline of a table whose first column has no significant change. `effects` are those of that column.
+fn describe_lack_of_change(table: &Table, effects: &[Option<Effect>]) -> String {
+    let (column, title) = (&table.columns[0], &table.columns[0].title);
+    let total = table.rows.iter().filter_map(|row| row.baseline_row).count();
+    let untested = total - effects.iter().flatten().count();
+    let undecided = Vec::from_iter(
+        effects
+            .iter()
+            .flatten()
+            .filter(|effect| !effect.is_equivalent()),
+    );
+    let is_coarse = undecided.iter().any(|effect| effect.is_limited_by_bounds());
+    let statement = match noise::describe(column, &undecided) {
+        _ if table.rows.len() == 1 => {
+            let formatted = FormattedTable::new(table, format_value);
+            return format!("{title}: {}", formatted.columns[0][0].value());
+        }
+        _ if total == 0 => return "no variant has a baseline".to_owned(),
+        _ if table.rows.iter().all(|row| row.runs.len() < 2) => {
+            return format!("single runs cannot show a difference in {title}; use --repeat");
+        }
+        _ if untested == total => {
+            return format!(
+                "the differences in {title} could not be tested; each variant needs two valid runs with a value"
+            );
+        }
+        Some(extent) if is_coarse => {
+            format!("too imprecise to tell whether {title} differs: {extent}")
+        }
+        Some(extent) => format!("too noisy to tell whether {title} differs: {extent}"),
+        None => format!("no significant difference in {title}"),
+    };
+    match untested {
+        0 => statement,
+        _ => format!("{statement}; {untested} of {total} not tested"),
+    }
 }
 
 fn magnitude(changes: &[(&Row, Change)]) -> f64 {
@@ -83,18 +109,16 @@ fn describe_size(table: &Table, column: usize, changes: &[(&Row, Change)]) -> St
         ends.dedup();
         Some(ends.join(" to "))
     };
-    let is_bound = changes
+    let is_minimum = changes
         .iter()
-        .any(|(row, _)| table.compares_bound(row, column));
-    let suffix = if is_bound { " or more" } else { "" };
-    let digits = |size: f64| format!("{size:.*}", usize::from(size < 9.95));
+        .any(|(row, _)| table.compares_one_sided_bound(row, column));
+    let suffix = if is_minimum { " or more" } else { "" };
     let ratio =
         |change: &Change| Some(change.relative?.ln_1p().abs().exp()).filter(|ratio| *ratio >= 2.0);
     if let Some(ratios) = range(ratio, &digits) {
         return format!("by a factor of {ratios}{suffix}");
     }
-    let amount =
-        |size| format_value(size, &table.columns[column].unit).replace('%', " percentage points");
+    let amount = |size| noise::absolute_size(size, &table.columns[column]);
     let sizes = range(|change| change.relative, &|size| digits(size * 100.0) + "%")
         .or_else(|| range(|change| Some(change.absolute), &amount));
     format!("by {}{suffix}", sizes.unwrap_or_default())

@@ -3,12 +3,31 @@
 use kperf_formats::{go_duration, quantity};
 use run_result::experiment::Factor;
 
+/// The endings of names whose values are versions, even in a setting.
+const VERSION_NAMES: [&str; 3] = ["version", "release", "tag"];
+
+/// Where the levels of a factor come from, which decides whether `1.10` is a number or a version.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LevelSource {
+    /// The values of a variable, key or flag.
+    Setting,
+    /// Labels, named values, or the arguments of commands.
+    Name,
+}
+
 /// Returns a factor with the `planned` levels, followed by the other `found` levels in natural order.
-pub fn factor(name: &str, planned: &[String], mut found: Vec<String>) -> Factor {
+pub fn factor(
+    name: &str,
+    source: LevelSource,
+    planned: &[String],
+    mut found: Vec<String>,
+) -> Factor {
     found.retain(|level| !planned.contains(level));
     found.sort_by_cached_key(|level| (natural_key(level), level.clone()));
     found.dedup();
-    if let Some(values) = numeric_values(name, &found) {
+    let is_version = has_versions(name, source, &[planned, &found].concat());
+    let numbers = |levels: &[String]| numeric_values(name, levels).filter(|_| !is_version);
+    if let Some(values) = numbers(&found) {
         let mut pairs: Vec<_> = values.into_iter().zip(found).collect();
         pairs.sort_by(|a, b| a.0.total_cmp(&b.0));
         found = pairs.into_iter().map(|(_, level)| level).collect();
@@ -16,9 +35,21 @@ pub fn factor(name: &str, planned: &[String], mut found: Vec<String>) -> Factor 
     let levels = [planned, &found].concat();
     Factor {
         name: name.to_owned(),
-        numeric_values: numeric_values(name, &levels),
+        numeric_values: numbers(&levels),
         levels,
     }
+}
+
+fn has_versions(name: &str, source: LevelSource, levels: &[String]) -> bool {
+    let name = name.to_lowercase();
+    // A version has no leading zeros, unlike 0.05.
+    let is_part = |part: &str| part.parse::<u32>().is_ok_and(|n| n.to_string() == part);
+    let is_major_minor = |level: &String| {
+        let parts = level.split_once('.');
+        parts.is_some_and(|(major, minor)| is_part(major) && is_part(minor))
+    };
+    VERSION_NAMES.iter().any(|ending| name.ends_with(ending))
+        || source == LevelSource::Name && !name.contains("cpu") && levels.iter().all(is_major_minor)
 }
 
 /// Pads numbers, so that `v1.9` precedes `v1.10`.
@@ -65,4 +96,30 @@ pub fn baseline(factors: &[Factor], choice: Option<&str>) -> anyhow::Result<(usi
     }
     let known = kperf_text::one_line(&known.join(", "), 300);
     anyhow::bail!("the baseline `{choice}` is not one of the varied values: [{known}]")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn distinguishes_versions_from_decimals() {
+        for (name, source, expected, is_numeric) in [
+            ("app", LevelSource::Name, ["1.8", "1.9", "1.10"], false),
+            (
+                "k8sVersion",
+                LevelSource::Setting,
+                ["1.8", "1.9", "1.10"],
+                false,
+            ),
+            ("rate", LevelSource::Setting, ["1.10", "1.8", "1.9"], true),
+            ("share", LevelSource::Name, ["0.05", "0.25", "0.5"], true),
+            ("size", LevelSource::Name, ["1", "1.25", "1.5"], true),
+        ] {
+            let found = expected.iter().rev().map(ToString::to_string).collect();
+            let factor = factor(name, source, &[], found);
+            assert_eq!(factor.levels, expected);
+            assert_eq!(factor.numeric_values.is_some(), is_numeric, "{name}");
+        }
+    }
 }

@@ -1,84 +1,80 @@
 //! Finds the columns that are linear in a numeric factor.
 
 use run_result::{
-    experiment::{Factor, Slope, Table},
+    experiment::{Cell, Factor, Slope, Table},
     group_by,
 };
 
 use super::inference::interval;
 use crate::{
-    compare::significance::ALPHA_PER_TAIL, statistics::t_critical, terminal_summary::format_value,
+    statistics::line_fit::{Level, LineFit},
+    terminal_summary::format_value,
 };
 
+/// Two levels are always on a line.
+const MIN_LEVELS: usize = 3;
 /// The largest distance of an estimate from the line, as a fraction of the line's rise.
 const MAX_RESIDUAL: f64 = 0.05;
 /// The smallest rise, as a fraction of the mean value.
 const MIN_RISE: f64 = 0.1;
 
-pub(super) fn find(table: &Table) -> Vec<Slope> {
-    let mut slopes = Vec::new();
-    for factor in 0..table.factors.len() {
-        let lines = group_by(0..table.rows.len(), |row| {
-            Some(super::other_levels(table, &table.rows[*row], factor))
-        });
-        for column in 0..table.columns.len() {
-            slopes.extend(
-                lines
-                    .iter()
-                    .filter_map(|(_, rows)| fit(table, column, factor, rows)),
-            );
-        }
-    }
-    slopes
+/// The rows that differ only in one numeric factor.
+pub(super) struct Line {
+    factor: usize,
+    rows: Vec<usize>,
 }
 
-/// Fits a line to the values of all runs, by weighted least squares: the noise of large values must not
-/// determine the intercept.
-fn fit(table: &Table, column: usize, index: usize, rows: &[usize]) -> Option<Slope> {
-    let factor = table.factors.get(index).filter(|_| rows.len() >= 3)?;
-    let (mut points, mut estimates) = (Vec::new(), Vec::new());
-    for row in rows.iter().map(|row| &table.rows[*row]) {
-        let level = factor
-            .levels
-            .iter()
-            .position(|level| *level == row.levels[index])?;
-        let (x, cell) = (factor.numeric_values.as_ref()?[level], &row.cells[column]);
-        let estimate = cell.estimate.filter(|_| cell.bound.is_none())?;
-        estimates.push((x, estimate));
-        points.extend(
-            cell.values
-                .iter()
-                .flatten()
-                .map(|y| (x, *y, estimate.abs().recip())),
-        );
+pub(super) fn lines(table: &Table) -> Vec<Line> {
+    let mut lines = Vec::new();
+    let factors = table.factors.iter().enumerate();
+    for (factor, _) in factors.filter(|(_, factor)| factor.numeric_values.is_some()) {
+        let groups = group_by(0..table.rows.len(), |row| {
+            Some(super::other_levels(table, &table.rows[*row], factor))
+        });
+        lines.extend(groups.into_iter().map(|(_, rows)| Line { factor, rows }));
     }
-    let total_weight: f64 = points.iter().map(|(.., weight)| weight).sum();
-    let mean = |term: &dyn Fn(f64, f64) -> f64| {
-        let terms = points.iter().map(|(x, y, weight)| weight * term(*x, *y));
-        terms.sum::<f64>() / total_weight
-    };
-    let (mean_x, mean_y) = (mean(&|x, _| x), mean(&|_, y| y));
-    let variance_x = mean(&|x, _| (x - mean_x).powi(2));
-    let slope = mean(&|x, y| (x - mean_x) * (y - mean_y)) / variance_x;
-    let intercept = mean_y - slope * mean_x;
-    let residual = |x: f64, y: f64| (y - intercept - slope * x).abs();
-    let df = points.len() - 2;
-    let variance = mean(&|x, y| residual(x, y).powi(2)) / variance_x / df as f64;
-    let margin = t_critical(df, ALPHA_PER_TAIL) * variance.sqrt();
-    estimates.sort_by(|a, b| a.0.total_cmp(&b.0));
-    let rise = slope.abs() * (estimates.last()?.0 - estimates.first()?.0);
-    // With levels such as 10, 100 and 10,000, any curve is close to the line. So each residual is also limited by its value.
-    let is_on_line =
-        |(x, y): &(f64, f64)| residual(*x, *y) <= (MAX_RESIDUAL * rise).min(y.abs() / 5.0);
-    let is_linear =
-        slope.abs() > margin && rise > MIN_RISE * mean_y.abs() && estimates.iter().all(is_on_line);
-    is_linear.then_some(Slope {
-        column,
-        factor: factor.name.clone(),
-        rows: rows.to_vec(),
-        slope,
-        interval: interval([slope - margin, slope + margin])?,
-        intercept,
+    lines.retain(|line| line.rows.len() >= MIN_LEVELS);
+    lines
+}
+
+impl Line {
+    /// `alpha` is the one-sided significance level, of both the test and the interval.
+    pub(super) fn slope(&self, table: &Table, column: usize, alpha: f64) -> Option<Slope> {
+        let factor = &table.factors[self.factor];
+        let rows = self.rows.iter().map(|row| &table.rows[*row]);
+        let levels = rows.map(|row| level(factor, &row.levels[self.factor], &row.cells[column]));
+        let mut levels: Vec<Level> = levels.collect::<Option<_>>()?;
+        levels.sort_by(|a, b| a.x.total_cmp(&b.x));
+        let fit = LineFit::new(&levels)?;
+        let rise = fit.slope.abs() * (levels.last()?.x - levels.first()?.x);
+        let mean = levels.iter().map(|level| level.scale.abs()).sum::<f64>() / levels.len() as f64;
+        // With levels such as 10, 100 and 10,000, any curve is close to the line. So each residual is also limited by its value.
+        let is_on_line = |level: &Level| {
+            fit.residual(level.x, level.scale).abs()
+                <= (MAX_RESIDUAL * rise).min(level.scale.abs() / 5.0)
+        };
+        if rise <= MIN_RISE * mean || !levels.iter().all(is_on_line) {
+            return None;
+        }
+        let margin = Some(fit.margin(alpha)).filter(|margin| *margin < fit.slope.abs())?;
+        Some(Slope {
+            column,
+            factor: factor.name.clone(),
+            rows: self.rows.clone(),
+            slope: fit.slope,
+            interval: interval([fit.slope - margin, fit.slope + margin])?,
+            intercept: fit.intercept,
+        })
+    }
+}
+
+/// Returns `None` for a cell without an exact value.
+fn level(factor: &Factor, name: &str, cell: &Cell) -> Option<Level> {
+    let index = factor.levels.iter().position(|level| level == name)?;
+    Some(Level {
+        x: factor.numeric_values.as_ref()?[index],
+        values: cell.values.iter().flatten().copied().collect(),
+        scale: cell.estimate.filter(|_| cell.bound.is_none())?,
     })
 }
 

@@ -105,18 +105,22 @@ fn value_columns(title: &str, cells: &[FormattedCell<'_>]) -> Vec<GridColumn> {
             Verdict::Changed => Tone::Plain,
             _ => Tone::Faint,
         };
-        (cell.change.clone(), tone)
+        (cell.change_with_interval(), tone)
     });
     let longest_word = title
         .split(' ')
         .map(str::len)
         .fold(MAX_VALUE_WIDTH, usize::max);
-    let columns = [
+    let values = [
         GridColumn::new(title, longest_word.min(MAX_TITLE_WIDTH), estimates),
         GridColumn::new("", MAX_VALUE_WIDTH, intervals),
-        GridColumn::new("change", MAX_VALUE_WIDTH, changes).map(GridColumn::align_left),
     ];
-    columns.into_iter().flatten().collect()
+    let mut columns: Vec<_> = values.into_iter().flatten().collect();
+    // A change and its interval may use the width that the value leaves.
+    let width = (3 * MAX_VALUE_WIDTH).saturating_sub(GridColumn::total_width(&columns));
+    let changes = GridColumn::new("change", width.max(MAX_VALUE_WIDTH), changes);
+    columns.extend(changes.map(GridColumn::align_left));
+    columns
 }
 
 pub(super) fn result_reason(table: &Table, result: RunResult) -> String {

@@ -4,7 +4,7 @@ use kperf_report::Report;
 
 use super::{Baseline, Bound, Cell, Change, Provenance, Row, Run, RunStatus, Table, Verdict};
 use crate::{
-    comparison::{ERROR_RATIO, format_change, format_row_change},
+    comparison::{ERROR_RATIO, format_change, format_interval, format_row_change},
     group_by,
 };
 
@@ -33,6 +33,8 @@ pub struct FormattedCell<'a> {
     pub markers: String,
     /// `+12%`, `32× lower` or `+1% n.s.`.
     pub change: String,
+    /// The confidence interval of the change: `(+8.1% to +16%)`.
+    pub change_interval: String,
 }
 
 impl<'a> FormattedTable<'a> {
@@ -51,9 +53,10 @@ impl<'a> FormattedTable<'a> {
                 let markers = (!numbers.is_empty()).then(|| format!("[{}]", numbers.join(",")));
                 let unit = &column.unit;
                 let is_bound = table.compares_bound(row, index);
+                let is_minimum = table.compares_one_sided_bound(row, index);
                 let change = cell
                     .change
-                    .map(|change| change_text(change, is_bound, unit, format));
+                    .map(|change| change_text(change, is_bound, is_minimum, unit, format));
                 columns[index].push(FormattedCell {
                     row,
                     cell,
@@ -61,6 +64,7 @@ impl<'a> FormattedTable<'a> {
                     interval: interval_text(cell, unit).unwrap_or_default(),
                     markers: markers.unwrap_or_default(),
                     change: change.unwrap_or_default(),
+                    change_interval: change_interval_text(cell).unwrap_or_default(),
                 });
             }
         }
@@ -80,6 +84,12 @@ impl FormattedCell<'_> {
     pub fn value(&self) -> String {
         let parts = [&*self.estimate, &self.interval, &self.markers];
         Vec::from_iter(parts.into_iter().filter(|part| !part.is_empty())).join(" ")
+    }
+
+    pub fn change_with_interval(&self) -> String {
+        format!("{} {}", self.change, self.change_interval)
+            .trim()
+            .to_owned()
     }
 
     pub fn verdict(&self) -> Verdict {
@@ -129,7 +139,21 @@ fn interval_text(cell: &Cell, unit: &str) -> Option<String> {
     })
 }
 
-fn change_text(change: Change, is_bound: bool, unit: &str, format: FormatValue) -> String {
+fn change_interval_text(cell: &Cell) -> Option<String> {
+    let interval = cell.change?.interval?;
+    Some(format!(
+        "({})",
+        format_interval((interval.low, interval.high), "")
+    ))
+}
+
+fn change_text(
+    change: Change,
+    is_bound: bool,
+    is_minimum: bool,
+    unit: &str,
+    format: FormatValue,
+) -> String {
     let size = match change.relative {
         Some(relative) => format_change(relative),
         None if change.absolute == 0.0 && !change.verdict.is_significant() => return String::new(),
@@ -139,7 +163,7 @@ fn change_text(change: Change, is_bound: bool, unit: &str, format: FormatValue) 
     };
     // A change is significant only if the true values are at least as far apart as their bounds.
     let size = match is_bound {
-        true if change.verdict.is_significant() => size + " or more",
+        true if is_minimum && change.verdict.is_significant() => size + " or more",
         true => format!("~ {size}"),
         false => size,
     };
@@ -223,9 +247,12 @@ impl Table {
             (has_single_run, "A single run has no confidence interval."),
             (has_bound(Bound::AtLeast), "≥ marks a lower bound."),
             (has_bound(Bound::AtMost), "≤ marks an upper bound."),
-            (has_bound(Bound::Partial), "~ marks an incomplete value."),
+            (has_bound(Bound::Partial), "~ marks an inexact value."),
             (changes().next().is_some(), &baseline),
-            (has_test, "Tests are corrected for multiple comparisons."),
+            (
+                has_test,
+                "Changes and their intervals are corrected for multiple comparisons.",
+            ),
             (has(Verdict::NotSignificant), "n.s. means not significant."),
             (has(Verdict::NotTested), "? means significance not tested."),
             (!tolerances.is_empty(), &gate),

@@ -60,7 +60,7 @@ fn results(formatted: &FormattedTable<'_>) -> Markup {
                 _ => value.with_status(Status::Warning),
             });
             let relative = text.cell.change.and_then(|change| change.relative);
-            let change = Cell::new(relative.unwrap_or(0.0), text.change.clone());
+            let change = Cell::new(relative.unwrap_or(0.0), text.change_with_interval());
             cells.extend(has_changes.then(|| change.with_status(change_status(text))));
         }
     }

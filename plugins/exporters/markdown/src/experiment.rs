@@ -16,11 +16,12 @@ const MAX_COMMAND_BYTES: usize = 2_000;
 
 pub(crate) fn write(report: &Report, table: &Table, document: &mut Document) {
     let formatted = FormattedTable::new(table, inline::value);
+    // A long table would leave no space for the warnings.
+    conclusion::write_warnings(report, document);
     write_table(&formatted, document);
     let notes = [formatted.footnotes, table.legend()].concat();
     document.list("Notes", &messages(&notes));
     document.list("Findings", &messages(&table.further_conclusions(report)));
-    conclusion::write_warnings(report, document);
     if let Some(command) = &table.provenance.command {
         let command = kperf_text::one_line(command, MAX_COMMAND_BYTES);
         // Unlike a fenced block, an indented block cannot be ended by its content.
@@ -55,7 +56,8 @@ fn write_table(formatted: &FormattedTable<'_>, document: &mut Document) {
         for (row, cell) in rows.iter_mut().zip(cells) {
             let is_significant = cell.verdict().is_significant();
             let bold = if is_significant { "**" } else { "" };
-            row.extend([cell.value(), format!("{bold}{}{bold}", cell.change)]);
+            let change = format!("{bold}{}{bold} {}", cell.change, cell.change_interval);
+            row.extend([cell.value(), change.trim_end().to_owned()]);
         }
     }
     document.main_table("Results", &headers, &rows);

@@ -5,7 +5,10 @@ use std::{f64::consts::TAU, path::Path, time::Instant};
 use anyhow::Context as _;
 use kperf_host::experiment::schedule;
 use kperf_report::{Metric, Report};
-use kperf_results::table::{TableBuilder, factors};
+use kperf_results::table::{
+    ColumnSpec, TableBuilder,
+    factors::{self, LevelSource},
+};
 use kperf_splitmix::SplitMix64;
 use kperf_tests::{Kperf, repo_root};
 use run_result::experiment::{Cell, Run, Table};
@@ -13,6 +16,8 @@ use run_result::experiment::{Cell, Run, Table};
 const VARIANTS: usize = 6;
 const REPETITIONS: usize = 5;
 const NOISE: f64 = 0.03;
+/// The levels of the factor on which a latency depends linearly.
+const SIZES: [f64; 3] = [10.0, 100.0, 1000.0];
 const STORED_REPORTS: usize = 1000;
 
 struct Conditions {
@@ -52,6 +57,12 @@ pub(crate) fn tables(kperf: &Path, experiments: u32) -> anyhow::Result<()> {
             0.1,
             Some((0, 0.15)),
         ),
+        (
+            "no drift; one unchanged variant has 30% noise",
+            0.0,
+            Some((5, 0.3)),
+        ),
+        ("no drift; the baseline has 15% noise", 0.0, Some((0, 0.15))),
     ] {
         let mut conditions = Conditions {
             drift,
@@ -85,7 +96,74 @@ pub(crate) fn tables(kperf: &Path, experiments: u32) -> anyhow::Result<()> {
             .map(|count| format!("{:.1}%", 100.0 * f64::from(count) / f64::from(experiments)));
         println!("| {name} | {} |", rates.join(" | "));
     }
+    // These tables are much smaller.
+    slopes(&mut report, 4 * experiments, &mut random);
     Ok(())
+}
+
+fn slopes(report: &mut Report, experiments: u32, random: &mut SplitMix64) {
+    println!("| case | false slope | slope found | its interval holds the truth |");
+    let percent = |count: u32, total: u32| 100.0 * f64::from(count) / f64::from(total);
+    for (name, repetitions, noise) in [
+        ("five repetitions", 5, [NOISE; 3]),
+        ("three repetitions", 3, [NOISE; 3]),
+        (
+            "five repetitions; the largest level has 9% noise",
+            5,
+            [NOISE, NOISE, 0.09],
+        ),
+        (
+            "five repetitions; the smallest level has 9% noise",
+            5,
+            [0.09, NOISE, NOISE],
+        ),
+        ("single runs; 15% noise", 1, [0.15; 3]),
+    ] {
+        let (mut false_slopes, mut found, mut covered) = (0, 0, 0);
+        for _ in 0..experiments {
+            let mut slopes =
+                |truth| linear_experiment(report, truth, repetitions, noise, random).slopes;
+            false_slopes += u32::from(!slopes(0.0).is_empty());
+            if let Some(slope) = slopes(1e-3).first() {
+                found += 1;
+                covered += u32::from((slope.interval.low..=slope.interval.high).contains(&1e-3));
+            }
+        }
+        let [false_slopes, coverage, found] = [
+            percent(false_slopes, experiments),
+            percent(covered, found),
+            percent(found, experiments),
+        ];
+        println!("| {name} | {false_slopes:.1}% | {found:.1}% | {coverage:.1}% |");
+    }
+}
+
+/// The median latency is 10 ms, plus `slope` seconds for each unit of the size.
+fn linear_experiment(
+    report: &mut Report,
+    slope: f64,
+    repetitions: usize,
+    noise: [f64; 3],
+    random: &mut SplitMix64,
+) -> Table {
+    let mut builder = TableBuilder::new(
+        Vec::from_iter(ColumnSpec::parse("response p50")),
+        Vec::new(),
+    );
+    for repetition in 1..=repetitions {
+        for (size, noise) in SIZES.into_iter().zip(noise) {
+            let seconds = (0.01 + slope * size) * (noise * normal(random)).exp();
+            report.overall.response_time.percentiles_ns =
+                kperf_report::Quantiles::new(&[(0.5, (seconds * 1e9) as u64)]);
+            let run = Run {
+                repetition: Some(repetition),
+                ..Run::default()
+            };
+            builder.add(vec![size.to_string()], run, Some(report));
+        }
+    }
+    let factor = factors::factor("size", LevelSource::Setting, &[], builder.levels(0));
+    builder.finish(vec![factor], (0, 0), false).0
 }
 
 /// The latency of the second variant is multiplied by `effect`.
@@ -115,9 +193,9 @@ fn experiment(
             repetition: Some(index / VARIANTS + 1),
             ..Run::default()
         };
-        builder.add(vec![variant.to_string()], run, Some(report));
+        builder.add(vec![format!("v{variant}")], run, Some(report));
     }
-    let factor = factors::factor("variant", &[], builder.levels(0));
+    let factor = factors::factor("variant", LevelSource::Name, &[], builder.levels(0));
     builder.finish(vec![factor], (0, 0), false).0
 }
 

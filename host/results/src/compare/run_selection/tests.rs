@@ -1,4 +1,4 @@
-use kperf_report::{Histogram, Metric, Outcome, Phase, Quantiles, Series, labels};
+use kperf_report::{Histogram, Metric, Outcome, Phase, Quantiles, Series};
 
 use super::*;
 use crate::compare::{Comparison, compare};
@@ -82,45 +82,15 @@ fn only_load_generator_errors_exclude_a_run() {
 }
 
 #[test]
-fn cpu_saturated_run_is_valid_if_send_lag_is_known() {
-    let busy = |sent: u64, [p50, p99]: [f64; 2], tick: &str| {
-        let mut busy = run(200, &["self-check/shard-cpu"]);
-        let phase = &mut busy.phases[0];
-        phase.overall.sent = sent;
-        phase.settings = labels([("tick", tick)]);
-        for (name, value) in [("send_lag_p50", p50), ("send_lag_p99", p99)] {
-            phase.metrics.push(Metric {
-                name: name.to_owned(),
-                value,
-                ..Metric::default()
-            });
-        }
-        busy
-    };
-    let bias_and_validity = |run: &Report| {
-        let is_biased: Vec<bool> = observations(run)
-            .into_iter()
-            .map(|observation| observation.lag_bias > 0.0)
-            .take(2)
-            .collect();
-        (is_biased, valid(std::slice::from_ref(run)).len())
-    };
-    let lags = [0.0001, 0.004];
-    assert_eq!(
-        bias_and_validity(&busy(200, lags, "0s")),
-        (vec![false, true], 1)
-    );
-    assert_eq!(
-        bias_and_validity(&busy(200, lags, "3.90ms")),
-        (vec![false, false], 0)
-    );
-    assert_eq!(
-        bias_and_validity(&busy(99, lags, "0s")),
-        (vec![false, false], 0)
-    );
-    let mut idle = busy(200, lags, "0s");
-    idle.findings.clear();
-    assert_eq!(bias_and_validity(&idle).0, [false, false]);
+fn cpu_saturated_run_is_valid_if_it_delivered_its_load() {
+    let mut busy = run(200, &["self-check/shard-cpu"]);
+    assert_eq!(valid(std::slice::from_ref(&busy)).len(), 0);
+    let lag = Metric::new("send_lag_max", 0.004, "seconds");
+    busy.phases[0].metrics.push(lag);
+    assert_eq!(valid(std::slice::from_ref(&busy)).len(), 1);
+    let closed_loop = Finding::info("self-check/closed-loop", "details");
+    busy.findings.push(closed_loop);
+    assert_eq!(valid(&[busy]).len(), 0);
 }
 
 #[test]

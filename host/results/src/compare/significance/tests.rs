@@ -1,33 +1,49 @@
 use super::*;
+use crate::{
+    compare::{Measure, samples::Sample},
+    estimate::{Estimate, Uncertainty},
+};
+
+/// Each true value may be lower by `lag`.
+fn samples(values: [f64; 3], lag: f64) -> Samples {
+    let sample = |value: f64| {
+        let estimate =
+            Estimate::exact(value).widen(value - lag, value, Uncertainty::SendLag { seconds: lag });
+        Sample::from_estimate(&estimate, true, true)
+    };
+    Samples(values.map(sample).to_vec())
+}
+
+fn test_p50(before: &Samples, after: &Samples) -> TestResult {
+    test(
+        before,
+        after,
+        Sampling::Independent,
+        Criteria::new(Measure::P50, 0.025, None),
+    )
+}
 
 #[test]
 fn only_large_send_lag_masks_a_regression() {
-    let samples = |values: [f64; 3], lag_bias| {
-        let mut samples = Samples::default();
-        for value in values {
-            samples.add(value, 0.0, lag_bias);
-        }
-        samples
-    };
-    let test_with_bias = |baseline_bias| {
-        let before = samples([0.0, 0.1, 0.2], baseline_bias);
-        let after = samples([0.0, 0.1, 0.21], 0.0);
-        t_test(
-            &before,
-            &after,
-            Sampling::Independent,
-            Measure::P50,
-            0.01,
-            None,
+    let with_lag = |lag| {
+        test_p50(
+            &samples([10.0, 11.0, 12.0], lag),
+            &samples([10.0, 11.0, 12.1], 0.0),
         )
     };
-    assert!(matches!(
-        test_with_bias(0.01).verdict,
-        Verdict::Inconclusive(_)
-    ));
-    assert_eq!(test_with_bias(2.0).verdict, Verdict::MaskedBySendLag);
-    // With an infinite bias, the values before the change may have been better by any amount.
-    let unbounded = test_with_bias(f64::INFINITY);
+    assert!(matches!(with_lag(0.1).verdict, Verdict::Inconclusive(_)));
+    assert_eq!(with_lag(8.0).verdict, Verdict::MaskedBySendLag);
+    // The values before the change may have been better by any factor.
+    let unbounded = with_lag(12.0);
     assert_eq!(unbounded.verdict, Verdict::MaskedBySendLag);
     assert_eq!(unbounded.interval.unwrap().1, f64::INFINITY);
+}
+
+#[test]
+fn regression_that_needs_equal_variances_asks_for_more_runs() {
+    let result = test_p50(
+        &samples([10.0, 10.02, 9.98], 0.0),
+        &samples([11.0, 12.0, 13.0], 0.0),
+    );
+    assert_eq!(result.verdict, Verdict::Unconfirmed(Some(1)));
 }

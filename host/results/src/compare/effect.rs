@@ -1,0 +1,253 @@
+//! The procedure that `compare` and tables share: estimates a change from two sets of runs, and tests it.
+
+use super::{Measure, samples::Samples};
+use crate::statistics::sampling_error::{SamplingError, binomial_std_error};
+
+/// Without a tolerance, a metric counts as equivalent if its confidence interval lies within this relative change.
+const EQUIVALENCE_MARGIN: f64 = 0.05;
+/// Smaller relative changes are ignored, even if they are significant.
+const MIN_EFFECT: f64 = 0.01;
+/// An inconclusive error ratio may hide a regression only if its mean rose by more than this absolute difference, or
+/// by more than a smaller tolerance. In short runs, a single failure widens the interval beyond the equivalence margin.
+const MATERIAL_ERROR_INCREASE: f64 = 0.01;
+/// Probability in each tail outside the 95 % confidence interval.
+pub(crate) const ALPHA_PER_TAIL: f64 = 0.025;
+/// Maximum number of runs per side to recommend; more would take too long.
+pub(crate) const MAX_RECOMMENDED_RUNS: usize = 100;
+
+/// The criteria for a change. Differences are on the scale of the samples.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Criteria {
+    pub(crate) measure: Measure,
+    pub(crate) is_logarithmic: bool,
+    /// The one-sided significance level: the probability of a false regression, and that of a false improvement.
+    pub(crate) alpha: f64,
+    /// The largest regression that is accepted.
+    pub(crate) tolerance: f64,
+    /// Differences up to this margin count as equivalent.
+    pub(crate) equivalence_margin: f64,
+    min_effect: f64,
+    /// A smaller increase cannot hide a regression, however wide its interval is.
+    material_increase: f64,
+    /// True if neither direction is better, so that every change counts against the tolerance.
+    is_two_sided: bool,
+}
+
+impl Criteria {
+    /// For values on the measure's own scale.
+    pub(crate) fn new(measure: Measure, alpha: f64, tolerance: Option<f64>) -> Self {
+        let scaled = tolerance.map(|fraction| measure.scaled_regression(fraction));
+        let equivalence_margin = scaled.unwrap_or(measure.scaled_margin(EQUIVALENCE_MARGIN));
+        Self {
+            measure,
+            is_logarithmic: measure != Measure::ErrorRatio,
+            alpha,
+            tolerance: scaled.unwrap_or(0.0),
+            equivalence_margin,
+            min_effect: measure.scaled_margin(MIN_EFFECT).min(equivalence_margin),
+            material_increase: match measure {
+                Measure::ErrorRatio => MATERIAL_ERROR_INCREASE.min(scaled.unwrap_or(1.0)),
+                _ => f64::NEG_INFINITY,
+            },
+            is_two_sided: false,
+        }
+    }
+
+    /// For values that have no logarithm. Relative changes refer to the mean of the baseline.
+    pub(crate) fn linear(measure: Measure, alpha: f64, tolerance: Option<f64>, mean: f64) -> Self {
+        let margin = tolerance.unwrap_or(EQUIVALENCE_MARGIN);
+        Self {
+            is_logarithmic: false,
+            tolerance: tolerance.unwrap_or(0.0) * mean.abs(),
+            equivalence_margin: margin * mean.abs(),
+            min_effect: MIN_EFFECT.min(margin) * mean.abs(),
+            ..Self::new(measure, alpha, tolerance)
+        }
+    }
+
+    pub(crate) fn two_sided(self, is_two_sided: bool) -> Self {
+        Self {
+            is_two_sided,
+            ..self
+        }
+    }
+
+    /// Converts the range of a difference to the best and the worst case, where positive means worse.
+    fn severity(&self, [low, high]: [f64; 2]) -> [f64; 2] {
+        match self.measure.sign() < 0.0 {
+            _ if self.is_two_sided => [low.max(-high), high.max(-low)],
+            true => [-high, -low],
+            false => [low, high],
+        }
+    }
+}
+
+/// The reason why a gate can neither fail nor pass.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Obstacle {
+    /// Some values within the bounds of the samples are a significant regression, and others are not.
+    Bounds,
+    /// The regression is significant only if the runs of both sides vary equally.
+    UnknownVariance,
+}
+
+/// The change from one set of runs to another.
+#[derive(Clone, Debug)]
+pub(crate) struct Effect {
+    pub(crate) criteria: Criteria,
+    /// The difference of the means, after minus before.
+    pub(crate) difference: f64,
+    /// The lowest and the highest difference that the bounds of the samples allow.
+    range: [f64; 2],
+    /// The same range, from only the bounds that can block a gate.
+    blocking_range: [f64; 2],
+    error: SamplingError,
+    /// The size of the smaller set.
+    runs: usize,
+}
+
+impl Effect {
+    /// Returns `None` unless both sets have two runs.
+    pub(crate) fn between(before: &Samples, after: &Samples, criteria: Criteria) -> Option<Self> {
+        let error = match before.ratios().zip(after.ratios()) {
+            Some((before, after)) => SamplingError::of_ratios(&before, &after),
+            None => SamplingError::of_means(
+                &before.values(),
+                &after.values(),
+                before.is_paired_with(after),
+            ),
+        };
+        Some(Self::new(before, after, criteria, error?))
+    }
+
+    /// Assumes that the variance of the larger set applies to the smaller set too, as for the segments of one series.
+    /// Neither set may be empty, and one must have two runs.
+    pub(crate) fn with_shared_variance(
+        before: &Samples,
+        after: &Samples,
+        criteria: Criteria,
+    ) -> Self {
+        let ratios = before.ratios().zip(after.ratios());
+        let floor = ratios.map_or(0.0, |(before, after)| binomial_std_error(&before, &after));
+        let error = SamplingError::with_shared_variance(&before.values(), &after.values(), floor);
+        Self::new(before, after, criteria, error)
+    }
+
+    fn new(before: &Samples, after: &Samples, criteria: Criteria, error: SamplingError) -> Self {
+        let difference = after.mean() - before.mean();
+        let range = |[before, after]: [[f64; 2]; 2]| {
+            [
+                difference - after[0] - before[1],
+                difference + after[1] + before[0],
+            ]
+        };
+        Self {
+            criteria,
+            difference,
+            range: range([before, after].map(Samples::slack)),
+            blocking_range: range([before, after].map(Samples::blocking_slack)),
+            error,
+            runs: before.len().min(after.len()),
+        }
+    }
+
+    /// True if `change` exceeds `limit` significantly.
+    fn exceeds(&self, change: f64, limit: f64) -> bool {
+        change >= self.criteria.min_effect
+            && self
+                .error
+                .is_significant(change - limit, self.criteria.alpha)
+    }
+
+    /// True if the change is significantly worse than the tolerance, for all values within the bounds.
+    pub(crate) fn exceeds_tolerance(&self) -> bool {
+        let [best, _] = self.criteria.severity(self.range);
+        self.exceeds(best, self.criteria.tolerance)
+    }
+
+    pub(crate) fn is_worse(&self) -> bool {
+        let [best, _] = self.criteria.severity(self.range);
+        self.exceeds(best, 0.0)
+    }
+
+    pub(crate) fn is_better(&self) -> bool {
+        let [_, worst] = self.criteria.severity(self.range);
+        self.exceeds(-worst, 0.0)
+    }
+
+    /// The largest change in either direction that the 95 % interval includes.
+    pub(crate) fn largest_change(&self) -> f64 {
+        self.largest_within_bounds() + self.error.margin(ALPHA_PER_TAIL)
+    }
+
+    fn largest_within_bounds(&self) -> f64 {
+        self.range[1].max(-self.range[0])
+    }
+
+    /// True if the 95 % interval lies within the equivalence margin.
+    pub(crate) fn is_equivalent(&self) -> bool {
+        let headroom = self.criteria.equivalence_margin - self.largest_within_bounds();
+        self.error.is_significant(headroom, ALPHA_PER_TAIL) || self.largest_change() == 0.0
+    }
+
+    /// True if the bounds alone leave room for a change beyond the equivalence margin, so that more runs do not help.
+    pub(crate) fn is_limited_by_bounds(&self) -> bool {
+        (self.range[1] - self.range[0]) / 2.0 > self.criteria.equivalence_margin
+    }
+
+    pub(crate) fn obstacle(&self) -> Option<Obstacle> {
+        let Criteria {
+            alpha,
+            tolerance,
+            equivalence_margin,
+            min_effect,
+            ..
+        } = self.criteria;
+        let [measured, _] = self.criteria.severity([self.difference; 2]);
+        let [best, worst] = self.criteria.severity(self.blocking_range);
+        if self.exceeds_tolerance() {
+            None
+        } else if self.exceeds(measured, tolerance) || self.exceeds(worst, equivalence_margin) {
+            Some(Obstacle::Bounds)
+        } else {
+            let is_suspect =
+                best >= min_effect && self.error.may_be_significant(best - tolerance, alpha);
+            is_suspect.then_some(Obstacle::UnknownVariance)
+        }
+    }
+
+    /// True if the 95 % interval includes a regression beyond the equivalence margin.
+    pub(crate) fn may_hide_regression(&self) -> bool {
+        let [_, worst] = self.criteria.severity(self.range);
+        worst > self.criteria.material_increase
+            && worst + self.error.margin(ALPHA_PER_TAIL) > self.criteria.equivalence_margin
+    }
+
+    /// The confidence interval of the difference, with the probability `alpha` in each tail.
+    pub(crate) fn interval(&self, alpha: f64) -> [f64; 2] {
+        let margin = self.error.margin(alpha);
+        [self.range[0] - margin, self.range[1] + margin]
+    }
+
+    /// The difference at which the change becomes a regression.
+    pub(crate) fn critical_difference(&self) -> f64 {
+        let criteria = &self.criteria;
+        let (sign, [best, _]) = (criteria.measure.sign(), criteria.severity(self.range));
+        let slack = sign * self.difference - best;
+        sign * (criteria.tolerance + self.error.margin(criteria.alpha) + slack)
+    }
+
+    /// The number of runs per side that would decide the test, if the means and the variances stayed the same.
+    pub(crate) fn runs_needed(&self) -> Option<usize> {
+        (self.runs + 1..=MAX_RECOMMENDED_RUNS).find(|total| {
+            let projected = Self {
+                error: self.error.projected(self.runs.max(2), *total),
+                ..self.clone()
+            };
+            let headroom = self.criteria.equivalence_margin - self.largest_within_bounds();
+            projected.exceeds_tolerance()
+                || projected.is_better()
+                || projected.error.is_significant(headroom, ALPHA_PER_TAIL)
+        })
+    }
+}

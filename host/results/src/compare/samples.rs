@@ -1,0 +1,184 @@
+//! The values of one metric in a set of runs, with their bounds.
+
+use std::iter::zip;
+
+use kperf_report::{LoadGeneratorStatus, Report};
+
+use crate::{
+    estimate::{Estimate, Uncertainty},
+    statistics::sampling_error::Ratios,
+};
+
+/// Runs vary by more than this fraction, so narrower bounds do not block a gate.
+const NEGLIGIBLE_WIDTH: f64 = 0.05;
+pub(crate) const LAG_REMEDY: &str =
+    "free a CPU core for each load generator thread, or lower the rate";
+
+/// The value of a metric in one run, on the scale of the test.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Sample {
+    pub(crate) value: f64,
+    /// How far the true value may be below and above `value`.
+    pub(crate) slack: [f64; 2],
+    /// Whether the bounds make a gate inconclusive if they allow a regression. The resolution of a histogram or a
+    /// search does not: like noise, it is present in every run.
+    pub(crate) is_blocking: bool,
+    /// Whether the load generator is the only reason for wide bounds.
+    pub(crate) is_lagged: bool,
+    /// The denominator of an error ratio.
+    pub(crate) trials: Option<f64>,
+    pub(crate) repetition: Option<usize>,
+}
+
+impl Sample {
+    /// Send lag blocks a gate only if the load generator `is_saturated`.
+    pub(crate) fn from_estimate(
+        estimate: &Estimate,
+        is_logarithmic: bool,
+        is_saturated: bool,
+    ) -> Self {
+        let [lower, value, upper] = [estimate.lower, estimate.value, estimate.upper].map(|value| {
+            if is_logarithmic {
+                value.max(0.0).ln()
+            } else {
+                value
+            }
+        });
+        let is_resolution = upper.is_finite() && estimate.reasons.iter().all(is_resolution);
+        let is_material = is_wide(estimate) && !is_resolution;
+        let is_lagged = is_material && is_caused_by_generator(estimate);
+        Self {
+            value,
+            slack: [value - lower, upper - value],
+            is_blocking: is_material && (is_saturated || !is_lagged),
+            is_lagged,
+            ..Self::default()
+        }
+    }
+
+    /// Averages several metrics of one run.
+    pub(super) fn mean(samples: &[Self]) -> Self {
+        let mean =
+            |field: fn(&Self) -> f64| samples.iter().map(field).sum::<f64>() / samples.len() as f64;
+        Self {
+            value: mean(|sample| sample.value),
+            slack: [
+                mean(|sample| sample.slack[0]),
+                mean(|sample| sample.slack[1]),
+            ],
+            is_blocking: samples.iter().any(|sample| sample.is_blocking),
+            is_lagged: samples.iter().any(|sample| sample.is_lagged),
+            trials: None,
+            repetition: samples.first().and_then(|sample| sample.repetition),
+        }
+    }
+}
+
+pub(crate) fn is_wide(estimate: &Estimate) -> bool {
+    estimate.upper - estimate.lower > NEGLIGIBLE_WIDTH * estimate.value.abs()
+}
+
+pub(crate) fn is_caused_by_generator(estimate: &Estimate) -> bool {
+    let mut reasons = estimate.reasons.iter();
+    reasons.all(|reason| {
+        matches!(
+            reason,
+            Uncertainty::SendLag { .. } | Uncertainty::UndeliveredLoad
+        )
+    })
+}
+
+/// True if the self-check found no problem. A rare late request is then a part of the variation between runs, which the
+/// test allows for.
+pub(crate) fn has_only_jitter(report: &Report) -> bool {
+    report.load_generator_status() == Some(LoadGeneratorStatus::Ok)
+}
+
+pub(crate) fn is_saturated(report: &Report) -> bool {
+    report.load_generator_status() == Some(LoadGeneratorStatus::Saturated)
+}
+
+fn is_resolution(reason: &Uncertainty) -> bool {
+    matches!(
+        reason,
+        Uncertainty::HistogramBucket | Uncertainty::SearchPrecision
+    )
+}
+
+/// True if `valid` runs can stand for `total` runs: at least two, and at least half.
+pub(crate) fn is_quorum(valid: usize, total: usize) -> bool {
+    valid >= 2 && 2 * valid >= total
+}
+
+/// One sample for each run.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Samples(pub(crate) Vec<Sample>);
+
+impl Samples {
+    pub(crate) fn len(&self) -> usize {
+        self.0.len()
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub(crate) fn values(&self) -> Vec<f64> {
+        self.0.iter().map(|sample| sample.value).collect()
+    }
+
+    /// NaN without samples.
+    pub(crate) fn mean(&self) -> f64 {
+        self.mean_of(|sample| sample.value)
+    }
+
+    fn mean_of(&self, field: impl Fn(&Sample) -> f64) -> f64 {
+        self.0.iter().map(field).sum::<f64>() / self.len() as f64
+    }
+
+    /// How far the true mean may be below and above [`Self::mean`].
+    pub(super) fn slack(&self) -> [f64; 2] {
+        [0, 1].map(|side| self.mean_of(|sample| sample.slack[side]))
+    }
+
+    pub(super) fn blocking_slack(&self) -> [f64; 2] {
+        [0, 1].map(|side| {
+            self.mean_of(|sample| {
+                if sample.is_blocking {
+                    sample.slack[side]
+                } else {
+                    0.0
+                }
+            })
+        })
+    }
+
+    /// `None` unless every sample is a ratio of counts.
+    pub(super) fn ratios(&self) -> Option<Ratios> {
+        let trials = self.0.iter().map(|sample| sample.trials);
+        Some(Ratios {
+            trials: trials.collect::<Option<_>>()?,
+            values: self.values(),
+        })
+    }
+
+    /// True if both sets have one run of each of the same repetitions, in the same order.
+    pub(crate) fn is_paired_with(&self, other: &Self) -> bool {
+        self.len() == other.len()
+            && zip(&self.0, &other.0).all(|(a, b)| a.repetition == b.repetition)
+            && self
+                .0
+                .is_sorted_by(|a, b| a.repetition.is_some() && a.repetition < b.repetition)
+    }
+
+    /// Leaves out the runs that send lag may have distorted by more than `tolerance`, if enough other runs remain.
+    /// A stall of the load generator says nothing about the server, but its variance would hide a regression.
+    pub(crate) fn without_lagged(&self, tolerance: f64) -> Self {
+        let mut kept = self.0.clone();
+        kept.retain(|sample| !sample.is_lagged || sample.slack[0] + sample.slack[1] <= tolerance);
+        match is_quorum(kept.len(), self.len()) {
+            true => Self(kept),
+            false => self.clone(),
+        }
+    }
+}

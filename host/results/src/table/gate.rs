@@ -1,0 +1,144 @@
+//! Evaluates the columns that have a tolerance.
+
+use std::iter::zip;
+
+use run_result::experiment::{Row, RunStatus, Table};
+
+use super::noise;
+use crate::compare::{
+    abbreviate_list,
+    effect::{Effect, Obstacle},
+    samples::is_quorum,
+};
+
+/// The first problem of each kind.
+#[derive(Debug, Default)]
+pub(super) struct Gate {
+    pub(super) regression: Option<String>,
+    /// The reason why the gate cannot pass, with a remedy.
+    pub(super) obstacle: Option<String>,
+    /// Noise or resolution that could hide a regression. It matters only with `--fail-on-inconclusive`.
+    pub(super) doubt: Option<String>,
+}
+
+impl Gate {
+    /// `effects` has an entry for each row of each column.
+    pub(super) fn evaluate(table: &Table, effects: &[Vec<Option<Effect>>]) -> Self {
+        let mut gate = Self::default();
+        let columns = zip(&table.columns, effects).enumerate();
+        for (index, (column, effects)) in
+            columns.filter(|(_, (column, _))| column.tolerance.is_some())
+        {
+            for (row, effect) in zip(&table.rows, effects) {
+                match row
+                    .baseline_row
+                    .filter(|_| effect.as_ref().is_some_and(Effect::exceeds_tolerance))
+                {
+                    Some(baseline) => {
+                        let [variant, baseline] =
+                            [row, &table.rows[baseline]].map(|row| table.variant_name(row));
+                        let message = format!(
+                            "{} regressed with {variant}, compared with {baseline}",
+                            column.title
+                        );
+                        gate.regression.get_or_insert(message);
+                    }
+                    None => {
+                        gate.obstacle = gate
+                            .obstacle
+                            .or_else(|| obstacle(table, index, row, effect.as_ref()))
+                    }
+                }
+            }
+            gate.doubt = gate.doubt.or_else(|| doubt(table, index, effects));
+        }
+        gate
+    }
+}
+
+fn obstacle(table: &Table, column: usize, row: &Row, effect: Option<&Effect>) -> Option<String> {
+    let (title, variant) = (&table.columns[column].title, table.variant_name(row));
+    let values = row.cells[column].values.iter().flatten().count();
+    if table.rows.len() < 2 {
+        return Some("a tolerance needs at least two variants; add --vary".to_owned());
+    }
+    if values < row.count(RunStatus::Ok) {
+        return Some(format!(
+            "not every valid run of {variant} has {title}; check the column's name and labels"
+        ));
+    }
+    if !is_quorum(values, row.runs.len()) {
+        return Some(format!(
+            "too few valid runs of {variant} have {title}; add runs with --resume and a higher --repeat"
+        ));
+    }
+    let Some(baseline) = row.baseline_row.map(|index| &table.rows[index]) else {
+        let is_baseline = |other: &Row| {
+            other
+                .baseline_row
+                .is_some_and(|index| std::ptr::eq(&table.rows[index], row))
+        };
+        return (!table.rows.iter().any(is_baseline))
+            .then(|| format!("{title} could not be tested for {variant}; add the runs of the variant to compare it with"));
+    };
+    // Without an effect, the baseline lacks values, which its own row reports.
+    let effect = effect?;
+    Some(match effect.obstacle()? {
+        Obstacle::UnknownVariance => format!(
+            "{title} may have regressed with {variant}, but the runs vary too much to confirm it; {}",
+            noise::remedy(&[effect])
+        ),
+        Obstacle::Bounds => {
+            let reason = [row, baseline]
+                .iter()
+                .find_map(|row| row.cells[column].reason.as_deref());
+            let reason = reason.unwrap_or("the change is close to the tolerance; add runs");
+            format!("{title} could not be tested for {variant}: {reason}")
+        }
+    })
+}
+
+fn doubt(table: &Table, index: usize, effects: &[Option<Effect>]) -> Option<String> {
+    let (column, mut effects) = (&table.columns[index], effects.iter().flatten());
+    let undecided = Vec::from_iter(
+        effects
+            .clone()
+            .filter(|effect| effect.may_hide_regression()),
+    );
+    let extent = noise::describe(column, &undecided)?;
+    let statement = format!("a regression of {} cannot be ruled out", column.title);
+    // Unless the first column has a significant change, the headline already describes its noise.
+    let is_in_headline =
+        index == 0 && !effects.any(|effect| effect.is_worse() || effect.is_better());
+    Some(if is_in_headline {
+        statement
+    } else {
+        format!("{statement}: {extent}")
+    })
+}
+
+/// Returns `compared release=1.34 with release=1.33, separately for each contentType`.
+pub(super) fn describe_comparison(table: &Table) -> Option<String> {
+    let baseline = table.baseline.as_ref()?;
+    let varied = table
+        .factors
+        .iter()
+        .filter(|factor| factor.levels.len() > 1);
+    let (compared, others): (Vec<_>, Vec<_>) =
+        varied.partition(|factor| factor.name == baseline.factor);
+    let levels = compared
+        .first()?
+        .levels
+        .iter()
+        .filter(|level| **level != baseline.level);
+    let (name, levels) = (&baseline.factor, abbreviate_list(levels.cloned().collect()));
+    let text = format!("compared {name}={levels} with {name}={}", baseline.level);
+    Some(
+        match Vec::from_iter(others.iter().map(|factor| factor.name.as_str())).join(" and ") {
+            others if others.is_empty() => text,
+            others => {
+                format!("{text}, separately for each {others} (--baseline selects the comparison)")
+            }
+        },
+    )
+}

@@ -1,0 +1,80 @@
+//! Passes the warnings of a table's runs on to its report, with one finding for each kind of warning.
+
+use kperf_report::{Finding, Report, Severity};
+
+use crate::compare::abbreviate_list;
+
+#[derive(Debug, Default)]
+pub struct RunWarnings {
+    runs: usize,
+    groups: Vec<Group>,
+}
+
+/// The warnings that differ only in their figures.
+#[derive(Debug)]
+struct Group {
+    first: Finding,
+    /// The variant of the first warning comes first.
+    variants: Vec<String>,
+    runs: usize,
+    /// The number of the last run that was counted. A run may repeat a warning for each of its phases.
+    last_run: usize,
+}
+
+impl RunWarnings {
+    /// `variant` is empty if nothing varies.
+    pub fn add(&mut self, variant: &str, report: &Report) {
+        self.runs += 1;
+        let findings = report.findings.iter();
+        for finding in findings.filter(|finding| finding.severity() != Some(Severity::Info)) {
+            match self.groups.iter_mut().find(|group| group.includes(finding)) {
+                Some(group) => group.count(self.runs, variant),
+                None => self.groups.push(Group {
+                    first: finding.clone(),
+                    variants: vec![variant.to_owned()],
+                    runs: 1,
+                    last_run: self.runs,
+                }),
+            }
+        }
+    }
+
+    /// The errors of a run become warnings, because the table has a result of its own.
+    pub fn into_findings(self) -> impl Iterator<Item = Finding> {
+        let all_runs = self.runs;
+        let total = kperf_text::count(self.runs, "run");
+        self.groups.into_iter().map(move |group| {
+            let variants = match abbreviate_list(group.variants).as_str() {
+                names if names.is_empty() || group.runs == all_runs => String::new(),
+                names => format!(" ({names})"),
+            };
+            let (runs, Finding { code, message, .. }) = (group.runs, group.first);
+            Finding::warning(&code, format!("in {runs} of {total}{variants}: {message}"))
+        })
+    }
+}
+
+impl Group {
+    fn includes(&self, finding: &Finding) -> bool {
+        // One code may cover several subjects, such as two components.
+        finding.code == self.first.code && words(&finding.message).eq(words(&self.first.message))
+    }
+
+    fn count(&mut self, run: usize, variant: &str) {
+        self.runs += usize::from(self.last_run != run);
+        self.last_run = run;
+        if self.variants.iter().all(|known| known != variant) {
+            self.variants.push(variant.to_owned());
+        }
+    }
+}
+
+/// Omits figures and the word after each, which is usually a unit or a counted noun.
+fn words(message: &str) -> impl Iterator<Item = &str> {
+    let has_digit = |word: &str| word.contains(|c: char| c.is_ascii_digit());
+    let previous_words = std::iter::once("").chain(message.split(' '));
+    let pairs = previous_words.zip(message.split(' '));
+    pairs.filter_map(move |(previous, word)| {
+        (!has_digit(previous) && !has_digit(word)).then_some(word)
+    })
+}
