@@ -144,22 +144,24 @@ impl<'a> Population<'a> {
     }
 
     fn from_objects(latency: &'a Distribution, report: &Report) -> Self {
-        let may_be_slow = report.metrics.iter().any(|metric| {
-            metric.name == metric::OBJECTS_WITHOUT_TIMES
-                && metric.label("transition") == Some(&latency.name)
-                && latency
-                    .labels
-                    .iter()
-                    .all(|(key, value)| metric.label(key) == Some(value))
-        });
+        let find = |name: &str| {
+            report.metrics.iter().find(|metric| {
+                metric.name == name
+                    && metric.label("transition") == Some(&latency.name)
+                    && (latency.labels.iter()).all(|(key, value)| metric.label(key) == Some(value))
+            })
+        };
+        let may_be_slow = find(metric::OBJECTS_WITHOUT_TIMES).is_some();
+        // The bound of one run does not apply to the other runs of a merged report.
+        let reported_bound = find(metric::UNTIMED_UPPER_BOUND)
+            .filter(|bound| run_result::run_of(bound).is_none())
+            .map(|bound| bound.value);
+        let run_length = (report.length_ns > 0).then_some(report.length_ns as f64 / 1e9);
         let unfinished = if may_be_slow { latency.missing } else { 0 };
         Self {
             unfinished,
             untimed: latency.missing - unfinished,
-            max_untimed: match report.length_ns {
-                0 => f64::INFINITY,
-                length_ns => length_ns as f64 / 1e9,
-            },
+            max_untimed: reported_bound.or(run_length).unwrap_or(f64::INFINITY),
             ..Self::new("objects", &latency.times)
         }
     }
