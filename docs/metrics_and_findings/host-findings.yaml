@@ -107,8 +107,8 @@
       meaning: "A threshold with `abortOnFail` failed and ended the load."
       fix: "To run the load to its end, remove `abortOnFail` or set `delayAbortEval`."
     - code: threshold/inconclusive
-      severity: [warning]
-      meaning: "The [bounds](../guides/thresholds.md#uncertainty) of a value lie on both sides of the limit. Names the bounds, their reason and the remedy."
+      severity: [warning, info]
+      meaning: "A metric has no samples, or the [bounds](../guides/thresholds.md#uncertainty) of its value lie on both sides of the limit. Names the bounds, their reason and the remedy."
     - code: threshold/bucket
       severity: [warning]
       meaning: "The limit lies inside the histogram bucket of a quantile, so the result depends on the interpolation."

@@ -74,6 +74,7 @@
     - {name: create_to_run, in: [distributions], labels: [measurement, definition, set], meaning: "Time from the creation of a pod until its containers run. Only with the definition `watch-2026`."}
     - {name: pods, unit: objects, labels: [measurement, definition, set], meaning: "Pods that `PodStartupLatency` observed."}
     - {name: pods_without_times, unit: objects, labels: [measurement, definition, set, transition], meaning: "Pods without a sample in the distribution that `transition` names."}
+    - {name: untimed_upper_bound, unit: seconds, labels: [measurement, definition, set, transition], meaning: "A latency that none of those pods has exceeded. Thresholds use it as a [bound](../guides/thresholds.md#uncertainty)."}
     - {name: pods_never_ran, unit: objects, labels: [measurement, definition], meaning: "Pods that never ran. Absent if it is 0."}
     - {name: threshold, unit: seconds, labels: [measurement, definition, percentile], meaning: "The test config's threshold on `pod_startup`."}
     - {name: create_to_start, in: [distributions], labels: [measurement, method, definition], meaning: "Time from the creation of a Job to its start."}

@@ -83,8 +83,7 @@ impl ThresholdSpec {
             let judgement = self.judge_estimate(&measurement.estimate);
             let is_worst = evaluation.measurement.as_ref().is_none_or(|worst| {
                 judgement < evaluation.judgement
-                    || judgement == evaluation.judgement
-                        && self.is_worse(value, worst.value())
+                    || judgement == evaluation.judgement && self.is_worse(value, worst.value())
             });
             if is_worst {
                 (evaluation.judgement, evaluation.measurement) = (judgement, Some(measurement));
@@ -185,7 +184,15 @@ impl Evaluation {
 
     /// Explains an inconclusive result, or a result that depends on the interpolation within a bucket.
     pub(super) fn finding(&self) -> Option<Finding> {
-        let (expression, measurement) = (&self.spec.expression, self.measurement.as_ref()?);
+        let expression = &self.spec.expression;
+        let Some(measurement) = &self.measurement else {
+            let message = format!(
+                "threshold `{expression}` is inconclusive: its metric has no samples; check its name and labels against \
+                 the JSON report"
+            );
+            let finding = Finding::info(code::THRESHOLD_INCONCLUSIVE, message);
+            return self.problem.is_none().then_some(finding);
+        };
         let (code, problem, measurement, reason) = if self.judgement == Judgement::Inconclusive {
             let (measurement, reason) = (measurement.clone(), self.uncertainty()?);
             (

@@ -705,7 +705,7 @@ fn send_lag_voids_only_a_failure_that_it_explains() {
 #[test]
 fn untimed_objects_void_only_the_limits_that_they_could_exceed() {
     use run_result::ThresholdStatus::{Failed, NotEvaluated, Passed};
-    let report = Report {
+    let mut report = Report {
         length_ns: 10_000_000_000,
         distributions: vec![distribution("d", &[], &[1_000_000_000; 14], 6)],
         ..Report::default()
@@ -719,5 +719,15 @@ fn untimed_objects_void_only_the_limits_that_they_could_exceed() {
             // No object can have taken longer than the run.
             ("d max < 1m", Passed),
         ],
+    );
+    report.metrics = vec![metric(
+        "untimed_upper_bound",
+        1.5,
+        "seconds",
+        &[("transition", "d")],
+    )];
+    assert_statuses(
+        &report,
+        &[("d p99 < 2s", Passed), ("d p99 < 1.2s", NotEvaluated)],
     );
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use kperf_report::{Finding, Report};
+use kperf_report::{Finding, Report, Severity};
 use kperf_results::names::code;
 use parking_lot::Mutex;
 use run_result::ThresholdStatus;
@@ -38,8 +38,10 @@ impl JudgedParts {
             }
             Some((ThresholdStatus::NotEvaluated, threshold)) => {
                 let mut findings = report.findings.iter();
-                let explanation =
-                    findings.find(|finding| finding.code == code::THRESHOLD_INCONCLUSIVE);
+                let explanation = findings.find(|finding| {
+                    finding.code == code::THRESHOLD_INCONCLUSIVE
+                        && finding.severity == Severity::Warning.as_str()
+                });
                 // A window has no such finding.
                 let explanation = explanation.cloned().unwrap_or_else(|| {
                     let (expression, reason) = (&threshold.expression, &threshold.reason);

@@ -30,7 +30,8 @@ use crate::measurements::pod_startup::transition_latencies::Definition;
 ]))]
 #[schemars(extend("x-results" = [
     "pod_startup", "create_to_schedule", "schedule_to_run", "run_to_watch", "schedule_to_watch", "create_to_run",
-    "pods", "pods_without_times", "pods_never_ran", "threshold", "create_to_start", "start_to_complete",
+    "pods", "pods_without_times", "untimed_upper_bound",
+    "pods_never_ran", "threshold", "create_to_start", "start_to_complete",
     "create_to_complete", "create_to_available_*", "create_to_assigned_*", "assigned_to_available_*", "delete_*",
     "nodesync_start_to_complete", "claim_allocation", "pod_create_to_claim_create", "api_availability",
     "api_unavailable", "api_calls", "api_calls_slow", "api_call_latency", "scheduling_throughput", "scheduling_e2e",

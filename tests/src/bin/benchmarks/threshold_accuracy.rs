@@ -80,7 +80,7 @@ impl Kind {
                     },
                 },
                 "ready": {"condition": "Available"},
-                "thresholds": [format!("create_to_ready p99 < {LIMIT_MS}ms")],
+                "thresholds": [on_requests[0], format!("create_to_ready p99 < {LIMIT_MS}ms")],
             }),
             Self::Incident => {
                 let mut reads = load(request.clone(), &on_requests);
@@ -95,7 +95,7 @@ impl Kind {
                 let mut file = timed(load(request, &[]));
                 file["specs"][0]["duration"] = json!(2);
                 file["experiment"] = json!({
-                    "vary": {"release": {"old": level(GATE_BASELINE_MS), "new": level(latency_ms)}},
+                    "vary": {"release": {"baseline": level(GATE_BASELINE_MS), "candidate": level(latency_ms)}},
                     "repeat": 3, "columns": ["response p50", "response p99"], "tolerance": "100%",
                 });
                 file

@@ -247,6 +247,16 @@ impl Execution<'_> {
                 let latencies = startups.latencies(transition, set);
                 let values: Vec<u64> = latencies.sorted.iter().map(|(ns, _)| *ns).collect();
                 run::report_distribution(transition.name, &set_labels, &values);
+                if let Some(ns) = latencies.untimed_upper_bound_ns() {
+                    let labels =
+                        [&set_labels[..], &[label("transition", transition.name)]].concat();
+                    run::report_metric(
+                        metric::UNTIMED_UPPER_BOUND,
+                        ns as f64 / 1e9,
+                        "seconds",
+                        &labels,
+                    );
+                }
                 log_latencies(set, startups, &latencies, thresholds);
                 if latencies.missing > 0 && set == PodSet::All {
                     incomplete.push(format!("{} ({})", transition.name, latencies.missing));

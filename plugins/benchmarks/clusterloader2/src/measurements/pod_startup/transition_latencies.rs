@@ -334,6 +334,13 @@ pub struct Latencies {
 }
 
 impl Latencies {
+    /// Returns a latency that no object without a sample has exceeded, if each of them has an upper bound.
+    pub fn untimed_upper_bound_ns(&self) -> Option<u64> {
+        let bounds = &self.missing_upper_bounds_ns;
+        let highest = bounds.iter().copied().max();
+        highest.filter(|_| bounds.len() == self.missing)
+    }
+
     /// Returns the nearest-rank percentile, as in ClusterLoader2: the element at `ceil(n·percent/100) - 1`, or 0 if
     /// there are no latencies.
     pub fn percentile_ns(&self, percent: usize) -> u64 {
