@@ -20,7 +20,7 @@
       fix: "Provide what the message names, such as a permission or `--prometheus`."
     - code: threshold-exceeded
       severity: [warning, error]
-      meaning: "A latency or query threshold of a kube-burner or ClusterLoader2 file failed. It is a warning if the file does not enforce it."
+      meaning: "A threshold of a kube-burner file, a ClusterLoader2 file or an incident's load failed. It is a warning if the file does not enforce it."
     - code: creation-failed
       severity: [error]
       meaning: "Objects could not be created."

@@ -357,7 +357,7 @@ impl JobMeasurements {
         {
             execution.measured_names.insert(pvc_resize::DISPLAY_NAME);
             for message in violations.into_iter().filter(|_| is_complete) {
-                execution.problems.add(code::THRESHOLD_EXCEEDED, message);
+                self.fail_threshold(execution, pvc_resize::DISPLAY_NAME, message);
             }
         }
         if let Some(policies) = self.policies.take().filter(|_| is_complete) {
@@ -374,13 +374,12 @@ impl JobMeasurements {
                 )?),
             };
             for message in violations {
-                execution.problems.add(code::THRESHOLD_EXCEEDED, message);
+                self.fail_threshold(execution, network_policy_latency::NAME, message);
             }
         }
         for message in &self.skipped_thresholds {
             if !execution.problems.0.contains(message) {
-                let message = message.clone();
-                execution.problems.add(code::THRESHOLD_EXCEEDED, message);
+                self.fail_threshold(execution, "skipped measurement", message.clone());
             }
         }
         for tracked in &self.trackers {
@@ -395,13 +394,20 @@ impl JobMeasurements {
             if tracked.count() > 0 {
                 execution.measured_names.insert(tracked.definition.name);
                 for violation in self.report_and_evaluate(tracked, &vms, is_complete)? {
-                    execution.problems.add(code::THRESHOLD_EXCEEDED, violation);
+                    self.fail_threshold(execution, tracked.definition.name, violation);
                 }
             }
         }
         self.pprof
             .filter(|_| is_complete)
             .map_or(Ok(()), |pprof| pprof.collect("end"))
+    }
+
+    /// The subject of the finding names a JUnit test case, so it must not change.
+    fn fail_threshold(&self, execution: &mut Execution<'_>, measurement: &str, message: String) {
+        let subject = format!("{}: {measurement}", self.job);
+        let problems = &mut execution.problems;
+        problems.add_with_subject(&subject, code::THRESHOLD_EXCEEDED, message);
     }
 
     /// Reports the latencies of each condition. Returns a message for each failed threshold.
