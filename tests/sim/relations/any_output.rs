@@ -50,7 +50,14 @@ fn output_flags() -> Vec<String> {
 
 fn check_outputs(kperf: &Kperf, output: &ProcessOutput, violations: &mut Violations) {
     let report: Report = serde_json::from_value(kperf.json("report.json")).unwrap();
-    let mut readings = vec![("summary", output_readers::summary(&output.stdout))];
+    // `bench` writes its results to standard output, and therefore its summary to standard error.
+    let has_summary = output.stdout.contains("RESULT: ");
+    let summary = if has_summary {
+        &output.stdout
+    } else {
+        &output.stderr
+    };
+    let mut readings = vec![("summary", output_readers::summary(summary))];
     readings.extend(EXPORTERS.iter().filter_map(|(name, reader)| {
         let read = reader.ok()?;
         let text = fs::read_to_string(kperf.path(&format!("out.{name}"))).unwrap();
