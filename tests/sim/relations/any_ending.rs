@@ -164,6 +164,14 @@ fn check_result(scenario: &Scenario, outcome: &Outcome, violations: &mut Violati
         result.is_some_and(|result| results.contains(&result)),
         format_args!("result: {result:?}, expected one of {results:?}"),
     );
+    if scenario
+        .events
+        .iter()
+        .all(|event| *event == SignalInCleanup)
+    {
+        let ended = outcome.report["ended"].as_str();
+        violations.require_eq("end of the measurement", ended, Some("completed"));
+    }
     // The summary of an experiment is its table.
     let has_summary = outcome.output.text().contains("RESULT: ");
     violations.require(
