@@ -68,6 +68,7 @@ pub(super) struct Declarations {
     pub(super) intents: Intents,
     /// The plugin's own components, if they need more than its grants.
     pub(super) components: Vec<ComponentSpec>,
+    /// The phases are scaled to the load of all runners together.
     loads: Vec<(String, Vec<PreparedPhase>)>,
     /// Whether the plugin passed a silent dry run.
     has_passed: bool,
@@ -93,6 +94,15 @@ impl Host {
             for &verb in verbs {
                 intents.add_access(verb, &gvk.api_version, &gvk.kind, namespace);
             }
+        }
+    }
+
+    pub(super) fn declare_node_pool(&self) {
+        if self.benchmark.is_dry_run() {
+            let intents = &mut self.declared.lock().intents;
+            intents.add_access(Verb::Create, "v1", "Node", "");
+            let caveat = "the permissions to install kwok for the virtual nodes are not checked";
+            intents.add_caveat(caveat.to_owned());
         }
     }
 
@@ -133,7 +143,7 @@ pub(super) fn writes(
     let mut intents = declared.intents;
     for (_, specs) in &declared.loads {
         discover_kinds(specs, target, &job.setup);
-        intents.merge(&load::preview::writes(specs));
+        intents.merge(&load::preview::writes(specs, 1));
     }
     if benchmark.pools.removes_eks_tolerations {
         eks::add_intents(&mut intents);
@@ -232,7 +242,7 @@ pub(super) fn run(
             discover_kinds(specs, cluster, &setup);
         }
         let heading = format!("plan of load {name}:");
-        let (text, load_intents) = load::preview::describe(&heading, specs, cluster.is_some());
+        let (text, load_intents) = load::preview::describe(&heading, specs, 1, cluster.is_some());
         description.push(text);
         intents.merge(&load_intents);
     }

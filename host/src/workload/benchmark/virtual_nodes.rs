@@ -74,6 +74,7 @@ fn pool_error_to_failure(error: PoolError) -> Failure {
 #[async_trait]
 impl NodesHost for Host {
     async fn add_pool(&self, pool: NodePool) -> Result<(), Failure> {
+        self.declare_node_pool();
         self.check_can_modify()?;
         let request = Request {
             verb: Verb::Create,

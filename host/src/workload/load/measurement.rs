@@ -110,7 +110,7 @@ impl Load<'_> {
 
 impl Preflight for Load<'_> {
     fn dry_run(self, job: Job, _: &LiveView) -> Result<DryRun, ExitError> {
-        preview::plan(job, &self.phases, "plan:").map(DryRun::from)
+        preview::plan(job, &self.phases, 1, "plan:").map(DryRun::from)
     }
 
     fn check(&mut self, job: &mut Job, target: &RunTarget) -> Result<(), ExitError> {
@@ -142,7 +142,7 @@ impl Preflight for Load<'_> {
     }
 
     fn writes(&self, _: &Job, _: &RunTarget, _: &LiveView) -> Result<Intents, ExitError> {
-        Ok(preview::writes(&self.phases))
+        Ok(preview::writes(&self.phases, 1))
     }
 }
 

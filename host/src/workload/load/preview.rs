@@ -33,8 +33,13 @@ pub fn validate(job: &Job, phases: &[PreparedPhase]) -> Result<(), ExitError> {
     Ok(())
 }
 
-/// Returns the plan of a run that sends these phases. None of their requests are sent.
-pub fn plan(mut job: Job, phases: &[PreparedPhase], heading: &str) -> Result<Plan, ExitError> {
+/// Returns the plan of a run that sends these phases from each of its `runners`. None of their requests are sent.
+pub fn plan(
+    mut job: Job,
+    phases: &[PreparedPhase],
+    runners: u32,
+    heading: &str,
+) -> Result<Plan, ExitError> {
     let cluster = match preview::dry_run_cluster(&job.target) {
         // Only warn, because scripts check a load offline with the command line of the real run.
         Err(error) if error.exit == Exit::Target => {
@@ -46,7 +51,7 @@ pub fn plan(mut job: Job, phases: &[PreparedPhase], heading: &str) -> Result<Pla
     if let Some(cluster) = cluster.as_ref().filter(|_| kind_discovery::is_used(phases)) {
         check_kinds(&job, phases, cluster)?;
     }
-    let (description, mut intents) = describe(heading, phases, cluster.is_some());
+    let (description, mut intents) = describe(heading, phases, runners, cluster.is_some());
     if job.deletes_load_objects && !job.cleanup.keep {
         let created = job
             .setup
@@ -66,20 +71,29 @@ pub fn plan(mut job: Job, phases: &[PreparedPhase], heading: &str) -> Result<Pla
 }
 
 /// Returns the description of a load below a heading, and the intents of the load.
-pub fn describe(heading: &str, phases: &[PreparedPhase], has_cluster: bool) -> (String, Intents) {
+pub fn describe(
+    heading: &str,
+    phases: &[PreparedPhase],
+    runners: u32,
+    has_cluster: bool,
+) -> (String, Intents) {
     let coverage = if has_cluster {
         Coverage::All
     } else {
         Coverage::Plan
     };
-    let samples = request_sampling::sample_all(phases, coverage);
+    let samples = request_sampling::sample_all(phases, runners, coverage);
     let description = preview::format_list(heading, plan::format_phases(phases, &samples));
     (description, request_sampling::merge(&samples))
 }
 
 /// Returns the intents of the generators that may write.
-pub fn writes(phases: &[PreparedPhase]) -> Intents {
-    request_sampling::merge(&request_sampling::sample_all(phases, Coverage::Writers))
+pub fn writes(phases: &[PreparedPhase], runners: u32) -> Intents {
+    request_sampling::merge(&request_sampling::sample_all(
+        phases,
+        runners,
+        Coverage::Writers,
+    ))
 }
 
 /// Resolves the kinds of the load, and checks the grants that depend on them.

@@ -68,6 +68,12 @@ impl GroupWorkload {
         runtime.block_on(check_permissions(&cluster, namespace, is_cluster_wide))?;
         Ok(runtime.block_on(namespace_exists(&cluster, namespace))?)
     }
+
+    /// Returns how many times the group sends its load.
+    fn load_copies(&self) -> u32 {
+        let plan = &self.group.bundle.plan;
+        plan.total_load.unwrap_or(plan.count)
+    }
 }
 
 impl Preflight for GroupWorkload {
@@ -78,7 +84,7 @@ impl Preflight for GroupWorkload {
             Some(_) => "plan:",
             None => "plan of each runner:",
         };
-        let mut plan = load::preview::plan(job, self.group.phases(), heading)?;
+        let mut plan = load::preview::plan(job, self.group.phases(), self.load_copies(), heading)?;
         let mut runners = format!(
             "runner group {}: {}",
             self.group.name,
@@ -114,7 +120,10 @@ impl Preflight for GroupWorkload {
     }
 
     fn writes(&self, _: &Job, _: &RunTarget, _: &LiveView) -> Result<Intents, ExitError> {
-        Ok(load::preview::writes(self.group.phases()))
+        Ok(load::preview::writes(
+            self.group.phases(),
+            self.load_copies(),
+        ))
     }
 }
 

@@ -67,7 +67,7 @@ impl ContentType {
 }
 
 impl LoadConfig {
-    /// Validates the load, which also compiles its generators. A scenario calls this before it changes the cluster.
+    /// Validates the load, which also compiles its generators. This precedes any change to the cluster.
     pub fn prepare(&self, profile: &Value, default_runners: u32) -> Result<PreparedLoad, Failure> {
         let (profile, runners) = (profile.to_string(), self.runners.unwrap_or(default_runners));
         load::validate(LOAD_NAME, &profile, runners)?;
@@ -103,7 +103,32 @@ pub(crate) trait Scenario: 'static {
     /// Describes the environment and the workload. A dry run prints this description.
     fn describe(config: &Self::Config) -> Result<String, Failure>;
 
-    fn run(context: &RunContext, config: &Self::Config) -> Result<Verdict, Failure>;
+    fn prepare_load(config: &Self::Config) -> Result<PreparedLoad, Failure>;
+
+    /// Attempts one write of each kind in a dry run. The host denies these calls, but checks the permissions for them.
+    fn declare_writes(config: &Self::Config);
+
+    fn run(
+        context: &RunContext,
+        config: &Self::Config,
+        load: &PreparedLoad,
+    ) -> Result<Verdict, Failure>;
+}
+
+/// Declares the creation of objects in a dry run. `namespace` is empty for a cluster-scoped kind.
+fn declare_objects(kind: &Kind, namespace: &str) {
+    let manifest = json!({
+        "apiVersion": kind.api_version,
+        "kind": kind.kind,
+        "metadata": {"generateName": "object-", "namespace": namespace},
+    });
+    cluster::create(&manifest.to_string()).ok();
+}
+
+/// Declares a new namespace with objects of this kind in a dry run.
+fn declare_namespace(namespace: &str, kind: &Kind) {
+    cluster::create_namespace(namespace, &[]).ok();
+    declare_objects(kind, namespace);
 }
 
 /// Adapts a [`Scenario`] to the [`Benchmark`] trait.
@@ -119,11 +144,13 @@ impl<S: Scenario> Benchmark for ScenarioBenchmark<S> {
     fn run(context: RunContext, ScenarioConfig(config): Self::Config) -> Result<Verdict, Failure> {
         let description = S::describe(&config)?;
         run::describe(&description);
+        let load = S::prepare_load(&config)?;
         if context.dry_run {
+            S::declare_writes(&config);
             findings::info(code::DRY_RUN, &description);
             return Ok(Verdict::passed("nothing was created, and no load was sent"));
         }
-        S::run(&context, &config)
+        S::run(&context, &config, &load)
     }
 }
 

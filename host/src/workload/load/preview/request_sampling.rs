@@ -53,7 +53,7 @@ pub(super) enum Coverage {
 #[derive(Debug, Default)]
 pub(super) struct Sample {
     pub(super) intents: Intents,
-    /// The number of requests in the first round.
+    /// The number of requests of the first runner in the first round.
     pub(super) requests: u64,
     /// True if the first round reached the end of the phase or of the generator.
     pub(super) is_complete: bool,
@@ -64,10 +64,25 @@ pub(super) struct Sample {
     /// True if the generator has requests that belong to no workflow.
     pub(super) has_plain_requests: bool,
     is_reactive: bool,
+    may_write: bool,
+    /// The number of requests of the runners after the first.
+    other_requests: u64,
+    /// True if the sample reached its limits before the last request of the last runner.
+    omits_runners: bool,
 }
 
-/// One sample for each entry of each phase.
-pub(super) fn sample_all(phases: &[PreparedPhase], coverage: Coverage) -> Vec<Vec<Sample>> {
+impl Sample {
+    fn examined(&self) -> u64 {
+        self.requests + self.other_requests
+    }
+}
+
+/// One sample for each entry of each phase. Each of the `runners` sends the whole load.
+pub(super) fn sample_all(
+    phases: &[PreparedPhase],
+    runners: u32,
+    coverage: Coverage,
+) -> Vec<Vec<Sample>> {
     let entries: usize = phases.iter().map(|phase| phase.generators.len()).sum();
     let mut remaining = u32::try_from(entries).unwrap_or(u32::MAX);
     let end = Instant::now() + TIMEOUT;
@@ -78,6 +93,7 @@ pub(super) fn sample_all(phases: &[PreparedPhase], coverage: Coverage) -> Vec<Ve
         let sampler = Sampler {
             phase,
             entry,
+            runners,
             coverage,
             deadline,
         };
@@ -104,6 +120,7 @@ pub(super) fn merge(samples: &[Vec<Sample>]) -> Intents {
 struct Sampler<'a> {
     phase: &'a PreparedPhase,
     entry: &'a WeightedGenerator,
+    runners: u32,
     coverage: Coverage,
     deadline: Instant,
 }
@@ -113,14 +130,14 @@ impl Sampler<'_> {
         let mut sample = Sample::default();
         let mut caveats = Vec::new();
         if let Err(error) = self.round(&mut sample) {
-            let (requests, reason) = (sample.requests, error.message);
+            let (requests, reason) = (sample.examined(), error.message);
             let location = &self.entry.location;
             let sampled = kperf_text::count(requests, "request");
             let reason = format!("{location}: failed after {sampled}: {reason}");
             sample.intents.add_failure(reason);
-        } else if !sample.is_complete && sample.requests > 0 {
+        } else if sample.omits_runners || !sample.is_complete && sample.requests > 0 {
             sample.intents.mark_sampled();
-            let requests = sample.requests;
+            let requests = sample.examined();
             caveats.push(format!("only a sample of {requests} requests was examined"));
         } else if let Some(requests) = self.repeat(&mut sample) {
             sample.intents.mark_sampled();
@@ -150,7 +167,7 @@ impl Sampler<'_> {
             return None;
         }
         let first_len = sample.intents.len();
-        let mut requests = sample.requests;
+        let mut requests = sample.examined();
         for round in 1..MAX_ROUNDS {
             let is_deterministic =
                 round >= DETERMINISTIC_ROUNDS && sample.intents.len() == first_len;
@@ -159,15 +176,35 @@ impl Sampler<'_> {
             if is_deterministic || is_over_budget || self.round(&mut next).is_err() {
                 break;
             }
-            requests += next.requests;
+            requests += next.examined();
             sample.intents.merge(&next.intents);
         }
         (sample.intents.len() > first_len).then_some(requests)
     }
 
-    /// Examines the requests of one instance with a new seed.
+    /// Examines the requests of every runner that may write, because runners address different objects.
     fn round(&self, sample: &mut Sample) -> Result<(), SourceError> {
-        let mut source = self.open()?;
+        self.examine(0, sample)?;
+        if !sample.may_write || self.coverage == Coverage::Plan {
+            return Ok(());
+        }
+        for runner in 1..self.runners {
+            if sample.examined() >= MAX_REQUESTS || Instant::now() >= self.deadline {
+                sample.omits_runners = true;
+                break;
+            }
+            let mut other = Sample::default();
+            self.examine(runner, &mut other)?;
+            sample.intents.merge(&other.intents);
+            sample.other_requests += other.requests;
+            sample.omits_runners |= !other.is_complete && other.requests > 0;
+        }
+        Ok(())
+    }
+
+    /// Examines the requests of one instance with a new seed.
+    fn examine(&self, runner: u32, sample: &mut Sample) -> Result<(), SourceError> {
+        let mut source = self.open(runner)?;
         let writes = source
             .templates()
             .iter()
@@ -175,6 +212,7 @@ impl Sampler<'_> {
         if !writes && self.coverage == Coverage::Writers {
             return Ok(());
         }
+        sample.may_write = writes;
         let is_scheduled = source.owns_arrivals();
         sample.is_reactive = source.wants_outcomes();
         let total = self.total(is_scheduled);
@@ -253,7 +291,7 @@ impl Sampler<'_> {
         in_phase.max(self.phase.warm_up.map_or(0, within))
     }
 
-    fn open(&self) -> Result<Box<dyn Source>, SourceError> {
+    fn open(&self, runner: u32) -> Result<Box<dyn Source>, SourceError> {
         let seed = run_id::random_seed();
         let context = PhaseContext {
             run_id: run_id::new(SystemTime::now(), seed),
@@ -272,7 +310,11 @@ impl Sampler<'_> {
             shard: 0,
             shards: 1,
         };
-        generator_request_source::open(std::slice::from_ref(self.entry), &context, shard)
+        let entry = WeightedGenerator {
+            runner: (self.runners > 1).then_some((runner, self.runners)),
+            ..self.entry.clone()
+        };
+        generator_request_source::open(&[entry], &context, shard)
     }
 }
 

@@ -7,7 +7,7 @@
 use kperf_sdk::benchmark::prelude::*;
 
 use crate::{
-    LoadConfig, Scenario,
+    LoadConfig, PreparedLoad, Scenario, declare_objects,
     load_profile::{ListOptions, Resource, RunnerSize, profile, spec, stale_list},
     scenario_result::{self, WorkloadOutcome},
 };
@@ -246,12 +246,24 @@ impl Scenario for CiliumCrList {
         ))
     }
 
-    fn run(_: &RunContext, config: &Config) -> Result<Verdict, Failure> {
+    fn prepare_load(config: &Config) -> Result<PreparedLoad, Failure> {
         let profile = profile(
             "cilium-cr-list",
             vec![spec(&config.load, SIZE, TOTAL, requests())],
         );
-        let load = config.load.prepare(&profile, RUNNERS)?;
+        config.load.prepare(&profile, RUNNERS)
+    }
+
+    fn declare_writes(config: &Config) {
+        for (resource, namespace) in [(&IDENTITY, ""), (&ENDPOINT, NAMESPACE)] {
+            if config.install_cilium_crds {
+                resource.create_crd().ok();
+            }
+            declare_objects(&resource.kind(), namespace);
+        }
+    }
+
+    fn run(_: &RunContext, config: &Config, load: &PreparedLoad) -> Result<Verdict, Failure> {
         for resource in [&IDENTITY, &ENDPOINT] {
             if config.install_cilium_crds {
                 resource.create_crd()?;

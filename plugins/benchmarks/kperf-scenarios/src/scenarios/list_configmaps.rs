@@ -5,8 +5,9 @@
 use kperf_sdk::benchmark::prelude::*;
 
 use crate::{
-    LoadConfig, Scenario,
+    LoadConfig, PreparedLoad, Scenario,
     config_maps::ConfigMapSet,
+    declare_namespace,
     load_profile::{CONFIG_MAPS, ListOptions, RunnerSize, profile, quorum_list, spec, stale_list},
     scenario_result::{self, WorkloadOutcome},
 };
@@ -65,7 +66,7 @@ impl Scenario for ListConfigmaps {
         ))
     }
 
-    fn run(context: &RunContext, config: &Config) -> Result<Verdict, Failure> {
+    fn prepare_load(config: &Config) -> Result<PreparedLoad, Failure> {
         let requests = vec![
             stale_list(100, CONFIG_MAPS, ListOptions::default()),
             quorum_list(100, CONFIG_MAPS, ListOptions::default()),
@@ -74,7 +75,14 @@ impl Scenario for ListConfigmaps {
             "list-configmaps",
             vec![spec(&config.load, SIZE, TOTAL, requests)],
         );
-        let load = config.load.prepare(&profile, RUNNERS)?;
+        config.load.prepare(&profile, RUNNERS)
+    }
+
+    fn declare_writes(_: &Config) {
+        declare_namespace(NAMESPACE, &Kind::new("v1", "ConfigMap"));
+    }
+
+    fn run(context: &RunContext, config: &Config, load: &PreparedLoad) -> Result<Verdict, Failure> {
         cluster::create_namespace(NAMESPACE, &[])?;
         ConfigMapSet {
             namespace: NAMESPACE,

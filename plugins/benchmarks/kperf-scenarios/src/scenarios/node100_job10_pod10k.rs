@@ -8,7 +8,7 @@
 use kperf_sdk::benchmark::prelude::*;
 
 use crate::{
-    LoadConfig, Scenario,
+    LoadConfig, PreparedLoad, Scenario, declare_namespace,
     jobs::{self, JobParams},
     load_profile::{READ_MIX_GRANTS, RunnerSize, profile, read_mix, spec},
     names::metric,
@@ -78,7 +78,7 @@ impl Scenario for Node100Job10Pod10k {
         ))
     }
 
-    fn run(_: &RunContext, config: &Config) -> Result<Verdict, Failure> {
+    fn prepare_load(config: &Config) -> Result<PreparedLoad, Failure> {
         let nodes = config.nodes.nodes.unwrap_or(NODES);
         let spec = spec(
             &config.load,
@@ -86,9 +86,17 @@ impl Scenario for Node100Job10Pod10k {
             1000,
             read_mix(NAMESPACE, POOL, nodes, READ_JOB_NAME),
         );
-        let load = config
+        config
             .load
-            .prepare(&profile("node100-job10-pod10k", vec![spec]), RUNNERS)?;
+            .prepare(&profile("node100-job10-pod10k", vec![spec]), RUNNERS)
+    }
+
+    fn declare_writes(config: &Config) {
+        config.nodes.create_pool(POOL, NODES).ok();
+        declare_namespace(NAMESPACE, &jobs::kind());
+    }
+
+    fn run(_: &RunContext, config: &Config, load: &PreparedLoad) -> Result<Verdict, Failure> {
         config.nodes.create_pool(POOL, NODES)?;
         cluster::create_namespace(NAMESPACE, &[])?;
         let tracker = jobs::track(NAMESPACE)?;

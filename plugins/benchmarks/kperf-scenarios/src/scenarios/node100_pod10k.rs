@@ -6,7 +6,7 @@ use kperf_sdk::benchmark::prelude::*;
 use kperf_sdk::random::Random;
 
 use crate::{
-    LoadConfig, Scenario,
+    LoadConfig, PreparedLoad, Scenario, declare_namespace,
     load_profile::{ListOptions, PODS, RunnerSize, profile, quorum_list, spec, stale_list},
     names::metric,
     node_pool::{NodePoolConfig, pod_spec},
@@ -89,14 +89,25 @@ impl Scenario for Node100Pod10k {
         ))
     }
 
-    fn run(context: &RunContext, config: &Config) -> Result<Verdict, Failure> {
-        let interval_ms = parse_interval_ms(&config.interval)?;
+    fn prepare_load(config: &Config) -> Result<PreparedLoad, Failure> {
         let nodes = config.nodes.nodes.unwrap_or(NODES);
         let profile = profile(
             "node100-pod10k",
             vec![spec(&config.load, SIZE, TOTAL, requests(nodes))],
         );
-        let load = config.load.prepare(&profile, RUNNERS)?;
+        config.load.prepare(&profile, RUNNERS)
+    }
+
+    fn declare_writes(config: &Config) {
+        config.nodes.create_pool(POOL, NODES).ok();
+        for name in (0..config.deployments).map(deployment_name) {
+            declare_namespace(&name, &kind());
+            cluster::patch(&kind(), &name, &name, "strategic", "", "{}").ok();
+        }
+    }
+
+    fn run(context: &RunContext, config: &Config, load: &PreparedLoad) -> Result<Verdict, Failure> {
+        let interval_ms = parse_interval_ms(&config.interval)?;
         config.nodes.create_pool(POOL, NODES)?;
         create_deployments(config, context.seed)?;
         for index in 0..config.deployments {

@@ -10,8 +10,9 @@
 use kperf_sdk::benchmark::prelude::*;
 
 use crate::{
-    LoadConfig, Scenario,
+    LoadConfig, PreparedLoad, Scenario,
     config_maps::ConfigMapSet,
+    declare_namespace,
     load_profile::{CONFIG_MAPS, ListOptions, RunnerSize, profile, spec, stale_list},
     names::metric,
     scenario_result::{self, WorkloadOutcome},
@@ -66,6 +67,16 @@ const CREATE_CONCURRENCY: u32 = 2;
 const PATCH_VARIANTS: u32 = 16;
 
 impl Config {
+    fn config_maps(&self) -> ConfigMapSet<'_> {
+        ConfigMapSet {
+            namespace: &self.read_update_namespace,
+            name: &self.read_update_name_pattern,
+            total: self.read_update_configmap_total,
+            size: self.read_update_configmap_size,
+            group_size: CREATE_CONCURRENCY,
+        }
+    }
+
     /// Builds the mix of LISTs and PATCHes. The shares are scaled by [`PATCH_VARIANTS`], so that the write share
     /// divides evenly among the patches.
     fn requests(&self, prefix: &str) -> Vec<Value> {
@@ -112,20 +123,22 @@ impl Scenario for ReadUpdate {
         ))
     }
 
-    fn run(context: &RunContext, config: &Config) -> Result<Verdict, Failure> {
-        let set = ConfigMapSet {
-            namespace: &config.read_update_namespace,
-            name: &config.read_update_name_pattern,
-            total: config.read_update_configmap_total,
-            size: config.read_update_configmap_size,
-            group_size: CREATE_CONCURRENCY,
-        };
+    fn prepare_load(config: &Config) -> Result<PreparedLoad, Failure> {
+        let set = config.config_maps();
         let requests = config.requests(&set.prefix());
         let profile = profile(
             "read-update",
             vec![spec(&config.load, SIZE, TOTAL, requests)],
         );
-        let load = config.load.prepare(&profile, RUNNERS)?;
+        config.load.prepare(&profile, RUNNERS)
+    }
+
+    fn declare_writes(config: &Config) {
+        declare_namespace(&config.read_update_namespace, &Kind::new("v1", "ConfigMap"));
+    }
+
+    fn run(context: &RunContext, config: &Config, load: &PreparedLoad) -> Result<Verdict, Failure> {
+        let set = config.config_maps();
         cluster::create_namespace(set.namespace, &[]).map_err(|failure| {
             if failure.code != "already-exists" {
                 return failure;

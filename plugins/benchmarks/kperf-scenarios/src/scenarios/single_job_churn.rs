@@ -10,7 +10,7 @@
 use kperf_sdk::benchmark::prelude::*;
 
 use crate::{
-    LoadConfig, Scenario,
+    LoadConfig, PreparedLoad, Scenario, declare_namespace,
     jobs::{self, JobParams},
     load_profile::{READ_MIX_GRANTS, RunnerSize, cluster_wide_list_mix, profile, read_mix, spec},
     node_pool::NodePoolConfig,
@@ -155,12 +155,23 @@ impl<S: OneJob> Scenario for S {
         ))
     }
 
-    fn run(_: &RunContext, config: &Config) -> Result<Verdict, Failure> {
+    fn prepare_load(config: &Config) -> Result<PreparedLoad, Failure> {
         let defaults = S::DEFAULTS;
         let requests = (defaults.requests)(config.nodes.nodes.unwrap_or(defaults.nodes));
         let spec = spec(&config.load, defaults.size, defaults.total, requests);
         let profile = profile(defaults.profile, vec![spec]);
-        let load = config.load.prepare(&profile, defaults.runners)?;
+        config.load.prepare(&profile, defaults.runners)
+    }
+
+    fn declare_writes(config: &Config) {
+        let defaults = S::DEFAULTS;
+        config.nodes.create_pool(defaults.pool, defaults.nodes).ok();
+        declare_namespace(defaults.namespace, &jobs::kind());
+        cluster::delete(&jobs::kind(), defaults.namespace, JOB_NAME).ok();
+    }
+
+    fn run(_: &RunContext, config: &Config, load: &PreparedLoad) -> Result<Verdict, Failure> {
+        let defaults = S::DEFAULTS;
         config.nodes.create_pool(defaults.pool, defaults.nodes)?;
         cluster::create_namespace(defaults.namespace, &[])?;
         let phase = load.start()?;

@@ -7,7 +7,7 @@
 use kperf_sdk::benchmark::prelude::*;
 
 use crate::{
-    LoadConfig, Scenario,
+    LoadConfig, PreparedLoad, Scenario,
     load_profile::{
         ListOptions, PODS, RunnerSize, profile, quorum_list, spec_with_length, stale_list,
     },
@@ -90,7 +90,7 @@ impl Scenario for TimeseriesReplay {
         Ok(text.to_owned())
     }
 
-    fn run(_: &RunContext, config: &Config) -> Result<Verdict, Failure> {
+    fn prepare_load(config: &Config) -> Result<PreparedLoad, Failure> {
         let load = LoadConfig {
             duration: config.duration.filter(|seconds| *seconds > 0),
             content_type: config.content_type,
@@ -98,7 +98,13 @@ impl Scenario for TimeseriesReplay {
             ..LoadConfig::default()
         };
         let profile = profile("timeseries-replay", specs(&load));
-        let phase = load.prepare(&profile, RUNNERS)?.start()?;
+        load.prepare(&profile, RUNNERS)
+    }
+
+    fn declare_writes(_: &Config) {}
+
+    fn run(_: &RunContext, _: &Config, load: &PreparedLoad) -> Result<Verdict, Failure> {
+        let phase = load.start()?;
         scenario_result::conclude(&phase, WorkloadOutcome::Done(String::new()))
     }
 }
