@@ -1,4 +1,4 @@
-//! Derives from a generator's templates whether it creates objects, and whether their names conflict when the load is
+//! Derives from a generator's templates whether it creates objects, and whether its requests fail when the load is
 //! repeated.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,22 +24,27 @@ pub struct ObjectHints {
 
 impl ObjectHints {
     pub fn new(generator: &Generator) -> Self {
-        // A workflow that deletes its objects can reuse their names.
+        // A workflow that creates and deletes its objects can reuse their names.
+        let creates = generator.templates().iter().any(may_create);
         let mut templates = generator.templates().iter();
         let deletes = templates.any(|template| template.method == Method::DELETE);
         let repeat_warnings = generator
             .templates_with_hint(REPEAT_WARNING_HINT)
             .into_iter()
             .filter(|(template, _)| {
+                let (is_undone, status) = match template.method {
+                    Method::DELETE => (creates, 404),
+                    _ => (deletes, 409),
+                };
                 let expected = template.expect.as_ref();
-                !deletes && !expected.is_some_and(|statuses| statuses.contains(409))
+                !is_undone && !expected.is_some_and(|statuses| statuses.contains(status))
             })
             .map(|(template, warning)| {
                 let warning = kperf_text::one_line(warning, MAX_WARNING_BYTES);
                 (template.path.path().to_owned(), warning)
             });
         Self {
-            may_create: generator.templates().iter().any(may_create),
+            may_create: creates,
             repeat_warnings: repeat_warnings.collect(),
         }
     }

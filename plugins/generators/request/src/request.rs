@@ -83,6 +83,7 @@ impl Request {
             }
             None => format!("{method} {display_path}"),
         };
+        let is_deletion = method == "DELETE" && !is_dry_run;
         let mut template = Template::new(name, method, path.to_placeholder_text());
         for (name, value) in headers.constant {
             template = template.header(name, value);
@@ -102,6 +103,8 @@ impl Request {
         }
         if let Some(creation) = &creation {
             template = creation.add_hints(template);
+        } else if is_deletion {
+            template = run_label::add_deletion_hints(template, &path, &display_path);
         }
         Ok(Self {
             creation,

@@ -16,6 +16,9 @@ use crate::{
 };
 
 const RUN_LABEL: &str = "kperf-host.io/run";
+const REPEAT_WARNING_HINT: &str = "repeat-warning";
+const INDEX_RESTARTS: &str =
+    "`$index` restarts at 0 after a warm-up, in each phase and in each step of a search";
 
 /// The objects that the steps of a workflow create with the run label. Each path is a [`Pattern::to_key`].
 #[derive(Default)]
@@ -105,14 +108,29 @@ impl Creation {
         match self.name.as_ref().filter(|_| self.varies_only_by_index) {
             None => template,
             Some((name, _)) => template.hint(
-                "repeat-warning",
+                REPEAT_WARNING_HINT,
                 format!(
-                    "creates of `{name}` will fail with HTTP 409, because `$index` restarts at 0 after a warm-up, \
-                     in each phase and in each step of a search; use `$unique` or `generateName`"
+                    "creates of `{name}` will fail with HTTP 409, because {INDEX_RESTARTS}; use `$unique` or `generateName`"
                 ),
             ),
         }
     }
+}
+
+/// Adds a warning for the host to show if repeating the requests deletes the same objects again.
+pub(crate) fn add_deletion_hints(
+    template: Template,
+    path: &Pattern,
+    display_path: &str,
+) -> Template {
+    if path.as_constant().is_some() || !path.is_function_of_index() {
+        return template;
+    }
+    let warning = format!(
+        "deletes of `{display_path}` will fail with HTTP 404, because {INDEX_RESTARTS}; \
+         send the deletes only once, or create each object in an earlier step of a workflow"
+    );
+    template.hint(REPEAT_WARNING_HINT, warning)
 }
 
 /// Returns the latest earlier step that creates the object at `path`.
