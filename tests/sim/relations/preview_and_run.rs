@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use kperf_tests::ProcessOutput;
+use kperf_tests::{ProcessOutput, kperf};
+use serde_json::{Value, json};
 
 use super::{
     Violations,
@@ -20,6 +21,7 @@ fn dry_run_names_what_the_run_uses() {
         Kind::RunnerGroup,
         Kind::Operator,
         Kind::KubeBurner,
+        Kind::Bench,
         Kind::ThirdPartyBenchmark,
     ];
     check_rows(Kind::ALL, &sample, |&kind, violations| {
@@ -56,6 +58,53 @@ fn dry_run_names_what_the_run_uses() {
         violations.require(outcome.reported().succeeded > 0, "the run measured nothing");
         check_objects(kind, &preview, &outcome, violations);
         check_permissions(&proxy, &outcome, violations);
+    });
+}
+
+/// With `$index`, each runner and each faster step of a search addresses further objects. No row exceeds the 30 objects
+/// that a preview lists by name.
+#[test]
+fn dry_run_names_the_objects_of_all_runners_and_steps() {
+    let rows = [
+        "rg run --local --runnergroup=group.yaml",
+        "run load.yaml --local --runners=3",
+        "run load.yaml --vary=conns=1 --repeat=2 --results-dir=results",
+        "search load.yaml --from=10 --to=14 --step=2s --threshold=response p50>1ns",
+    ];
+    check_rows(&rows, &[rows[0], rows[3]], |command, violations| {
+        let kperf = kperf!();
+        let sim = kperf.start_sim(&["--objects=configmaps=100", "--audit-log=audit.log"]);
+        let path = "/api/v1/namespaces/ns-0/configmaps/cm-$index";
+        let request =
+            json!({"method": "PATCH", "path": path, "body": {"data": {"changed": "yes"}}});
+        let load = json!({"version": 1, "specs": [{"rate": 20, "total": 5, "requests": [{"request": request}]}]});
+        kperf.write("load.yaml", &load.to_string());
+        kperf.write(
+            "group.yaml",
+            &json!({"count": 3, "loadProfile": load}).to_string(),
+        );
+        let mut arguments: Vec<&str> = command.splitn(6, ' ').collect();
+        arguments.extend(["--kubeconfig", sim.kubeconfig()]);
+        let preview = kperf.run(&[&arguments[..], &["--dry-run"]].concat());
+        violations.record(&preview);
+        violations.record(&kperf.run(&arguments));
+
+        let log = std::fs::read_to_string(kperf.path("audit.log")).unwrap();
+        let changed: BTreeSet<String> = log
+            .lines()
+            .filter_map(|line| serde_json::from_str::<Value>(line).ok())
+            .filter(|event| event["verb"] == "patch")
+            .filter_map(|event| {
+                Some(format!(
+                    "modify configmaps ns-0/{}",
+                    event["objectRef"]["name"].as_str()?
+                ))
+            })
+            .collect();
+        violations.require(!changed.is_empty(), "the run changed nothing");
+        let named = named_objects(&preview);
+        let omitted: Vec<_> = changed.difference(&named).collect();
+        violations.require_eq("objects that the preview omits", omitted, Vec::new());
     });
 }
 
@@ -102,6 +151,17 @@ fn named_grants(output: &ProcessOutput) -> Vec<String> {
         .collect()
 }
 
+/// Returns the changes to existing objects that a preview lists.
+fn named_objects(preview: &ProcessOutput) -> BTreeSet<String> {
+    let lines = preview.stderr.lines();
+    lines
+        .filter_map(|line| line.strip_prefix("  "))
+        .filter(|line| line.starts_with("modify ") || line.starts_with("delete "))
+        .map(|line| line.split(' ').take(3).collect::<Vec<_>>().join(" "))
+        .filter(|change| change.contains('/'))
+        .collect()
+}
+
 fn check_objects(
     kind: Kind,
     preview: &ProcessOutput,
@@ -114,11 +174,7 @@ fn check_objects(
             .lines()
             .filter_map(|line| line.strip_prefix("  "))
     };
-    let named: BTreeSet<String> = lines()
-        .filter(|line| line.starts_with("modify ") || line.starts_with("delete "))
-        .map(|line| line.split(' ').take(3).collect::<Vec<_>>().join(" "))
-        .filter(|change| change.contains('/'))
-        .collect();
+    let named = named_objects(preview);
     let changed = BTreeSet::from_iter(outcome.changes.iter().cloned());
     violations.require_eq("existing objects in the preview", &named, &changed);
     if differences::changes_existing_objects(kind) {

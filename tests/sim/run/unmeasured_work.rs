@@ -73,6 +73,50 @@ fn signal_in_the_warm_up_measures_nothing() {
 }
 
 #[test]
+fn warns_if_the_warm_up_deletes_the_objects_of_the_load() {
+    let kperf = kperf!();
+    let object = "{apiVersion: v1, kind: ConfigMap, metadata: {name: m-$index}}";
+    let delete = format!("{{verb: delete, manifest: {object}}}");
+    let workflow = format!("name: both, steps: [{{verb: create, manifest: {object}}}, {delete}]");
+    for (warm_up, entry, warns) in [
+        (2, format!("request: {delete}"), true),
+        (0, format!("request: {delete}"), false),
+        (2, workflow, false),
+    ] {
+        let load = format!(
+            "version: 1\nwarmUp: {warm_up}\nspecs: [{{rate: 10, total: 5, requests: [{{{entry}}}]}}]\n"
+        );
+        kperf.write("load.yaml", &load);
+        let output = kperf
+            .run(&["run", "load.yaml", "--sim", "--dry-run"])
+            .assert_exit_code(0);
+        assert_eq!(
+            output.stderr.contains("will fail with HTTP 404"),
+            warns,
+            "{load}{}",
+            output.stderr
+        );
+    }
+}
+
+#[test]
+fn search_applies_the_warm_up_of_its_profile_to_the_first_step() {
+    let kperf = kperf!();
+    kperf.write(
+        "load.yaml",
+        "version: 1\nwarmUp: 5s\nspecs: [{rate: 10, total: 5, requests: [{request: {path: /api/v1/nodes}}]}]\n",
+    );
+    let output = kperf
+        .run(&["search", "load.yaml", "--sim", "--dry-run"])
+        .assert_exit_code(0);
+    let lines = output.stderr.lines();
+    let warm_ups: Vec<&str> = lines
+        .filter_map(|line| Some(line.trim().strip_prefix("warm-up")?.trim()))
+        .collect();
+    assert_eq!(warm_ups, ["5.00s", "1.00s"], "{}", output.stderr);
+}
+
+#[test]
 fn search_warns_about_steps_that_its_timeout_shortens() {
     let kperf = kperf!();
     let command = "search --plugin=stale_get --set=name=node-0 --sim --from=10 --to=10 --step=1s --timeout=1s -o r.json";

@@ -192,6 +192,7 @@ impl Benchmark for Search {
                 load.validate(config.from)?;
                 warn_before_start(load.short_step_warning(config.from));
                 if context.dry_run {
+                    load.declare_highest_step(config.to);
                     findings::info(code::DRY_RUN, &load.describe_plan());
                     return Ok(Verdict::passed("no requests were sent"));
                 }

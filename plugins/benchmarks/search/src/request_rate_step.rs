@@ -1,5 +1,7 @@
 //! A search step that sends requests at a fixed rate.
 
+use std::cell::Cell;
+
 use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
 use thresholds::{Period, comparison, evaluate, has_options, is_on_components};
@@ -10,7 +12,7 @@ use crate::{
     workflow_timing::WorkflowTiming,
 };
 
-/// Warm-up before each step, for connections and caches.
+/// Warm-up before each step, for connections and caches. The `warmUp` of the profile replaces it in the first step.
 const WARM_UP_SECONDS: u64 = 1;
 /// Runners may be slow to start. The server is idle meanwhile, which would hide its CPU usage during the step.
 const MAX_START_NS: u64 = 4_000_000_000;
@@ -69,6 +71,7 @@ pub(crate) struct RequestWorkload {
     max_latency_seconds: f64,
     workflows: Option<WorkflowTiming>,
     runners: u32,
+    is_first_step: Cell<bool>,
 }
 
 impl RequestWorkload {
@@ -106,6 +109,7 @@ impl RequestWorkload {
             thresholds,
             workflows,
             runners: config.runners.max(1),
+            is_first_step: Cell::new(true),
         })
     }
 
@@ -133,13 +137,36 @@ impl RequestWorkload {
 
     /// Rejects a profile with which a step at this rate could not start.
     pub(crate) fn validate(&self, rate: f64) -> Result<(), Failure> {
-        let profile = self.step_profile(rate / f64::from(self.runners), self.step_seconds(rate));
+        let profile = self.step_profile(rate, self.step_seconds(rate), true);
         load::validate("search", &profile.to_string(), self.runners).map_err(|failure| {
             match &*failure.code {
                 "invalid" => Failure::invalid_config("profile", failure.message),
                 _ => failure,
             }
         })
+    }
+
+    /// Declares the step with the most requests in a dry run. `$index` restarts in each step, so this step addresses the
+    /// objects of all the others.
+    pub(crate) fn declare_highest_step(&self, rate: f64) {
+        let seconds = self.step_seconds(rate);
+        let mut profile = self.step_profile(rate, seconds, false);
+        // A slower step is extended by whole seconds to reach `min_requests`, and may then send more requests.
+        let max_extended = self.min_requests + (self.min_requests / seconds as f64).min(rate);
+        if (seconds as f64) < self.max_seconds
+            && max_extended > rate * seconds as f64
+            && let Some(Value::Object(spec)) = profile.pointer_mut("/specs/0")
+        {
+            let total = (max_extended / f64::from(self.runners)).ceil() as u64;
+            spec.remove("duration");
+            spec.insert("total".to_owned(), json!(total));
+        }
+        if let Err(failure) = load::validate("highest step", &profile.to_string(), self.runners) {
+            kperf_sdk::warn!(
+                "the preview covers only the first step, and later steps may change more objects: {}",
+                failure.message
+            );
+        }
     }
 
     /// Describes the search for a dry run.
@@ -190,9 +217,8 @@ impl RequestWorkload {
     /// Sends requests at `rate`, and evaluates the thresholds.
     pub(crate) fn run_step(&self, rate: f64, name: &str) -> Result<StepResult, Failure> {
         let seconds = self.step_seconds(rate);
-        let profile = self
-            .step_profile(rate / f64::from(self.runners), seconds)
-            .to_string();
+        let is_first = self.is_first_step.replace(false);
+        let profile = self.step_profile(rate, seconds, is_first).to_string();
         checkpoint()?;
         let start_ns = run::now_ns();
         let load = load::Phase::start(name, &profile, self.runners)?;
@@ -258,9 +284,10 @@ impl RequestWorkload {
         Ok(!evaluate(step, &[threshold], &[])?.failures.is_empty())
     }
 
-    /// Builds the profile for a step. It gets more clients than configured if the rate needs them, unless the user
+    /// Builds the profile of one runner for a step. It gets more clients than configured if the rate needs them, unless the user
     /// fixed their number.
-    fn step_profile(&self, rate: f64, seconds: u64) -> Value {
+    fn step_profile(&self, total_rate: f64, seconds: u64, is_first: bool) -> Value {
+        let rate = total_rate / f64::from(self.runners);
         let clients = self.fixed_clients.unwrap_or_else(|| {
             let clients = rate
                 * self
@@ -279,7 +306,9 @@ impl RequestWorkload {
             // These keys belong to the run, not to a load.
             profile.remove("thresholds");
             profile.remove("grants");
-            profile.insert("warmUp".to_owned(), json!(WARM_UP_SECONDS));
+            if !is_first || !profile.contains_key("warmUp") {
+                profile.insert("warmUp".to_owned(), json!(WARM_UP_SECONDS));
+            }
         }
         if let Some(spec) = profile
             .pointer_mut("/specs/0")

@@ -38,7 +38,7 @@ fn client_count_scales_with_latency_threshold() {
     };
     let clients = |config: &Config, rate| {
         let load = RequestWorkload::new(&json!({"specs": [{"client": 4}]}), config).unwrap();
-        load.step_profile(rate, 5)
+        load.step_profile(rate, 5, false)
             .pointer("/specs/0/client")
             .cloned()
     };
@@ -82,7 +82,7 @@ fn search_step_overrides_rate_and_duration_but_keeps_requests() {
     });
     let load = RequestWorkload::new(&profile, &Config::default()).unwrap();
     assert_eq!(
-        load.step_profile(1000.0, 5),
+        load.step_profile(1000.0, 5, false),
         json!({
             "version": 1, "warmUp": 1,
             "specs": [{
@@ -99,7 +99,10 @@ fn workflows_get_more_clients_longer_steps_and_a_threshold_on_their_failures() {
     let steps = json!([{"path": "/a"}, {"think": "6s"}, {"path": "/b"}]);
     let profile = json!({"specs": [{"requests": [{"name": "w", "steps": steps}]}]});
     let load = RequestWorkload::new(&profile, &Config::default()).unwrap();
-    assert_eq!(load.step_profile(100.0, 1)["specs"][0]["client"], 1000);
+    assert_eq!(
+        load.step_profile(100.0, 1, false)["specs"][0]["client"],
+        1000
+    );
     assert_eq!(load.step_seconds(1000.0), 16);
     assert_eq!(load.thresholds()[2], "workflow_error_ratio < 0.1%");
 }
