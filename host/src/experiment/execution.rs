@@ -317,6 +317,10 @@ impl<'a> Execution<'a> {
             ));
         }
         match (result.has_leftovers, result.is_saved) {
+            (true, _) if result.is_interrupted => Err(ExitError {
+                exit: Exit::Interrupted,
+                ..cleanup_failed(&result.run_id)
+            }),
             (true, _) => Err(cleanup_failed(&result.run_id)),
             (_, false) => {
                 Err(anyhow!("cannot save the report {}", path.display())).or_exit(Exit::Output)

@@ -5,6 +5,7 @@ use std::time::SystemTime;
 use kperf_cluster::access::authorization_gate::MissingGrants;
 use kperf_report::{Answer, Metric, Outcome, Report};
 use kperf_results::{
+    names::code,
     overall_result::{self, ConclusionInputs},
     report_builder::{self, ExtraResults, RunMetadata},
     threshold::ThresholdSpec,
@@ -159,6 +160,12 @@ impl Run {
                 .filter_map(|column| column.empty_column_warning(&report))
             {
                 live.warn(warning);
+            }
+            // No summary is printed that would say how to delete the objects.
+            for finding in &report.findings {
+                if finding.code == code::CLEANUP_KEPT {
+                    live.print_message(&finding.message);
+                }
             }
             supervisor.on_finish(RunOutcome {
                 run_id: self.id,

@@ -148,6 +148,7 @@ fn check_result(scenario: &Scenario, outcome: &Outcome, violations: &mut Violati
     let results: &[&str] = match exit {
         _ if scenario.has_any(&[KillInCleanup, ThirdSignalInCleanup]) => &["incomplete"],
         _ if scenario.has(Timeout) && scenario.kind.is_profile() => &["interrupted"],
+        _ if scenario.has(FailedPlugin) && scenario.kind == Kind::Experiment => &["failed"],
         Exit::Success | Exit::Output => &["passed"],
         Exit::NotPassed if outcome.is_saturated() || scenario.kind == Kind::Search => {
             &["missed", "no-answer"]
@@ -329,7 +330,7 @@ fn check_leftovers(execution: &mut Execution, outcome: &Outcome, violations: &mu
     }
     violations.require(!outcome.leftovers.is_empty(), "no objects remain");
     let run_id = outcome.report["run_id"].as_str().unwrap_or_default();
-    let command = differences::cleanup_advice(scenario.kind, run_id);
+    let command = differences::cleanup_advice(&scenario, run_id);
     violations.require(
         outcome.output.text().contains(&command) || scenario.has(KillInCleanup),
         format_args!("`{command}` was not printed"),

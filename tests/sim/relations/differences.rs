@@ -2,7 +2,7 @@
 
 use kperf_host::process::exit_code::Exit;
 
-use super::scenario::{Event, Kind};
+use super::scenario::{Event, Kind, Scenario};
 
 /// Phases that a benchmark measures besides the workload of the relations: the deletions of an operator file.
 pub(super) const OTHER_MEASURED_PHASES: [&str; 1] = ["delete"];
@@ -12,10 +12,10 @@ pub(super) fn is_setup_phase(name: &str) -> bool {
     matches!(name, "setup" | "create ConfigMaps") || name.starts_with("objects ")
 }
 
-/// The command that a run with leftover objects prints. An experiment cleans up when it is resumed.
-pub(super) fn cleanup_advice(kind: Kind, run_id: &str) -> String {
-    match kind {
-        Kind::Experiment => "--resume".to_owned(),
+/// The command that a run with leftover objects prints. An experiment retries a failed cleanup when it is resumed.
+pub(super) fn cleanup_advice(scenario: &Scenario, run_id: &str) -> String {
+    match scenario.kind {
+        Kind::Experiment if scenario.has(Event::FailedCleanup) => "--resume".to_owned(),
         _ => format!("cleanup --run {run_id}"),
     }
 }
@@ -27,6 +27,9 @@ pub(super) fn impossible(kind: Kind, event: Event) -> Option<&'static str> {
             Some("the file format has no `setup`")
         }
         Event::FailedPlugin if !kind.has_load() => Some("only built-in plugins take part"),
+        Event::FailedOutput if kind == Kind::Experiment => {
+            Some("an exporter without support for tables is rejected before the first run")
+        }
         _ => None,
     }
 }
@@ -41,14 +44,26 @@ pub(super) fn exit_code(kind: Kind, event: Event) -> Option<Exit> {
     match (kind, event) {
         // The limit of a search is a budget: the search concludes from the steps that have fitted into it.
         (Kind::Search, Event::Timeout) => Some(Exit::NotPassed),
-        // The limit applies to each run. A run that has timed out is invalid, and the experiment continues.
-        (Kind::Experiment, Event::Timeout) => Some(Exit::NotPassed),
+        (Kind::Experiment, _) if invalidates_run(event) => Some(Exit::NotPassed),
         // The failing generator is in the disruption. An incident that did not happen as configured is inconclusive.
         (Kind::Incident | Kind::IncidentWithRunners, Event::FailedPlugin) => Some(Exit::NotPassed),
+        // These benchmarks apply their set-up themselves, after they have validated their input.
+        (Kind::Incident | Kind::IncidentWithRunners | Kind::Operator, Event::FailedSetup) => {
+            Some(Exit::Plugin)
+        }
         // A benchmark that has not finished has no result of its own, so it has failed.
         (_, Event::Timeout) if !kind.is_profile() => Some(Exit::Plugin),
         _ => None,
     }
+}
+
+/// An experiment records such a run as invalid and continues, because its variant may be the cause. The exit code is
+/// that of the table, and the report of the run has the result of a load profile.
+pub(super) fn invalidates_run(event: Event) -> bool {
+    matches!(
+        event,
+        Event::Timeout | Event::RejectedCredentials | Event::FailedSetup | Event::FailedPlugin
+    )
 }
 
 /// The search of the relations has one step, which cannot show where the capacity ends.

@@ -27,8 +27,9 @@ fn stored_report_has_the_result_of_the_run() {
     // An output is no part of a report, and a process that is ended in its cleanup has no result to compare.
     rows.retain(|&(kind, events)| {
         let scenario = Scenario::new(kind, events);
-        // The exit code of an experiment is that of its table, which differs from that of a run that has timed out.
-        let is_table = kind == Kind::Experiment && scenario.has(Timeout);
+        // The exit code of an experiment is that of its table, which differs from that of an invalid run.
+        let is_table =
+            kind == Kind::Experiment && events.iter().copied().any(differences::invalidates_run);
         scenario.reaches_measurement()
             && !is_table
             && !scenario.has_any(&[FailedOutput, ThirdSignalInCleanup, KillInCleanup])

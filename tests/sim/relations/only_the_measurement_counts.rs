@@ -52,13 +52,15 @@ fn setup_and_warm_up_change_no_result() {
     });
 }
 
-/// Only a successful request creates an object, and a warm-up changes which requests of the measurement fail.
+/// The cost of each sent request. The report divides by the successful ones, whose share differs between runs.
 fn cost_in_microseconds(outcome: &Outcome) -> Option<f64> {
     let Counts { sent, succeeded } = outcome.reported();
-    let per_object = metric(&outcome.report, "component_cpu_per_object", &[]);
-    let per_request = metric(&outcome.report, "component_cpu_per_request", &[])
-        .or(per_object.map(|seconds| seconds * succeeded as f64 / sent as f64));
-    per_request.map(|seconds| (seconds * 1e6).round())
+    let per_success = metric(&outcome.report, "component_cpu_per_request", &[]).or(metric(
+        &outcome.report,
+        "component_cpu_per_object",
+        &[],
+    ))?;
+    Some((per_success * succeeded as f64 / sent as f64 * 1e6).round())
 }
 
 fn check_against_audit_log(scenario: &Scenario, outcome: &Outcome, violations: &mut Violations) {
