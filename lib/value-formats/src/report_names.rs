@@ -5,6 +5,10 @@
 
 use std::{fmt, ops::Deref};
 
+/// The document by which a plugin marks its next bulk as set-up or cleanup. Its text is the name of the bulk, and the host
+/// does not add it to the report. The released `bulk-options` have no such field.
+pub const UNMEASURED_BULK_DOCUMENT: &str = "kperf-host.io/unmeasured-bulk";
+
 macro_rules! name_type {
     ($(#[$doc:meta])* $name:ident) => {
         $(#[$doc])*

@@ -4,6 +4,7 @@ pub(super) mod local_programs;
 
 use std::{sync::atomic::Ordering::Relaxed, time::Duration};
 
+use kperf_formats::report_names::UNMEASURED_BULK_DOCUMENT;
 use kperf_report::Severity;
 use kperf_results::names::code;
 use kperf_runtime::{
@@ -12,10 +13,6 @@ use kperf_runtime::{
 };
 
 use super::host_state::Host;
-
-/// The document by which a plugin marks its next bulk as set-up or cleanup. Its text is the name of the bulk. The released
-/// `bulk-options` have no such field.
-const UNMEASURED_BULK_DOCUMENT: &str = "kperf-host.io/unmeasured-bulk";
 
 #[async_trait]
 impl RunHost for Host {

@@ -1,13 +1,12 @@
 //! Rate-limited bulk operations on objects.
 
+use kperf_formats::report_names::UNMEASURED_BULK_DOCUMENT;
 use kperf_sdk::benchmark::prelude::*;
 
 /// Number of operations passed to the host in one call.
 const BATCH_SIZE: usize = 64;
 /// Maximum number of concurrent operations in a bulk without a rate limit.
 const MAX_IN_FLIGHT: u32 = 50;
-/// The host takes the text of this document as the name of a bulk, and does not add the document to the report.
-const UNMEASURED_BULK_DOCUMENT: &str = "kperf-host.io/unmeasured-bulk";
 
 /// A token-bucket rate limit.
 #[derive(Clone, Copy, Debug, PartialEq)]
