@@ -3,8 +3,8 @@
 use std::collections::HashMap;
 
 use kperf_report::{
-    Distribution, EndState, Finding, Labels, LoadGeneratorStatus, Metric, Phase, Plugin, Report,
-    SCHEMA, Threshold,
+    Distribution, EndState, Finding, Labels, LoadGeneratorStatus, Metric, Outcome, Phase, Plugin,
+    Report, SCHEMA, Threshold,
 };
 use run_result::{InvalidMeasurement, rates::total_length_ns};
 
@@ -96,7 +96,10 @@ impl Accumulator {
         self.has_time_outside_phases |= report.length_ns != summary.length_ns;
         self.generator_status
             .add(runner, report.load_generator_status());
-        self.ended.add(runner, report.end_state());
+        // A signal during the cleanup interrupts a run whose measurement is complete.
+        let is_interrupted = report.answer.outcome() == Some(Outcome::Interrupted);
+        let ended = report.end_state().filter(|_| !is_interrupted);
+        self.ended.add(runner, ended);
         InvalidMeasurement::restore_reasons(&mut report);
         self.breakdown.take_from(&mut report);
         // The results of workflows are recomputed from the merged phases.
