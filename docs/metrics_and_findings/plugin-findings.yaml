@@ -12,7 +12,7 @@
       fix: "If a list request failed, add the permission."
     - code: inconclusive
       severity: [info]
-      meaning: "A search or an incident has no result. `benchmark/failed` has the reason."
+      meaning: "A benchmark, such as a search or an incident, has no result. `benchmark/failed` has the reason."
       fix: "Fix the cause, and repeat the run."
     - code: not-measured
       severity: [warning, error]

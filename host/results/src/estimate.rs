@@ -9,6 +9,7 @@ mod uncertainty;
 use kperf_report::{Metric, Report};
 use run_result::experiment::Bound;
 
+pub(crate) use self::generator::MIN_LAG;
 pub use self::{
     generator::{GeneratorEffect, Latencies, LatencyStatistic},
     histogram_bucket::{Bucket, bucket_boundaries},

@@ -36,16 +36,13 @@ use self::{
     selector::{Selector, names_match},
     unit::Unit,
 };
-use crate::{
-    estimate::{Judgement, Uncertainty},
-    names::code,
-};
 
 pub(crate) mod advice;
 mod api_slos;
 mod column;
 mod components;
 mod evaluation;
+mod live_results;
 mod load_metric_names;
 mod load_scope;
 mod measurement;
@@ -62,11 +59,13 @@ mod workflows;
 
 pub use api_slos::{API_SLOS_PRESET, ApiCall, Scope, SeriesKind, add_api_calls};
 pub(crate) use column::ColumnValue;
+pub use live_results::add_results;
+pub(crate) use live_results::remove_findings;
 pub use load_metric_names::{
     LOAD_DISTRIBUTIONS, LOAD_METRICS, is_series_counter, is_workflow_result,
 };
 pub use load_scope::{add_load_distributions, load_distributions};
-pub(crate) use missing_samples::never_sent_ratio;
+pub(crate) use missing_samples::{MissingKind, MissingWork, Population, never_sent_ratio};
 pub(crate) use monitor::evaluate_stored_intervals;
 pub use monitor::{LoadId, Monitor, ObjectProgress, parse_counters};
 pub use options::Options;
@@ -257,52 +256,6 @@ impl ThresholdSpec {
 pub fn evaluate(report: &Report, specs: &[ThresholdSpec]) -> Vec<Threshold> {
     let evaluations = evaluate_run(report, specs);
     evaluations.iter().map(Evaluation::to_threshold).collect()
-}
-
-/// Evaluates the thresholds on the whole run, and stores the results and their findings in the report. The results that
-/// the report already has, from windows and aborts, take precedence.
-pub fn add_results(report: &mut Report, specs: &[ThresholdSpec]) {
-    let evaluations = evaluate_run(report, specs);
-    let mut live = std::mem::take(&mut report.thresholds);
-    // A merged report has the findings of its parts.
-    let is_outdated = |code: &str| {
-        code == code::THRESHOLD_INCONCLUSIVE.as_str() || code == code::THRESHOLD_BUCKET.as_str()
-    };
-    report
-        .findings
-        .retain(|finding| !is_outdated(&finding.code));
-    for evaluation in &evaluations {
-        let expression = evaluation.spec.expression();
-        let live = live.iter().find(|live| live.expression == expression);
-        match live.filter(|live| !overrides_live_result(evaluation, live, report)) {
-            Some(live) => report.thresholds.push(live.clone()),
-            None => {
-                report.thresholds.push(evaluation.to_threshold());
-                report.findings.extend(evaluation.finding());
-            }
-        }
-    }
-    live.retain(|live| {
-        let mut results = report.thresholds.iter();
-        results.all(|result| result.expression != live.expression)
-    });
-    report.thresholds.extend(live);
-}
-
-/// A window shows neither the work that the whole run has left without a latency, nor whether the load was delivered.
-fn overrides_live_result(whole_run: &Evaluation, live: &Threshold, report: &Report) -> bool {
-    let spec = &whole_run.spec;
-    let is_undelivered = matches!(
-        whole_run.uncertainty(),
-        Some(Uncertainty::UndeliveredLoad | Uncertainty::GeneratorFailed)
-    );
-    if live.passed {
-        is_undelivered || whole_run.is_within_limit() && whole_run.judgement != Judgement::Pass
-    } else {
-        is_undelivered
-            && spec.is_load_threshold()
-            && !spec.has_only_server_errors(&spec.scope(report))
-    }
 }
 
 fn evaluate_run(report: &Report, specs: &[ThresholdSpec]) -> Vec<Evaluation> {

@@ -19,6 +19,7 @@ mod judged_parts;
 mod kperf_bench_output;
 mod measurement;
 mod object_tracking;
+mod pause_detector;
 mod plugin_execution;
 mod plugin_thresholds;
 mod progress;

@@ -33,7 +33,7 @@ pub use self::{
 };
 
 /// The `reason` of a threshold whose value describes the load generator rather than the server.
-pub const GENERATOR_SATURATED: &str = "the load generator was saturated";
+pub const GENERATOR_SATURATED: &str = "the load generator was saturated or late";
 
 /// Returns the run-level metrics with this name.
 pub fn named<'a>(report: &'a Report, name: &'a str) -> impl Iterator<Item = &'a Metric> {

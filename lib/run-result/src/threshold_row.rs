@@ -32,6 +32,11 @@ impl<'a> ThresholdRow<'a> {
             threshold: Some(threshold),
         });
         let subjects = finding_subjects(report);
+        // A benchmark learns only that a threshold has not passed.
+        let status = match RunResult::of(report) {
+            RunResult::Inconclusive => ThresholdStatus::NotEvaluated,
+            _ => ThresholdStatus::Failed,
+        };
         let findings = report.findings.iter();
         let failed = findings
             .filter(|finding| Self::covers(finding, report))
@@ -42,7 +47,7 @@ impl<'a> ThresholdRow<'a> {
                 Self {
                     name: name.to_owned(),
                     title: name.to_owned(),
-                    status: ThresholdStatus::Failed,
+                    status,
                     reason: &finding.message,
                     threshold: None,
                 }

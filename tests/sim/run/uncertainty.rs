@@ -3,7 +3,7 @@
 
 use std::{thread, time::Duration};
 
-use kperf_tests::{Kperf, kperf, report_assertions::finding, send_signal};
+use kperf_tests::{Kperf, eventually, kperf, repo_root, report_assertions::finding, send_signal};
 use run_result::ThresholdStatus::{self, Failed, NotEvaluated, Passed};
 use serde_json::{Value, json};
 
@@ -110,4 +110,60 @@ fn limit_inside_a_bucket_keeps_its_result_with_a_warning() {
         let has_warning = finding(&merged, "threshold/bucket").is_some();
         assert_eq!(has_warning, is_in_bucket, "{threshold}");
     }
+}
+
+#[test]
+fn pause_does_not_fail_the_latency_of_objects() {
+    let kperf = kperf!();
+    let sim = kperf.start_sim(&["--faults=latency=100ms", "--audit-log=audit.log"]);
+    let file = repo_root().join("examples/operators/deployment.yaml");
+    let mut run = kperf.start(&[
+        "run",
+        file.to_str().unwrap(),
+        "--set=count=60",
+        "--set=rate=30",
+        "--threshold=response max < 2s",
+        "--threshold=create_to_ready max < 2s abort",
+        "--threshold=response max < 50ms",
+        "--output=json=r.json",
+        "--kubeconfig",
+        sim.kubeconfig(),
+    ]);
+    eventually("the first Deployments", || {
+        let log = std::fs::read_to_string(kperf.path("audit.log")).unwrap_or_default();
+        let is_created = log.contains("web-10");
+        is_created.then_some(()).ok_or_else(String::new)
+    });
+    send_signal(run.id(), "STOP");
+    thread::sleep(Duration::from_millis(2500));
+    send_signal(run.id(), "CONT");
+    let _ = run.wait().assert_exit_code(3);
+    let report = kperf.json("r.json");
+    assert_eq!(report["ended"], "completed");
+    let mut statuses = statuses(&report);
+    assert_eq!(statuses.pop(), Some(Failed));
+    assert!(!statuses.contains(&Failed), "{:#}", report["thresholds"]);
+}
+
+#[test]
+fn threshold_on_a_status_counts_retried_responses() {
+    let kperf = kperf!();
+    let _ = kperf
+        .run(&[
+            "run",
+            "--plugin=stale_get",
+            "--set=name=node-0",
+            "--sim=nodes=1,pods=0",
+            "--sim-faults=429=0.3:1s,seed=1",
+            "--total=20",
+            "--client=20",
+            "--max-retries=10",
+            "--threshold=status_429 == 0",
+            "--output=json=r.json",
+        ])
+        .assert_exit_code(3);
+    let report = kperf.json("r.json");
+    assert_eq!(report["overall"]["failed"], 0);
+    let retries = report["overall"]["counters"]["retries"].as_f64();
+    assert_eq!(report["thresholds"][0]["measured"].as_f64(), retries);
 }

@@ -3,6 +3,8 @@
 //! Response time includes the send lag, so lag can only make a latency look worse. An undelivered load can also make the
 //! server look better.
 
+use std::time::Duration;
+
 use kperf_engine::phase_result::counter;
 use kperf_formats::report_names::FindingCode;
 use kperf_report::{Histogram, LoadGeneratorStatus, Phase, Report};
@@ -15,8 +17,8 @@ use crate::{
     threshold::never_sent_ratio,
 };
 
-/// A shorter lag, in seconds, is the jitter of any machine. The self-check has the same limit for saturation.
-const MIN_LAG: f64 = 0.02;
+/// A shorter lag is the jitter of any machine. The self-check has the same limit for saturation.
+pub(crate) const MIN_LAG: Duration = Duration::from_millis(20);
 /// A load generator whose median lag exceeds this fraction of a phase has not kept up with the rate.
 const MAX_MEDIAN_LAG_RATIO: f64 = 0.05;
 /// A load generator that sends late also reads responses late.
@@ -82,6 +84,12 @@ impl GeneratorEffect {
         Self::in_phases(report, &Vec::from_iter(measured::phases(&report.phases)))
     }
 
+    /// The effect on the objects of a benchmark, which depend on no load. Its bulk operations record the pauses of the process.
+    pub(crate) fn on_objects(report: &Report) -> Option<Self> {
+        let bulks = measured::phases(&report.phases).filter(|phase| phase.is_bulk());
+        Self::in_phases(&Report::default(), &Vec::from_iter(bulks))
+    }
+
     /// Returns `None` if the load generator has kept its schedule in these phases of the report.
     pub fn in_phases(report: &Report, phases: &[&Phase]) -> Option<Self> {
         let lag = SendLag::of(phases);
@@ -91,7 +99,7 @@ impl GeneratorEffect {
             Uncertainty::GeneratorFailed
         } else if is_saturated && !(lag.max.is_finite() && was_only_late(report, phases)) {
             Uncertainty::UndeliveredLoad
-        } else if is_saturated || (MIN_LAG..f64::INFINITY).contains(&lag.max) {
+        } else if is_saturated || (MIN_LAG.as_secs_f64()..f64::INFINITY).contains(&lag.max) {
             Uncertainty::SendLag { seconds: lag.max }
         } else {
             return None;
@@ -116,11 +124,19 @@ impl GeneratorEffect {
         matches!(self.reason, Uncertainty::SendLag { .. })
     }
 
-    /// Whether the load generator may have caused timeouts, or requests that were never sent. `slowest` is the highest
-    /// service time in seconds, or 0 if that is unknown.
-    pub(crate) fn explains_timeouts(&self, slowest: f64) -> bool {
-        let wait = if slowest > 0.0 { slowest } else { self.length };
-        !self.is_load_delivered() || DELAYS_PER_REQUEST * self.lag.max >= wait * MIN_TIMEOUT_RATIO
+    /// Whether the load generator may have caused timeouts. `wait` is the longest time in seconds for which a request has
+    /// waited until its timeout, if that is known.
+    pub(crate) fn explains_timeouts(&self, wait: Option<f64>) -> bool {
+        self.may_have_lost(wait.unwrap_or(self.length) * MIN_TIMEOUT_RATIO)
+    }
+
+    /// Whether the load generator may have kept this fraction of the scheduled requests from being sent.
+    pub(crate) fn explains_unsent(&self, ratio: f64) -> bool {
+        self.may_have_lost(self.length * ratio)
+    }
+
+    fn may_have_lost(&self, seconds: f64) -> bool {
+        !self.is_load_delivered() || DELAYS_PER_REQUEST * self.lag.max >= seconds
     }
 
     /// Lowers the lower bound of a latency by the part that the load generator may have caused.

@@ -81,12 +81,14 @@ impl EvaluatedReport {
     fn evaluate(&mut self) {
         // A stored error threshold decides whether failures count against latency thresholds.
         self.report.thresholds.clone_from(&self.stored);
+        threshold::remove_findings(&mut self.report);
         threshold::add_results(&mut self.report, &self.specs);
     }
 
     /// Returns the report with only the stored results, and the thresholds that remain to be evaluated on it.
     pub fn into_parts(mut self) -> (Report, Vec<ThresholdSpec>) {
         self.report.thresholds = self.stored;
+        threshold::remove_findings(&mut self.report);
         (self.report, self.specs)
     }
 

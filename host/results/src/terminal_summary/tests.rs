@@ -201,7 +201,7 @@ fn unevaluated_thresholds_are_not_shown_as_failed() {
     let lines = [
         "Thresholds",
         "  NOT EVALUATED  response p99 <= 100ms      1.91 s",
-        "                   the load generator was saturated",
+        "                   the load generator was saturated or late",
         "  NOT EVALUATED  pod_startup p99 <= 100ms   no samples",
         "  PASS           pod_startup p50 <= 100ms   50.0 ms",
         "",

@@ -11,7 +11,7 @@ use crate::{
 };
 
 /// A latency is only a lower bound if the work without a latency could raise it by more than this factor.
-const MISSING_SAMPLES_MARGIN: f64 = 1.05;
+pub(super) const MISSING_SAMPLES_MARGIN: f64 = 1.05;
 
 /// The value of a column in one run.
 #[derive(Clone, Debug, Default)]
@@ -57,10 +57,21 @@ impl ThresholdSpec {
         let report = &*self.scope(report);
         let counts: Vec<u64> = match &self.subject {
             _ if !self.is_error_ratio() => return None,
-            Subject::Errors(selector) => selector.series(report).iter().map(|series| series.sent).collect(),
-            _ => Workflow::from_metrics(&report.metrics).iter().map(Workflow::finished).collect(),
+            Subject::Errors(selector) => selector
+                .series(report)
+                .iter()
+                .map(|series| series.sent)
+                .collect(),
+            _ => Workflow::from_metrics(&report.metrics)
+                .iter()
+                .map(Workflow::finished)
+                .collect(),
         };
-        counts.into_iter().filter(|count| *count > 0).min().map(|count| count as f64)
+        counts
+            .into_iter()
+            .filter(|count| *count > 0)
+            .min()
+            .map(|count| count as f64)
     }
 
     /// Returns the worst matching value.

@@ -187,8 +187,8 @@ impl Evaluation {
         let expression = &self.spec.expression;
         let Some(measurement) = &self.measurement else {
             let message = format!(
-                "threshold `{expression}` is inconclusive: its metric has no samples; check its name and labels against \
-                 the JSON report"
+                "threshold `{expression}` has no samples; check that its work ran and succeeded, and that the JSON \
+                 report has a metric with these labels"
             );
             let finding = Finding::info(code::THRESHOLD_INCONCLUSIVE, message);
             return self.problem.is_none().then_some(finding);
@@ -226,7 +226,7 @@ impl Evaluation {
 }
 
 /// The report's code for an inconclusive threshold that has a measured value.
-fn invalid_measurement(reason: Uncertainty) -> Option<InvalidMeasurement> {
+pub(super) fn invalid_measurement(reason: Uncertainty) -> Option<InvalidMeasurement> {
     match reason {
         Uncertainty::SendLag { .. } | Uncertainty::UndeliveredLoad => {
             Some(InvalidMeasurement::GeneratorSaturated)

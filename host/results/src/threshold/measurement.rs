@@ -5,6 +5,7 @@ use kperf_report::{Histogram, Metric, Report, Series};
 use super::{
     Statistic, Subject, ThresholdSpec,
     missing_samples::{Failures, Population, never_sent_ratio},
+    server_errors::may_have_caused_failures,
     workflows,
 };
 use crate::{
@@ -64,7 +65,10 @@ impl ThresholdSpec {
         if self.load.is_some() && report.phases.is_empty() {
             return Vec::new();
         }
-        let generator = GeneratorEffect::of(report).filter(|_| self.is_load_threshold());
+        let generator = match self.is_load_threshold() {
+            true => GeneratorEffect::of(report),
+            false => GeneratorEffect::on_objects(report).filter(|_| !self.is_server_threshold()),
+        };
         if self.is_latency() {
             let populations = self.populations(report).into_iter();
             return populations
@@ -75,7 +79,8 @@ impl ThresholdSpec {
         for measurement in &mut measurements {
             let mut estimate = std::mem::take(&mut measurement.estimate);
             if let Some(generator) = &generator {
-                estimate = self.bound_by_generator(estimate, generator, report);
+                let is_rate = self.is_rate() || measurement.unit == "objects-per-second";
+                estimate = self.bound_by_generator(estimate, is_rate, generator, report);
             }
             measurement.estimate = self.count_unfinished_as_failed(estimate, report);
         }
@@ -88,6 +93,19 @@ impl ThresholdSpec {
         failures: Failures,
         generator: Option<&GeneratorEffect>,
     ) -> Option<Measurement> {
+        let estimate = self.measured_latency(population, generator)?;
+        Some(Measurement {
+            estimate: self.add_missing_samples(estimate, population, failures, generator),
+            ..Measurement::new(0.0, "seconds")
+        })
+    }
+
+    /// The statistic of the samples, with the bounds that the load generator causes.
+    pub(super) fn measured_latency(
+        &self,
+        population: &Population<'_>,
+        generator: Option<&GeneratorEffect>,
+    ) -> Option<Estimate> {
         let mut estimate = Estimate::exact(self.latency_seconds(population.latencies.times)?);
         if let Some(generator) = generator {
             let statistic = match self.statistic {
@@ -98,10 +116,7 @@ impl ThresholdSpec {
             };
             estimate = generator.bound_latency(estimate, population.latencies, statistic);
         }
-        Some(Measurement {
-            estimate: self.add_missing_samples(estimate, population, failures, generator),
-            ..Measurement::new(0.0, "seconds")
-        })
+        Some(estimate)
     }
 
     fn latency_seconds(&self, times: &Histogram) -> Option<f64> {
@@ -118,20 +133,20 @@ impl ThresholdSpec {
     fn bound_by_generator(
         &self,
         estimate: Estimate,
+        is_rate: bool,
         generator: &GeneratorEffect,
         report: &Report,
     ) -> Estimate {
         let value = estimate.value;
         let is_on_failures = self.is_on_errors() || self.is_on_workflow_failures();
         if is_on_failures && self.is_upper_bound() {
-            let slowest = report.overall.service_time.max_ns as f64 / 1e9;
-            if generator.explains_timeouts(slowest) {
+            if may_have_caused_failures(generator, report) {
                 return estimate.widen(self.server_errors(report), value, generator.reason);
             }
             estimate
         } else if !generator.is_load_delivered() {
             estimate.widen(0.0, f64::INFINITY, generator.reason)
-        } else if !self.is_upper_bound() && (self.is_rate() || self.options.window.is_some()) {
+        } else if !self.is_upper_bound() && (is_rate || self.options.window.is_some()) {
             generator.bound_rate(estimate)
         } else {
             estimate

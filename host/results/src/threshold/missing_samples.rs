@@ -3,19 +3,22 @@
 //! Work that the server has failed or left unfinished counts as slower than any limit. Other missing samples may have any
 //! latency, so they widen the bounds.
 
+mod missing_work;
+
 use kperf_engine::phase_result::counter;
 use kperf_formats::report_names::MetricName;
-use kperf_report::{Distribution, Histogram, Phase, Report, Series};
+use kperf_report::{Distribution, EndState, Histogram, Phase, Report, Series};
 use run_result::{
     rates::measured,
     workflow::{self, NAME_LABEL, Workflow},
 };
 
+pub(crate) use self::missing_work::{MissingKind, MissingWork};
 use super::{Statistic, Subject, ThresholdSpec, api_slos, workflows};
 use crate::{
     estimate::{Estimate, GeneratorEffect, Latencies, MissingCause, Uncertainty},
     histogram,
-    names::metric,
+    names::{code, metric},
     workflow_results,
 };
 
@@ -32,7 +35,7 @@ pub(super) enum Failures {
 }
 
 /// The work that one histogram should describe.
-pub(super) struct Population<'a> {
+pub(crate) struct Population<'a> {
     noun: &'static str,
     pub(super) latencies: Latencies<'a>,
     /// Samples that are only a lower bound of the latency.
@@ -45,6 +48,8 @@ pub(super) struct Population<'a> {
     /// The highest possible latency of that work, in seconds.
     max_untimed: f64,
     never_sent_ratio: f64,
+    /// The run was stopped early, so objects without a sample may not have been due, or may still have been on time.
+    was_cut_short: bool,
 }
 
 /// The fractions of the planned work that have no latency, and that count against a threshold.
@@ -88,10 +93,11 @@ impl<'a> Population<'a> {
             untimed: 0,
             max_untimed: f64::INFINITY,
             never_sent_ratio: 0.0,
+            was_cut_short: false,
         }
     }
 
-    fn from_series(series: &'a Series, times: &'a Histogram, report: &Report) -> Self {
+    pub(crate) fn from_series(series: &'a Series, times: &'a Histogram, report: &Report) -> Self {
         let timed_out = times
             .count
             .saturating_sub(series.succeeded)
@@ -106,6 +112,14 @@ impl<'a> Population<'a> {
             failed: series.failed - timed_out,
             never_sent_ratio: never_sent_ratio(report, &[series]),
             ..Self::new("requests", times)
+        }
+    }
+
+    pub(crate) fn from_distribution(distribution: &'a Distribution, report: &Report) -> Self {
+        match &MetricName(&distribution.name) {
+            metric::WORKFLOW => Self::from_workflow(distribution, report),
+            metric::API_CALL_LATENCY => Self::from_api_calls(distribution, report),
+            _ => Self::from_objects(distribution, report),
         }
     }
 
@@ -157,11 +171,14 @@ impl<'a> Population<'a> {
             .filter(|bound| run_result::run_of(bound).is_none())
             .map(|bound| bound.value);
         let run_length = (report.length_ns > 0).then_some(report.length_ns as f64 / 1e9);
+        let mut findings = report.findings.iter();
+        let has_timed_out = findings.any(|finding| finding.code == code::PLUGIN_TIMEOUT);
         let unfinished = if may_be_slow { latency.missing } else { 0 };
         Self {
             unfinished,
             untimed: latency.missing - unfinished,
             max_untimed: reported_bound.or(run_length).unwrap_or(f64::INFINITY),
+            was_cut_short: report.end_state() == Some(EndState::Interrupted) || has_timed_out,
             ..Self::new("objects", &latency.times)
         }
     }
@@ -270,11 +287,7 @@ impl ThresholdSpec {
         }
         self.selector()
             .distributions(report)
-            .map(|distribution| match &MetricName(&distribution.name) {
-                metric::WORKFLOW => Population::from_workflow(distribution, report),
-                metric::API_CALL_LATENCY => Population::from_api_calls(distribution, report),
-                _ => Population::from_objects(distribution, report),
-            })
+            .map(|distribution| Population::from_distribution(distribution, report))
             .collect()
     }
 
@@ -288,10 +301,14 @@ impl ThresholdSpec {
     ) -> Estimate {
         let missing = self.missing(population, failures);
         let slowest = population.latencies.times.max_ns as f64 / 1e9;
-        let is_excused = generator.is_some_and(|generator| generator.explains_timeouts(slowest));
         let counts_as_slow = |cause| match cause {
+            _ if population.was_cut_short => false,
             MissingCause::Failed | MissingCause::Unfinished => true,
-            MissingCause::TimedOut | MissingCause::NeverSent => !is_excused,
+            MissingCause::TimedOut => {
+                generator.is_none_or(|generator| !generator.explains_timeouts(Some(slowest)))
+            }
+            MissingCause::NeverSent => generator
+                .is_none_or(|generator| !generator.explains_unsent(population.never_sent_ratio)),
             MissingCause::Untimed => missing.is_majority,
         };
         if let Some(reason) = missing.reason(population.noun, counts_as_slow) {

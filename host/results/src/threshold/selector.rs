@@ -129,7 +129,8 @@ impl Selector {
             return None;
         }
         let failed = series.errors.get(&format!("http/{status}"));
-        Some(count.saturating_add(failed.copied().unwrap_or(0)))
+        let retried = series.counters.get(counter::retried(status));
+        Some((failed.into_iter().chain(retried).copied()).fold(count, u64::saturating_add))
     }
 
     /// Reports omit some counters if they are 0. Returns true for such a counter if the run would have counted it.

@@ -5,7 +5,7 @@ use kperf_report::{Report, Series};
 use run_result::workflow::{NAME_LABEL, Workflow};
 
 use super::{Selector, Statistic, Subject, ThresholdSpec, never_sent_ratio};
-use crate::names::metric;
+use crate::{estimate::GeneratorEffect, names::metric};
 
 /// Error classes whose members are mostly timeouts and local errors.
 const CLIENT_CLASSES: [&str; 2] = ["connection/", "unknown/"];
@@ -53,6 +53,21 @@ impl ThresholdSpec {
             Subject::Named(_) | Subject::Latency(..) => Vec::new(),
         }
     }
+}
+
+/// Whether the load generator explains both the requests that were never sent and those that failed on the client.
+pub(super) fn may_have_caused_failures(generator: &GeneratorEffect, report: &Report) -> bool {
+    // The report of a window may have only one series, and no totals.
+    let requests = match report.series.as_slice() {
+        [series] if report.overall.sent == 0 => series,
+        _ => &report.overall,
+    };
+    // Of the failed requests, only timeouts have a sample.
+    let has_timeouts = requests.service_time.count > requests.succeeded;
+    let wait = has_timeouts.then_some(requests.service_time.max_ns as f64 / 1e9);
+    let has_client_errors = server_errors(requests) < requests.failed;
+    generator.explains_unsent(never_sent_ratio(report, &[requests]))
+        && (!has_client_errors || generator.explains_timeouts(wait))
 }
 
 /// The reasons for failed iterations are free text, so each request that failed on the client is assumed to have failed

@@ -703,6 +703,44 @@ fn send_lag_voids_only_a_failure_that_it_explains() {
 }
 
 #[test]
+fn brief_lag_does_not_excuse_requests_that_a_slow_server_kept_from_being_sent() {
+    use run_result::ThresholdStatus::{Failed, NotEvaluated};
+    let mut report = lagging_report(30, 100);
+    (report.verdict, report.findings) = ("suspect".to_owned(), Vec::new());
+    for (dropped, expected) in [(15, NotEvaluated), (300, Failed)] {
+        report.phases[0].counters = counts([("dropped", dropped)]);
+        assert_statuses(
+            &report,
+            &[
+                ("errors ratio < 1%", expected),
+                ("response p99 < 1s", expected),
+            ],
+        );
+    }
+}
+
+#[test]
+fn windows_do_not_pass_on_an_undelivered_load() {
+    let window = "succeeded <= 200 over 1s";
+    let spec = ThresholdSpec::parse(window).unwrap();
+    // A merged report does not evaluate its windows again.
+    for specs in [&[spec][..], &[]] {
+        for (dropped, passes) in [(0, true), (500, false)] {
+            let mut report = lagging_report(100, 60);
+            report.phases[0].counters = counts([("dropped", dropped)]);
+            report.thresholds = vec![Threshold {
+                expression: window.to_owned(),
+                measured: Some(100.0),
+                passed: true,
+                ..Threshold::default()
+            }];
+            add_results(&mut report, specs);
+            assert_eq!(report.thresholds[0].passed, passes, "{dropped} dropped");
+        }
+    }
+}
+
+#[test]
 fn untimed_objects_void_only_the_limits_that_they_could_exceed() {
     use run_result::ThresholdStatus::{Failed, NotEvaluated, Passed};
     let mut report = Report {

@@ -74,7 +74,11 @@ impl TrackingHost for Host {
             resource,
             selection: to_selection(&options.of, to_api_scope(options.within.clone())),
             stalls: Arc::clone(&self.stalls),
-            monitors: LatencyMonitors::new(self.loads.thresholds.clone(), self.epoch),
+            monitors: LatencyMonitors::new(
+                self.loads.thresholds.clone(),
+                Arc::clone(&self.recorder.pauses),
+                self.epoch,
+            ),
             session: Arc::clone(&self.session),
             recorder: Arc::clone(&self.recorder),
             progress: Arc::clone(&self.progress),

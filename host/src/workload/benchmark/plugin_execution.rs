@@ -38,6 +38,7 @@ pub(super) enum PluginOutcome {
 /// Runs the plugin until it returns, times out or is interrupted, then terminates the programs that it started.
 pub(super) async fn run_plugin(host: &Arc<Host>, run: &Run) -> PluginOutcome {
     let _timer = run.timeout.start(&run.job.stop);
+    let _pause_detector = host.recorder.pauses.start();
     let benchmark = &host.benchmark;
     let plugin = benchmark.plugin.run_benchmark(
         run_context(run, benchmark.is_dry_run()),
@@ -189,7 +190,11 @@ impl PluginOutcome {
                 add_finding(severity, code, format!("{name}: {message}"));
                 let inconclusive = host.thresholds.judged.only_inconclusive();
                 if let Some(explanation) = inconclusive.filter(|_| !verdict.passed) {
-                    add_finding(Severity::Info, code::INCONCLUSIVE, explanation.message);
+                    let message = "no threshold failed, but one was inconclusive".to_owned();
+                    add_finding(Severity::Info, code::INCONCLUSIVE, message);
+                    let (code, message) = (&explanation.code, &explanation.message);
+                    host.recorder
+                        .add_finding_once(Severity::Warning, code, message);
                 }
                 EndReason::Completed
             }

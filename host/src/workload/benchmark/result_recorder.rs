@@ -1,18 +1,24 @@
 //! Records the results that a benchmark reports while it runs. The host stores them, so none are lost if the benchmark
 //! fails later.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeSet,
+    sync::Arc,
+    time::{Duration, UNIX_EPOCH},
+};
 
 use kperf_engine::{phase_result::EndReason, request::redaction::redact_output};
 use kperf_formats::finding_subjects::{NEXT_SUBJECT, Subjects};
 use kperf_report::{self as report, Severity};
 use kperf_results::{
-    names::code,
+    names::{code, metric},
     report_builder::{self, ExtraResults, MeasuredPhase},
 };
 use kperf_runtime::benchmark::Second;
 use parking_lot::Mutex;
 use serde_json::Value;
+
+use super::pause_detector::PauseDetector;
 
 /// Applies separately to metrics, distributions, findings and phases.
 const MAX_ENTRIES: usize = 10_000;
@@ -126,7 +132,10 @@ pub(super) fn fact_name(name: &str, is_taken: bool) -> String {
 }
 
 #[derive(Default)]
-pub(crate) struct Recorder(Mutex<RecorderState>);
+pub(crate) struct Recorder {
+    state: Mutex<RecorderState>,
+    pub(super) pauses: Arc<PauseDetector>,
+}
 
 #[derive(Default)]
 struct RecorderState {
@@ -171,7 +180,7 @@ impl Recorder {
         unit: String,
         labels: impl IntoIterator<Item = (String, String)>,
     ) {
-        let mut state = self.0.lock();
+        let mut state = self.state.lock();
         if state.admit_entry(|results| results.metrics.len()) {
             state.results.metrics.push(report::Metric {
                 name: truncate(name, MAX_NAME_BYTES).replace('-', "_"),
@@ -188,7 +197,7 @@ impl Recorder {
     pub(crate) fn missing_samples(&self, distribution: &str, labels: &[(String, String)]) -> u64 {
         let transition = ("transition".to_owned(), distribution.to_owned());
         let labels = truncate_labels(labels.iter().cloned().chain([transition]));
-        let state = self.0.lock();
+        let state = self.state.lock();
         let mut metrics = state.results.metrics.iter().rev();
         let latest = metrics
             .find(|metric| metric.name.ends_with("_without_times") && metric.labels == labels);
@@ -205,7 +214,7 @@ impl Recorder {
         let count = values_ns.len();
         let (name, labels) = (truncate(name, MAX_NAME_BYTES), truncate_labels(labels));
         let distribution = report_builder::distribution(name, labels, values_ns, missing);
-        let mut state = self.0.lock();
+        let mut state = self.state.lock();
         let fits =
             state.values + count <= MAX_VALUES && state.results.distributions.len() < MAX_ENTRIES;
         if state.admit(fits) {
@@ -216,7 +225,7 @@ impl Recorder {
     }
 
     pub(crate) fn add_object_table(&self, table: report::ObjectTable) {
-        let mut state = self.0.lock();
+        let mut state = self.state.lock();
         let rows = state.rows + table.names.len();
         if state.admit(rows <= MAX_ROWS) {
             state.rows = rows;
@@ -231,7 +240,7 @@ impl Recorder {
         labels: impl IntoIterator<Item = (String, String)>,
         text: String,
     ) {
-        let mut state = self.0.lock();
+        let mut state = self.state.lock();
         if name == NEXT_SUBJECT {
             state.next_subject = Some(truncate(text, MAX_TEXT_BYTES));
             return;
@@ -250,7 +259,7 @@ impl Recorder {
     }
 
     pub(crate) fn add_finding(&self, severity: Severity, code: &str, message: String) {
-        let mut state = self.0.lock();
+        let mut state = self.state.lock();
         if state.admit_entry(|results| results.findings.len()) {
             state
                 .results
@@ -261,13 +270,13 @@ impl Recorder {
 
     pub(crate) fn add_finding_once(&self, severity: Severity, code: &str, message: &str) {
         let is_same = |finding: &report::Finding| finding.code == code;
-        if !self.0.lock().results.findings.iter().any(is_same) {
+        if !self.state.lock().results.findings.iter().any(is_same) {
             self.add_finding(severity, code, message.to_owned());
         }
     }
 
     pub(crate) fn add_plugin_finding(&self, severity: Severity, code: &str, message: String) {
-        let mut state = self.0.lock();
+        let mut state = self.state.lock();
         let subject = state.next_subject.take();
         if state.admit_entry(|results| results.findings.len()) {
             let finding = truncated_finding(severity, code, message);
@@ -283,12 +292,12 @@ impl Recorder {
     /// Adds a host finding about the end of the run. It is never dropped because of a limit.
     pub(crate) fn add_final_finding(&self, severity: Severity, code: &str, message: String) {
         let finding = truncated_finding(severity, code, message);
-        self.0.lock().results.findings.push(finding);
+        self.state.lock().results.findings.push(finding);
     }
 
     pub(crate) fn add_phase(&self, mut phase: MeasuredPhase) {
         phase.report.name = truncate(phase.report.name, MAX_NAME_BYTES);
-        let mut state = self.0.lock();
+        let mut state = self.state.lock();
         let fits = state.phases.len() < MAX_ENTRIES;
         if state.admit(fits) {
             state.phases.push(phase);
@@ -296,29 +305,29 @@ impl Recorder {
     }
 
     pub(crate) fn set_unmeasured_bulk(&self, name: String) {
-        self.0.lock().unmeasured_bulk = Some(name);
+        self.state.lock().unmeasured_bulk = Some(name);
     }
 
     /// Returns whether the plugin has marked the bulk that is starting as set-up or cleanup.
     pub(crate) fn take_unmeasured_bulk(&self, name: &str) -> bool {
-        self.0.lock().unmeasured_bulk.take().as_deref() == Some(name)
+        self.state.lock().unmeasured_bulk.take().as_deref() == Some(name)
     }
 
     /// Reads the phases in the order in which they ended.
     pub(crate) fn with_phases<T>(&self, read: impl FnOnce(&[MeasuredPhase]) -> T) -> T {
-        read(&self.0.lock().phases)
+        read(&self.state.lock().phases)
     }
 
     pub(crate) fn expect_phase(&self, name: &str) {
-        self.0.lock().expected_phases.insert(name.to_owned());
+        self.state.lock().expected_phases.insert(name.to_owned());
     }
 
     pub(crate) fn expects_phase(&self, name: &str) -> bool {
-        self.0.lock().expected_phases.contains(name)
+        self.state.lock().expected_phases.contains(name)
     }
 
     pub(crate) fn set_description(&self, text: String) {
-        self.0.lock().run_info.description = truncate(text, MAX_TEXT_BYTES);
+        self.state.lock().run_info.description = truncate(text, MAX_TEXT_BYTES);
     }
 
     /// Adds a fact, or replaces the fact with the same name. A value that is not valid JSON is stored as a string.
@@ -328,7 +337,7 @@ impl Recorder {
             truncate(value, MAX_TEXT_BYTES),
         );
         let value = serde_json::from_str(&value).unwrap_or(Value::String(value));
-        let mut state = self.0.lock();
+        let mut state = self.state.lock();
         let existing = state
             .run_info
             .facts
@@ -346,7 +355,7 @@ impl Recorder {
     }
 
     pub(crate) fn add_load(&self, load: LoadInfo) {
-        let mut state = self.0.lock();
+        let mut state = self.state.lock();
         let fits = state.run_info.loads.len() < MAX_ENTRIES;
         if state.admit(fits) {
             state.run_info.loads.push(load);
@@ -354,7 +363,7 @@ impl Recorder {
     }
 
     pub(crate) fn add_runner_group(&self, group: RunnerGroupInfo) {
-        let mut state = self.0.lock();
+        let mut state = self.state.lock();
         let fits = state.run_info.runners.len() < MAX_ENTRIES;
         if state.admit(fits) {
             state.run_info.runners.push(group);
@@ -362,21 +371,21 @@ impl Recorder {
     }
 
     pub(crate) fn add_second(&self, phase: &Arc<str>, second: Second) {
-        let mut state = self.0.lock();
+        let mut state = self.state.lock();
         if state.seconds.len() < MAX_SECONDS {
             state.seconds.push((Arc::clone(phase), second));
         }
     }
 
     pub(crate) fn seconds(&self, part: &str) -> Vec<Second> {
-        let state = self.0.lock();
+        let state = self.state.lock();
         let matching = state.seconds.iter().filter(|(phase, _)| **phase == *part);
         matching.map(|(_, second)| *second).collect()
     }
 
     /// Returns the phases of bulks and runner groups.
     pub(crate) fn phases_without_intervals(&self) -> Vec<report::Phase> {
-        let state = self.0.lock();
+        let state = self.state.lock();
         let with_intervals: BTreeSet<&str> =
             state.seconds.iter().map(|(phase, _)| &**phase).collect();
         let phases = state.phases.iter().map(|phase| &phase.report);
@@ -388,7 +397,7 @@ impl Recorder {
 
     /// Marks the measurements of a part as usable, whatever the load generator's self-check found.
     pub(crate) fn accept_measurements(&self, part: &str) {
-        let mut state = self.0.lock();
+        let mut state = self.state.lock();
         let phases = state
             .phases
             .iter_mut()
@@ -397,12 +406,12 @@ impl Recorder {
     }
 
     pub(crate) fn set_deciding_part(&self, part: String) {
-        self.0.lock().deciding_part = Some(part);
+        self.state.lock().deciding_part = Some(part);
     }
 
     /// Returns one part of the run: the phases with that name, and the results whose `part` label has that value.
     pub(crate) fn part(&self, part: &str) -> (Vec<MeasuredPhase>, ExtraResults) {
-        let state = self.0.lock();
+        let state = self.state.lock();
         let phases = state
             .phases
             .iter()
@@ -422,7 +431,20 @@ impl Recorder {
                 .collect(),
             ..ExtraResults::default()
         };
-        (phases.cloned().collect(), results)
+        let mut phases: Vec<MeasuredPhase> = phases.cloned().collect();
+        self.add_pauses(&mut phases);
+        (phases, results)
+    }
+
+    /// Records the pauses of this process as the send lag of the bulk operations. The objects of a bulk are timed until
+    /// long after its end.
+    fn add_pauses(&self, phases: &mut [MeasuredPhase]) {
+        for phase in phases.iter_mut().filter(|phase| !phase.is_load()) {
+            let start = UNIX_EPOCH + Duration::from_micros(phase.report.start_unix_us);
+            let pause = self.pauses.max_since(start).as_secs_f64();
+            let lag = report::Metric::new(metric::SEND_LAG_MAX, pause, "seconds");
+            phase.report.metrics.push(lag);
+        }
     }
 
     pub(crate) fn take(
@@ -430,7 +452,7 @@ impl Recorder {
         length: Duration,
         ended: EndReason,
     ) -> (Vec<MeasuredPhase>, ExtraResults, RunInfo) {
-        let mut state = std::mem::take(&mut *self.0.lock());
+        let mut state = std::mem::take(&mut *self.state.lock());
         if state.dropped > 0 {
             state.results.findings.push(report::Finding::warning(
                 code::REPORT_LEFT_OUT,
@@ -448,6 +470,7 @@ impl Recorder {
             others.for_each(MeasuredPhase::discard_self_check);
         }
         state.results.add_subjects(state.subjects);
+        self.add_pauses(&mut state.phases);
         state.results.length = Some(length);
         state.results.ended = Some(ended);
         state.phases.sort_by_key(|phase| phase.report.start_unix_us);

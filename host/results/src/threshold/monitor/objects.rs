@@ -1,9 +1,12 @@
 //! Decides whether a threshold on the latency of a benchmark's objects has failed while some of them are unfinished.
 
+use std::time::Duration;
+
 use kperf_report::{Labels, Report, Threshold};
 
 use super::verdict::{MIN_SAMPLES, exceeds_significantly};
 use crate::{
+    estimate::MIN_LAG,
     report_builder,
     threshold::{Statistic, ThresholdSpec},
 };
@@ -16,6 +19,8 @@ pub struct ObjectProgress<'a> {
     pub values_ns: Vec<u64>,
     /// The final number of objects.
     pub planned: u64,
+    /// The longest pause of the process that times the objects.
+    pub pause: Duration,
 }
 
 impl ThresholdSpec {
@@ -25,7 +30,9 @@ impl ThresholdSpec {
             name,
             values_ns,
             planned,
+            pause,
         } = progress;
+        let values_ns = without_pause(values_ns, *pause);
         let distribution =
             report_builder::distribution((*name).to_owned(), Labels::new(), values_ns.clone(), 0);
         let result = self.evaluate(&Report {
@@ -56,4 +63,16 @@ impl ThresholdSpec {
             ..result.to_threshold()
         })
     }
+}
+
+/// Returns the lower bounds of the latencies. A pause may delay both the start and the end of an object's work, but it
+/// explains no latency below that of the fastest object.
+fn without_pause(values_ns: &[u64], pause: Duration) -> Vec<u64> {
+    let delay = Some(2 * pause)
+        .filter(|_| pause >= MIN_LAG)
+        .unwrap_or_default();
+    let delay_ns = u64::try_from(delay.as_nanos()).unwrap_or(u64::MAX);
+    let fastest = values_ns.iter().copied().min().unwrap_or(0);
+    let lower_bound = |ns: &u64| ns.saturating_sub(delay_ns).max(fastest);
+    values_ns.iter().map(lower_bound).collect()
 }

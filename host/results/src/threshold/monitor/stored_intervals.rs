@@ -185,7 +185,7 @@ fn interval(stored: &report::Interval) -> Interval {
 /// Converts stored counters to those of the engine. Drops unknown names.
 pub fn parse_counters(stored: &report::Counts) -> Counters {
     let known = stored.iter().filter_map(|(name, count)| {
-        let status = counter::parse_status(name).map(counter::status);
+        let status = counter::by_status(name);
         let name = status.or_else(|| LOAD_METRICS.into_iter().find(|known| known == name))?;
         Some((name, MAX_COUNT.min(*count)))
     });

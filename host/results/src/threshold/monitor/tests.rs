@@ -670,6 +670,7 @@ fn objects_abort_once_the_failure_is_certain_or_significant() {
             name: "ready",
             values_ns,
             planned,
+            pause: Duration::ZERO,
         };
         assert_eq!(
             monitor.observe_objects(&progress, SECOND),

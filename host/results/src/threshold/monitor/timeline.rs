@@ -5,9 +5,7 @@ use std::time::Duration;
 use kperf_engine::phase_result::{Interval, counter};
 
 use super::in_flight::{InFlight, Waiting};
-
-/// Shorter delays of the load generator excuse nothing. The self-check has the same limit for saturation.
-const MIN_PAUSE: Duration = Duration::from_millis(20);
+use crate::estimate::MIN_LAG;
 
 /// The times of one interval. Instants count from the start of the load, without the gaps between phases.
 #[derive(Clone, Debug)]
@@ -101,7 +99,7 @@ impl Timeline {
             end: self.elapsed,
             sending,
             pause,
-            ends_in_pause: overrun >= MIN_PAUSE,
+            ends_in_pause: overrun >= MIN_LAG,
             tolerance: self.interval / 10,
             waiting_requests: phase.requests.update(&interval.series, self.elapsed),
             waiting_iterations: phase.iterations.update(&interval.workflows, self.elapsed),

@@ -2,7 +2,7 @@
 
 use std::{
     sync::Arc,
-    time::{Duration, Instant},
+    time::{Duration, Instant, SystemTime},
 };
 
 use kperf_cluster::{
@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 use tokio::task::JoinSet;
 
 use super::{NamedTracker, PluginTracker};
-use crate::run::LiveThresholds;
+use crate::{run::LiveThresholds, workload::benchmark::pause_detector::PauseDetector};
 
 /// Per tracker.
 const MAX_MONITORS: usize = 16;
@@ -26,6 +26,7 @@ const PAUSE_FACTOR: u32 = 20;
 /// The monitors of one tracker.
 pub(super) struct LatencyMonitors {
     thresholds: LiveThresholds,
+    pauses: Arc<PauseDetector>,
     /// The origin of the timestamps.
     epoch: Instant,
     tasks: Mutex<JoinSet<()>>,
@@ -33,9 +34,14 @@ pub(super) struct LatencyMonitors {
 }
 
 impl LatencyMonitors {
-    pub(super) fn new(thresholds: LiveThresholds, epoch: Instant) -> Self {
+    pub(super) fn new(
+        thresholds: LiveThresholds,
+        pauses: Arc<PauseDetector>,
+        epoch: Instant,
+    ) -> Self {
         Self {
             thresholds,
+            pauses,
             epoch,
             tasks: Mutex::default(),
             part_abort: StopSignal::new(),
@@ -172,6 +178,7 @@ impl PluginTracker {
             return Ok(());
         }
         let (epoch, start) = (self.monitors.epoch, Instant::now());
+        let (pauses, start_time) = (Arc::clone(&self.monitors.pauses), SystemTime::now());
         tasks.spawn(async move {
             loop {
                 let poll_start = Instant::now();
@@ -179,12 +186,14 @@ impl PluginTracker {
                     name: &name,
                     values_ns: Vec::new(),
                     planned,
+                    pause: Duration::ZERO,
                 };
                 if thresholds.monitors(&name, part.as_deref()) {
                     let transition = transition.clone();
                     let values =
                         tokio::task::spawn_blocking(move || transition.values_ns(epoch.elapsed()));
                     progress.values_ns = values.await.unwrap_or_default();
+                    progress.pause = pauses.max_since(start_time);
                 }
                 if thresholds.observe_objects(&progress, part.as_deref(), start.elapsed()) {
                     return part_abort.stop();

@@ -1,0 +1,78 @@
+//! Combines the results of windows and aborts with those of the whole run.
+
+use kperf_report::{Finding, Report, Threshold};
+
+use super::{Evaluation, ThresholdSpec, evaluate_run, evaluation::invalid_measurement};
+use crate::{
+    estimate::{GeneratorEffect, Judgement},
+    names::code,
+};
+
+/// Evaluates the thresholds on the whole run, and stores the results and their findings in the report. The results that
+/// the report already has, from windows, aborts or the parts of a merged report, take precedence.
+pub fn add_results(report: &mut Report, specs: &[ThresholdSpec]) {
+    let evaluations = evaluate_run(report, specs);
+    let mut live = std::mem::take(&mut report.thresholds);
+    let mut results = Vec::new();
+    for evaluation in &evaluations {
+        let expression = evaluation.spec.expression();
+        let live = live.iter().find(|live| live.expression == expression);
+        results.push(match live.filter(|live| !outweighs(evaluation, live)) {
+            Some(live) => review(live.clone(), report),
+            None => (evaluation.to_threshold(), evaluation.finding()),
+        });
+    }
+    live.retain(|live| {
+        let mut evaluations = evaluations.iter();
+        evaluations.all(|evaluation| evaluation.spec.expression() != live.expression)
+    });
+    results.extend(live.into_iter().map(|live| review(live, report)));
+    for (threshold, finding) in results {
+        report.thresholds.push(threshold);
+        report.findings.extend(finding);
+    }
+}
+
+/// Removes the findings of an earlier evaluation.
+pub(crate) fn remove_findings(report: &mut Report) {
+    report.findings.retain(|finding| {
+        finding.code != code::THRESHOLD_INCONCLUSIVE && finding.code != code::THRESHOLD_BUCKET
+    });
+}
+
+/// Passing windows do not outweigh the work that the whole run has left without a latency.
+fn outweighs(whole_run: &Evaluation, live: &Threshold) -> bool {
+    live.passed && whole_run.is_within_limit() && whole_run.judgement != Judgement::Pass
+}
+
+/// Only the whole run shows whether the load was delivered.
+fn review(mut live: Threshold, report: &Report) -> (Threshold, Option<Finding>) {
+    let Ok(spec) = ThresholdSpec::parse(&live.expression) else {
+        return (live, None);
+    };
+    if spec.applies_to_components(report) {
+        let finding = spec.evaluate_components(report).finding();
+        return (live, finding);
+    }
+    let scope = &*spec.scope(report);
+    let undelivered = GeneratorEffect::of(scope)
+        .filter(|generator| !generator.is_load_delivered())
+        .filter(|_| spec.is_load_threshold() && live.measured.is_some())
+        .filter(|_| live.passed || !is_certain_failure(&spec, scope))
+        .and_then(|generator| Some((generator.reason, invalid_measurement(generator.reason)?)));
+    let Some((reason, invalid)) = undelivered else {
+        return (live, None);
+    };
+    (live.passed, live.reason) = (false, invalid.reason().to_owned());
+    let (expression, remedy) = (&live.expression, reason.remedy());
+    let message = format!("threshold `{expression}` is inconclusive: {reason}; {remedy}");
+    let finding = Finding::warning(code::THRESHOLD_INCONCLUSIVE, message);
+    (live, Some(finding))
+}
+
+/// If a ratio or a latency of the whole run fails, so does that of a window. That does not hold for a count.
+fn is_certain_failure(spec: &ThresholdSpec, report: &Report) -> bool {
+    let is_count_in_window = spec.is_count() && spec.options.window.is_some();
+    spec.has_only_server_errors(report)
+        || !is_count_in_window && spec.evaluate(report).judgement == Judgement::Fail
+}
