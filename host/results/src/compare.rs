@@ -41,7 +41,7 @@ use self::{
     samples::{Sample, Samples, is_quorum},
     significance::Sampling,
 };
-use crate::names::code;
+use crate::{names::code, run_warnings::RunWarnings};
 
 /// Family-wise significance level: the probability of reporting a false regression in any metric.
 const ALPHA: f64 = 0.01;
@@ -91,11 +91,15 @@ pub enum Verdict {
     Increase,
     /// Inconclusive: the send lag is large enough to hide a regression.
     MaskedBySendLag,
+    /// Inconclusive: the work without a latency could explain or hide a regression.
+    MaskedByMissingSamples,
     /// Inconclusive: a regression only if both sides vary equally. Contains an estimate of the additional runs, like
     /// `Inconclusive`.
     Unconfirmed(Option<usize>),
     /// Inconclusive: the runs show no regression, but send lag makes the interval too wide for equivalence.
     WidenedBySendLag,
+    /// Inconclusive: the runs show no regression, but tolerated failures make the interval too wide for equivalence.
+    WidenedByMissingSamples,
     /// The variance between runs is too high. Contains an estimate of the additional runs needed on each side; `None`
     /// if more than 100 would be needed in total.
     Inconclusive(Option<usize>),
@@ -115,6 +119,7 @@ impl Verdict {
             || matches!(
                 self,
                 Self::WidenedBySendLag
+                    | Self::WidenedByMissingSamples
                     | Self::Inconclusive(_)
                     | Self::TooFewRuns
                     | Self::MixedSampling
@@ -125,9 +130,19 @@ impl Verdict {
         matches!(self, Self::MaskedBySendLag | Self::WidenedBySendLag)
     }
 
+    fn is_caused_by_missing_samples(self) -> bool {
+        matches!(
+            self,
+            Self::MaskedByMissingSamples | Self::WidenedByMissingSamples
+        )
+    }
+
     /// True if the runs show signs of a regression that they cannot confirm.
     fn prevents_pass(self) -> bool {
-        matches!(self, Self::MaskedBySendLag | Self::Unconfirmed(_))
+        matches!(
+            self,
+            Self::MaskedBySendLag | Self::MaskedByMissingSamples | Self::Unconfirmed(_)
+        )
     }
 }
 
@@ -208,6 +223,13 @@ pub fn compare(before: &[Report], after: &[Report], tolerances: &[Tolerance]) ->
             .findings
             .extend(inconclusive::unconfirmed_finding(&comparison.rows));
     }
+    let mut warnings = RunWarnings::default();
+    for (side, runs) in [("before", &before), ("after", &after)] {
+        for run in runs {
+            warnings.add(side, run);
+        }
+    }
+    comparison.findings.extend(warnings.into_findings());
     comparison
 }
 
@@ -340,6 +362,10 @@ pub(crate) fn tolerance(tolerances: &[Tolerance], measure: Measure) -> Option<f6
     Some(tolerance.fraction)
 }
 
+pub(crate) fn tolerates_failures(tolerances: &[Tolerance]) -> bool {
+    tolerance(tolerances, Measure::ErrorRatio).is_some_and(|fraction| fraction > 0.0)
+}
+
 /// The observations of one metric in all runs.
 struct MetricSamples {
     name: String,
@@ -396,7 +422,8 @@ impl MetricSamples {
         let measure = self.measure;
         let is_informational = measure.is_informational(tolerances);
         let before = self.before.mean();
-        let criteria = Criteria::new(measure, alpha, tolerance(tolerances, measure));
+        let criteria = Criteria::new(measure, alpha, tolerance(tolerances, measure))
+            .tolerating_failures(tolerates_failures(tolerances));
         let result = significance::test(&self.before, &self.after, sampling, criteria);
         Row {
             name: self.name.clone(),

@@ -35,6 +35,7 @@ mod ordered_map;
 pub mod overall_result;
 pub mod report_builder;
 pub mod response_counts;
+pub mod run_warnings;
 pub mod series_aggregation;
 pub mod statistics;
 pub mod table;

@@ -1,6 +1,7 @@
 //! Confidence intervals for small samples, based on Student's t distribution.
 
 pub(crate) mod line_fit;
+pub(crate) mod pooled_variance;
 pub(crate) mod sampling_error;
 
 use serde::{Deserialize, Serialize};

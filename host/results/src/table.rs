@@ -7,7 +7,6 @@ mod gate;
 mod inference;
 mod noise;
 mod slopes;
-pub mod warnings;
 
 use std::collections::BTreeMap;
 
@@ -19,9 +18,10 @@ use run_result::{
 };
 
 pub use self::columns::ColumnSpec;
-use self::{columns::Reading, gate::Gate, inference::ColumnTest};
+use self::{columns::Reading, gate::Gate, inference::ColumnTest, noise::Advisor};
 use crate::compare::{
     Measure, Tolerance, effect::Effect, run_selection, samples::is_quorum, tolerance,
+    tolerates_failures,
 };
 
 /// The probability of any false difference or slope in a table (weighted Bonferroni correction).
@@ -42,6 +42,7 @@ pub struct TableBuilder {
     has_thresholds: bool,
     /// Whether all requests of a run failed. Such a run is invalid, but a gate must not ignore it.
     has_outage: bool,
+    advisor: Advisor,
 }
 
 impl TableBuilder {
@@ -52,6 +53,11 @@ impl TableBuilder {
             tolerances,
             ..Self::default()
         }
+    }
+
+    /// Set this if the runs are those of one experiment, to which `--resume` can add repetitions.
+    pub fn set_resumable(&mut self, is_resumable: bool) {
+        self.advisor = Advisor { is_resumable };
     }
 
     /// Adds a run. Its report, if there is one, determines its status.
@@ -127,10 +133,10 @@ impl TableBuilder {
         }
         let mut table = self.lay_out(factors, baseline);
         let effects = self.add_columns(&mut table);
-        table.conclusions = conclusion::statements(&table, baseline.0, &effects);
+        table.conclusions = conclusion::statements(&table, baseline.0, &effects, self.advisor);
         let answer = self.result(
             &table,
-            Gate::evaluate(&table, &effects),
+            Gate::evaluate(&table, &effects, self.advisor),
             fail_on_inconclusive,
         );
         (table, answer)
@@ -172,6 +178,10 @@ impl TableBuilder {
         let lines = slopes::lines(table);
         let comparisons =
             table.rows.iter().filter_map(|row| row.baseline_row).count() + lines.len();
+        let has_error_ratio = self
+            .columns
+            .iter()
+            .any(|column| column.spec.measure("") == Measure::ErrorRatio);
         let mut effects = Vec::new();
         for (index, ColumnSpec { spec, title }) in self.columns.iter().enumerate() {
             let readings_of = |row: &Row| {
@@ -208,6 +218,7 @@ impl TableBuilder {
                     && values.iter().all(|reading| reading.estimate.value > 0.0),
                 alpha: ALPHA / 2.0 * share / comparisons.max(1) as f64,
                 tolerance: is_gated.then(|| tolerance(&self.tolerances, measure).unwrap_or(0.0)),
+                tolerates_failures: has_error_ratio && tolerates_failures(&self.tolerances),
             };
             effects.push(test.add_cells(&mut table.rows, &readings));
             let slopes = lines
@@ -240,12 +251,18 @@ impl TableBuilder {
         {
             return Answer::new(Outcome::Failed, message);
         }
-        // Other repetitions can stand in for an invalid run, but not for an outage.
-        let has_quorum = |row: &Row| is_quorum(row.count(RunStatus::Ok), row.runs.len());
-        let needs_all_runs = (is_gate || self.has_thresholds) && self.has_outage
-            || self.has_thresholds && !table.rows.iter().all(has_quorum);
-        let is_undecided = |run: &Run| {
-            run.reason.is_some() && (run.status != RunStatus::Invalid || needs_all_runs)
+        let has_criteria = is_gate || self.has_thresholds;
+        // Other repetitions can stand in for an invalid or inconclusive run, but not for an outage.
+        let has_quorum = table.rows.iter().all(|row| {
+            let conclusive = row.runs.iter().filter(|run| run.reason.is_none());
+            is_quorum(conclusive.count(), row.runs.len())
+        });
+        let needs_all_runs = has_criteria && self.has_outage || self.has_thresholds && !has_quorum;
+        let is_undecided = |run: &Run| match run.status {
+            _ if run.reason.is_none() => false,
+            RunStatus::Invalid => needs_all_runs,
+            RunStatus::Ok => needs_all_runs || !self.has_thresholds,
+            _ => true,
         };
         let has_empty_row = table.rows.iter().any(|row| row.count(RunStatus::Ok) == 0);
         let problem = describe_runs(&is_undecided, "had no conclusive result")
@@ -254,7 +271,7 @@ impl TableBuilder {
                 format!("{problem}; fix the cause in the footnotes, and repeat those runs")
             })
             .or(gate.obstacle);
-        let outcome = match is_gate || self.has_thresholds {
+        let outcome = match has_criteria {
             _ if problem.is_some() || is_strict && gate.doubt.is_some() => Outcome::Inconclusive,
             true => Outcome::Passed,
             false => Outcome::Completed,
@@ -267,6 +284,8 @@ impl TableBuilder {
                     .chain(table.conclusions.first().cloned()),
             ),
         };
+        // The doubt about the first column may be the headline.
+        parts.dedup();
         parts.extend(gate::describe_comparison(table).filter(|_| is_gate));
         Answer::new(outcome, parts.join("; "))
     }

@@ -13,10 +13,10 @@ use kperf_results::{
     compare::{Tolerance, VERSION_KEY, chosen_settings},
     names::code,
     report_builder::{self, ExtraResults, RunMetadata},
+    run_warnings::RunWarnings,
     table::{
         ColumnSpec, TableBuilder,
         factors::{self, LevelSource},
-        warnings::RunWarnings,
     },
     terminal_summary::UNOPTIMISED_KEY,
     threshold::ThresholdSpec,
@@ -103,9 +103,14 @@ pub fn tabulate(
         _ => by.to_vec(),
     };
     let (columns, tolerances) = parse(&options).or_exit(Exit::Usage)?;
+    let mut builder = TableBuilder::new(columns, tolerances);
+    // With other factors, a row does not have one run of each repetition.
+    builder.set_resumable(
+        matches!(&journals[..], [Some(only)] if only.header.factors.len() == by.len()),
+    );
     let mut reader = Reader {
         by,
-        builder: TableBuilder::new(columns, tolerances),
+        builder,
         ..Reader::default()
     };
     reader.read(paths, &journals)?;

@@ -59,7 +59,8 @@ impl Table {
     /// Returns true if a significant change is at least as large as measured, because of lower or upper bounds.
     pub fn compares_one_sided_bound(&self, row: &Row, column: usize) -> bool {
         let bounds = self.bounds(row, column);
-        !bounds.is_empty() && !bounds.contains(&Bound::Partial)
+        let is_same_bound = matches!(bounds[..], [baseline, own] if baseline == own);
+        !bounds.is_empty() && !is_same_bound && !bounds.contains(&Bound::Partial)
     }
 
     /// Returns `cache=true, objects=1000`.

@@ -106,7 +106,7 @@ fn only_a_tolerance_makes_a_gate() {
     tabulate(&kperf, &["--tolerance=5%", "--baseline=x=v1.10"], 0);
     gate(&["--tolerance=20%"], 0);
     let message = kperf.json("runs/table.json")["answer"].to_string();
-    assert!(message.contains("cannot be ruled out"), "{message}");
+    assert!(message.contains("could hide a change"), "{message}");
     gate(&["--tolerance=20%", "--fail-on-inconclusive"], 3);
     gate(&["--tolerance=30%", "--tolerance=p99 5%"], 3);
     let table = gate(&["--tolerance=30%", "--column=typo"], 3);

@@ -88,9 +88,74 @@ fn regression_that_needs_equal_variances_is_inconclusive() {
     assert_eq!(verdict(&table, 0), Verdict::NotSignificant);
     let answer = &kperf.json("runs/table.json")["answer"];
     assert_eq!(answer["outcome"], inconclusive());
+    assert!(answer.to_string().contains("would settle it"), "{answer}");
+}
+
+/// Edits one of the reports of `write_runs`.
+fn edit_run(kperf: &Kperf, level: &str, run: usize, edit: impl Fn(&mut Value)) {
+    let path = format!("runs/{level}-{run}.json");
+    let mut report = kperf.json(&path);
+    edit(&mut report);
+    kperf.write(&path, &report.to_string());
+}
+
+#[test]
+fn regression_that_needs_the_variance_of_other_variants_is_inconclusive() {
+    // t = 2.87 lies between the critical values for 12 and for 8 degrees of freedom.
+    let levels = ["a", "b", "c"];
+    let kperf = write_runs(&levels, |index, noise| {
+        load(20.0 * ([0.0, 0.1534, 0.0][index] + 0.05 * deviation(noise)).exp())
+    });
+    for level in levels {
+        for run in 0..5 {
+            edit_run(&kperf, level, run, |report| report["labels"] = json!({}));
+        }
+    }
+    tabulate(
+        &kperf,
+        &[BASELINE, "--column=response p50", "--tolerance=1%"],
+        3,
+    );
+    assert_eq!(
+        kperf.json("runs/table.json")["answer"]["outcome"],
+        inconclusive()
+    );
+}
+
+#[test]
+fn other_runs_stand_in_for_an_inconclusive_threshold() {
+    let kperf = write_runs(&["a", "b"], |_, noise| load(20.0 * noise));
+    let make_inconclusive = |report: &mut Value| {
+        report["thresholds"] = json!([{"expression": "response p99 <= 1s", "limit": 1.0, "unit": "seconds", "passed": false}]);
+        report["answer"] =
+            json!({"outcome": inconclusive(), "message": "a threshold was not evaluated"});
+    };
+    let flags = [BASELINE, "--tolerance=10%", "--output=junit=gate.xml"];
+    for (run, exit_code) in [0, 0, 3].into_iter().enumerate() {
+        edit_run(&kperf, "b", run, make_inconclusive);
+        let table = tabulate(&kperf, &flags, exit_code);
+        assert!(
+            table.rows[1].problems()[0].starts_with("inconclusive"),
+            "{table:?}"
+        );
+        let junit = std::fs::read_to_string(kperf.path("gate.xml")).unwrap();
+        assert_eq!(junit.contains("<failure"), exit_code == 3);
+    }
+}
+
+#[test]
+fn comparison_passes_on_the_warnings_of_its_runs() {
+    let kperf = write_runs(&["a", "b"], |_, noise| with_phase(load(20.0 * noise)));
+    let warning =
+        kperf_report::Finding::warning("self-check/streams", "requests waited for a stream");
+    edit_run(&kperf, "b", 0, |report| {
+        report["findings"] = json!([warning])
+    });
+    assert_gates(&kperf, &["--tolerance=10%"], "passed");
+    let findings = kperf.json("compare.json")["findings"].to_string();
     assert!(
-        answer.to_string().contains("repetitions would settle it"),
-        "{answer}"
+        findings.contains("in 1 of 10 runs (after): requests waited for a stream"),
+        "{findings}"
     );
 }
 
@@ -103,7 +168,8 @@ fn noise_is_not_reported_as_no_difference() {
         "too noisy to tell whether response p50 differs: the runs could hide a change of up to";
     let table = tabulate(&kperf, &[], 0);
     assert!(table.conclusions[0].starts_with(expected), "{table:?}");
-    assert!(table.conclusions[0].contains("--resume --repeat"));
+    // Stored reports without a journal cannot be resumed.
+    assert!(table.conclusions[0].ends_with("runs of each variant would settle it"));
     let text = kperf.run(&["report", "runs/table.json"]).text();
     assert!(text.contains("(-1"), "no interval of the change: {text}");
     tabulate(&kperf, &[BASELINE, "--tolerance=5%"], 0);

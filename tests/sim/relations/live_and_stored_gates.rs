@@ -190,3 +190,50 @@ fn table_and_comparison_agree_at_the_same_significance_level() {
         },
     );
 }
+
+/// Adds requests that failed without a latency, until they are `ratio` of all requests.
+fn add_errors(report: &mut Value, ratio: f64) {
+    for pointer in ["/overall", "/phases/0/overall"] {
+        let series = report.pointer_mut(pointer).unwrap();
+        let succeeded = series["succeeded"].as_u64().unwrap();
+        let failed = (succeeded as f64 * ratio / (1.0 - ratio)) as u64;
+        (series["failed"], series["sent"]) = (json!(failed), json!(succeeded + failed));
+    }
+}
+
+#[test]
+fn table_and_comparison_agree_on_runs_with_errors() {
+    let inconclusive = kperf_report::Outcome::Inconclusive.to_string();
+    // The error ratios before and after, the slowdown, the tolerance for errors, and the outcome.
+    let rows = [
+        ([0.05, 0.05], 1.3, "0%", "missed"),
+        ([0.05, 0.05], 1.0, "0%", "passed"),
+        ([0.05, 0.0], 1.0, "0%", "passed"),
+        ([0.0, 0.05], 1.0, "0%", "missed"),
+        ([0.0, 0.05], 1.0, "10%", "passed"),
+        ([0.0, 0.05], 1.3, "10%", "missed"),
+        // The requests that failed before may have been the slow ones.
+        ([0.3, 0.0], 1.3, "0%", &inconclusive),
+    ];
+    check_rows(
+        &rows,
+        &rows[..2],
+        |&(errors, slowdown, tolerated, outcome), violations| {
+            let kperf = binary();
+            stored_reports::write_versions(&kperf, slowdown, 0.02, |report| {
+                equalise_levels(report);
+                let is_after = report["labels"]["version"] == "b";
+                add_errors(report, errors[usize::from(is_after)]);
+            });
+            let tolerance = format!("--tolerance=failed {tolerated}");
+            for command in [
+                "compare a b",
+                "report a b --by=version --baseline=version=a",
+            ] {
+                let arguments = Vec::from_iter(command.split(' ').chain([tolerance.as_str()]));
+                let (_, report) = run(&kperf, &arguments, violations);
+                violations.require_eq(command, report["answer"]["outcome"].as_str(), Some(outcome));
+            }
+        },
+    );
+}

@@ -1,7 +1,10 @@
 //! The procedure that `compare` and tables share: estimates a change from two sets of runs, and tests it.
 
 use super::{Measure, samples::Samples};
-use crate::statistics::sampling_error::{SamplingError, binomial_std_error};
+use crate::{
+    statistics::sampling_error::{SamplingError, StdError, binomial_std_error},
+    threshold::MissingKind,
+};
 
 /// Without a tolerance, a metric counts as equivalent if its confidence interval lies within this relative change.
 const EQUIVALENCE_MARGIN: f64 = 0.05;
@@ -31,6 +34,8 @@ pub(crate) struct Criteria {
     material_increase: f64,
     /// True if neither direction is better, so that every change counts against the tolerance.
     is_two_sided: bool,
+    /// True if the error ratio has a tolerance, so that failures do not block the gate of a latency.
+    tolerates_failures: bool,
 }
 
 impl Criteria {
@@ -50,6 +55,7 @@ impl Criteria {
                 _ => f64::NEG_INFINITY,
             },
             is_two_sided: false,
+            tolerates_failures: false,
         }
     }
 
@@ -70,6 +76,37 @@ impl Criteria {
             is_two_sided,
             ..self
         }
+    }
+
+    pub(crate) fn tolerating_failures(self, tolerates_failures: bool) -> Self {
+        Self {
+            tolerates_failures,
+            ..self
+        }
+    }
+
+    /// How far missing work may raise the latency of `side`, and the part of that which can block a gate.
+    fn missing_slack(&self, side: &Samples, other: &Samples) -> [f64; 2] {
+        let slack = side.missing_slack();
+        // If the other side lacks as much work, the remaining samples are comparable.
+        if slack == 0.0 || !side.is_censored() && !self.lacks_more_work(side, other) {
+            return [0.0; 2];
+        }
+        let is_tolerated =
+            self.tolerates_failures && side.missing_kinds().all(|kind| kind == MissingKind::Failed);
+        [slack, if is_tolerated { 0.0 } else { slack }]
+    }
+
+    fn lacks_more_work(&self, side: &Samples, other: &Samples) -> bool {
+        let Some((side, other)) = side.missing_ratios().zip(other.missing_ratios()) else {
+            return true;
+        };
+        let excess = side.mean() - other.mean();
+        excess > MATERIAL_ERROR_INCREASE
+            && SamplingError::of_ratios(&other, &side).is_none_or(|error| {
+                error.is_significant(excess, self.alpha)
+                    || error.may_be_significant(excess, self.alpha)
+            })
     }
 
     /// Converts the range of a difference to the best and the worst case, where positive means worse.
@@ -101,6 +138,8 @@ pub(crate) struct Effect {
     range: [f64; 2],
     /// The same range, from only the bounds that can block a gate.
     blocking_range: [f64; 2],
+    /// True if missing samples widen the range.
+    pub(crate) has_missing_samples: bool,
     error: SamplingError,
     /// The size of the smaller set.
     runs: usize,
@@ -135,20 +174,43 @@ impl Effect {
 
     fn new(before: &Samples, after: &Samples, criteria: Criteria, error: SamplingError) -> Self {
         let difference = after.mean() - before.mean();
-        let range = |[before, after]: [[f64; 2]; 2]| {
+        let [before_missing, before_blocking] = criteria.missing_slack(before, after);
+        let [after_missing, after_blocking] = criteria.missing_slack(after, before);
+        let range = |[before, after]: [[f64; 2]; 2], [before_missing, after_missing]: [f64; 2]| {
             [
-                difference - after[0] - before[1],
-                difference + after[1] + before[0],
+                difference - after[0] - before[1] - before_missing,
+                difference + after[1] + after_missing + before[0],
             ]
         };
+        let sides = [before, after];
         Self {
             criteria,
             difference,
-            range: range([before, after].map(Samples::slack)),
-            blocking_range: range([before, after].map(Samples::blocking_slack)),
+            range: range(sides.map(Samples::slack), [before_missing, after_missing]),
+            blocking_range: range(
+                sides.map(Samples::blocking_slack),
+                [before_blocking, after_blocking],
+            ),
+            has_missing_samples: before_missing + after_missing > 0.0,
             error,
             runs: before.len().min(after.len()),
         }
+    }
+
+    /// Adds a test that cannot show a regression, but can call for more runs.
+    pub(crate) fn add_optimistic_test(&mut self, test: StdError) {
+        self.error.add_optimistic_test(test);
+    }
+
+    /// See [`SamplingError::discount_shared_error`].
+    pub(crate) fn discount_shared_error(
+        &mut self,
+        before: &Samples,
+        after: &Samples,
+        max_share: f64,
+    ) {
+        self.error
+            .discount_shared_error(&before.values(), &after.values(), max_share);
     }
 
     /// True if `change` exceeds `limit` significantly.

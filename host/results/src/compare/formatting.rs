@@ -58,15 +58,15 @@ impl Comparison {
 
     fn describe_changes(&self) -> String {
         if has_unresolved_metrics(&self.findings) {
-            return match self
-                .rows
-                .iter()
-                .any(|row| row.verdict.is_caused_by_send_lag())
-            {
-                true => "inconclusive: the send lag is too high to rule out a regression",
-                false => UNRESOLVED_SUMMARY,
-            }
-            .to_owned();
+            let mut verdicts = self.rows.iter().map(|row| row.verdict);
+            let summary = if verdicts.clone().any(Verdict::is_caused_by_send_lag) {
+                "inconclusive: the send lag is too high to rule out a regression"
+            } else if verdicts.any(Verdict::is_caused_by_missing_samples) {
+                "inconclusive: too many samples are missing to rule out a regression"
+            } else {
+                UNRESOLVED_SUMMARY
+            };
+            return summary.to_owned();
         }
         Conclusion::from_rows(&self.rows).describe(|_| None)
     }
@@ -245,6 +245,8 @@ impl Verdict {
             Self::Regression => "worse",
             Self::Increase => "higher",
             Self::MaskedBySendLag
+            | Self::MaskedByMissingSamples
+            | Self::WidenedByMissingSamples
             | Self::Unconfirmed(_)
             | Self::WidenedBySendLag
             | Self::Inconclusive(_)
@@ -264,6 +266,9 @@ impl fmt::Display for Verdict {
             Self::Increase => f.write_str("increase (informational)"),
             Self::MaskedBySendLag | Self::WidenedBySendLag => {
                 f.write_str("inconclusive: send lag too high, needs a free CPU")
+            }
+            Self::MaskedByMissingSamples | Self::WidenedByMissingSamples => {
+                f.write_str("inconclusive: failed or unfinished work has no latency")
             }
             Self::TooFewRuns => f.write_str("inconclusive: too few valid runs"),
             Self::MixedSampling => {

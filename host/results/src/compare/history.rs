@@ -24,7 +24,7 @@ use super::{
     significance::{Sampling, SplitTest},
     tolerance,
 };
-use crate::names::code;
+use crate::{names::code, run_warnings::RunWarnings};
 
 /// If a metric has no change point, this many of the most recent runs are compared with the earlier runs.
 const RECENT_RUNS: usize = 5;
@@ -97,6 +97,11 @@ pub fn history(reports: &[Report], tolerances: &[Tolerance]) -> History {
     let mut findings = run_selection::exclusion_findings(reports, &included, "in the history");
     findings.extend(condition_changes(&included, &trends));
     findings.extend(discontinued_metrics_finding(&series, included.len()));
+    let mut warnings = RunWarnings::default();
+    for run in &included {
+        warnings.add("", run);
+    }
+    findings.extend(warnings.into_findings());
     let mut newest: Vec<&Report> = reports.iter().collect();
     newest.sort_by_key(|run| Reverse(run.start_unix_us));
     let mut newest = newest.into_iter().take(MIN_SEGMENT_LEN);

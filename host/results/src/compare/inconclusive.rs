@@ -8,6 +8,7 @@ use crate::names::code;
 /// The conclusion if there is an [`unresolved_finding`]. The finding names the metrics and the next step.
 pub(super) const UNRESOLVED_SUMMARY: &str =
     "inconclusive: the runs vary too much to rule out a regression";
+const MISSING_SAMPLES_REMEDY: &str = "fix the errors, or allow more time for the work to finish";
 
 /// Marks equivalent and improved metrics as inconclusive, for a comparison with too few valid runs.
 pub(super) fn withhold_passes<'a>(rows: impl Iterator<Item = &'a mut Row>) {
@@ -24,10 +25,13 @@ pub(super) fn unconfirmed_finding(rows: &[Row]) -> Option<Finding> {
         rows.iter()
             .filter(|row| !row.is_informational && row.verdict.prevents_pass()),
     );
-    // The rows are ordered by verdict, so send lag comes first.
+    // The rows are ordered by verdict, so bounds come before noise.
     let advice = match rows.first()?.verdict {
         Verdict::MaskedBySendLag => {
             format!("send lag could explain or hide it; {LAG_REMEDY}")
+        }
+        Verdict::MaskedByMissingSamples => {
+            format!("work without a latency could explain or hide it; {MISSING_SAMPLES_REMEDY}")
         }
         Verdict::Unconfirmed(Some(runs)) => format!(
             "the runs vary too much to confirm it; add about {} on each side",
@@ -62,9 +66,15 @@ pub(super) fn unresolved_finding<'a>(rows: impl Iterator<Item = &'a Row>) -> Opt
     } else {
         "`--tolerance N%`"
     };
-    let remedy = match rows.iter().any(|row| row.verdict.is_caused_by_send_lag()) {
-        true => "free a CPU core for each load generator thread",
-        false => "add runs, make them longer",
+    let remedy = if rows.iter().any(|row| row.verdict.is_caused_by_send_lag()) {
+        "free a CPU core for each load generator thread"
+    } else if rows
+        .iter()
+        .any(|row| row.verdict.is_caused_by_missing_samples())
+    {
+        "fix the errors"
+    } else {
+        "add runs, make them longer"
     };
     (!rows.is_empty()).then(|| {
         let message = format!(

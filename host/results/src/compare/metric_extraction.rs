@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, fmt, str::FromStr};
 
 use kperf_formats::report_names::{FindingCode, MetricName};
-use kperf_report::{Finding, Histogram, Phase, Report, Series};
+use kperf_report::{Distribution, Finding, Histogram, Phase, Report, Series};
 use run_result::{
     comparison::{RowKind, apf_queue_row},
     expected_statuses,
@@ -18,10 +18,11 @@ use super::{
     samples::{Sample, has_only_jitter, is_saturated},
 };
 use crate::{
-    estimate::{Estimate, GeneratorEffect, Latencies, LatencyStatistic},
+    estimate::{Estimate, GeneratorEffect, LatencyStatistic},
     lower_bound::bound_of,
     names::{code, metric},
     terminal_summary::number_format::labels as format_labels,
+    threshold::{MissingWork, Population},
     user_results::is_user_result,
 };
 
@@ -34,6 +35,7 @@ pub(super) struct Observation {
     pub(super) estimate: Estimate,
     /// The denominator of an error ratio.
     trials: Option<f64>,
+    missing: Option<MissingWork>,
     /// True for the primary metrics of a run, false for breakdowns and other secondary metrics.
     pub(super) is_primary: bool,
     pub(super) bound: Option<Bound>,
@@ -50,6 +52,7 @@ impl Observation {
             // A request type may have so few requests that any lag leaves room for a regression.
             is_blocking: sample.is_blocking && self.is_primary,
             trials: self.trials,
+            missing: self.missing,
             ..sample
         }
     }
@@ -237,7 +240,12 @@ pub(super) fn observations(report: &Report) -> Vec<Observation> {
     let mut collector = Collector(Vec::new());
     for (name, phase) in loads(report) {
         let generator = GeneratorEffect::in_phases(report, &[phase]);
-        collector.add_phase(&name, phase, generator.filter(|_| !has_only_jitter(report)));
+        collector.add_phase(
+            &name,
+            phase,
+            generator.filter(|_| !has_only_jitter(report)),
+            report,
+        );
     }
     if !has_success(report) {
         // Without a successful request, the latencies only show when requests were abandoned.
@@ -251,7 +259,8 @@ pub(super) fn observations(report: &Report) -> Vec<Observation> {
     for distribution in distributions.filter(|distribution| !is_user_result(&distribution.name)) {
         let labels = format_labels(&distribution.labels);
         let name = format!("{}{labels}", distribution.name);
-        collector.add_quantiles(&name, &distribution.times, true);
+        let population = Population::from_distribution(distribution, report);
+        collector.add_quantiles(&name, &population, generator_of(distribution, report), true);
         let workflow = workflows.iter().find(|workflow| {
             distribution.name == metric::WORKFLOW
                 && distribution.label(workflow::NAME_LABEL) == Some(&workflow.name)
@@ -286,6 +295,14 @@ pub(super) fn observations(report: &Report) -> Vec<Observation> {
         }
     }
     collector.0
+}
+
+fn generator_of(distribution: &Distribution, report: &Report) -> Option<GeneratorEffect> {
+    let generator = match &MetricName(&distribution.name) {
+        metric::WORKFLOW | metric::API_CALL_LATENCY => GeneratorEffect::of(report),
+        _ => GeneratorEffect::on_objects(report),
+    };
+    generator.filter(|_| !has_only_jitter(report))
 }
 
 /// False if requests were scheduled and none succeeded in any load.
@@ -338,45 +355,39 @@ impl Collector {
             unit: measure.unit().to_owned(),
             estimate: Estimate::exact(value),
             trials: None,
+            missing: None,
             is_primary,
             bound: None,
         });
         self.0.last_mut()
     }
 
-    fn add_quantiles(&mut self, name: &str, latencies: &Histogram, is_primary: bool) {
-        for (measure, q) in QUANTILES {
-            if let Some(latency) = quantile_seconds(latencies, q) {
-                self.add(name, measure, latency, is_primary);
-            }
-        }
-    }
-
-    /// Adds the response times of a series.
-    fn add_response_times(
+    fn add_quantiles(
         &mut self,
         name: &str,
-        series: &Series,
+        population: &Population<'_>,
         generator: Option<GeneratorEffect>,
         is_primary: bool,
     ) {
-        let latencies = Latencies {
-            times: &series.response_time,
-            service_times: Some(&series.service_time),
-            requests: 1.0,
-        };
+        let latencies = population.latencies();
         for (measure, q) in QUANTILES {
-            if let Some(response) = quantile_seconds(&series.response_time, q)
-                && let Some(observation) = self.add(name, measure, response, is_primary)
-                && let Some(generator) = generator
-            {
+            let Some(latency) = quantile_seconds(latencies.times, q) else {
+                continue;
+            };
+            let Some(observation) = self.add(name, measure, latency, is_primary) else {
+                continue;
+            };
+            if is_primary {
+                observation.missing = population.missing_work(q, latency);
+            }
+            if let Some(generator) = generator {
                 // The server may be slower under the load that it did not receive.
                 let upper = if generator.is_load_delivered() {
-                    response
+                    latency
                 } else {
                     f64::INFINITY
                 };
-                let estimate = Estimate::exact(response).widen(response, upper, generator.reason);
+                let estimate = Estimate::exact(latency).widen(latency, upper, generator.reason);
                 observation.estimate =
                     generator.bound_latency(estimate, latencies, LatencyStatistic::Quantile(q));
             }
@@ -393,9 +404,15 @@ impl Collector {
         }
     }
 
-    fn add_phase(&mut self, name: &str, phase: &Phase, generator: Option<GeneratorEffect>) {
+    fn add_phase(
+        &mut self,
+        name: &str,
+        phase: &Phase,
+        generator: Option<GeneratorEffect>,
+        report: &Report,
+    ) {
         let Series { failed, sent, .. } = phase.overall;
-        self.add_response_times(name, &phase.overall, generator, true);
+        self.add_quantiles(name, &Population::from_load(phase, report), generator, true);
         self.add_error_ratio(name, failed, sent, true);
         // An expected rejection is a fast success, so a server that rejects more requests would look like an improvement.
         let rejected = expected_statuses(&phase.overall)
@@ -421,7 +438,8 @@ impl Collector {
             for series in &phase.series {
                 let labels = format_labels(&series.labels);
                 let name = format!("{name}: {}{labels}", series.name);
-                self.add_response_times(&name, series, generator, false);
+                let population = Population::from_series(series, &series.response_time, report);
+                self.add_quantiles(&name, &population, generator, false);
                 self.add_response_size(&name, series);
             }
         }

@@ -1,12 +1,11 @@
 //! The values of one metric in a set of runs, with their bounds.
 
-use std::iter::zip;
-
 use kperf_report::{LoadGeneratorStatus, Report};
 
 use crate::{
     estimate::{Estimate, Uncertainty},
     statistics::sampling_error::Ratios,
+    threshold::{MissingKind, MissingWork},
 };
 
 /// Runs vary by more than this fraction, so narrower bounds do not block a gate.
@@ -27,6 +26,8 @@ pub(crate) struct Sample {
     pub(crate) is_lagged: bool,
     /// The denominator of an error ratio.
     pub(crate) trials: Option<f64>,
+    /// The work that a latency lacks. It is not a part of `slack`.
+    pub(crate) missing: Option<MissingWork>,
     pub(crate) repetition: Option<usize>,
 }
 
@@ -69,6 +70,10 @@ impl Sample {
             is_blocking: samples.iter().any(|sample| sample.is_blocking),
             is_lagged: samples.iter().any(|sample| sample.is_lagged),
             trials: None,
+            missing: samples
+                .iter()
+                .filter_map(|sample| sample.missing)
+                .reduce(MissingWork::combine),
             repetition: samples.first().and_then(|sample| sample.repetition),
         }
     }
@@ -162,10 +167,42 @@ impl Samples {
         })
     }
 
+    /// How far missing work may raise the mean of a latency, on the logarithmic scale.
+    pub(super) fn missing_slack(&self) -> f64 {
+        self.mean_of(|sample| sample.missing.unwrap_or_default().increase.ln_1p())
+    }
+
+    pub(super) fn missing_kinds(&self) -> impl Iterator<Item = MissingKind> {
+        self.0
+            .iter()
+            .filter_map(|sample| Some(sample.missing?.kind))
+    }
+
+    /// True if timeouts hide the latency in at least half of the runs. A rarer burst is a part of the noise.
+    pub(super) fn is_censored(&self) -> bool {
+        let censored = self
+            .missing_kinds()
+            .filter(|kind| *kind == MissingKind::TimedOut);
+        2 * censored.count() >= self.len()
+    }
+
+    /// `None` unless every sample is a latency.
+    pub(super) fn missing_ratios(&self) -> Option<Ratios> {
+        let counts = self
+            .0
+            .iter()
+            .map(|sample| sample.missing.map(|work| (work.ratio, work.planned)));
+        let (values, trials) = counts.collect::<Option<_>>()?;
+        Some(Ratios { values, trials })
+    }
+
+    pub(crate) fn repetitions(&self) -> Vec<Option<usize>> {
+        self.0.iter().map(|sample| sample.repetition).collect()
+    }
+
     /// True if both sets have one run of each of the same repetitions, in the same order.
     pub(crate) fn is_paired_with(&self, other: &Self) -> bool {
-        self.len() == other.len()
-            && zip(&self.0, &other.0).all(|(a, b)| a.repetition == b.repetition)
+        self.repetitions() == other.repetitions()
             && self
                 .0
                 .is_sorted_by(|a, b| a.repetition.is_some() && a.repetition < b.repetition)

@@ -45,7 +45,8 @@ pub(super) fn test(
         return untested(Verdict::Missing);
     };
     let mut samples = before.0.iter().chain(&after.0);
-    if samples.all(|sample| sample.value == first.value && !sample.is_blocking) {
+    let is_complete = before.missing_slack() + after.missing_slack() == 0.0;
+    if is_complete && samples.all(|sample| sample.value == first.value && !sample.is_blocking) {
         // For example, nothing ever failed.
         return untested(Verdict::Equivalent);
     }
@@ -59,11 +60,15 @@ pub(super) fn test(
     let effect = effect.unwrap_or_else(|| Effect::with_shared_variance(before, after, criteria));
     let more_runs = || Some(effect.runs_needed()? - before.len().min(after.len()));
     let verdict = match effect.obstacle() {
+        Some(Obstacle::Bounds) if effect.has_missing_samples => Verdict::MaskedByMissingSamples,
         Some(Obstacle::Bounds) => Verdict::MaskedBySendLag,
         Some(Obstacle::UnknownVariance) => Verdict::Unconfirmed(more_runs()),
         None if effect.exceeds_tolerance() => Verdict::Regression,
         None if effect.is_better() => Verdict::Improvement,
         None if effect.is_equivalent() => Verdict::Equivalent,
+        None if effect.is_limited_by_bounds() && effect.has_missing_samples => {
+            Verdict::WidenedByMissingSamples
+        }
         None if effect.is_limited_by_bounds() => Verdict::WidenedBySendLag,
         // A history cannot be extended with past runs, so do not recommend more runs.
         None if sampling == Sampling::AdjacentSegments => Verdict::Inconclusive(None),

@@ -15,9 +15,9 @@ const Z_95: f64 = 1.645;
 
 /// A standard error, and the degrees of freedom of its t distribution.
 #[derive(Clone, Copy, Debug, PartialEq)]
-struct StdError {
-    value: f64,
-    df: usize,
+pub(crate) struct StdError {
+    pub(super) value: f64,
+    pub(super) df: usize,
 }
 
 /// The error ratios of a set of runs.
@@ -41,13 +41,7 @@ impl SamplingError {
     /// Returns `None` unless both sets have two values.
     pub(crate) fn of_means(a: &[f64], b: &[f64], is_paired: bool) -> Option<Self> {
         let (value, df) = welch_satterthwaite(a, b, 1.0)?;
-        let paired = (is_paired && a.len() >= MIN_PAIRS).then(|| {
-            let differences: Vec<f64> = zip(a, b).map(|(a, b)| a - b).collect();
-            StdError {
-                value: variance_of_mean(&differences).sqrt(),
-                df: a.len() - 1,
-            }
-        });
+        let paired = (is_paired && a.len() >= MIN_PAIRS).then(|| paired(a, b));
         let with_paired = |test| [test].into_iter().chain(paired).collect();
         Some(Self {
             tests: with_paired(StdError { value, df }),
@@ -90,6 +84,21 @@ impl SamplingError {
         Self {
             tests: vec![test],
             optimistic_tests: Vec::new(),
+        }
+    }
+
+    pub(crate) fn add_optimistic_test(&mut self, test: StdError) {
+        self.optimistic_tests.push(test);
+    }
+
+    /// An error that both values of each pair share is in the variance of both sets, but cancels in their difference.
+    /// Removes the covariance of the pairs, up to the fraction `max_share` of the variance.
+    pub(crate) fn discount_shared_error(&mut self, a: &[f64], b: &[f64], max_share: f64) {
+        let paired = paired(a, b).value;
+        for test in &mut self.tests {
+            test.value = paired
+                .max(test.value * (1.0 - max_share).sqrt())
+                .min(test.value);
         }
     }
 
@@ -136,6 +145,10 @@ impl StdError {
 }
 
 impl Ratios {
+    pub(crate) fn mean(&self) -> f64 {
+        self.values.iter().sum::<f64>() / self.values.len() as f64
+    }
+
     fn failures(&self) -> f64 {
         zip(&self.values, &self.trials)
             .map(|(ratio, trials)| ratio * trials)
@@ -168,6 +181,14 @@ impl Ratios {
 pub(crate) fn binomial_std_error(a: &Ratios, b: &Ratios) -> f64 {
     let probability = (a.failures() + b.failures()) / a.trials.iter().chain(&b.trials).sum::<f64>();
     (a.binomial_variance(probability) + b.binomial_variance(probability)).sqrt()
+}
+
+fn paired(a: &[f64], b: &[f64]) -> StdError {
+    let differences: Vec<f64> = zip(a, b).map(|(a, b)| a - b).collect();
+    StdError {
+        value: variance_of_mean(&differences).sqrt(),
+        df: a.len() - 1,
+    }
 }
 
 fn pooled(a: &[f64], b: &[f64]) -> StdError {

@@ -14,7 +14,7 @@ use crate::{
     estimate::{Estimate, Uncertainty},
     lower_bound::is_lower_bound,
     terminal_summary::format_value,
-    threshold::{ColumnValue, ThresholdSpec, quote},
+    threshold::{ColumnValue, MissingWork, ThresholdSpec, quote},
     user_results::is_user_result,
 };
 
@@ -42,7 +42,9 @@ pub struct ColumnSpec {
 /// The value of a column in one run.
 #[derive(Clone, Debug)]
 pub(super) struct Reading {
+    /// The bounds of a latency do not include `missing`.
     pub(super) estimate: Estimate,
+    pub(super) missing: Option<MissingWork>,
     pub(super) unit: String,
     pub(super) bound: Option<Bound>,
     pub(super) footnote: Option<String>,
@@ -56,6 +58,7 @@ impl Reading {
     fn exact(value: f64, unit: &str) -> Self {
         Self {
             estimate: Estimate::exact(value),
+            missing: None,
             unit: unit.to_owned(),
             bound: None,
             footnote: None,
@@ -119,9 +122,13 @@ impl ColumnSpec {
             caveat,
             mut estimate,
         } = spec.column_value(report)?;
-        if has_only_jitter(report) && is_caused_by_generator(&estimate) {
-            estimate = Estimate::exact(value);
-        }
+        let without_jitter = |estimate: Estimate| match has_only_jitter(report)
+            && is_caused_by_generator(&estimate)
+        {
+            true => Estimate::exact(value),
+            false => estimate,
+        };
+        estimate = without_jitter(estimate);
         if bound == Some(Bound::AtLeast) && estimate.is_exact() {
             // One of several matching series has no value.
             estimate = estimate.widen(value, f64::INFINITY, Uncertainty::ScrapeGap);
@@ -132,6 +139,7 @@ impl ColumnSpec {
             .iter()
             .max_by_key(|reason| !matches!(reason, Uncertainty::SendLag { .. }));
         let reason = reason.filter(|_| is_interpolated || is_wide(&estimate));
+        let (latency, missing) = spec.latency_and_missing_work(report).unzip();
         Some(Reading {
             bound: bound.or(is_interpolated.then_some(Bound::Partial)),
             footnote: reason
@@ -140,7 +148,8 @@ impl ColumnSpec {
             trials: spec.trials(report),
             is_saturated: is_saturated(report),
             unit,
-            estimate,
+            estimate: latency.map_or(estimate, without_jitter),
+            missing,
         })
     }
 }

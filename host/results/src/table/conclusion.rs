@@ -5,7 +5,7 @@ use run_result::{
     group_by,
 };
 
-use super::noise::{self, digits};
+use super::noise::{self, Advisor, digits};
 use crate::{compare::effect::Effect, terminal_summary::format_value};
 
 const MAX_STATEMENTS_PER_COLUMN: usize = 3;
@@ -15,6 +15,7 @@ pub(super) fn statements(
     table: &Table,
     factor: usize,
     tests: &[Vec<Option<Effect>>],
+    advisor: Advisor,
 ) -> Vec<String> {
     let mut statements = Vec::new();
     for (index, column) in table.columns.iter().enumerate() {
@@ -49,7 +50,7 @@ pub(super) fn statements(
             statements.push(format!("{name}={level} {verb} {title} {size}{scope}"));
         }
         if index == 0 && effects.is_empty() && !is_line {
-            statements.push(describe_lack_of_change(table, &tests[0]));
+            statements.push(describe_lack_of_change(table, &tests[0], advisor));
         }
         statements.extend(slopes);
     }
@@ -57,7 +58,7 @@ pub(super) fn statements(
 }
 
 /// The headline of a table whose first column has no significant change. `effects` are those of that column.
-fn describe_lack_of_change(table: &Table, effects: &[Option<Effect>]) -> String {
+fn describe_lack_of_change(table: &Table, effects: &[Option<Effect>], advisor: Advisor) -> String {
     let (column, title) = (&table.columns[0], &table.columns[0].title);
     let total = table.rows.iter().filter_map(|row| row.baseline_row).count();
     let untested = total - effects.iter().flatten().count();
@@ -68,7 +69,7 @@ fn describe_lack_of_change(table: &Table, effects: &[Option<Effect>]) -> String 
             .filter(|effect| !effect.is_equivalent()),
     );
     let is_coarse = undecided.iter().any(|effect| effect.is_limited_by_bounds());
-    let statement = match noise::describe(column, &undecided) {
+    let statement = match advisor.describe(column, &undecided) {
         _ if table.rows.len() == 1 => {
             let formatted = FormattedTable::new(table, format_value);
             return format!("{title}: {}", formatted.columns[0][0].value());

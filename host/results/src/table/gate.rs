@@ -4,7 +4,7 @@ use std::iter::zip;
 
 use run_result::experiment::{Row, RunStatus, Table};
 
-use super::noise;
+use super::{noise::Advisor, slopes};
 use crate::compare::{
     abbreviate_list,
     effect::{Effect, Obstacle},
@@ -23,7 +23,11 @@ pub(super) struct Gate {
 
 impl Gate {
     /// `effects` has an entry for each row of each column.
-    pub(super) fn evaluate(table: &Table, effects: &[Vec<Option<Effect>>]) -> Self {
+    pub(super) fn evaluate(
+        table: &Table,
+        effects: &[Vec<Option<Effect>>],
+        advisor: Advisor,
+    ) -> Self {
         let mut gate = Self::default();
         let columns = zip(&table.columns, effects).enumerate();
         for (index, (column, effects)) in
@@ -46,17 +50,23 @@ impl Gate {
                     None => {
                         gate.obstacle = gate
                             .obstacle
-                            .or_else(|| obstacle(table, index, row, effect.as_ref()))
+                            .or_else(|| obstacle(table, index, row, effect.as_ref(), advisor))
                     }
                 }
             }
-            gate.doubt = gate.doubt.or_else(|| doubt(table, index, effects));
+            gate.doubt = gate.doubt.or_else(|| doubt(table, index, effects, advisor));
         }
         gate
     }
 }
 
-fn obstacle(table: &Table, column: usize, row: &Row, effect: Option<&Effect>) -> Option<String> {
+fn obstacle(
+    table: &Table,
+    column: usize,
+    row: &Row,
+    effect: Option<&Effect>,
+    advisor: Advisor,
+) -> Option<String> {
     let (title, variant) = (&table.columns[column].title, table.variant_name(row));
     let values = row.cells[column].values.iter().flatten().count();
     if table.rows.len() < 2 {
@@ -69,7 +79,8 @@ fn obstacle(table: &Table, column: usize, row: &Row, effect: Option<&Effect>) ->
     }
     if !is_quorum(values, row.runs.len()) {
         return Some(format!(
-            "too few valid runs of {variant} have {title}; add runs with --resume and a higher --repeat"
+            "too few valid runs of {variant} have {title}; {}",
+            advisor.add_runs()
         ));
     }
     let Some(baseline) = row.baseline_row.map(|index| &table.rows[index]) else {
@@ -86,7 +97,7 @@ fn obstacle(table: &Table, column: usize, row: &Row, effect: Option<&Effect>) ->
     Some(match effect.obstacle()? {
         Obstacle::UnknownVariance => format!(
             "{title} may have regressed with {variant}, but the runs vary too much to confirm it; {}",
-            noise::remedy(&[effect])
+            advisor.remedy(&[effect])
         ),
         Obstacle::Bounds => {
             let reason = [row, baseline]
@@ -98,23 +109,30 @@ fn obstacle(table: &Table, column: usize, row: &Row, effect: Option<&Effect>) ->
     })
 }
 
-fn doubt(table: &Table, index: usize, effects: &[Option<Effect>]) -> Option<String> {
+fn doubt(
+    table: &Table,
+    index: usize,
+    effects: &[Option<Effect>],
+    advisor: Advisor,
+) -> Option<String> {
     let (column, mut effects) = (&table.columns[index], effects.iter().flatten());
     let undecided = Vec::from_iter(
         effects
             .clone()
             .filter(|effect| effect.may_hide_regression()),
     );
-    let extent = noise::describe(column, &undecided)?;
-    let statement = format!("a regression of {} cannot be ruled out", column.title);
-    // Unless the first column has a significant change, the headline already describes its noise.
-    let is_in_headline =
-        index == 0 && !effects.any(|effect| effect.is_worse() || effect.is_better());
-    Some(if is_in_headline {
-        statement
-    } else {
-        format!("{statement}: {extent}")
-    })
+    let extent = advisor.describe(column, &undecided)?;
+    // Unless the first column has a significant change or a slope, the headline describes its noise.
+    let is_headline = index == 0
+        && !effects.any(|effect| effect.is_worse() || effect.is_better())
+        && slopes::describe(table, index).is_empty();
+    match is_headline {
+        true => table.conclusions.first().cloned(),
+        false => Some(format!(
+            "a regression of {} cannot be ruled out: {extent}",
+            column.title
+        )),
+    }
 }
 
 /// Returns `compared release=1.34 with release=1.33, separately for each contentType`.

@@ -1,6 +1,6 @@
 //! Estimates the cells of one column, and tests their changes against the baseline.
 
-use std::iter::zip;
+use std::{collections::BTreeMap, iter::zip};
 
 use run_result::experiment::{Bound, Cell, Change, Interval, Row, RunStatus, Verdict};
 
@@ -11,12 +11,17 @@ use crate::{
         effect::{Criteria, Effect, Obstacle},
         samples::{LAG_REMEDY, Sample, Samples},
     },
-    statistics::estimate,
+    statistics::{estimate, pooled_variance::PooledVariance},
 };
 
 /// The range of the number of other variants that estimate the drift. With fewer, one noisy variant would distort
 /// the median. More take time, and hardly improve it.
 const DRIFT_VARIANTS: [usize; 2] = [3, 16];
+/// The variance of a median of many values, relative to that of their mean.
+const MEDIAN_VARIANCE_RATIO: f64 = std::f64::consts::FRAC_PI_2;
+
+/// The pooled variance of the variants that have the same repetitions.
+type Pools = BTreeMap<Vec<Option<usize>>, PooledVariance>;
 
 pub(super) struct ColumnTest {
     pub(super) measure: Measure,
@@ -24,6 +29,8 @@ pub(super) struct ColumnTest {
     /// The one-sided significance level of each cell.
     pub(super) alpha: f64,
     pub(super) tolerance: Option<f64>,
+    /// True if the table has an error ratio with a tolerance.
+    pub(super) tolerates_failures: bool,
 }
 
 impl ColumnTest {
@@ -37,11 +44,12 @@ impl ColumnTest {
         let (cells, groups): (Vec<Cell>, Vec<Samples>) = zip(&*rows, readings)
             .map(|(row, readings)| self.summarise(row, readings))
             .unzip();
+        let pools = pools(&groups);
         let mut effects = Vec::new();
         for (index, (row, mut cell)) in zip(rows, cells).enumerate() {
             let pair = row.baseline_row.map(|baseline| [baseline, index]);
             let pair = pair.filter(|pair| pair.iter().all(|row| !groups[*row].is_empty()));
-            let effect = pair.and_then(|pair| self.effect(&groups, pair));
+            let effect = pair.and_then(|pair| self.effect(&groups, pair, &pools));
             cell.change =
                 pair.map(|pair| self.change(pair.map(|row| groups[row].mean()), effect.as_ref()));
             row.cells.push(cell);
@@ -73,6 +81,7 @@ impl ColumnTest {
             };
             all.0.push(Sample {
                 trials: reading.trials,
+                missing: reading.missing.filter(|_| self.is_logarithmic),
                 repetition: run.repetition,
                 ..Sample::from_estimate(
                     &reading.estimate,
@@ -108,22 +117,34 @@ impl ColumnTest {
     }
 
     /// `pair` has the indices of the baseline and of the compared group.
-    fn effect(&self, groups: &[Samples], pair: [usize; 2]) -> Option<Effect> {
-        let [before, after] = match self.is_logarithmic {
-            true => without_drift(groups, pair),
-            false => pair.map(|row| groups[row].clone()),
-        };
+    fn effect(&self, groups: &[Samples], pair: [usize; 2], pools: &Pools) -> Option<Effect> {
+        let [before, after] = pair.map(|row| &groups[row]);
+        let criteria = self.criteria(before);
+        if !self.is_logarithmic {
+            return Effect::between(before, after, criteria);
+        }
+        let mut effect = between_without_drift(groups, pair, criteria)?;
+        if self.tolerance.is_some() && before.repetitions() == after.repetitions() {
+            let own = PooledVariance::new(
+                &[before.values(), after.values()],
+                before.is_paired_with(after),
+            )?;
+            let pool = pools.get(&before.repetitions()).unwrap_or(&own);
+            effect.add_optimistic_test(pool.std_error(own, before.len()));
+        }
+        Some(effect)
+    }
+
+    fn criteria(&self, before: &Samples) -> Criteria {
         // A gated column without a tolerance of its own is treated as in `compare`.
         let tolerance = self.tolerance.filter(|tolerance| *tolerance > 0.0);
         let criteria = match self.is_logarithmic || self.measure == Measure::ErrorRatio {
             true => Criteria::new(self.measure, self.alpha, tolerance),
             false => Criteria::linear(self.measure, self.alpha, tolerance, before.mean()),
         };
-        Effect::between(
-            &before,
-            &after,
-            criteria.two_sided(self.measure == Measure::Value),
-        )
+        criteria
+            .two_sided(self.measure == Measure::Value)
+            .tolerating_failures(self.tolerates_failures)
     }
 
     fn change(&self, means: [f64; 2], effect: Option<&Effect>) -> Change {
@@ -159,9 +180,23 @@ pub(super) fn interval([low, high]: [f64; 2]) -> Option<Interval> {
     (high - low).is_finite().then_some(Interval { low, high })
 }
 
-/// Subtracts the drift of each repetition from both groups: the median deviation of the other variants from their
-/// means. The estimate is independent of the pair, so its errors can only widen the interval.
-fn without_drift(groups: &[Samples], pair: [usize; 2]) -> [Samples; 2] {
+fn pools(groups: &[Samples]) -> Pools {
+    let designs = run_result::group_by(groups, |group| Some(group.repetitions()));
+    let pools = designs.into_iter().filter_map(|(repetitions, groups)| {
+        let values = Vec::from_iter(groups.iter().map(|group| group.values()));
+        let is_paired = groups.iter().all(|group| group.is_paired_with(groups[0]));
+        Some((repetitions, PooledVariance::new(&values, is_paired)?))
+    });
+    pools.collect()
+}
+
+/// Subtracts the drift of each repetition from both groups before the test. The drift is the median deviation of the
+/// other variants from their means.
+fn between_without_drift(
+    groups: &[Samples],
+    pair: [usize; 2],
+    criteria: Criteria,
+) -> Option<Effect> {
     let [min_variants, max_variants] = DRIFT_VARIANTS;
     let mut adjusted = pair.map(|row| groups[row].clone());
     let others: Vec<(&Samples, f64)> = (groups.iter().enumerate())
@@ -172,7 +207,7 @@ fn without_drift(groups: &[Samples], pair: [usize; 2]) -> [Samples; 2] {
         .take(max_variants)
         .collect();
     if others.len() < min_variants {
-        return adjusted;
+        return Effect::between(&adjusted[0], &adjusted[1], criteria);
     }
     for run in 0..adjusted[0].len() {
         let mut deviations =
@@ -188,5 +223,10 @@ fn without_drift(groups: &[Samples], pair: [usize; 2]) -> [Samples; 2] {
             group.0[run].repetition = None;
         }
     }
-    adjusted
+    let [before, after] = &adjusted;
+    let mut effect = Effect::between(before, after, criteria)?;
+    // Both groups now contain the error of the median. With equal noise, it has this share of their variance.
+    let share = MEDIAN_VARIANCE_RATIO / (others.len() as f64 + MEDIAN_VARIANCE_RATIO);
+    effect.discount_shared_error(before, after, share);
+    Some(effect)
 }

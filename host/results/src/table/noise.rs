@@ -7,34 +7,53 @@ use crate::{
     terminal_summary::format_value,
 };
 
-/// Describes the effect with the widest interval. `effects` are the undecided effects of a column.
-pub(super) fn describe(column: &Column, effects: &[&Effect]) -> Option<String> {
-    let widest = effects
-        .iter()
-        .max_by(|a, b| a.largest_change().total_cmp(&b.largest_change()))?;
-    let size = match widest.largest_change() {
-        size if size.is_infinite() => "any size".to_owned(),
-        size if widest.criteria.is_logarithmic => format!("up to {}", relative_size(size.exp())),
-        size => format!("up to {}", absolute_size(size, column)),
-    };
-    Some(format!(
-        "the runs could hide a change of {size}; {}",
-        remedy(effects)
-    ))
+/// Words the remedies for the source of the runs.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Advisor {
+    pub(super) is_resumable: bool,
 }
 
-pub(super) fn remedy(effects: &[&Effect]) -> String {
-    if effects.iter().any(|effect| effect.is_limited_by_bounds()) {
-        return "the bounds of the values are too wide for more repetitions to help".to_owned();
+impl Advisor {
+    /// Describes the effect with the widest interval. `effects` are the undecided effects of a column.
+    pub(super) fn describe(self, column: &Column, effects: &[&Effect]) -> Option<String> {
+        let widest = effects
+            .iter()
+            .max_by(|a, b| a.largest_change().total_cmp(&b.largest_change()))?;
+        let size = match widest.largest_change() {
+            size if size.is_infinite() => "any size".to_owned(),
+            size if widest.criteria.is_logarithmic => {
+                format!("up to {}", relative_size(size.exp()))
+            }
+            size => format!("up to {}", absolute_size(size, column)),
+        };
+        Some(format!(
+            "the runs could hide a change of {size}; {}",
+            self.remedy(effects)
+        ))
     }
-    let needed: Option<Vec<usize>> = effects.iter().map(|effect| effect.runs_needed()).collect();
-    match needed.into_iter().flatten().max() {
-        Some(runs) => {
-            format!("about {runs} repetitions would settle it (--resume --repeat {runs})")
+
+    pub(super) fn remedy(self, effects: &[&Effect]) -> String {
+        if effects.iter().any(|effect| effect.is_limited_by_bounds()) {
+            return "the bounds of the values are too wide for more repetitions to help".to_owned();
         }
-        None => format!(
-            "more than {MAX_RECOMMENDED_RUNS} repetitions would be needed, so use longer runs or a larger tolerance"
-        ),
+        let needed: Option<Vec<usize>> =
+            effects.iter().map(|effect| effect.runs_needed()).collect();
+        match needed.into_iter().flatten().max() {
+            Some(runs) if self.is_resumable => {
+                format!("about {runs} repetitions would settle it (--resume --repeat {runs})")
+            }
+            Some(runs) => format!("about {runs} runs of each variant would settle it"),
+            None => format!(
+                "more than {MAX_RECOMMENDED_RUNS} repetitions would be needed, so use longer runs or a larger tolerance"
+            ),
+        }
+    }
+
+    pub(super) fn add_runs(self) -> &'static str {
+        match self.is_resumable {
+            true => "add runs with --resume and a higher --repeat",
+            false => "add runs",
+        }
     }
 }
 

@@ -18,6 +18,8 @@ use super::{
 
 /// Of an estimate, an interval or a change. Together, they leave space for the name of the variant.
 const MAX_VALUE_WIDTH: usize = 18;
+/// Of an estimate with its interval and its change.
+const MAX_GROUP_WIDTH: usize = 60;
 /// A longer word of a title is broken.
 const MAX_TITLE_WIDTH: usize = 24;
 /// The space for the column `n`, the gaps, and the quotes around a keyword in a name.
@@ -117,7 +119,7 @@ fn value_columns(title: &str, cells: &[FormattedCell<'_>]) -> Vec<GridColumn> {
     ];
     let mut columns: Vec<_> = values.into_iter().flatten().collect();
     // A change and its interval may use the width that the value leaves.
-    let width = (3 * MAX_VALUE_WIDTH).saturating_sub(GridColumn::total_width(&columns));
+    let width = MAX_GROUP_WIDTH.saturating_sub(GridColumn::total_width(&columns));
     let changes = GridColumn::new("change", width.max(MAX_VALUE_WIDTH), changes);
     columns.extend(changes.map(GridColumn::align_left));
     columns

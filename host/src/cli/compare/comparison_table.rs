@@ -61,6 +61,8 @@ pub(super) fn summary_row(row: &Row) -> terminal_summary::Row {
         Verdict::Missing | Verdict::Regression => Tone::Bad,
         Verdict::Increase
         | Verdict::MaskedBySendLag
+        | Verdict::MaskedByMissingSamples
+        | Verdict::WidenedByMissingSamples
         | Verdict::Unconfirmed(_)
         | Verdict::WidenedBySendLag
         | Verdict::Inconclusive(_)

@@ -5,7 +5,8 @@ use run_result::experiment::{RunStatus, Table, Verdict, formatting::FormattedTab
 
 use crate::report_to_testcases::Case;
 
-pub(crate) fn cases(table: &Table, test: &str) -> Vec<Case> {
+/// If the table `has_passed`, the other repetitions have stood in for an inconclusive run.
+pub(crate) fn cases(table: &Table, test: &str, has_passed: bool) -> Vec<Case> {
     let case = |name: String, problem: Option<String>| Case {
         name: format!("{test}: {}", name.trim_end()),
         failures: Vec::from_iter(problem),
@@ -15,7 +16,8 @@ pub(crate) fn cases(table: &Table, test: &str) -> Vec<Case> {
     for row in &table.rows {
         let runs = row.runs.iter();
         let mut counted = runs.filter(|run| run.status != RunStatus::Invalid);
-        let fails = counted.any(|run| run.status != RunStatus::Ok || run.reason.is_some());
+        let fails =
+            counted.any(|run| run.status != RunStatus::Ok || run.reason.is_some() && !has_passed);
         let problem = (fails || row.valid_runs() == 0).then(|| row.problems().join("; "));
         let name = format!("[variant] {}", table.variant_name(row));
         cases.push(case(name, problem));

@@ -19,7 +19,14 @@ impl GridColumn {
         max_width: usize,
         cells: impl Iterator<Item = (String, Tone)>,
     ) -> Option<Self> {
-        let lines = |text: &str| wrap(&break_words(text, max_width), max_width, max_width);
+        let wrapped = |text: &str| wrap(&break_words(text, max_width), max_width, max_width);
+        // A parenthesis, such as an interval, is easier to read on a line of its own than in two parts.
+        let lines = |text: &str| match text.split_once(" (") {
+            Some((head, rest)) if width(text) > max_width => {
+                [wrapped(head), wrapped(&format!("({rest}"))].concat()
+            }
+            _ => wrapped(text),
+        };
         let mut cells: Vec<_> = cells.map(|(text, tone)| (lines(&text), tone)).collect();
         cells.iter().find(|(lines, _)| !lines.is_empty())?;
         cells.insert(0, (lines(header), Tone::Heading));

@@ -1,4 +1,4 @@
-//! Passes the warnings of a table's runs on to its report, with one finding for each kind of warning.
+//! Passes the warnings of runs on to their table or comparison, with one finding for each kind of warning.
 
 use kperf_report::{Finding, Report, Severity};
 
@@ -39,7 +39,7 @@ impl RunWarnings {
         }
     }
 
-    /// The errors of a run become warnings, because the table has a result of its own.
+    /// The errors of a run become warnings, because a table or a comparison has a result of its own.
     pub fn into_findings(self) -> impl Iterator<Item = Finding> {
         let all_runs = self.runs;
         let total = kperf_text::count(self.runs, "run");
