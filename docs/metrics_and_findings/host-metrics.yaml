@@ -95,10 +95,10 @@
     - {name: succeeded, in: [series], prometheus: 'kperf_requests_total{result="success"}', meaning: "Requests that succeeded."}
     - {name: failed, in: [series], prometheus: 'kperf_requests_total{result="failure"}', meaning: "Requests that failed."}
     - {name: follow_up_steps, in: [phase-counters, series-counters], meaning: "Requests of workflows after the first step, including repeated steps. They are part of `sent`."}
-    - {name: status_NNN, in: [series-counters], meaning: "Successes with the HTTP status NNN, such as `status_403`. Only for requests with `expect`. A threshold also counts the failures with that status."}
+    - {name: status_NNN, in: [series-counters], meaning: "Successes with the HTTP status NNN, such as `status_403`. Only for requests with `expect`. A threshold also counts the failures and the retried responses with that status."}
     - {name: late, in: [phase-counters, series-counters], meaning: "Requests sent more than 1 ms (or one `--tick`, if longer) after their scheduled time."}
     - {name: dropped, meaning: "Scheduled iterations that were never started, because the backlog was full or the phase was over."}
-    - {name: retries, in: [phase-counters, series-counters], meaning: "Retries after a 429 or 5xx response."}
+    - {name: retries, in: [phase-counters, series-counters], meaning: "Retries after a 429 or 5xx response. A series also counts them by status, as in `retried_429`."}
     - {name: resent, meaning: "Requests sent again because the server had not processed them."}
     - {name: stream_waits, in: [phase-counters, series-counters], meaning: "Requests that waited for an HTTP/2 stream."}
     - {name: feed_starved, meaning: "Sends for which the generator plugin had no request ready."}

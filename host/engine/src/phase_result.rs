@@ -94,20 +94,38 @@ pub mod counter {
     use crate::request::ExpectedStatuses;
 
     const STATUS_PREFIX: &str = "status_";
+    const RETRIED_PREFIX: &str = "retried_";
 
     /// The counter of successes with an expected status, such as `status_409`. Only in the counters of a series whose
     /// templates have expected statuses.
     #[must_use]
     pub fn status(status: u16) -> &'static str {
-        static NAMES: LazyLock<Vec<String>> = LazyLock::new(|| {
-            let statuses = ExpectedStatuses::RANGE;
-            statuses
-                .map(|status| format!("{STATUS_PREFIX}{status}"))
-                .collect()
-        });
-        let index = status.checked_sub(*ExpectedStatuses::RANGE.start());
-        let name = index.and_then(|index| NAMES.get(usize::from(index)));
-        name.map_or("status_other", String::as_str)
+        static NAMES: LazyLock<Vec<String>> = LazyLock::new(|| names(STATUS_PREFIX));
+        name_of(status, &NAMES).unwrap_or("status_other")
+    }
+
+    /// The counter of a series' responses with this status that were followed by a retry, such as `retried_429`.
+    #[must_use]
+    pub fn retried(status: u16) -> &'static str {
+        static NAMES: LazyLock<Vec<String>> = LazyLock::new(|| names(RETRIED_PREFIX));
+        name_of(status, &NAMES).unwrap_or("retried_other")
+    }
+
+    fn names(prefix: &str) -> Vec<String> {
+        let statuses = ExpectedStatuses::RANGE;
+        statuses.map(|status| format!("{prefix}{status}")).collect()
+    }
+
+    fn name_of(status: u16, names: &[String]) -> Option<&str> {
+        let index = status.checked_sub(*ExpectedStatuses::RANGE.start())?;
+        names.get(usize::from(index)).map(String::as_str)
+    }
+
+    /// Returns the static name of a counter of [`status`] or [`retried`].
+    #[must_use]
+    pub fn by_status(name: &str) -> Option<&'static str> {
+        let retried = || Some(retried(name.strip_prefix(RETRIED_PREFIX)?.parse().ok()?));
+        parse_status(name).map(status).or_else(retried)
     }
 
     /// The inverse of [`status`].

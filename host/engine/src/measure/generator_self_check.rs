@@ -31,6 +31,8 @@ pub(crate) mod limit {
     pub(super) const LAG_SATURATED: Duration = Duration::from_millis(20);
     /// A send lag that is not scheduling noise, however few samples there are.
     pub(super) const LAG_PAUSED: Duration = Duration::from_secs(2);
+    /// A shorter pause that still deserves a warning in a phase with few samples.
+    pub(super) const LAG_NOTICEABLE: Duration = Duration::from_millis(500);
     /// Fraction of a latency that may be caused by the engine's own lag. A smaller fraction is within run-to-run
     /// variance.
     pub(super) const OVERHEAD_DEGRADED: f64 = 0.05;
@@ -109,7 +111,7 @@ pub fn self_check(result: &PhaseResult, phase: &PhaseConfig, tick: Duration) -> 
     let mut findings = Vec::new();
     let send_lag = SendLag::new(result, tick);
     check_cpu(result, phase, tick, send_lag.as_ref(), &mut findings);
-    findings.extend(send_lag.and_then(|send_lag| send_lag.finding()));
+    findings.extend(send_lag.map_or_else(|| check_pause(result), |send_lag| send_lag.finding()));
     let stream_wait = stream_wait::check(result, phase);
     // More clients would only wait for the same streams.
     let lacks_streams = stream_wait
@@ -210,6 +212,19 @@ impl SendLag {
     }
 }
 
+/// Reports a pause in a phase that has too few samples for the percentiles of its send lag.
+fn check_pause(result: &PhaseResult) -> Option<Finding> {
+    let max_lag = result.shards.iter().map(|shard| shard.send_lag.max()).max();
+    let max_lag = Duration::from_nanos(max_lag?);
+    (max_lag >= limit::LAG_NOTICEABLE).then(|| Finding {
+        severity: Severity::Warning,
+        code: code::SELF_CHECK_SEND_LAG,
+        message: format!(
+            "a request was sent {max_lag:.1?} late because the load generator was paused; free one CPU core per thread"
+        ),
+    })
+}
+
 fn sum<'a>(histograms: impl Iterator<Item = &'a TimeHistogram>) -> TimeHistogram {
     let mut sum = TimeHistogram::default();
     histograms.for_each(|histogram| sum.add(histogram));
@@ -268,20 +283,23 @@ fn check_cpu(
 /// The fraction of requests that were late or dropped because no client was idle at their scheduled time. Excludes the
 /// engine's own lag.
 fn client_wait_ratio(result: &PhaseResult, tick: Duration) -> f64 {
-    let late_after = tick.max(limit::LATE);
-    let lags = result
-        .shards
-        .iter()
-        .flat_map(|shard| shard.send_lag.counts());
-    let lagged: u64 = lags
-        .filter(|(lag, _)| Duration::from_nanos(lag.highest()) > late_after)
-        .map(|(_, count)| count)
-        .sum();
+    let lagged = count_lagged(result, tick.max(limit::LATE));
     let waited = count(result, counter::LATE).saturating_sub(lagged);
     ratio(
         waited + count(result, counter::DROPPED),
         count(result, counter::SCHEDULED),
     )
+}
+
+/// The number of requests whose send lag exceeds `min_lag`.
+fn count_lagged(result: &PhaseResult, min_lag: Duration) -> u64 {
+    let lags = result
+        .shards
+        .iter()
+        .flat_map(|shard| shard.send_lag.counts());
+    lags.filter(|(lag, _)| Duration::from_nanos(lag.highest()) > min_lag)
+        .map(|(_, count)| count)
+        .sum()
 }
 
 fn check_clients(result: &PhaseResult, phase: &PhaseConfig, findings: &mut Vec<Finding>) {
@@ -321,7 +339,9 @@ fn iterations(result: &PhaseResult) -> u64 {
 }
 
 fn check_feed(result: &PhaseResult, findings: &mut Vec<Finding>) {
-    let starved = count(result, counter::FEED_STARVED);
+    // The burst after a pause of the load generator exhausts the prefetched requests of any generator.
+    let starved = count(result, counter::FEED_STARVED)
+        .saturating_sub(count_lagged(result, limit::LAG_SATURATED));
     let share = ratio(starved, iterations(result).max(starved));
     if let Some(severity) = severity_for(share, limit::STARVED_DEGRADED, limit::STARVED_SATURATED) {
         // A generator that provides its own arrival times is limited to one shard.

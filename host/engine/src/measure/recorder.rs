@@ -66,15 +66,15 @@ pub(crate) struct SeriesRecord {
     /// Uncompressed size of the bodies. Falls back to the received size where the uncompressed size is unknown.
     uncompressed_bytes: u64,
     pub(crate) late: u64,
-    pub(crate) retries: u64,
+    retries: u64,
     pub(crate) stream_waits: u64,
     pub(crate) watch_events: u64,
     pub(crate) watches_ended: u64,
     pub(crate) extra_pages: u64,
     pub(crate) follow_up_steps: u64,
     failed_service_us: u64,
-    /// Successes by status, for templates with expected statuses.
-    statuses: Vec<(u16, u64)>,
+    /// The counters of the successes of templates with expected statuses, and of retried responses.
+    statuses: Vec<(&'static str, u64)>,
     errors: BTreeMap<String, u64>,
 }
 
@@ -107,14 +107,23 @@ impl SeriesRecord {
         count_error(&mut self.errors, key, 1);
     }
 
+    pub(crate) fn record_retry(&mut self, status: u16) {
+        self.retries += 1;
+        self.count_by_status(counter::retried(status));
+    }
+
     fn count_status(&mut self, status: u16) {
+        self.count_by_status(counter::status(status));
+    }
+
+    fn count_by_status(&mut self, name: &'static str) {
         match self
             .statuses
             .iter_mut()
-            .find(|(counted, _)| *counted == status)
+            .find(|(counted, _)| *counted == name)
         {
             Some((_, count)) => *count += 1,
-            None => self.statuses.push((status, 1)),
+            None => self.statuses.push((name, 1)),
         }
     }
 
@@ -135,8 +144,8 @@ impl SeriesRecord {
         for (key, count) in &self.errors {
             count_error(&mut series.errors, key.clone(), *count);
         }
-        for (status, count) in &self.statuses {
-            *series.counters.entry(counter::status(*status)).or_default() += count;
+        for (name, count) in &self.statuses {
+            *series.counters.entry(name).or_default() += count;
         }
         for (name, count) in [
             (counter::LATE, self.late),

@@ -31,7 +31,7 @@ fn drained_request_statistics_are_not_counted_twice() {
     let mut recorder = Recorder::new(2, RawMode::All);
     recorder.series[1].sent = 1;
     recorder.series[1].record_success(5_000, Some(4_000));
-    recorder.series[0].retries = 1;
+    recorder.series[0].record_retry(429);
     assert_eq!(recorder.active_series().count(), 2);
     let mut series = Series::empty("x");
     for _ in 0..2 {
@@ -42,6 +42,7 @@ fn drained_request_statistics_are_not_counted_twice() {
     assert_eq!((series.sent, series.response_time.len()), (1, 1));
     assert_eq!(series.service_time.len(), 1);
     assert_eq!(series.counters[counter::RETRIES], 1);
+    assert_eq!(series.counters["retried_429"], 1);
     assert_eq!(recorder.active_series().count(), 0);
 }
 

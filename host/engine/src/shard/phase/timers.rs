@@ -129,11 +129,11 @@ impl Phase {
                 continue;
             };
             match (&client.state, &mut client.request) {
-                (ClientState::AwaitingRetry { since, .. }, Some(request)) => {
+                (ClientState::AwaitingRetry { since, completion }, Some(request)) => {
                     request.excluded_time += now - *since;
                     request.retries += 1;
                     if let Some(series) = self.recorder.series.get_mut(request.series) {
-                        series.retries += 1;
+                        series.record_retry(completion.status);
                     }
                     self.send(client_id, now);
                 }
