@@ -5,13 +5,14 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use anyhow::anyhow;
+use kperf_engine::StopSignal;
 
 use super::{
     FinishedRun, Preflight, Run, Workload, cleanup, conclusion,
     job::{Job, Mode},
     measurement, preview, setup,
     signals::{self, EarlyExit},
-    target::{self, RunTarget},
+    target::{self, RunTarget, TargetChoice},
     workload::ActiveRun,
 };
 use crate::{
@@ -34,17 +35,31 @@ pub fn run<W: Preflight + Workload>(
     }
     let stop = signals::new_stop();
     let _early_exit = EarlyExit::allow();
-    for (job, _) in &plans {
-        conclusion::replace_earlier_reports(&job.outputs);
+    let target = check(&mut plans, &choice, &stop, &live);
+    // Invalid input and a cancelled countdown leave the files of an earlier run unchanged.
+    if !matches!(&target, Err(error) if matches!(error.exit, Exit::Usage | Exit::Interrupted)) {
+        for (job, _) in &plans {
+            conclusion::replace_earlier_reports(&job.outputs);
+        }
     }
-    let target = target::resolve(&choice)?;
-    for (job, workload) in &mut plans {
+    execute(plans, &target?, live)
+}
+
+/// The preview of runs that will be executed.
+fn check<W: Preflight>(
+    plans: &mut [(Job, W)],
+    choice: &TargetChoice,
+    stop: &StopSignal,
+    live: &LiveView,
+) -> Result<RunTarget, ExitError> {
+    let target = target::resolve(choice)?;
+    for (job, workload) in plans.iter_mut() {
         workload.check(job, &target)?;
     }
-    if preview::countdown::is_required(&choice) {
-        preview::countdown::confirm(&plans, &target, &stop, &live)?;
+    if preview::countdown::is_required(choice) {
+        preview::countdown::confirm(plans, &target, stop, live)?;
     }
-    execute(plans, &target, live)
+    Ok(target)
 }
 
 /// The stages after the preview.
