@@ -543,6 +543,40 @@ fn interrupted_run_keeps_its_samples_requests_and_metrics() {
 }
 
 #[test]
+fn objects_that_were_not_due_fail_no_threshold_of_a_stopped_run() {
+    const THRESHOLD: &str = "create_to_ready p99 < 10m";
+    for stop in [
+        "--timeout=2s",
+        "--threshold=create_to_ready max < 1us abort",
+    ] {
+        let mut testbed = Testbed::new();
+        let _controller = testbed.start_controller(Behaviour::GenerationInStatus);
+        (testbed.file["count"], testbed.file["rate"]) = (json!(10_000), json!(10));
+        let kperf = &testbed.kperf;
+        kperf.write("operator.yaml", &testbed.file.to_string());
+        let target = testbed.sim.kubeconfig();
+        let output = kperf.run(&[
+            "run",
+            "operator.yaml",
+            stop,
+            "--threshold",
+            THRESHOLD,
+            "--kubeconfig",
+            target,
+        ]);
+        let text = output.text();
+        let is_not_evaluated =
+            |line: &str| line.contains("NOT EVALUATED") && line.contains(THRESHOLD);
+        assert!(text.lines().any(is_not_evaluated), "{stop}: {text}");
+        assert_eq!(
+            text.contains("RESULT: FAIL"),
+            stop.ends_with("abort"),
+            "{text}"
+        );
+    }
+}
+
+#[test]
 fn html_report_plots_created_ready_and_pending_objects() {
     let testbed = Testbed::new();
     let _controller = testbed.start_controller(Behaviour::GenerationInStatus);
