@@ -388,7 +388,7 @@
   findings:
     - code: compare/left-out
       severity: [warning]
-      meaning: "[Invalid runs](../guides/regression-testing.md#which-runs-are-valid) were excluded."
+      meaning: "[Invalid runs](../guides/regression-testing.md#which-runs-are-valid), or the outliers of a history, were excluded."
       fix: "Fix the cause, and repeat them."
     - code: compare/not-in-turns
       severity: [info]

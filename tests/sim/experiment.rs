@@ -6,4 +6,5 @@ mod experiment_input;
 mod experiment_outputs;
 mod experiment_runs;
 mod report_tables;
+mod run_variation;
 mod table_uncertainty;

@@ -19,6 +19,7 @@ mod formatting;
 mod history;
 mod inconclusive;
 pub(crate) mod metric_extraction;
+mod outliers;
 pub(crate) mod own_traffic;
 pub(crate) mod run_selection;
 pub(crate) mod samples;

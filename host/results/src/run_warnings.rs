@@ -1,5 +1,7 @@
 //! Passes the warnings of runs on to their table or comparison, with one finding for each kind of warning.
 
+mod figure_ranges;
+
 use kperf_report::{Finding, Report, Severity};
 
 use crate::compare::abbreviate_list;
@@ -14,6 +16,7 @@ pub struct RunWarnings {
 #[derive(Debug)]
 struct Group {
     first: Finding,
+    messages: Vec<String>,
     /// The variant of the first warning comes first.
     variants: Vec<String>,
     runs: usize,
@@ -28,9 +31,10 @@ impl RunWarnings {
         let findings = report.findings.iter();
         for finding in findings.filter(|finding| finding.severity() != Some(Severity::Info)) {
             match self.groups.iter_mut().find(|group| group.includes(finding)) {
-                Some(group) => group.count(self.runs, variant),
+                Some(group) => group.add(self.runs, variant, &finding.message),
                 None => self.groups.push(Group {
                     first: finding.clone(),
+                    messages: vec![finding.message.clone()],
                     variants: vec![variant.to_owned()],
                     runs: 1,
                     last_run: self.runs,
@@ -49,6 +53,8 @@ impl RunWarnings {
                 names => format!(" ({names})"),
             };
             let (runs, Finding { code, message, .. }) = (group.runs, group.first);
+            let message = figure_ranges::merge(&group.messages)
+                .unwrap_or_else(|| format!("for example, {message}"));
             Finding::warning(&code, format!("in {runs} of {total}{variants}: {message}"))
         })
     }
@@ -60,7 +66,8 @@ impl Group {
         finding.code == self.first.code && words(&finding.message).eq(words(&self.first.message))
     }
 
-    fn count(&mut self, run: usize, variant: &str) {
+    fn add(&mut self, run: usize, variant: &str, message: &str) {
+        self.messages.push(message.to_owned());
         self.runs += usize::from(self.last_run != run);
         self.last_run = run;
         if self.variants.iter().all(|known| known != variant) {

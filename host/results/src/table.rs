@@ -3,14 +3,16 @@
 mod columns;
 mod conclusion;
 pub mod factors;
+mod footnote;
 mod gate;
 mod inference;
 mod noise;
+mod open_loop;
 mod slopes;
 
 use std::collections::BTreeMap;
 
-use kperf_report::{Answer, Outcome, Report};
+use kperf_report::{Answer, Labels, Outcome, Report};
 use run_result::{
     RunResult,
     experiment::{Baseline, Column, Factor, Row, Run, RunStatus, Table},
@@ -28,6 +30,9 @@ use crate::compare::{
 const ALPHA: f64 = 0.05;
 /// The first column's share of [`ALPHA`]. Further columns therefore do not weaken the main result.
 const FIRST_COLUMN_SHARE: f64 = 0.7;
+
+/// A label of the table's document: the number of gated changes that could hide a regression. Absent if there are none.
+pub(crate) const INCONCLUSIVE_LABEL: &str = "inconclusive";
 
 /// A run, and its reading for each column that was known when the run was added.
 type Record = (Run, Vec<Option<Reading>>);
@@ -116,13 +121,13 @@ impl TableBuilder {
         variants.map(|levels| levels[factor].clone()).collect()
     }
 
-    /// `baseline` is the result of [`factors::baseline`].
+    /// `baseline` is the result of [`factors::baseline`]. The labels are those of the table's document.
     pub fn finish(
         mut self,
         factors: Vec<Factor>,
         baseline: (usize, usize),
         fail_on_inconclusive: bool,
-    ) -> (Table, Answer) {
+    ) -> (Table, Answer, Labels) {
         for records in self.variants.values_mut() {
             records.sort_by_key(|(run, _)| run.repetition);
         }
@@ -134,12 +139,13 @@ impl TableBuilder {
         let mut table = self.lay_out(factors, baseline);
         let effects = self.add_columns(&mut table);
         table.conclusions = conclusion::statements(&table, baseline.0, &effects, self.advisor);
-        let answer = self.result(
-            &table,
-            Gate::evaluate(&table, &effects, self.advisor),
-            fail_on_inconclusive,
-        );
-        (table, answer)
+        let gate = Gate::evaluate(&table, &effects, self.advisor);
+        let mut labels = Labels::new();
+        if gate.undecided > 0 {
+            labels.insert(INCONCLUSIVE_LABEL.to_owned(), gate.undecided.to_string());
+        }
+        let answer = self.result(&table, gate, fail_on_inconclusive);
+        (table, answer, labels)
     }
 
     fn lay_out(&self, factors: Vec<Factor>, (factor, level): (usize, usize)) -> Table {

@@ -321,7 +321,7 @@ impl Reader {
         }
         findings.extend(self.warnings.into_findings());
         let baseline = factors::baseline(&resolved, options.baseline.as_deref())?;
-        let (mut table, mut answer) =
+        let (mut table, mut answer, labels) =
             self.builder
                 .finish(resolved, baseline, options.fail_on_inconclusive);
         if !cause.is_empty() && answer.outcome() != Some(Outcome::Failed) {
@@ -357,7 +357,7 @@ impl Reader {
             findings,
             documents: vec![Document {
                 name: DOCUMENT.to_owned(),
-                labels: Labels::new(),
+                labels,
                 text: serde_json::to_string(&table)?,
             }],
             ..report_builder::build(&metadata, &[], ExtraResults::default())

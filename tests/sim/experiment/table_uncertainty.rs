@@ -7,18 +7,18 @@ use serde_json::{Value, json};
 use super::report_tables::{BASELINE, load, stored, tabulate, verdict, with_metric, write_runs};
 
 /// The noise factors of `write_runs`, as multiples of their step: -2 to 2.
-fn deviation(noise: f64) -> f64 {
+pub(super) fn deviation(noise: f64) -> f64 {
     ((noise - 1.0) * 200.0).round()
 }
 
 /// `compare` reads the phases, and the columns read the totals.
-fn with_phase(mut report: Value) -> Value {
+pub(super) fn with_phase(mut report: Value) -> Value {
     report["phases"][0]["overall"] = report["overall"].clone();
     report
 }
 
 /// Checks that the table and `compare` have this outcome, and returns the table's message.
-fn assert_gates(kperf: &Kperf, tolerances: &[&str], outcome: &str) -> String {
+pub(super) fn assert_gates(kperf: &Kperf, tolerances: &[&str], outcome: &str) -> String {
     let code = if outcome == "passed" { 0 } else { 3 };
     let files = |level: &str| {
         (0..5)
@@ -92,7 +92,7 @@ fn regression_that_needs_equal_variances_is_inconclusive() {
 }
 
 /// Edits one of the reports of `write_runs`.
-fn edit_run(kperf: &Kperf, level: &str, run: usize, edit: impl Fn(&mut Value)) {
+pub(super) fn edit_run(kperf: &Kperf, level: &str, run: usize, edit: impl Fn(&mut Value)) {
     let path = format!("runs/{level}-{run}.json");
     let mut report = kperf.json(&path);
     edit(&mut report);
@@ -296,7 +296,7 @@ fn warnings_of_runs_are_grouped() {
         report
     });
     tabulate(&kperf, &[], 0);
-    let message = "in 5 of 10 runs (x=b): requests waited 0.99 s for a stream";
+    let message = "in 5 of 10 runs (x=b): requests waited 0.99 to 1.01 s for a stream";
     assert_eq!(
         kperf.json("runs/table.json")["findings"],
         json!([{"severity": "warning", "code": "self-check/stream-wait", "message": message}])

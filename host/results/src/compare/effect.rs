@@ -239,7 +239,15 @@ impl Effect {
 
     /// The largest change in either direction that the 95 % interval includes.
     pub(crate) fn largest_change(&self) -> f64 {
-        self.largest_within_bounds() + self.error.margin(ALPHA_PER_TAIL)
+        self.limit_to_possible(self.largest_within_bounds() + self.error.margin(ALPHA_PER_TAIL))
+    }
+
+    /// A ratio cannot change by more than 100 percentage points.
+    fn limit_to_possible(&self, difference: f64) -> f64 {
+        match self.criteria.measure {
+            Measure::ErrorRatio => difference.clamp(-1.0, 1.0),
+            _ => difference,
+        }
     }
 
     fn largest_within_bounds(&self) -> f64 {
@@ -252,9 +260,10 @@ impl Effect {
         self.error.is_significant(headroom, ALPHA_PER_TAIL) || self.largest_change() == 0.0
     }
 
-    /// True if the bounds alone leave room for a change beyond the equivalence margin, so that more runs do not help.
+    /// True if the bounds alone leave room for a change beyond the equivalence margin, and more runs do not help.
     pub(crate) fn is_limited_by_bounds(&self) -> bool {
         (self.range[1] - self.range[0]) / 2.0 > self.criteria.equivalence_margin
+            && self.runs_needed().is_none()
     }
 
     pub(crate) fn obstacle(&self) -> Option<Obstacle> {
@@ -288,7 +297,7 @@ impl Effect {
     /// The confidence interval of the difference, with the probability `alpha` in each tail.
     pub(crate) fn interval(&self, alpha: f64) -> [f64; 2] {
         let margin = self.error.margin(alpha);
-        [self.range[0] - margin, self.range[1] + margin]
+        [self.range[0] - margin, self.range[1] + margin].map(|end| self.limit_to_possible(end))
     }
 
     /// The difference at which the change becomes a regression.

@@ -264,7 +264,10 @@ impl fmt::Display for Verdict {
             Self::Missing => f.write_str("missing"),
             Self::Regression => f.write_str("regression"),
             Self::Increase => f.write_str("increase (informational)"),
-            Self::MaskedBySendLag | Self::WidenedBySendLag => {
+            Self::WidenedBySendLag => {
+                f.write_str("inconclusive: send lag widens the interval, needs a free CPU")
+            }
+            Self::MaskedBySendLag => {
                 f.write_str("inconclusive: send lag too high, needs a free CPU")
             }
             Self::MaskedByMissingSamples | Self::WidenedByMissingSamples => {

@@ -6,7 +6,7 @@
 
 mod formatting;
 
-use std::cmp::Reverse;
+use std::{cmp::Reverse, collections::BTreeSet};
 
 use kperf_report::{Finding, Report};
 use run_result::experiment::Bound;
@@ -19,6 +19,7 @@ use super::{
     effect::Criteria,
     inconclusive,
     metric_extraction::observations,
+    outliers::find_outliers,
     run_selection,
     samples::{Sample, Samples},
     significance::{Sampling, SplitTest},
@@ -28,6 +29,8 @@ use crate::{names::code, run_warnings::RunWarnings};
 
 /// If a metric has no change point, this many of the most recent runs are compared with the earlier runs.
 const RECENT_RUNS: usize = 5;
+/// A run that differs from its neighbours by a smaller fraction is no outlier.
+const MIN_OUTLIER_CHANGE: f64 = 0.25;
 /// Maximum number of change points at which the run conditions are compared.
 const MAX_CHECKED_CHANGES: usize = 3;
 
@@ -95,6 +98,7 @@ pub fn history(reports: &[Report], tolerances: &[Tolerance]) -> History {
         )
     });
     let mut findings = run_selection::exclusion_findings(reports, &included, "in the history");
+    findings.extend(outlier_finding(&series, &included));
     findings.extend(condition_changes(&included, &trends));
     findings.extend(discontinued_metrics_finding(&series, included.len()));
     let mut warnings = RunWarnings::default();
@@ -137,6 +141,20 @@ impl Trend {
     pub fn is_notable(&self) -> bool {
         !self.changes.is_empty() || self.last.measure == Measure::OverallLatency
     }
+}
+
+/// Returns a finding that names the runs that are outliers in a primary metric, if there are any.
+fn outlier_finding(series: &[MetricSeries], runs: &[&Report]) -> Option<Finding> {
+    let primary = series.iter().filter(|metric| metric.is_primary);
+    let outliers: BTreeSet<usize> = primary.flat_map(MetricSeries::outlier_runs).collect();
+    let reports = outliers.iter().filter_map(|run| runs.get(*run));
+    let names = abbreviate_list(reports.map(|run| Run::from_report(run).name).collect());
+    (!outliers.is_empty()).then(|| {
+        let message = format!(
+            "excluded outliers from the metrics in which they lie far from the adjacent runs: {names}; check what disturbed these runs"
+        );
+        Finding::warning(code::COMPARE_LEFT_OUT, message)
+    })
 }
 
 /// Returns a finding about primary metrics that the most recent runs lack and that only some earlier runs had.
@@ -240,6 +258,7 @@ fn trends(series: &[MetricSeries], runs: usize, tolerances: &[Tolerance]) -> (Ve
 }
 
 /// One metric in all runs that have it.
+#[derive(Clone)]
 struct MetricSeries {
     name: String,
     measure: Measure,
@@ -248,6 +267,7 @@ struct MetricSeries {
     values: Vec<DataPoint>,
 }
 
+#[derive(Clone)]
 struct DataPoint {
     run: usize,
     sample: Sample,
@@ -313,8 +333,36 @@ impl MetricSeries {
         is_missing.then_some(since)
     }
 
-    /// Returns the trend, and whether send lag may have masked a change.
+    fn outlier_runs(&self) -> Vec<usize> {
+        let scaled = Vec::from_iter(self.values.iter().map(|value| value.sample.value));
+        let outliers = find_outliers(&scaled, self.measure.scaled_margin(MIN_OUTLIER_CHANGE));
+        outliers
+            .iter()
+            .map(|index| self.values[*index].run)
+            .collect()
+    }
+
+    /// Returns the trend, and whether send lag may have masked a change. Outliers are shown, but not tested.
     fn trend(&self, runs: usize, alpha: f64, tolerances: &[Tolerance]) -> Option<(Trend, bool)> {
+        let mut values = vec![None; runs];
+        for value in &self.values {
+            if let Some(slot) = values.get_mut(value.run) {
+                *slot = Some(self.measure.unscaled(value.sample.value));
+            }
+        }
+        let (outliers, mut tested) = (self.outlier_runs(), self.clone());
+        tested.values.retain(|value| !outliers.contains(&value.run));
+        tested.detect_changes(values, self.missing_since(runs), alpha, tolerances)
+    }
+
+    /// Completes the trend that shows `values`.
+    fn detect_changes(
+        &self,
+        values: Vec<Option<f64>>,
+        missing_since: Option<usize>,
+        alpha: f64,
+        tolerances: &[Tolerance],
+    ) -> Option<(Trend, bool)> {
         let tolerance = tolerance(tolerances, self.measure);
         let count = self.values.len();
         // Every position is a possible change point, so correct for multiple comparisons.
@@ -385,7 +433,7 @@ impl MetricSeries {
             changes.truncate(index);
             changes.push(change);
         }
-        if let Some(run) = self.missing_since(runs) {
+        if let Some(run) = missing_since {
             let row = row(self.segment(last_segment_start, count), Samples::default());
             changes.push(Change { run, row });
         }
@@ -393,12 +441,6 @@ impl MetricSeries {
             .last()
             .map(|change| change.row.clone())
             .or(recent_row)?;
-        let mut values = vec![None; runs];
-        for value in &self.values {
-            if let Some(slot) = values.get_mut(value.run) {
-                *slot = Some(self.measure.unscaled(value.sample.value));
-            }
-        }
         let trend = Trend {
             values,
             changes,

@@ -5,6 +5,7 @@ use kperf_formats::latency_component::Component;
 use kperf_report::{Metric, Report};
 use run_result::{RunResult, experiment::Bound, named, names::metric};
 
+use super::{footnote::Footnote, open_loop::served_rate};
 use crate::{
     compare::{
         metric_extraction::loads,
@@ -13,7 +14,6 @@ use crate::{
     component_metrics::components,
     estimate::{Estimate, Uncertainty},
     lower_bound::is_lower_bound,
-    terminal_summary::format_value,
     threshold::{ColumnValue, MissingWork, ThresholdSpec, quote},
     user_results::is_user_result,
 };
@@ -47,7 +47,7 @@ pub(super) struct Reading {
     pub(super) missing: Option<MissingWork>,
     pub(super) unit: String,
     pub(super) bound: Option<Bound>,
-    pub(super) footnote: Option<String>,
+    pub(super) footnote: Option<Footnote>,
     /// The denominator of an error ratio.
     pub(super) trials: Option<f64>,
     /// Whether the run's load generator was saturated.
@@ -129,6 +129,12 @@ impl ColumnSpec {
             false => estimate,
         };
         estimate = without_jitter(estimate);
+        if spec.is_on(metric::REQUEST_THROUGHPUT)
+            && estimate.is_exact()
+            && let Some(rate) = served_rate(report, spec.load())
+        {
+            return Some(Reading::exact(rate, &unit));
+        }
         if bound == Some(Bound::AtLeast) && estimate.is_exact() {
             // One of several matching series has no value.
             estimate = estimate.widen(value, f64::INFINITY, Uncertainty::ScrapeGap);
@@ -143,8 +149,8 @@ impl ColumnSpec {
         Some(Reading {
             bound: bound.or(is_interpolated.then_some(Bound::Partial)),
             footnote: reason
-                .map(|reason| explain(*reason, &estimate, &unit))
-                .or(caveat),
+                .map(|reason| Footnote::from_reason(*reason, [estimate.lower, estimate.upper]))
+                .or(caveat.map(Footnote::Text)),
             trials: spec.trials(report),
             is_saturated: is_saturated(report),
             unit,
@@ -154,52 +160,36 @@ impl ColumnSpec {
     }
 }
 
-fn explain(reason: Uncertainty, estimate: &Estimate, unit: &str) -> String {
-    let range = match reason {
-        Uncertainty::HistogramBucket if estimate.upper.is_finite() => {
-            let [lower, upper] =
-                [estimate.lower, estimate.upper].map(|end| format_value(end, unit));
-            format!(", here between {lower} and {upper}")
-        }
-        _ => String::new(),
-    };
-    format!("{reason}{range}; {}", reason.remedy())
-}
-
 /// The highest passing step of a search, with the lowest failing step as its upper bound.
 fn capacity(report: &Report, names: [&str; 2]) -> Option<Reading> {
     let [passed, failed] = names.map(|name| named(report, name).next());
     let step = passed.or(failed)?;
-    let format = |value| format_value(value, &step.unit);
-    let (bound, [lower, upper], range) = match (passed, failed) {
+    let cause = named(report, metric::LATENCY_CAUSE)
+        .find_map(|cause| Component::parse(cause.label("component")?));
+    let bottleneck = cause.map_or("unknown", Component::title).to_owned();
+    let text = |reason: &str| Footnote::Text(format!("{reason}; bottleneck: {bottleneck}"));
+    let (bound, [lower, upper], footnote) = match (passed, failed) {
         (Some(passed), Some(failed)) if RunResult::of(report) == RunResult::Pass => {
-            let range = format!(
-                "capacity between {} and {}",
-                format(passed.value),
-                format(failed.value)
-            );
-            (None, [passed.value, failed.value], range)
+            let range = [passed.value, failed.value];
+            (None, range, Footnote::Capacity { range, bottleneck })
         }
         (Some(_), _) => {
             let reason = "the search did not reach the server's limit; its report has the remedy";
             (
                 Some(Bound::AtLeast),
                 [step.value, f64::INFINITY],
-                reason.to_owned(),
+                text(reason),
             )
         }
         (None, _) => {
             let reason = "even the lowest step failed; start the search lower";
-            (Some(Bound::AtMost), [0.0, step.value], reason.to_owned())
+            (Some(Bound::AtMost), [0.0, step.value], text(reason))
         }
     };
-    let cause = named(report, metric::LATENCY_CAUSE)
-        .find_map(|cause| Component::parse(cause.label("component")?));
-    let bottleneck = cause.map_or("unknown", Component::title);
     Some(Reading {
         estimate: Estimate::exact(step.value).widen(lower, upper, Uncertainty::SearchPrecision),
         bound,
-        footnote: Some(format!("{range}; bottleneck: {bottleneck}")),
+        footnote: Some(footnote),
         ..Reading::exact(step.value, &step.unit)
     })
 }

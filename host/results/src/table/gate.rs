@@ -19,6 +19,8 @@ pub(super) struct Gate {
     pub(super) obstacle: Option<String>,
     /// Noise or resolution that could hide a regression. It matters only with `--fail-on-inconclusive`.
     pub(super) doubt: Option<String>,
+    /// The number of changes that could hide a regression.
+    pub(super) undecided: usize,
 }
 
 impl Gate {
@@ -54,6 +56,8 @@ impl Gate {
                     }
                 }
             }
+            let tested = effects.iter().flatten();
+            gate.undecided += tested.filter(|effect| effect.may_hide_regression()).count();
             gate.doubt = gate.doubt.or_else(|| doubt(table, index, effects, advisor));
         }
         gate

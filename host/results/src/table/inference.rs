@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, iter::zip};
 
 use run_result::experiment::{Bound, Cell, Change, Interval, Row, RunStatus, Verdict};
 
-use super::columns::Reading;
+use super::{columns::Reading, footnote};
 use crate::{
     compare::{
         Measure,
@@ -89,9 +89,12 @@ impl ColumnTest {
                     reading.is_saturated,
                 )
             });
-            cell.reason = cell.reason.or_else(|| reading.footnote.clone());
             cell.bound = Bound::combine(cell.bound, reading.bound);
         }
+        let measured = readings.iter().flatten();
+        let unit = measured.clone().next().map_or("", |reading| &reading.unit);
+        let footnotes = measured.filter_map(|reading| reading.footnote.as_ref());
+        cell.reason = cell.reason.or_else(|| footnote::merge(footnotes, unit));
         let samples = all.without_lagged(
             self.measure
                 .scaled_regression(self.tolerance.unwrap_or(0.0)),

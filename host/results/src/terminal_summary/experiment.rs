@@ -15,6 +15,7 @@ use super::{
     sanitise_and_wrap::break_words,
     write_findings,
 };
+use crate::table::INCONCLUSIVE_LABEL;
 
 /// Of an estimate, an interval or a change. Together, they leave space for the name of the variant.
 const MAX_VALUE_WIDTH: usize = 18;
@@ -125,7 +126,7 @@ fn value_columns(title: &str, cells: &[FormattedCell<'_>]) -> Vec<GridColumn> {
     columns
 }
 
-pub(super) fn result_reason(table: &Table, result: RunResult) -> String {
+pub(super) fn result_reason(report: &Report, table: &Table, result: RunResult) -> String {
     let rows = || table.rows.iter();
     let total: usize = rows().map(|row| row.runs.len()).sum();
     let failed: usize = rows().map(|row| row.count(RunStatus::Failed)).sum();
@@ -133,6 +134,23 @@ pub(super) fn result_reason(table: &Table, result: RunResult) -> String {
     let changes = table.cells().filter_map(|cell| cell.change);
     let regressions = changes.filter(|change| change.exceeds_tolerance).count();
     let runs = kperf_text::count(total, "run");
+    let mut documents = report.documents.iter();
+    let inconclusive = documents.find_map(|document| {
+        document
+            .labels
+            .get(INCONCLUSIVE_LABEL)?
+            .parse::<usize>()
+            .ok()
+    });
+    if let (RunResult::Pass, Some(inconclusive)) = (result, inconclusive) {
+        let gated = table
+            .columns
+            .iter()
+            .filter(|column| column.tolerance.is_some());
+        let changes = gated.count() * rows().filter_map(|row| row.baseline_row).count();
+        let changes = kperf_text::count(changes, "change");
+        return format!("no significant regression; {inconclusive} of {changes} inconclusive");
+    }
     match result {
         _ if regressions > 0 => kperf_text::count(regressions, "regression"),
         _ if failed > 0 => format!("{failed} of {runs} failed"),

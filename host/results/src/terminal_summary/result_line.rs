@@ -29,7 +29,7 @@ impl ResultLine {
         let thresholds = |status, verb| count_thresholds(report, status, verb);
         let kind = RunResult::of(report);
         if let Some(table) = run_result::experiment::Table::from_report(report) {
-            return Self::new(kind, super::experiment::result_reason(&table, kind));
+            return Self::new(kind, super::experiment::result_reason(report, &table, kind));
         }
         let mut findings = report.findings.iter();
         let has_timed_out = findings.any(|finding| finding.code == code::PLUGIN_TIMEOUT);

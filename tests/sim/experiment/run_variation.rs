@@ -1,0 +1,211 @@
+//! Outliers and other differences between runs, in histories, comparisons and tables.
+
+use kperf_report::{Finding, LoadGeneratorStatus};
+use kperf_tests::{Kperf, ProcessOutput, kperf};
+use run_result::experiment::Verdict;
+use serde_json::{Value, json};
+
+use super::{
+    report_tables::{BASELINE, load, tabulate, verdict, with_metric, write_runs},
+    table_uncertainty::{assert_gates, deviation, edit_run, with_phase},
+};
+
+fn write_series(kperf: &Kperf, directory: &str, reports: impl IntoIterator<Item = Value>) {
+    for (run, mut report) in reports.into_iter().enumerate() {
+        report["run_id"] = json!(format!("{directory}-{run}"));
+        report["start_unix_us"] = json!(run);
+        kperf.write(
+            &format!("{directory}/{run}.json"),
+            &with_phase(report).to_string(),
+        );
+    }
+}
+
+fn compare(before: [Value; 2], after: [Value; 2]) -> ProcessOutput {
+    let kperf = kperf!();
+    write_series(&kperf, "before", before);
+    write_series(&kperf, "after", after);
+    kperf.run(&["compare", "before", "after"])
+}
+
+#[test]
+fn old_outlier_does_not_hide_a_regression() {
+    for (position, outlier, recent, exit_code) in [
+        (9, 202.0, 88.0, 3),
+        (0, 202.0, 88.0, 3),
+        (5, 2.0, 88.0, 3),
+        (9, 202.0, 22.0, 0),
+    ] {
+        let mut latencies = [vec![22.0; 14], vec![recent; 3]].concat();
+        latencies[position] = outlier;
+        let noise = [1.0, 1.02, 0.99].into_iter().cycle();
+        let runs = latencies
+            .iter()
+            .zip(noise)
+            .map(|(ms, noise)| load(ms * noise));
+        let kperf = kperf!();
+        write_series(&kperf, "nightly", runs);
+        let output = kperf.run(&["compare", "--history", "nightly"]);
+        let text = output.assert_exit_code(exit_code).text();
+        assert!(text.contains("excluded outliers"), "{text}");
+        assert!(text.contains(&format!("runs: {position};")), "{text}");
+    }
+}
+
+#[test]
+fn send_lag_is_not_blamed_for_noise() {
+    let lagging = |latency_ms: f64| {
+        let mut report = load(latency_ms);
+        report["overall"]["service_time"] =
+            load(latency_ms - 8.0)["overall"]["response_time"].clone();
+        report["phases"][0]["metrics"] = ["send_lag_p50", "send_lag_p99", "send_lag_max"]
+            .map(|name| json!({"name": name, "value": 0.008, "unit": "seconds"}))
+            .into();
+        report["verdict"] = json!(LoadGeneratorStatus::Degraded.to_string());
+        report["findings"] = json!([Finding::warning("self-check/send-lag", "late")]);
+        report
+    };
+    let output = compare([23.0, 24.0].map(lagging), [102.0, 202.0].map(load));
+    let text = output.assert_exit_code(0).text();
+    assert!(text.contains("more runs per side"), "{text}");
+    assert!(!text.contains("needs a free CPU"), "{text}");
+}
+
+#[test]
+fn interval_of_an_error_ratio_ends_at_100_points() {
+    let failing = |failed: u64| {
+        let mut report = load(20.0);
+        let overall = &mut report["overall"];
+        (overall["sent"], overall["failed"], overall["succeeded"]) =
+            (json!(100), json!(failed), json!(100 - failed));
+        report
+    };
+    let text = compare([0, 0].map(failing), [0, 86].map(failing)).text();
+    assert!(text.contains("-100 to +100 pp"), "{text}");
+}
+
+/// Sends 100 requests in one second. The last response comes `drain` seconds later.
+fn open_loop(latency_ms: f64, drain: f64) -> Value {
+    let mut report = load(latency_ms);
+    let overall = &mut report["overall"];
+    (overall["sent"], overall["succeeded"]) = (json!(100), json!(100));
+    overall["service_time"]["max_ns"] = json!((latency_ms * 1e6) as u64);
+    report["phases"][0]["metrics"] = [("arrival_period", 1.0), ("completion_period", 1.0 + drain)]
+        .map(|(name, value)| json!({"name": name, "value": value, "unit": "seconds"}))
+        .into();
+    let (throughput, unit) = (100.0 / (1.0 + drain), "requests-per-second");
+    with_phase(with_metric(
+        report,
+        "request_throughput",
+        throughput,
+        unit,
+        &json!({}),
+    ))
+}
+
+#[test]
+fn later_last_response_is_no_throughput_regression() {
+    let tolerances = ["--tolerance=150%", "--tolerance=rate 2%"];
+    let gate = [&tolerances[..], &[BASELINE, "--column=request_throughput"]].concat();
+    let served = write_runs(&["a", "b"], |index, noise| {
+        let latency_ms = [100.0, 200.0][index] * noise;
+        open_loop(latency_ms, latency_ms / 1e3)
+    });
+    assert_gates(&served, &tolerances, "passed");
+    assert_eq!(
+        verdict(&tabulate(&served, &gate, 0), 0),
+        Verdict::NotSignificant
+    );
+
+    let waiting_for_clients = write_runs(&["a", "b"], |index, noise| {
+        open_loop(100.0, [0.1, 1.0][index] * noise)
+    });
+    tabulate(&waiting_for_clients, &gate, 3);
+    let backlog = write_runs(&["a", "b"], |index, noise| {
+        let mut report = open_loop(1000.0, [0.1, 1.0][index] * noise);
+        report["findings"] = json!(vec![Finding::warning("target/backlog", "grew"); index]);
+        report
+    });
+    tabulate(&backlog, &gate, 3);
+}
+
+#[test]
+fn result_line_of_a_gate_shows_weak_evidence() {
+    for (spread, reason) in [
+        (
+            0.05,
+            "no significant regression; 1 of 1 change inconclusive",
+        ),
+        (0.001, "2 variants, 10 runs"),
+    ] {
+        let kperf = write_runs(&["a", "b"], |_, noise| {
+            load(20.0 * (spread * deviation(noise)).exp())
+        });
+        tabulate(
+            &kperf,
+            &[BASELINE, "--column=response p50", "--tolerance=5%"],
+            0,
+        );
+        let text = kperf.run(&["report", "runs/table.json"]).text();
+        assert!(text.contains(&format!("RESULT: PASS ({reason})")), "{text}");
+    }
+}
+
+#[test]
+fn merged_warning_has_the_range_of_its_figures() {
+    for (figures, expected) in [
+        (
+            ["2.2 ms", "18.0 ms", "9.0 ms"],
+            "late (p99 2.2 to 18.0 ms); wait",
+        ),
+        (
+            ["1.5 s", "900 ms", "20 ms"],
+            "late (p99 20 ms to 1.5 s); wait",
+        ),
+        (
+            ["a1 ms", "b2 ms", "c3 ms"],
+            "for example, late (p99 a1 ms); wait",
+        ),
+    ] {
+        let kperf = write_runs(&["a"], |_, noise| load(noise));
+        for (run, figure) in figures.into_iter().enumerate() {
+            let warning = Finding::warning(
+                "self-check/stream-wait",
+                format!("late (p99 {figure}); wait"),
+            );
+            edit_run(&kperf, "a", run, |report| {
+                report["findings"] = json!([warning])
+            });
+        }
+        tabulate(&kperf, &[], 0);
+        assert_eq!(
+            kperf.json("runs/table.json")["findings"][0]["message"],
+            format!("in 3 of 5 runs (x=a): {expected}")
+        );
+    }
+}
+
+#[test]
+fn footnote_covers_the_buckets_of_all_runs() {
+    let kperf = write_runs(&["a"], |_, noise| {
+        let labels = json!({"verb": "GET", "resource": "pods", "quantile": "0.5"});
+        let latency = if noise > 1.007 { 0.5 } else { 0.3 };
+        let report = with_metric(load(1.0), "server_latency", latency, "seconds", &labels);
+        [0.2, 0.4, 0.6]
+            .into_iter()
+            .fold(report, |report, boundary| {
+                let labels = json!({"metric": "server_latency", "le": boundary.to_string()});
+                with_metric(
+                    report,
+                    "server_bucket_boundary",
+                    boundary,
+                    "seconds",
+                    &labels,
+                )
+            })
+    });
+    let column = "--column=server_latency{resource=\"pods\",quantile=\"0.5\"}";
+    let table = tabulate(&kperf, &[column], 0);
+    let reason = table.rows[0].cells[0].reason.as_ref().unwrap();
+    assert!(reason.contains("between 200 ms and 600 ms"), "{reason}");
+}
