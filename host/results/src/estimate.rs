@@ -1,6 +1,7 @@
-//! A measured value with a lower and an upper bound, and the one rule that judges it.
+//! A measured value with a lower and an upper bound, and the one rule that evaluates it.
 //!
-//! Thresholds, aborts, the steps of a search, tables and comparisons all use [`Estimate::judge`].
+//! Thresholds, aborts and the steps of a search use [`Estimate::decide`]. Tables and comparisons widen their confidence
+//! intervals by the same bounds.
 
 mod generator;
 mod histogram_bucket;
@@ -31,7 +32,7 @@ pub struct Estimate {
 
 /// Ordered from worst to best.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Judgement {
+pub enum Decision {
     Fail,
     Inconclusive,
     Pass,
@@ -106,11 +107,11 @@ impl Estimate {
     }
 
     /// Passes if every value within the bounds passes, and fails if every value fails. `passes` must be monotonic.
-    pub fn judge(&self, passes: impl Fn(f64) -> bool) -> Judgement {
+    pub fn decide(&self, passes: impl Fn(f64) -> bool) -> Decision {
         match (passes(self.lower), passes(self.upper)) {
-            (true, true) => Judgement::Pass,
-            (false, false) => Judgement::Fail,
-            _ => Judgement::Inconclusive,
+            (true, true) => Decision::Pass,
+            (false, false) => Decision::Fail,
+            _ => Decision::Inconclusive,
         }
     }
 }

@@ -12,7 +12,7 @@
 //! | [`traffic_summary`] | ranks the users, user agents and request types of recorded traffic |
 //! | [`component_metrics`] | identifies the metrics of observed components |
 //! | [`lower_bound`] | reads the label of a metric that is only a bound |
-//! | [`estimate`] | bounds a measured value, and judges it |
+//! | [`estimate`] | bounds a measured value, and evaluates it |
 //! | [`merge`] | merges the reports of many runners |
 //! | [`threshold`] | parses thresholds and evaluates them on a report |
 //! | [`overall_result`] | determines the overall result of a run, for the exit code and all outputs |

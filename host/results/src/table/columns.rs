@@ -122,13 +122,7 @@ impl ColumnSpec {
             caveat,
             mut estimate,
         } = spec.column_value(report)?;
-        let without_jitter = |estimate: Estimate| match has_only_jitter(report)
-            && is_caused_by_generator(&estimate)
-        {
-            true => Estimate::exact(value),
-            false => estimate,
-        };
-        estimate = without_jitter(estimate);
+        estimate = without_jitter(estimate, report);
         if spec.is_on(metric::REQUEST_THROUGHPUT)
             && estimate.is_exact()
             && let Some(rate) = served_rate(report, spec.load())
@@ -154,9 +148,17 @@ impl ColumnSpec {
             trials: spec.trials(report),
             is_saturated: is_saturated(report),
             unit,
-            estimate: latency.map_or(estimate, without_jitter),
+            estimate: latency.map_or(estimate, |latency| without_jitter(latency, report)),
             missing,
         })
+    }
+}
+
+fn without_jitter(estimate: Estimate, report: &Report) -> Estimate {
+    if has_only_jitter(report) && is_caused_by_generator(&estimate) {
+        Estimate::exact(estimate.value)
+    } else {
+        estimate
     }
 }
 

@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{
     component_metrics::{DEFINITIONS, Definition, component_of, components},
-    estimate::{GeneratorEffect, Judgement},
+    estimate::{Decision, GeneratorEffect},
 };
 
 impl Subject {
@@ -149,8 +149,8 @@ impl ThresholdSpec {
         let unmeasured = components(metrics)
             .filter(|name| self.label("component").is_none_or(|wanted| wanted == *name))
             .find(|name| has_no_data(*name) || !has_value(*name));
-        let evaluation = self.judge(values.clone(), GeneratorEffect::of(report));
-        let is_undecided = evaluation.judgement == Judgement::Pass || values.is_empty();
+        let evaluation = self.evaluate_values(values.clone(), GeneratorEffect::of(report));
+        let is_undecided = evaluation.decision == Decision::Pass || values.is_empty();
         match unmeasured.filter(|_| is_undecided) {
             Some(name) => self.without_value(Some(format!(
                 "the value was not measured for component {name}"

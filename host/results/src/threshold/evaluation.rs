@@ -1,11 +1,11 @@
-//! Judges the values of a threshold, and converts the result to the report's format.
+//! Evaluates the values of a threshold, and converts the result to the report's format.
 
 use kperf_report::{Finding, Report, Threshold};
 use run_result::InvalidMeasurement;
 
 use super::{Failures, Measurement, Operator, ThresholdSpec, Unit, api_slos};
 use crate::{
-    estimate::{Estimate, GeneratorEffect, Judgement, MissingCause, Uncertainty},
+    estimate::{Decision, Estimate, GeneratorEffect, MissingCause, Uncertainty},
     names::code,
     terminal_summary::format_value,
 };
@@ -14,7 +14,7 @@ use crate::{
 #[derive(Clone, Debug)]
 pub(super) struct Evaluation {
     pub(super) spec: ThresholdSpec,
-    pub(super) judgement: Judgement,
+    pub(super) decision: Decision,
     /// The value that has decided the result, in the unit of the limit.
     pub(super) measurement: Option<Measurement>,
     /// The worst of all values. It differs from that of `measurement` only if bounds have decided the result.
@@ -45,14 +45,14 @@ impl ThresholdSpec {
             return self.without_value(missing.map(|missing| describe_missing(self, missing)));
         }
         let depends_on_load = self.is_load_threshold() || self.is_server_threshold();
-        self.judge(
+        self.evaluate_values(
             values,
             GeneratorEffect::of(report).filter(|_| depends_on_load),
         )
     }
 
     /// The value with the worst result decides. `generator` is set if the values depend on the load.
-    pub(super) fn judge(
+    pub(super) fn evaluate_values(
         &self,
         values: Vec<Measurement>,
         generator: Option<GeneratorEffect>,
@@ -80,23 +80,24 @@ impl ThresholdSpec {
             if (evaluation.value).is_none_or(|worst| self.is_worse(value, worst)) {
                 evaluation.value = Some(value);
             }
-            let judgement = self.judge_estimate(&measurement.estimate);
+            let decision = self.decide(&measurement.estimate);
             let is_worst = evaluation.measurement.as_ref().is_none_or(|worst| {
-                judgement < evaluation.judgement
-                    || judgement == evaluation.judgement && self.is_worse(value, worst.value())
+                decision < evaluation.decision
+                    || decision == evaluation.decision && self.is_worse(value, worst.value())
             });
             if is_worst {
-                (evaluation.judgement, evaluation.measurement) = (judgement, Some(measurement));
+                (evaluation.decision, evaluation.measurement) = (decision, Some(measurement));
             }
         }
         evaluation
     }
 
-    fn judge_estimate(&self, estimate: &Estimate) -> Judgement {
-        let judge = |operator: Operator| estimate.judge(|value| operator.holds(value, self.limit));
+    fn decide(&self, estimate: &Estimate) -> Decision {
+        let decide =
+            |operator: Operator| estimate.decide(|value| operator.holds(value, self.limit));
         match self.operator {
-            Operator::Equal => judge(Operator::AtMost).min(judge(Operator::AtLeast)),
-            operator => judge(operator),
+            Operator::Equal => decide(Operator::AtMost).min(decide(Operator::AtLeast)),
+            operator => decide(operator),
         }
     }
 
@@ -112,7 +113,7 @@ impl ThresholdSpec {
     pub(super) fn without_value(&self, problem: Option<String>) -> Evaluation {
         Evaluation {
             spec: self.clone(),
-            judgement: Judgement::Inconclusive,
+            decision: Decision::Inconclusive,
             measurement: None,
             value: None,
             problem,
@@ -137,10 +138,10 @@ impl Evaluation {
         let reasons = self.measurement.as_ref()?.estimate.reasons.iter().copied();
         let is_missing =
             |reason: &Uncertainty| matches!(reason, Uncertainty::MissingSamples { .. });
-        match self.judgement {
-            Judgement::Pass => None,
-            Judgement::Fail => reasons.filter(|_| self.is_within_limit()).find(is_missing),
-            Judgement::Inconclusive => reasons.min_by_key(|reason| match reason {
+        match self.decision {
+            Decision::Pass => None,
+            Decision::Fail => reasons.filter(|_| self.is_within_limit()).find(is_missing),
+            Decision::Inconclusive => reasons.min_by_key(|reason| match reason {
                 Uncertainty::GeneratorFailed | Uncertainty::UndeliveredLoad => 0,
                 Uncertainty::MissingSamples {
                     cause: MissingCause::Untimed,
@@ -159,7 +160,7 @@ impl Evaluation {
             measured: self.value(),
             limit: spec.limit,
             unit: spec.unit.as_str().to_owned(),
-            passed: self.judgement == Judgement::Pass,
+            passed: self.decision == Decision::Pass,
             reason: String::new(),
         };
         let Some(measurement) = &self.measurement else {
@@ -169,7 +170,7 @@ impl Evaluation {
         threshold.unit.clone_from(&measurement.unit);
         threshold.reason = match self.uncertainty() {
             None => String::new(),
-            Some(missing) if self.judgement == Judgement::Fail => describe_missing(spec, missing),
+            Some(missing) if self.decision == Decision::Fail => describe_missing(spec, missing),
             Some(reason) => match invalid_measurement(reason) {
                 Some(invalid) => invalid.reason().to_owned(),
                 // A bound of a scraped metric is not a measured value.
@@ -193,7 +194,7 @@ impl Evaluation {
             let finding = Finding::info(code::THRESHOLD_INCONCLUSIVE, message);
             return self.problem.is_none().then_some(finding);
         };
-        let (code, problem, measurement, reason) = if self.judgement == Judgement::Inconclusive {
+        let (code, problem, measurement, reason) = if self.decision == Decision::Inconclusive {
             let (measurement, reason) = (measurement.clone(), self.uncertainty()?);
             (
                 code::THRESHOLD_INCONCLUSIVE,
@@ -203,7 +204,7 @@ impl Evaluation {
             )
         } else {
             let estimate = measurement.estimate.clone().within(measurement.bucket);
-            if self.spec.judge_estimate(&estimate) == self.judgement {
+            if self.spec.decide(&estimate) == self.decision {
                 return None;
             }
             let measurement = Measurement {

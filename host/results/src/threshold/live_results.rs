@@ -4,7 +4,7 @@ use kperf_report::{Finding, Report, Threshold};
 
 use super::{Evaluation, ThresholdSpec, evaluate_run, evaluation::invalid_measurement};
 use crate::{
-    estimate::{GeneratorEffect, Judgement},
+    estimate::{Decision, GeneratorEffect},
     names::code,
 };
 
@@ -42,7 +42,7 @@ pub(crate) fn remove_findings(report: &mut Report) {
 
 /// Passing windows do not outweigh the work that the whole run has left without a latency.
 fn outweighs(whole_run: &Evaluation, live: &Threshold) -> bool {
-    live.passed && whole_run.is_within_limit() && whole_run.judgement != Judgement::Pass
+    live.passed && whole_run.is_within_limit() && whole_run.decision != Decision::Pass
 }
 
 /// Only the whole run shows whether the load was delivered.
@@ -74,5 +74,5 @@ fn review(mut live: Threshold, report: &Report) -> (Threshold, Option<Finding>) 
 fn is_certain_failure(spec: &ThresholdSpec, report: &Report) -> bool {
     let is_count_in_window = spec.is_count() && spec.options.window.is_some();
     spec.has_only_server_errors(report)
-        || !is_count_in_window && spec.evaluate(report).judgement == Judgement::Fail
+        || !is_count_in_window && spec.evaluate(report).decision == Decision::Fail
 }

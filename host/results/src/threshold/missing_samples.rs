@@ -383,7 +383,7 @@ impl ThresholdSpec {
     }
 }
 
-/// Moves both bounds, so that the estimate is judged as if `worse` had been measured.
+/// Moves both bounds, so that the estimate is evaluated as if `worse` had been measured.
 pub(super) fn count_as_worse(mut estimate: Estimate, worse: f64, reason: Uncertainty) -> Estimate {
     if worse > estimate.upper {
         estimate.lower += worse - estimate.upper;

@@ -21,7 +21,7 @@ use self::{
 };
 pub use self::{concurrent_loads::LoadId, objects::ObjectProgress};
 use super::{SeriesKind, ThresholdSpec};
-use crate::{estimate::Judgement, names::code};
+use crate::{estimate::Decision, names::code};
 
 mod concurrent_loads;
 mod in_flight;
@@ -200,7 +200,7 @@ impl Monitor {
             .filter(|spec| spec.is_on_components())
             .map(|spec| spec.evaluate_components(&report))
             .find(|result| {
-                result.judgement == Judgement::Fail || result.spec.type_problem(metrics).is_some()
+                result.decision == Decision::Fail || result.spec.type_problem(metrics).is_some()
             })
             .map(|result| result.to_threshold());
         self.abort_on(failure.map(|failure| (failure, elapsed)))
@@ -281,7 +281,7 @@ impl Monitor {
                 // An iteration that never finished is in no window.
                 if result.passed && spec.is_on_workflows() {
                     let whole_run = spec.evaluate(&spec.scope(report));
-                    if whole_run.is_within_limit() && whole_run.judgement != Judgement::Pass {
+                    if whole_run.is_within_limit() && whole_run.decision != Decision::Pass {
                         result = whole_run.to_threshold();
                     }
                 }

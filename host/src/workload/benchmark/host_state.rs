@@ -118,7 +118,7 @@ impl Host {
             .or_exit(Exit::Failure)?;
         let loads = BackgroundLoads::new(run, plugins);
         let thresholds = PluginThresholds {
-            judged: Arc::default(),
+            parts: Arc::default(),
             planned: PlannedBenchmark::new(&benchmark.plugin, &run.job),
             live: loads.thresholds.clone(),
             recorder: Arc::clone(&recorder),

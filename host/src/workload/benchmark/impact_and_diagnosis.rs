@@ -106,7 +106,7 @@ impl Host {
             findings: findings.collect(),
         };
         // A mean hides the short pause that makes a percentile fail.
-        if let Some(finding) = self.thresholds.judged.inconclusive(part) {
+        if let Some(finding) = self.thresholds.parts.inconclusive(part) {
             diagnosis.is_generator_limited = true;
             diagnosis.findings.push(DiagnosisFinding {
                 severity: finding.severity,

@@ -188,7 +188,7 @@ impl PluginOutcome {
                     message => message,
                 };
                 add_finding(severity, code, format!("{name}: {message}"));
-                let inconclusive = host.thresholds.judged.only_inconclusive();
+                let inconclusive = host.thresholds.parts.only_inconclusive();
                 if let Some(explanation) = inconclusive.filter(|_| !verdict.passed) {
                     let message = "no threshold failed, but one was inconclusive".to_owned();
                     add_finding(Severity::Info, code::INCONCLUSIVE, message);

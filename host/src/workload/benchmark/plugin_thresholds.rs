@@ -7,7 +7,7 @@ use kperf_results::{report_builder, threshold::ThresholdSpec};
 use kperf_runtime::{Failure, benchmark::Judged, failure};
 
 use super::{
-    judged_parts::JudgedParts, result_recorder::Recorder, threshold_validation::PlannedBenchmark,
+    part_results::PartResults, result_recorder::Recorder, threshold_validation::PlannedBenchmark,
 };
 use crate::{
     monitoring::server_metrics::prometheus::QueryThresholds,
@@ -24,7 +24,7 @@ pub(super) struct PluginThresholds {
     pub(super) planned: PlannedBenchmark,
     pub(super) live: LiveThresholds,
     pub(super) recorder: Arc<Recorder>,
-    pub(super) judged: Arc<JudgedParts>,
+    pub(super) parts: Arc<PartResults>,
 }
 
 impl PluginThresholds {
@@ -100,7 +100,7 @@ impl PluginThresholds {
         }
         evaluate_thresholds(&mut report, &specs, QueryThresholds::default());
         if !part.is_empty() {
-            self.judged.record(part, &report);
+            self.parts.record(part, &report);
         }
         // A preset has several results.
         let worst_results = specs.iter().filter_map(|spec| {

@@ -84,7 +84,9 @@ pub(crate) fn conclude(incident: &Incident, timeline: &Timeline) -> Result<Verdi
         run::conclude_from(&invalid.phase);
         Some("the load generator was saturated; run kperf-host on a machine with idle CPU cores")
     } else if !worst.is_degraded() && results.iter().any(|result| result.has_stalled_baseline) {
-        Some("the server stalled before the incident, so there is no usable baseline; repeat the run")
+        Some(
+            "the server stalled before the incident, so there is no usable baseline; repeat the run",
+        )
     } else {
         None
     };

@@ -16,7 +16,7 @@ use super::{
     window::{Rounding, Slice, Window},
 };
 use crate::{
-    estimate::Judgement,
+    estimate::Decision,
     names::code,
     terminal_summary::number_format,
     threshold::{Evaluation, ThresholdSpec},
@@ -42,10 +42,10 @@ impl WindowResult {
     pub(super) fn is_worse(&self, other: &Self) -> bool {
         let (own, other) = (&self.evaluation, &other.evaluation);
         match own.value().zip(other.value()) {
-            Some((value, other_value)) if own.judgement == other.judgement => {
+            Some((value, other_value)) if own.decision == other.decision => {
                 own.spec.is_worse(value, other_value)
             }
-            _ => own.judgement < other.judgement,
+            _ => own.decision < other.decision,
         }
     }
 
@@ -66,11 +66,11 @@ impl WindowResult {
             threshold.expression
         );
         let note = |message| Finding::info(code::THRESHOLD_WINDOW, message);
-        match (self.evaluation.judgement, self.evaluation.uncertainty()) {
-            (Judgement::Pass, _) => {
+        match (self.evaluation.decision, self.evaluation.uncertainty()) {
+            (Decision::Pass, _) => {
                 return (threshold, self.is_distinct.then(|| note(worst_window)));
             }
-            (Judgement::Inconclusive, Some(reason)) => {
+            (Decision::Inconclusive, Some(reason)) => {
                 let message = format!("{worst_window}, in which {reason}; {}", reason.remedy());
                 return (threshold, Some(note(message)));
             }
@@ -196,8 +196,7 @@ impl Tracker {
         // A pause never leaves the window of a whole run, so it must excuse only the latencies of its own interval.
         if spec.options.window.is_none() && spec.is_latency() {
             let evaluation = spec.evaluate(&self.target.report(&slice));
-            if evaluation.uncertainty().is_some() && evaluation.judgement == Judgement::Inconclusive
-            {
+            if evaluation.uncertainty().is_some() && evaluation.decision == Decision::Inconclusive {
                 return None;
             }
             self.window.clear_pauses();
@@ -228,7 +227,7 @@ impl Tracker {
             .options
             .abort_after
             .is_some_and(|delay| sum.end.saturating_add(self.tolerance) >= delay);
-        (may_abort && result.evaluation.judgement == Judgement::Fail).then_some(result)
+        (may_abort && result.evaluation.decision == Decision::Fail).then_some(result)
     }
 
     pub(super) fn has_full_window(&self) -> bool {

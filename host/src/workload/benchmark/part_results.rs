@@ -18,9 +18,9 @@ enum PartResult {
 
 /// The parts in which a threshold with a measured value did not pass.
 #[derive(Default)]
-pub(super) struct JudgedParts(Mutex<BTreeMap<String, PartResult>>);
+pub(super) struct PartResults(Mutex<BTreeMap<String, PartResult>>);
 
-impl JudgedParts {
+impl PartResults {
     /// `report` has the results of the part's thresholds.
     pub(super) fn record(&self, part: &str, report: &Report) {
         let measured = report
