@@ -75,3 +75,16 @@ specs: [{rate: 50, total: 1000000, requests: [{request: {path: /api/v1/nodes/nod
         "{advice}"
     );
 }
+
+#[test]
+fn cleanup_of_runners_in_an_existing_namespace_tolerates_denied_lists() {
+    let kperf = kperf!();
+    let sim = kperf.start_sim(&["--faults=respond=403:list:nodes"]);
+    kperf.write("load.yaml", &format!("{CREATES}cleanup: true\n"));
+    let command = "run load.yaml --runners=2 --local --namespace=default --kubeconfig";
+    let arguments = Vec::from_iter(command.split(' ').chain([sim.kubeconfig()]));
+    kperf
+        .run(&arguments)
+        .assert_exit_code(0)
+        .assert_stderr_contains(&["deleted 7 configmaps"]);
+}

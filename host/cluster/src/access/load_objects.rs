@@ -203,6 +203,29 @@ impl LoadObjects {
             })
     }
 
+    /// Returns the namespaces in which runners are known to create objects of this resource.
+    pub(crate) fn runner_namespaces(&self, resource: &Resource) -> BTreeSet<String> {
+        self.runner_creations()
+            .filter(|request| resource.is(request.group, request.resource))
+            .filter_map(|request| request.namespace.map(str::to_owned))
+            .collect()
+    }
+
+    fn runner_creations(&self) -> impl Iterator<Item = Request<'_>> {
+        let requests = self.runner_grants.iter().flat_map(Grant::requests);
+        requests.filter(|request| request.verb == Verb::Create && request.subresource.is_empty())
+    }
+
+    /// Returns whether neither this process nor a runner creates objects outside the namespace.
+    pub(crate) fn is_confined_to(&self, namespace: &str) -> bool {
+        let mut recorded = self.labelled.values().flat_map(|(_, names)| names);
+        self.labelled.len() < MAX_RESOURCES
+            && recorded.all(|name| name == namespace)
+            && self
+                .runner_creations()
+                .all(|request| request.namespace == Some(namespace))
+    }
+
     /// Returns the namespace if all labelled objects are in the same one.
     pub fn only_namespace(&self) -> Option<&str> {
         let mut namespaces = self

@@ -132,10 +132,13 @@ impl RunObjects {
 
     /// Returns the namespace if the run did not create it, and every recorded object is in it.
     pub fn only_namespace(&self) -> Option<&str> {
-        let only = if self.includes_loads() {
-            self.loads.only_namespace()?
-        } else {
+        let only = if !self.includes_loads() {
             self.existing_namespace()?
+        } else if self.loads.is_partial {
+            self.existing_namespace()
+                .filter(|namespace| self.loads.is_confined_to(namespace))?
+        } else {
+            self.loads.only_namespace()?
         };
         self.kinds
             .iter()
@@ -143,6 +146,17 @@ impl RunObjects {
             .chain(&self.existing_namespace)
             .all(|namespace| namespace == only)
             .then_some(only)
+    }
+
+    /// For a run in an existing namespace, returns the other namespaces in which its runners create the kind. Its user
+    /// may be unable to search the whole cluster.
+    pub(crate) fn other_runner_namespaces(&self, resource: &Resource) -> BTreeSet<String> {
+        let Some(existing) = self.existing_namespace() else {
+            return BTreeSet::new();
+        };
+        let mut namespaces = self.loads.runner_namespaces(resource);
+        namespaces.remove(existing);
+        namespaces
     }
 
     pub(crate) fn may_lose_label(&self) -> bool {

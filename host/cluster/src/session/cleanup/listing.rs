@@ -85,15 +85,18 @@ impl Cleaner {
         {
             listing.extend(self.list_recorded(resource, namespaces, recorded).await?);
         }
-        let is_partial = self
-            .recorded
-            .as_ref()
-            .is_some_and(|recorded| recorded.loads().is_partial);
+        // A denied search of the whole cluster must not prevent the deletion of the recorded objects. A run in an existing
+        // namespace needs no such permission, because every kind has been searched in that namespace.
+        let is_search_optional = self.recorded.as_ref().is_some_and(|recorded| {
+            recorded.loads().is_partial
+                && (!target.is_speculative || recorded.existing_namespace().is_some())
+        });
         for namespace in &target.labelled_in {
             match self.list_labelled(resource, namespace).await {
-                // A denied search of the whole cluster must not prevent the deletion of the recorded objects.
                 Err(failure)
-                    if failure.code == Code::Forbidden && is_partial && !target.is_speculative => {}
+                    if failure.code == Code::Forbidden
+                        && is_search_optional
+                        && namespace.is_empty() => {}
                 listed => listing.extend(listed?),
             }
         }
