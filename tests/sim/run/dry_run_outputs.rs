@@ -62,3 +62,14 @@ fn preview_examines_all_requests_of_a_short_load_with_a_warm_up() {
     let text = output.assert_exit_code(0).text();
     assert!(!text.contains("only a sample"), "{text}");
 }
+
+#[test]
+fn dry_run_rejects_a_test_that_needs_its_own_namespaces() {
+    let kperf = kperf!();
+    let config = kperf_tests::repo_root().join("examples/workloads/clusterloader2/config.yaml");
+    let config = config.to_str().unwrap();
+    kperf
+        .run(&["run", config, "--sim", "--namespace=default", "--dry-run"])
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["needs its own namespace"]);
+}

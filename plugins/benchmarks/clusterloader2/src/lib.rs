@@ -101,6 +101,11 @@ impl Benchmark for ClusterLoader2 {
             warn_about_stale_namespaces();
         }
         if context.dry_run {
+            if workload::namespaces::existing(&context).is_some() {
+                // As in the run, the host rejects every namespace other than that of `--namespace`.
+                test.own_namespaces()
+                    .try_for_each(|name| cluster::create_namespace(&name, &[]))?;
+            }
             for line in dry_run::describe(&test, context.seed)? {
                 run::progress(&line, 0, 0);
                 findings::info(code::DRY_RUN, &line);

@@ -103,7 +103,7 @@ fn describe(run_id: &str, plan: JobPlan<'_>) -> Result<Vec<String>, Failure> {
     if preload_images::is_enabled(&plan) {
         let images: Vec<String> = preload_images::images(plan, run_id)?.into_iter().collect();
         let line = format!(
-            "job {}: pre-pull {} on all nodes (preLoadImages)",
+            "job {}: pre-pull {} on all real nodes (preLoadImages); skipped if all nodes are virtual",
             job.name,
             images.join(", ")
         );
