@@ -132,7 +132,7 @@ fn explain_timeout(run: &Run, report: &mut Report) {
         && report.end_state() == Some(EndState::Interrupted)
     {
         let message = format!(
-            "the load timed out after {:.0} s (--timeout)",
+            "the load timed out after {} s (--timeout)",
             limit.as_secs_f64()
         );
         report

@@ -219,7 +219,7 @@ impl PluginOutcome {
             }
             Self::TimedOut(timeout) => {
                 let message = format!(
-                    "{name} timed out after {:.0} s (--timeout)",
+                    "{name} timed out after {} s (--timeout)",
                     timeout.as_secs_f64()
                 );
                 add_finding(Severity::Error, code::PLUGIN_TIMEOUT, message.clone());

@@ -38,7 +38,7 @@ pub(super) fn build(
         Err(error) => {
             return Err(match run.stop_reason() {
                 Some(StopReason::Timeout(limit)) => error.exit.with_error(error.error.context(
-                    format!("timed out after {:.0} s (--timeout)", limit.as_secs_f64()),
+                    format!("timed out after {} s (--timeout)", limit.as_secs_f64()),
                 )),
                 _ => error,
             });
