@@ -17,6 +17,7 @@ use crate::{
     input::{duration::parse_seconds_or_duration, units},
     output::live_progress::LiveView,
     process::exit_code::{Exit, ExitError},
+    run::{earlier_reports, signals},
 };
 
 pub mod bench;
@@ -166,13 +167,32 @@ pub enum Command {
     Man(completions_and_man::ManArgs),
 }
 
+impl Command {
+    fn may_run_test(&self) -> bool {
+        matches!(
+            self,
+            Self::Run(_)
+                | Self::Search(_)
+                | Self::Bench(_)
+                | Self::Runner { .. }
+                | Self::Audit(_)
+                | Self::RunnerGroup(_)
+                | Self::Net { .. }
+                | Self::Warmup(_)
+        )
+    }
+}
+
 /// Initialises logging and runs the command.
 pub fn dispatch(cli: Cli) -> Result<Exit, ExitError> {
     logging::init(cli.verbose, cli.plain);
     crate::terminal::summary::init(cli.verbose > 0, cli.plain);
     crate::terminal::slow_step::init(cli.plain);
     let live = LiveView::new(cli.plain);
-    match cli.command {
+    if cli.command.may_run_test() {
+        signals::start_listener();
+    }
+    let result = match cli.command {
         Command::Run(args) => run::run(&args, live),
         Command::Search(args) => capacity_search::run(&args, live),
         Command::Bench(args) => bench::run(&args, live),
@@ -193,7 +213,12 @@ pub fn dispatch(cli: Cli) -> Result<Exit, ExitError> {
         Command::Sim(args) => sim::run(&args),
         Command::Completions(args) => completions_and_man::completions(&args),
         Command::Man(args) => completions_and_man::man(&args),
+    };
+    // Invalid input and a plugin that cannot be loaded leave the files of an earlier run unchanged.
+    if matches!(&result, Err(error) if !matches!(error.exit, Exit::Usage | Exit::Plugin)) {
+        earlier_reports::replace();
     }
+    result
 }
 
 /// Parses a non-negative rate per second.

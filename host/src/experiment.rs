@@ -49,7 +49,7 @@ use crate::{
         exit_code::{Exit, ExitError, OrExit as _, bail_usage},
         shutdown,
     },
-    run,
+    run::{self, earlier_reports},
 };
 
 const DEFAULT_COMMAND_TIMEOUT: Duration = Duration::from_secs(600);
@@ -184,12 +184,15 @@ impl<'a> Experiment<'a> {
         let outputs = self.base.outputs.prepare(&mut self.base.new_plugins()?)?;
         check_table_support(&outputs)?;
         check_outputs(&outputs)?;
+        if self.base.mode == Mode::Execute {
+            earlier_reports::track(&outputs);
+        }
         let validated = self.validate(&mut |warning| live.warn(warning))?;
         if self.base.mode == Mode::Preview {
             return self.preview(&validated, live);
         }
         let mut execution = Execution::open(self, validated, live)?;
-        run::replace_earlier_reports(&outputs);
+        earlier_reports::replace();
         let stopped = execution.run_all().err();
         execution.directory().check_exists().or_exit(Exit::Output)?;
         let directory = &execution.directory().path;

@@ -46,7 +46,7 @@ use crate::{
     output::live_progress::LiveView,
     plugins::{Plugins, file_access::FileAccess, suggest_only},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    run::{FinishedRun, job::Job, setup::Setup},
+    run::{FinishedRun, earlier_reports, job::Job, setup::Setup},
     workload::benchmark::Benchmark,
 };
 
@@ -231,6 +231,10 @@ impl<'a> Resolver<'a> {
         setup.set_seed(request.seed)?;
         setup.set_pod_security(&access.policy)?;
         let outputs = request.outputs.prepare(&mut self.plugins)?;
+        // An experiment records the failures of its runs itself.
+        if request.mode == Mode::Execute && !request.is_in_experiment {
+            earlier_reports::track(&outputs);
+        }
         let prometheus = request.prometheus.clone().map(|config| {
             PrometheusSource::new(config, request.queries_file.as_deref(), &mut self.plugins)
         });

@@ -6,6 +6,7 @@
 pub mod cleanup;
 mod conclusion;
 pub mod driver;
+pub mod earlier_reports;
 pub mod job;
 pub mod leftovers;
 mod live_thresholds;
@@ -26,10 +27,7 @@ mod threshold_evaluation;
 mod workload;
 
 pub use self::{
-    conclusion::{
-        FinishedRun, conclude, conclude_and_export, export, print_and_export,
-        replace_earlier_reports,
-    },
+    conclusion::{FinishedRun, conclude, conclude_and_export, export, print_and_export},
     live_thresholds::{LiveThresholds, LoadFeed},
     observation::{Observation, add_work},
     period::{Opening, Period},

@@ -20,7 +20,7 @@ use crate::{
     output::run_exporters::Exporters,
     plugins::Plugins,
     process::exit_code::{Exit, ExitError, OrExit as _},
-    run::{self, run_id},
+    run::{self, earlier_reports, run_id},
 };
 
 pub fn run(args: &AuditArgs) -> Result<Exit, ExitError> {
@@ -47,9 +47,11 @@ pub fn run(args: &AuditArgs) -> Result<Exit, ExitError> {
         start: window.start,
     };
     let outputs = output_flags::prepare(&args.output, &mut plugins)?;
+    earlier_reports::track(&outputs);
     let query_results = source
         .query_window(&window)
         .map_err(ClientError::into_failed)?;
+    earlier_reports::replace();
     let exports = Exporters::start(outputs, &facts.run_id)?;
     let on_stderr = exports.uses_stdout();
     let (report, inputs) = evaluate(&facts, &window, query_results);

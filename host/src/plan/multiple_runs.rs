@@ -13,7 +13,7 @@ use crate::{
         exit_code::{Exit, ExitError, OrExit as _},
         shutdown,
     },
-    run::replace_earlier_reports,
+    run::earlier_reports,
 };
 
 /// Executes the runs in order, each with its own result files. A failed threshold does not stop later runs. Returns the
@@ -53,7 +53,8 @@ fn assign_outputs(runs: &mut [(String, RunRequest)]) -> Result<(), ExitError> {
     for (number, (name, request)) in (1..).zip(runs) {
         request.outputs = request.outputs.for_run(number, name);
         if request.mode == Mode::Execute {
-            replace_earlier_reports(&request.outputs.prepare(&mut request.new_plugins()?)?);
+            earlier_reports::track(&request.outputs.prepare(&mut request.new_plugins()?)?);
+            earlier_reports::replace();
         }
     }
     Ok(())

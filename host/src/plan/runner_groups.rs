@@ -1,7 +1,5 @@
 //! The plans of runner group files: one job for each group.
 
-use std::cell::LazyCell;
-
 use anyhow::{Context as _, bail};
 use kperf_cluster::access::grant::Grant;
 
@@ -14,7 +12,7 @@ use crate::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     },
-    run::{job::Job, setup::Setup},
+    run::{earlier_reports, job::Job, setup::Setup},
     workload::{
         load::required_grants,
         runner_group::{
@@ -47,10 +45,9 @@ impl GroupRequest {
         let is_local = matches!(launcher.site, Site::Local(_));
         let is_untrusted = |uri: &SpecUri| matches!(uri, SpecUri::ConfigMap { .. });
         let target = self.run.target()?;
-        // A dry run needs no reachable cluster, but it rejects `--sim` as the run does.
-        let creates_pods =
-            !is_local && (launcher.mode == Mode::Execute || self.run.selects_simulator());
-        let needs_cluster = creates_pods || uris.iter().any(|(uri, _)| is_untrusted(uri));
+        // The driver contacts the cluster for the pods. `connect` rejects `--sim`, also in a dry run.
+        let needs_cluster = (!is_local && self.run.selects_simulator())
+            || uris.iter().any(|(uri, _)| is_untrusted(uri));
         let connection = needs_cluster.then(|| connect(&target)).transpose()?;
         let (runtime, cluster) = match connection {
             Some(connection) => (connection.runtime, Some(connection.cluster)),
@@ -63,13 +60,12 @@ impl GroupRequest {
             .sending_load(is_local && launcher.mode == Mode::Execute);
         let warn = &mut |warning: Warning| live.warn(warning);
         let mut resolver = Resolver::new(&self.run, plugins, warn);
-        let launch_id = LazyCell::new(|| launcher.launch_id(&target));
-        let mut groups = Vec::<(Job, Group)>::new();
+        let mut inputs = Vec::<(&SpecUri, String, GroupFile, Job)>::new();
         for (uri, text) in uris {
             let reading = uri.read(cluster.as_ref(), self.run.load.lenient, &overrides);
             let mut file = runtime.block_on(reading).or_exit(Exit::Usage)?;
             let name = file.name.clone().unwrap_or_else(|| uri.default_name());
-            if groups.iter().any(|(_, other)| other.name == name) {
+            if inputs.iter().any(|(_, other, _, _)| *other == name) {
                 bail_usage!(
                     "duplicate runner group name {name}; set a different `name` in one of the files"
                 );
@@ -89,6 +85,14 @@ impl GroupRequest {
             if launcher.supervision == Supervision::Detached {
                 check_detached(&file, &job)?;
             }
+            inputs.push((uri, name, file, job));
+        }
+        if launcher.mode == Mode::Execute && launcher.supervision != Supervision::Detached {
+            earlier_reports::track(inputs.iter().flat_map(|(_, _, _, job)| &job.outputs));
+        }
+        let launch_id = launcher.launch_id(&target);
+        let mut groups = Vec::with_capacity(inputs.len());
+        for (uri, name, file, job) in inputs {
             let options = GroupOptions {
                 launch_id: Some(launch_id.clone()),
                 ..options.clone()

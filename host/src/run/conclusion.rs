@@ -1,26 +1,20 @@
 //! The last stages of a run: evaluates thresholds, determines the result, and writes the summary and the outputs.
 
-use std::time::SystemTime;
-
 use kperf_cluster::access::authorization_gate::MissingGrants;
 use kperf_report::{Answer, Metric, Outcome, Report};
 use kperf_results::{
     names::code,
     overall_result::{self, ConclusionInputs},
-    report_builder::{self, ExtraResults, RunMetadata},
     threshold::ThresholdSpec,
 };
 
 use super::{
-    Measured, Run, evaluate_thresholds, job::RunOutcome, run_id, server_warnings, signals,
+    Measured, Run, evaluate_thresholds, job::RunOutcome, server_warnings, signals,
     workload::ActiveRun,
 };
 use crate::{
     monitoring::server_metrics::prometheus::QueryThresholds,
-    output::{
-        live_progress::LiveView,
-        run_exporters::{ExportTarget, Exporters},
-    },
+    output::{live_progress::LiveView, run_exporters::Exporters},
     process::{
         exit_code::{Exit, ExitError},
         shutdown,
@@ -79,7 +73,11 @@ pub(super) fn conclude_runs(
 }
 
 /// Evaluates a report that the final report will replace. Its result is `incomplete`.
-fn to_provisional(mut report: Report, thresholds: &[ThresholdSpec], pending: &str) -> Report {
+pub(super) fn to_provisional(
+    mut report: Report,
+    thresholds: &[ThresholdSpec],
+    pending: &str,
+) -> Report {
     server_warnings::copy_to(&mut report);
     evaluate_thresholds(&mut report, thresholds, QueryThresholds::default());
     let inputs = ConclusionInputs {
@@ -90,21 +88,6 @@ fn to_provisional(mut report: Report, thresholds: &[ThresholdSpec], pending: &st
     };
     overall_result::conclude(&mut report, &inputs);
     report
-}
-
-/// Ensures that a run that ends before it has a report does not leave the report of an earlier run in its files.
-pub fn replace_earlier_reports(outputs: &[ExportTarget]) {
-    let outputs = outputs.iter().filter(|output| output.has_earlier_file());
-    let outputs: Vec<ExportTarget> = outputs.cloned().collect();
-    if outputs.is_empty() {
-        return;
-    }
-    let metadata = RunMetadata::now(run_id::new(SystemTime::now(), run_id::random_seed()));
-    let report = report_builder::build(&metadata, &[], ExtraResults::default());
-    // The run reports the same errors when it opens and writes its outputs.
-    if let Ok(exporters) = Exporters::start(outputs, &metadata.run_id) {
-        drop(exporters.finish(to_provisional(report, &[], "the measurement")));
-    }
 }
 
 impl Run {

@@ -8,7 +8,7 @@ use anyhow::anyhow;
 use kperf_engine::StopSignal;
 
 use super::{
-    FinishedRun, Preflight, Run, Workload, cleanup, conclusion,
+    FinishedRun, Preflight, Run, Workload, cleanup, conclusion, earlier_reports,
     job::{Job, Mode},
     measurement, preview, setup,
     signals::{self, EarlyExit},
@@ -33,14 +33,15 @@ pub fn run<W: Preflight + Workload>(
     if mode != Mode::Execute {
         return preview::dry_run(plans, &live);
     }
+    earlier_reports::track(plans.iter().flat_map(|(job, _)| &job.outputs));
     let stop = signals::new_stop();
     let _early_exit = EarlyExit::allow();
     let target = check(&mut plans, &choice, &stop, &live);
     // Invalid input and a cancelled countdown leave the files of an earlier run unchanged.
-    if !matches!(&target, Err(error) if matches!(error.exit, Exit::Usage | Exit::Interrupted)) {
-        for (job, _) in &plans {
-            conclusion::replace_earlier_reports(&job.outputs);
-        }
+    if matches!(&target, Err(error) if matches!(error.exit, Exit::Usage | Exit::Interrupted)) {
+        earlier_reports::keep();
+    } else {
+        earlier_reports::replace();
     }
     execute(plans, &target?, live)
 }

@@ -9,6 +9,7 @@ use std::{
     sync::{
         LazyLock, Once,
         atomic::{AtomicBool, Ordering},
+        mpsc,
     },
     time::Duration,
 };
@@ -18,13 +19,13 @@ use nix::libc;
 use parking_lot::Mutex;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-use super::cleanup::cleanup_command;
+use super::{cleanup::cleanup_command, earlier_reports};
 use crate::{
     process::{blocking_runtime::BlockingRuntime, exit_code::Exit, shutdown},
     terminal::{self, print_message, summary::Summary},
 };
 
-/// The stop signals of the current runs.
+/// The stop signals of the current runs. Empty only before the first run.
 static STOPS: Mutex<Vec<StopSignal>> = Mutex::new(Vec::new());
 static EXITS_EARLY: AtomicBool = AtomicBool::new(false);
 static MAY_EXIT_EARLY: AtomicBool = AtomicBool::new(true);
@@ -111,39 +112,54 @@ pub(super) fn discard_provisional_summary(run_id: &str) {
 
 /// Creates a [`StopSignal`] that signals trigger from now on, instead of those of earlier runs.
 pub fn new_stop() -> StopSignal {
-    STOPS.lock().clear();
     let stop = StopSignal::new();
-    install(&stop);
+    *STOPS.lock() = vec![stop.clone()];
+    connect(&stop);
     stop
 }
 
-/// Makes signals also trigger `stop`. A thread listens for signals until the process ends.
+/// Makes signals also trigger `stop`.
 pub fn install(stop: &StopSignal) {
-    static START_LISTENER: Once = Once::new();
     STOPS.lock().push(stop.clone());
+    connect(stop);
+}
+
+fn connect(stop: &StopSignal) {
     // A signal also stops all later runs.
     if shutdown::is_requested() {
         stop.stop();
     }
-    START_LISTENER.call_once(|| {
+    start_listener();
+}
+
+/// Handles signals until the process ends. Before the first [`new_stop`] or [`install`], a signal ends the process at once.
+pub fn start_listener() {
+    static START: Once = Once::new();
+    START.call_once(|| {
+        let (registered, registration) = mpsc::channel();
         // If the thread cannot be started, a signal ends the process immediately, which is the default.
         std::thread::Builder::new()
             .name("signals".to_owned())
-            .spawn(listen)
+            .spawn(move || listen(registered))
             .ok();
+        registration.recv().ok();
     });
 }
 
-fn listen() {
+/// Drops `registered` once no signal can be missed.
+fn listen(registered: mpsc::Sender<()>) {
     let Ok(runtime) = BlockingRuntime::new() else {
         return;
     };
     runtime.block_on(async {
         // One registration for all three waits: a signal between two registrations would be lost.
-        let Ok(mut signals) = Signals::new() else {
+        let signals = Signals::new();
+        drop(registered);
+        let Ok(mut signals) = signals else {
             return std::future::pending().await;
         };
         signals.next().await;
+        exit_if_nothing_runs();
         shutdown::signal().stop();
         STOPS.lock().iter().for_each(StopSignal::stop);
         tokio::spawn(exit_if_start_hangs());
@@ -167,6 +183,15 @@ fn listen() {
     });
 }
 
+fn exit_if_nothing_runs() {
+    // The lock keeps a run from starting meanwhile.
+    let stops = STOPS.lock();
+    if stops.is_empty() {
+        print_message("interrupted");
+        exit();
+    }
+}
+
 async fn exit_if_start_hangs() {
     loop {
         tokio::time::sleep(START_GRACE).await;
@@ -178,6 +203,10 @@ async fn exit_if_start_hangs() {
 }
 
 fn exit() {
+    // The exporters block, which this thread's runtime does not allow.
+    if let Ok(thread) = std::thread::Builder::new().spawn(earlier_reports::replace) {
+        thread.join().ok();
+    }
     terminal::full_screen::leave();
     let exit = terminal::summary::finish(Exit::Interrupted);
     std::process::exit(i32::from(exit as u8));

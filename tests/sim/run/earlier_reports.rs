@@ -1,6 +1,8 @@
 //! A command that ends without a report must not leave the report of an earlier command in its output files.
 
-use kperf_tests::{Kperf, kperf};
+use std::net::TcpListener;
+
+use kperf_tests::{Kperf, kperf, send_signal};
 
 const LOAD: &str =
     "version: 1\nspecs: [{total: 1, requests: [{request: {path: /api/v1/nodes}}]}]\n";
@@ -46,4 +48,56 @@ fn unresolved_target_replaces_the_report_but_invalid_input_does_not() {
 
     let _ = run("a.yaml", "--kubeconfig=missing").assert_exit_code(4);
     assert_is_provisional(&kperf, "r.json");
+}
+
+const QUERIES: &str = "queries: [{name: up, expr: up, thresholds: ['> 0']}]\n";
+
+/// Writes the input files and an earlier report, and returns the arguments of the command.
+fn prepare<'a>(kperf: &Kperf, command: &'a str) -> Vec<&'a str> {
+    kperf.write("a.yaml", LOAD);
+    let group = format!("count: 1\nloadProfile:\n  {}", LOAD.replace('\n', "\n  "));
+    kperf.write("g.yaml", &group);
+    kperf.write("q.yaml", QUERIES);
+    kperf.write("r.json", "{}");
+    command.split(' ').chain(["-o", "r.json"]).collect()
+}
+
+#[test]
+fn every_command_replaces_the_report_if_its_target_is_missing() {
+    let kperf = kperf!();
+    for command in [
+        "run a.yaml --runners=1 --local",
+        "run a.yaml --vary=rate=5,10",
+        "search a.yaml",
+        "bench node10_job1_pod100",
+        "rg run --runnergroup=g.yaml --local",
+        "rg run --runnergroup=g.yaml --wait --runner-image=example.test/runner",
+        "net launch --benchmark=iperf3-tcp --worker-image=example.test/worker",
+    ] {
+        let command = format!("{command} --kubeconfig=missing");
+        let _ = kperf.run(&prepare(&kperf, &command)).assert_exit_code(4);
+        assert_is_provisional(&kperf, "r.json");
+    }
+}
+
+#[test]
+fn signal_during_the_first_request_replaces_the_report() {
+    let kperf = kperf!();
+    for command in [
+        "run a.yaml --runners=1 --local --server",
+        "run a.yaml --vary=rate=5,10 --server",
+        "rg run --runnergroup=g.yaml --local --server",
+        "audit --queries=q.yaml --last=1h --prometheus",
+    ] {
+        let server = TcpListener::bind("127.0.0.1:0").unwrap();
+        server.set_nonblocking(true).unwrap();
+        let command = format!("{command}=http://{}", server.local_addr().unwrap());
+        let mut run = kperf.start(&prepare(&kperf, &command));
+        let _connection = run.wait_until("the first connection", || {
+            server.accept().map_err(|error| error.to_string())
+        });
+        send_signal(run.id(), "TERM");
+        let _ = run.wait().assert_exit_code(130);
+        assert_is_provisional(&kperf, "r.json");
+    }
 }

@@ -35,7 +35,7 @@ use crate::{
         exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     },
     run::{
-        run_id,
+        earlier_reports, run_id,
         signals::{self, CleanupGuard},
     },
     terminal,
@@ -61,6 +61,7 @@ pub fn run(mut args: LaunchArgs, live: &LiveView) -> Result<Exit, ExitError> {
     spec.validate_settings().or_exit(Exit::Usage)?;
     if !args.dry_run {
         check_writable(&args.output_directory).or_exit(Exit::Usage)?;
+        earlier_reports::track(&outputs);
     }
     if args.target.sim.is_some() {
         bail_usage!(

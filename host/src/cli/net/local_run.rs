@@ -28,7 +28,7 @@ use crate::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _},
     },
-    run::{run_id, signals},
+    run::{earlier_reports, run_id, signals},
     workload::network_benchmark::PreparedMeasurement,
 };
 
@@ -41,6 +41,7 @@ pub fn run(args: &RunArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let prepared = measurement.prepare(&mut plugins)?;
     local_run::plan_workers(usize::from(args.workers), &prepared.selection).or_exit(Exit::Usage)?;
     let outputs = output_flags::prepare(&args.output, &mut plugins)?;
+    earlier_reports::track(&outputs);
     check_results_writable(args.results.as_deref()).or_exit(Exit::Usage)?;
     let stop = signals::new_stop();
     let start = SystemTime::now();

@@ -32,7 +32,7 @@ use crate::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _},
     },
-    run::{run_id, signals},
+    run::{earlier_reports, run_id, signals},
     workload::network_benchmark::{self, Measurement, PreparedMeasurement, ProgressSender},
 };
 
@@ -74,6 +74,7 @@ fn measure(
     }
     let prepared = measurement.prepare(&mut plugins)?;
     let outputs = output_flags::prepare(&args.output, &mut plugins)?;
+    earlier_reports::track(&outputs);
     result_output::check_results_writable(args.results.as_deref()).or_exit(Exit::Usage)?;
     let certificates = load_or_create_certificates(&args.tls, live)?;
     let start = SystemTime::now();

@@ -14,7 +14,7 @@ use crate::{
         run_exporters::{ExportTarget, Exporters},
     },
     process::exit_code::{Exit, ExitError},
-    run,
+    run::{self, earlier_reports},
     terminal::summary::Summary,
     workload::network_benchmark::{self, PassCriteria},
 };
@@ -36,6 +36,7 @@ impl RunReporter {
         tool: Option<&Plugin>,
         location: &str,
     ) -> Result<Self, ExitError> {
+        earlier_reports::replace();
         let exports = Exporters::start(outputs, &run_id)?;
         let facts = network_benchmark::run_facts(run_id, start, tool, location);
         Ok(Self {
