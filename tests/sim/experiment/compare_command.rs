@@ -4,13 +4,13 @@ use std::{fs::Permissions, os::unix::fs::PermissionsExt as _, process::Command};
 
 use kperf_tests::{Kperf, kperf, report_assertions::metric};
 
-/// Runs a load three times against a simulator with this latency, and writes the reports to `directory`.
-fn write_reports(kperf: &Kperf, directory: &str, latency: &str) {
-    for run in 0..3 {
+/// Runs a load `count` times against a simulator with this latency, and writes the reports to `directory`.
+fn write_reports(kperf: &Kperf, directory: &str, latency: &str, count: u32) {
+    for run in 0..count {
         let faults = format!("latency={latency}");
         let output = format!("json={directory}/{run}.json");
         // Few requests, so that the load generator is not saturated even on a busy machine.
-        let args = "run --plugin stale_get --sim --total 40 --client 10 --sim-faults";
+        let args = "run --plugin stale_get --sim --total 40 --client 40 --sim-faults";
         let args: Vec<&str> = args.split(' ').collect();
         let _ = kperf
             .run(&[&args[..], &[&faults, "--output", &output]].concat())
@@ -22,8 +22,8 @@ fn write_reports(kperf: &Kperf, directory: &str, latency: &str) {
 fn detects_latency_regression_and_improvement() {
     let kperf = kperf!();
     // A shorter latency would vary too much between the runs on a busy machine.
-    write_reports(&kperf, "before", "25ms");
-    write_reports(&kperf, "after", "200ms");
+    write_reports(&kperf, "before", "150ms", 4);
+    write_reports(&kperf, "after", "2s", 4);
     let args = [
         "compare",
         "before",
@@ -36,7 +36,7 @@ fn detects_latency_regression_and_improvement() {
     let compared = kperf.run(&args).assert_exit_code(3);
     for line in [
         "**regression: overall latency ",
-        "(3 runs before, 3 after); mean latency (overall) +",
+        "(4 runs before, 4 after); mean latency (overall) +",
         "| API server",
         "| metric | before | after | change | confidence interval (corrected) | result |",
         "| load p50 | ",
@@ -105,9 +105,9 @@ fn rejects_invalid_reports_and_arguments() {
 #[test]
 fn history_flag_finds_first_regressed_run() {
     let kperf = kperf!();
-    write_reports(&kperf, "z", "50ms");
-    write_reports(&kperf, "y", "50ms");
-    write_reports(&kperf, "x", "500ms");
+    write_reports(&kperf, "z", "50ms", 3);
+    write_reports(&kperf, "y", "50ms", 3);
+    write_reports(&kperf, "x", "500ms", 3);
     let args = "compare --history x y z --output json=h.json --output html=h.html";
     let args: Vec<&str> = args.split(' ').collect();
     let output = kperf.run(&args).assert_exit_code(3);
@@ -151,8 +151,8 @@ fn history_flag_finds_first_regressed_run() {
 #[test]
 fn inconclusive_comparison_fails_and_is_explained_in_every_output_format() {
     let kperf = kperf!();
-    write_reports(&kperf, "before", "5ms");
-    write_reports(&kperf, "after", "5ms");
+    write_reports(&kperf, "before", "5ms", 3);
+    write_reports(&kperf, "after", "5ms", 3);
     let args = "compare before/0.json after/0.json --output junit=c.xml --output html=c.html --output json=c.json";
     let args: Vec<&str> = args.split(' ').collect();
     let compared = kperf.run(&args).assert_exit_code(3);

@@ -23,7 +23,15 @@ const MAX_NOTES: usize = 5;
 pub(super) fn write_report_findings(report: &Report, out: &mut Layout) {
     let conclusions = conclusions(report);
     let findings = report.findings.iter();
-    let findings = findings.filter(|finding| !is_shown_elsewhere(finding, report));
+    // The finding about dropped requests has the same explanation as the note about busy clients.
+    let hides_busy_clients = !out.is_verbose()
+        && (findings.clone()).any(|finding| finding.code == code::SELF_CHECK_DROPPED);
+    let findings = findings.filter(|finding| {
+        let is_hidden_note = hides_busy_clients
+            && finding.code == code::SELF_CHECK_CLIENTS_BUSY
+            && finding.severity() == Some(Severity::Info);
+        !is_hidden_note && !is_shown_elsewhere(finding, report)
+    });
     write_findings(findings, out);
     let has_measurements = !report.phases.is_empty() || !report.distributions.is_empty();
     let is_partial = has_measurements && !report.is_completed();

@@ -215,7 +215,7 @@ fn saturated_load_generator_leaves_threshold_unevaluated() {
     };
     assert_renders(
         &report,
-        "| ⚠️ NOT EVALUATED | `a` | 10.0 ms | the load generator was saturated |",
+        "| ⚠️ NOT EVALUATED | `a` | 10.0 ms | the load generator was saturated or late |",
     );
 }
 
