@@ -320,20 +320,21 @@ fn add_webhooks(counters: &Counters, metrics: &mut MetricsBuilder) {
     let rows = counters.webhooks.iter();
     let (conversions, admissions): (Vec<_>, Vec<_>) =
         rows.partition(|(key, _)| key.kind == "conversion");
-    let mut candidates = MetricsBuilder::default();
-    for rows in [conversions, admissions] {
-        let times = rows.into_iter().map(|(_, times)| times);
-        candidates.add_overall_p99(
+    let candidates = [conversions, admissions].map(|rows| {
+        let mut candidate = MetricsBuilder::default();
+        candidate.add_overall_p99(
             metric::SERVER_TIME_IN_WEBHOOKS_P99,
-            times,
+            rows.into_iter().map(|(_, times)| times),
             counters.completed_requests(),
         );
-    }
+        candidate.0
+    });
+    // The boundaries of its bucket follow the quantile.
+    let p99 = |candidate: &[report::Metric]| candidate.first().map_or(-1.0, |p99| p99.value);
     let slower = candidates
-        .0
         .into_iter()
-        .max_by(|a, b| a.value.total_cmp(&b.value));
-    metrics.0.extend(slower);
+        .max_by(|a, b| p99(a).total_cmp(&p99(b)));
+    metrics.0.extend(slower.into_iter().flatten());
     if !counters.webhooks.is_empty() {
         let calls = counters.failed_open.values().fold(0.0, |a, b| a + b);
         metrics.add(metric::SERVER_WEBHOOK_FAILED_OPEN, calls, "requests", &[]);
