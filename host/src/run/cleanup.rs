@@ -99,12 +99,8 @@ pub(super) fn clean_up(active: &mut ActiveRun<'_>, live: &LiveView) {
         _ => None,
     };
     if let (Some(_), Some(report)) = (&guard, &report) {
-        // The cleanup of a cluster may take minutes.
-        if run.target.in_process_server() {
-            run.keep_provisional_summary(report, "the cleanup");
-        } else {
-            run.checkpoint(report, "the cleanup");
-        }
+        // The cleanup may take minutes.
+        run.checkpoint(report, "the cleanup");
     }
     let mut outcome = measurement.delete_runners(run, live);
     let loads = measurement.load_objects(run);

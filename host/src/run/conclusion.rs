@@ -95,11 +95,7 @@ impl Run {
     pub(super) fn checkpoint(&self, report: &Report, pending: &'static str) {
         self.exporters
             .checkpoint(|| to_provisional(report.clone(), &self.job.thresholds, pending));
-        self.keep_provisional_summary(report, pending);
-    }
-
-    /// Makes the third signal print the summary of the report.
-    pub(super) fn keep_provisional_summary(&self, report: &Report, pending: &'static str) {
+        // The third signal prints the summary.
         let (report, thresholds) = (report.clone(), self.job.thresholds.clone());
         let on_stderr = self.job.summary_on_stderr;
         let render =

@@ -216,3 +216,26 @@ fn killing_the_run_terminates_incident_command_and_its_children() {
         is_clean.then_some(()).ok_or(status)
     });
 }
+
+#[test]
+fn measurements_are_saved_before_the_cleanup_of_the_simulator() {
+    let kperf = kperf!();
+    kperf.write(
+        "p.yaml",
+        "version: 1
+setup: [{manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: stuck, finalizers: [example.com/x]}}}]
+specs: [{total: 3, requests: [{request: {path: /api/v1/nodes}}]}]",
+    );
+    let mut run = kperf.start(&["run", "p.yaml", "--sim=pods=0", "--output=json=r.json"]);
+    run.wait_until("the provisional report", || {
+        kperf
+            .path("r.json")
+            .exists()
+            .then_some(())
+            .ok_or_else(String::new)
+    });
+    run.kill();
+    let report = kperf.json("r.json");
+    assert_eq!(report["answer"]["outcome"], "incomplete");
+    assert_eq!(report["overall"]["succeeded"], 3);
+}
