@@ -88,3 +88,23 @@ fn cleanup_of_runners_in_an_existing_namespace_tolerates_denied_lists() {
         .assert_exit_code(0)
         .assert_stderr_contains(&["deleted 7 configmaps"]);
 }
+
+#[test]
+fn denied_list_of_a_kind_that_runners_create_fails_the_cleanup() {
+    let kperf = kperf!();
+    let sim = kperf.start_sim(&["--faults=respond=403:list:nodes"]);
+    kperf.write(
+        "load.yaml",
+        "version: 1
+cleanup: true
+grants: ['create:nodes']
+specs:
+  - total: 4
+    requests:
+      - request: {method: POST, path: /api/v1/nodes, body: {apiVersion: v1, kind: Node, metadata: {generateName: x-}}}
+",
+    );
+    let command = "run load.yaml --runners=2 --local --namespace=default --kubeconfig";
+    let arguments = Vec::from_iter(command.split(' ').chain([sim.kubeconfig()]));
+    let _ = kperf.run(&arguments).assert_exit_code(7);
+}

@@ -206,8 +206,9 @@ impl LoadObjects {
     /// Returns the namespaces in which runners are known to create objects of this resource.
     pub(crate) fn runner_namespaces(&self, resource: &Resource) -> BTreeSet<String> {
         self.runner_creations()
-            .filter(|request| resource.is(request.group, request.resource))
-            .filter_map(|request| request.namespace.map(str::to_owned))
+            .filter_map(|request| request.namespace)
+            .filter(|namespace| resource.namespaced && self.covers(resource, namespace))
+            .map(str::to_owned)
             .collect()
     }
 

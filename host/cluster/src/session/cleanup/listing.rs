@@ -86,10 +86,11 @@ impl Cleaner {
             listing.extend(self.list_recorded(resource, namespaces, recorded).await?);
         }
         // A denied search of the whole cluster must not prevent the deletion of the recorded objects. A run in an existing
-        // namespace needs no such permission, because every kind has been searched in that namespace.
+        // namespace needs no such permission, unless it may create the kind outside the namespaces that are searched.
         let is_search_optional = self.recorded.as_ref().is_some_and(|recorded| {
-            recorded.loads().is_partial
-                && (!target.is_speculative || recorded.existing_namespace().is_some())
+            let is_confined =
+                recorded.existing_namespace().is_some() && !recorded.loads().covers(resource, "");
+            recorded.loads().is_partial && (!target.is_speculative || is_confined)
         });
         for namespace in &target.labelled_in {
             match self.list_labelled(resource, namespace).await {
