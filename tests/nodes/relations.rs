@@ -10,7 +10,7 @@ const ENDLESS: u64 = 36_000;
 /// Fails, whatever the speed of the machine.
 const FEW_REQUESTS: &str = "--threshold=sent<10";
 /// Includes the time that the pods need to start.
-const TIMEOUT: &str = "--timeout=25s";
+const TIMEOUT: &str = "--timeout=40s";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Kind {
