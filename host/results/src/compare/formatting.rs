@@ -140,6 +140,18 @@ pub(super) fn report_from_rows(
         passed: !row.is_regression(),
         reason: row.describe_regression().unwrap_or_default(),
     });
+    // A likely regression blocks the gate, so it keeps its threshold and the name of its JUnit case.
+    let unconfirmed = inconclusive
+        .iter()
+        .filter(|row| matches!(row.verdict, Verdict::Unconfirmed(_)))
+        .map(|row| Threshold {
+            expression: format!("{} {}", row.name, row.measure),
+            measured: None,
+            limit: row.critical_value,
+            unit: row.unit.clone(),
+            passed: false,
+            reason: row.verdict.to_string(),
+        });
     let not_measured = inconclusive.iter().map(|row| {
         let subject = format!("{} {}", row.name, row.measure);
         let message = format!("{} is not evaluated ({})", row.title(), row.verdict);
@@ -161,7 +173,7 @@ pub(super) fn report_from_rows(
     }
     .with_subject_findings(not_measured);
     Report {
-        thresholds: thresholds.collect(),
+        thresholds: thresholds.chain(unconfirmed).collect(),
         ..report_builder::build(&facts, &[], results)
     }
 }
@@ -210,7 +222,9 @@ impl Row {
             ..Metric::new(name, value, unit)
         };
         let unit = &self.unit;
-        let (low, high) = self.interval.unwrap_or((f64::NAN, f64::NAN));
+        // Identical runs need no test, and their interval is a point.
+        let point = (self.verdict == Verdict::Equivalent).then_some((self.change, self.change));
+        let (low, high) = self.interval.or(point).unwrap_or((f64::NAN, f64::NAN));
         // JSON cannot represent infinity.
         let high = high.clamp(f64::MIN, f64::MAX);
         let mut metrics = [
