@@ -6,7 +6,7 @@ pub(super) struct Reading {
     /// The status of each threshold, followed by its name and further text. `None` without a list of thresholds.
     pub(super) thresholds: Option<Vec<String>>,
     pub(super) text: String,
-    /// The number of warnings that the output says it omits.
+    /// The number of warnings that the output reports as omitted.
     pub(super) omitted_warnings: usize,
 }
 

@@ -158,13 +158,8 @@ pub(super) fn report_from_rows(
         (subject, Finding::info(code::NOT_MEASURED, message))
     });
     let facts = RunMetadata {
-        run_id,
-        description: String::new(),
-        labels: Vec::new(),
-        server: String::new(),
-        environment: Vec::new(),
-        plugins: Vec::new(),
         start,
+        ..RunMetadata::now(run_id)
     };
     let results = ExtraResults {
         metrics: rows.iter().flat_map(|row| row.metrics()).collect(),

@@ -209,12 +209,12 @@ impl Samples {
     }
 
     /// Leaves out the runs that send lag may have distorted by more than `tolerance`, if enough other runs remain.
-    /// A stall of the load generator says nothing about the server, but its variance would hide a regression.
+    /// A stall of the load generator does not describe the server, but its variance would hide a regression.
     pub(crate) fn without_lagged(&self, tolerance: f64) -> Self {
-        let mut kept = self.0.clone();
-        kept.retain(|sample| !sample.is_lagged || sample.slack[0] + sample.slack[1] <= tolerance);
-        match is_quorum(kept.len(), self.len()) {
-            true => Self(kept),
+        let mut usable = self.0.clone();
+        usable.retain(|sample| !sample.is_lagged || sample.slack[0] + sample.slack[1] <= tolerance);
+        match is_quorum(usable.len(), self.len()) {
+            true => Self(usable),
             false => self.clone(),
         }
     }

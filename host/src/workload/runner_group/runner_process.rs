@@ -111,8 +111,8 @@ pub fn run(mut runner: RunnerConfig, live: LiveView) -> Result<Exit, ExitError> 
             }
             delivered.or_exit(Exit::Output)?;
             // A runner that its launcher or a threshold has stopped must not count as a failed pod.
-            let was_told_to_stop = exit == Exit::Interrupted && !shutdown::is_requested();
-            Ok(if was_told_to_stop {
+            let is_stopped_by_launcher = exit == Exit::Interrupted && !shutdown::is_requested();
+            Ok(if is_stopped_by_launcher {
                 Exit::Success
             } else {
                 exit
