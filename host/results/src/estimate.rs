@@ -5,12 +5,13 @@
 
 mod generator;
 mod histogram_bucket;
+mod open_loop;
 mod uncertainty;
 
 use kperf_report::{Metric, Report};
 use run_result::experiment::Bound;
 
-pub(crate) use self::generator::MIN_LAG;
+pub(crate) use self::{generator::MIN_LAG, open_loop::served_rate};
 pub use self::{
     generator::{GeneratorEffect, Latencies, LatencyStatistic},
     histogram_bucket::{Bucket, bucket_boundaries},

@@ -7,7 +7,6 @@ mod footnote;
 mod gate;
 mod inference;
 mod noise;
-mod open_loop;
 mod slopes;
 
 use std::collections::BTreeMap;

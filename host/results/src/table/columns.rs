@@ -5,14 +5,14 @@ use kperf_formats::latency_component::Component;
 use kperf_report::{Metric, Report};
 use run_result::{RunResult, experiment::Bound, named, names::metric};
 
-use super::{footnote::Footnote, open_loop::served_rate};
+use super::footnote::Footnote;
 use crate::{
     compare::{
         metric_extraction::loads,
         samples::{has_only_jitter, is_caused_by_generator, is_saturated, is_wide},
     },
     component_metrics::components,
-    estimate::{Estimate, Uncertainty},
+    estimate::{Estimate, Uncertainty, served_rate},
     lower_bound::is_lower_bound,
     threshold::{ColumnValue, MissingWork, ThresholdSpec, quote},
     user_results::is_user_result,

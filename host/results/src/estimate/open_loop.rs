@@ -13,7 +13,7 @@ use crate::{names::code, workflow_results::has_workflows};
 const MAX_DRAIN_SERVICE_TIMES: u64 = 2;
 
 /// Successful requests per second of the schedule, of one load or of all. `None` for a closed loop and after a backlog.
-pub(super) fn served_rate(report: &Report, load: Option<&str>) -> Option<f64> {
+pub(crate) fn served_rate(report: &Report, load: Option<&str>) -> Option<f64> {
     let phases = measured::phases(&report.phases);
     let phases = Vec::from_iter(phases.filter(|phase| load.is_none_or(|name| phase.name == name)));
     let has_backlog = report
