@@ -1,0 +1,73 @@
+//! The configuration of a search.
+
+use kperf_sdk::benchmark::prelude::*;
+
+use crate::scale_step;
+
+/// The configuration of a capacity search. Set one of `profile`, `pod` and `operator`.
+#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields, default)]
+#[schemars(extend("x-results" = [
+    "pod_startup", "reached", "highest_rate", "lowest_rate_missed", "highest_count", "lowest_count_missed",
+    "search_step", "create_to_ready", "update_to_reconciled", "delete_to_gone", "reconcile_throughput",
+    "controller_cpu", "controller_cpu_per_object", "controller_peak_memory", "controller_peak_queue_depth",
+    "controller_queue_wait", "controller_queue_retries", "controller_reconciles", "controller_reconcile_errors",
+    "controller_requests_per_object", "component:controller", "latency_threshold",
+], "x-live-results" = ["pod_startup", "create_to_ready", "update_to_reconciled"]))]
+pub struct Config {
+    /// A load profile with exactly one spec. The search overrides its rate, total and duration, and treats its clients
+    /// and connections as minimums.
+    pub(crate) profile: Option<Value>,
+    /// Fixed number of clients for all rates. If unset, the number scales with the rate.
+    #[schemars(range(min = 1))]
+    pub(crate) clients: Option<u64>,
+    /// Fixed number of connections. If unset, the number scales with the clients.
+    #[schemars(range(min = 1))]
+    pub(crate) connections: Option<u64>,
+    /// A Pod manifest. The search finds how many such pods can be created per second.
+    pub(crate) pod: Option<Value>,
+    /// The content of an operator file. The search finds how many of its objects the controller reconciles per second.
+    pub(crate) operator: Option<Value>,
+    /// What to increase instead of the rate. `profile` is then optional, and runs at its own rate.
+    pub(crate) grow: Option<scale_step::Grow>,
+    /// Thresholds that must pass, in the syntax of --threshold.
+    pub(crate) limits: Vec<String>,
+    /// The first rate to try, in requests or pods per second. With `grow`, the first count.
+    #[schemars(extend("exclusiveMinimum" = 0))]
+    pub(crate) from: f64,
+    /// The highest rate or count to try.
+    #[schemars(extend("exclusiveMinimum" = 0))]
+    pub(crate) to: f64,
+    /// The maximum relative difference between the highest passing rate and the lowest failing rate in the result.
+    #[schemars(range(min = 0.001, max = 1))]
+    pub(crate) precision: f64,
+    /// Minimum duration of a step, in seconds. A step runs longer if its percentiles need more samples.
+    #[schemars(range(min = 1, max = 600))]
+    pub(crate) step_seconds: u64,
+    /// Time limit of the search, in seconds. A step that would end after the limit is not started. If unset, there is
+    /// no limit.
+    pub(crate) timeout_seconds: Option<u64>,
+    /// Number of runners that share the load. The command line determines where they run.
+    #[schemars(range(min = 1))]
+    pub(crate) runners: u32,
+}
+
+impl Default for Config {
+    fn default() -> Self {
+        Self {
+            profile: None,
+            clients: None,
+            connections: None,
+            pod: None,
+            operator: None,
+            grow: None,
+            limits: Vec::new(),
+            from: 100.0,
+            to: 100_000.0,
+            precision: 0.03,
+            step_seconds: 5,
+            timeout_seconds: None,
+            runners: 1,
+        }
+    }
+}

@@ -1,0 +1,190 @@
+//! Runs the steps of a search within its time limit, and reports the bounds that they have found.
+
+use kperf_sdk::benchmark::prelude::*;
+
+use crate::{
+    Config, StepResult, bottleneck,
+    conclusion::{EarlyStop, conclude},
+    dimension::Dimension,
+    names::{code, metric},
+    rate_bisection::{RateSearch, StepOutcome},
+};
+
+const TIMED_OUT: EarlyStop = EarlyStop::Exhausted("the time limit was reached");
+const UNSTABLE: EarlyStop = EarlyStop::Exhausted(
+    "results are unstable: the same rate both passes and fails; stop other workloads on the server's machine",
+);
+
+/// Keeps the search within the user's time limit.
+struct TimeBudget {
+    /// `None` means no time limit.
+    deadline_ns: Option<u64>,
+    /// How much longer the last step took than planned.
+    overhead_ns: u64,
+}
+
+impl TimeBudget {
+    fn new(seconds: Option<u64>) -> Self {
+        Self {
+            deadline_ns: seconds
+                .map(|seconds| run::now_ns().saturating_add(seconds * 1_000_000_000)),
+            overhead_ns: 0,
+        }
+    }
+
+    /// Returns true if a step of this duration is expected to end before the deadline.
+    fn has_time(&self, planned_ns: u64) -> bool {
+        let end_ns = run::now_ns() + planned_ns + self.overhead_ns;
+        self.deadline_ns
+            .is_none_or(|deadline_ns| end_ns <= deadline_ns)
+    }
+
+    fn measure<T>(&mut self, planned_ns: u64, step: impl FnOnce() -> T) -> T {
+        let start_ns = run::now_ns();
+        let result = step();
+        let elapsed_ns = run::now_ns().saturating_sub(start_ns);
+        self.overhead_ns = elapsed_ns.saturating_sub(planned_ns);
+        result
+    }
+}
+
+/// Searches for the highest rate at which `run_step` passes. `step_seconds` returns the duration of a step at a given
+/// rate, and `short_step_warning` explains why a pass at that rate is unreliable.
+pub(crate) fn search(
+    config: &Config,
+    dimension: Dimension,
+    step_seconds: impl Fn(f64) -> f64,
+    short_step_warning: impl Fn(f64) -> Option<String>,
+    run_step: impl Fn(f64, &str) -> Result<StepResult, Failure>,
+) -> Result<Verdict, Failure> {
+    let unit = dimension.display_unit;
+    let mut rate_search = RateSearch::new(config.from, config.to, config.precision);
+    if config.grow.is_some() {
+        rate_search = rate_search.integers_only();
+    }
+    let mut steps: Vec<(f64, StepResult)> = Vec::new();
+    let mut budget = TimeBudget::new(config.timeout_seconds);
+    let mut early_stop = None;
+    while let Some(rate) = rate_search.next() {
+        let planned_ns = (step_seconds(rate) * 1e9) as u64;
+        // Always run the first step, so that there is at least one result.
+        if !steps.is_empty() && !budget.has_time(planned_ns) {
+            early_stop = Some(TIMED_OUT);
+            break;
+        }
+        let attempt_suffix = match steps
+            .iter()
+            .filter(|(step_rate, _)| step_rate.total_cmp(&rate).is_eq())
+            .count()
+        {
+            0 => String::new(),
+            1 => " again".to_owned(),
+            attempts => format!(", try {}", attempts + 1),
+        };
+        let name = match dimension.step_suffix {
+            "" => format!("{rate} {unit}{attempt_suffix}"),
+            suffix => format!("{rate}{suffix}{attempt_suffix}"),
+        };
+        run::progress(&format!("{rate} {unit}{attempt_suffix}"), 0, 0);
+        run::monitor(&name, &config.limits)?;
+        let result = match budget.measure(planned_ns, || run_step(rate, &name)) {
+            Ok(result) => result,
+            // If a lower rate passed, an error at this rate means that the server has reached its capacity. Otherwise
+            // the search has no result.
+            Err(failure)
+                if rate_search.highest_passed().is_some() || failure.code == "not-measured" =>
+            {
+                let reason = format!("at {rate} {unit}: {}", failure.message);
+                early_stop = Some(EarlyStop::StepError(reason));
+                break;
+            }
+            Err(failure) => return Err(failure),
+        };
+        let outcome = match &result {
+            passed if passed.failures.is_empty() => StepOutcome::Passed,
+            failed if failed.is_final => StepOutcome::FailedPermanently,
+            _ => StepOutcome::Failed,
+        };
+        rate_search.record(rate, outcome);
+        report_step(&name, rate, dimension.unit, &result);
+        steps.push((rate, result));
+        if outcome == StepOutcome::Passed && rate_search.highest_passed() == Some(rate) {
+            run::conclude_from(&name);
+        }
+        // This description is shown as the result if the user interrupts the search.
+        if let Some(rate) = rate_search.highest_passed() {
+            run::describe(&format!("search: passed at {rate} {unit}"));
+        }
+    }
+    if rate_search.is_unstable() {
+        early_stop = Some(UNSTABLE);
+    }
+    let attempts = |rate: Option<f64>, passed: bool| {
+        let is_match = move |(step_rate, step): &&(f64, StepResult)| {
+            Some(*step_rate) == rate && step.failures.is_empty() == passed
+        };
+        steps.iter().filter(is_match)
+    };
+    // The last passing attempt is the most recent, so it is the most representative.
+    let highest_passed = attempts(rate_search.highest_passed(), true)
+        .next_back()
+        .cloned();
+    let failed_steps: Vec<_> = attempts(rate_search.lowest_failed(), false).collect();
+    let evidence: Vec<_> = failed_steps
+        .iter()
+        .map(|(_, step)| &step.evidence)
+        .collect();
+    let baseline = highest_passed.as_ref().map(|(_, step)| &step.evidence);
+    let (index, diagnosis) = bottleneck::diagnose(&evidence, baseline)?.unzip();
+    let lowest_failed = index
+        .map_or(failed_steps.last(), |index| failed_steps.get(index))
+        .copied()
+        .cloned();
+    if let Some(((_, step), diagnosis)) = lowest_failed.as_ref().zip(diagnosis.as_ref()) {
+        run::report_diagnosis(&step.evidence.part, diagnosis);
+    }
+    for (name, bound) in dimension
+        .metric_names
+        .into_iter()
+        .zip([&highest_passed, &lowest_failed])
+    {
+        if let Some((rate, _)) = bound {
+            run::report_metric(name, *rate, dimension.unit, &[]);
+        }
+    }
+    let is_conclusive = match early_stop {
+        None => true,
+        Some(EarlyStop::Exhausted(_)) => rate_search.is_close(),
+        Some(EarlyStop::StepError(_)) => false,
+    };
+    let mut verdict = conclude(
+        dimension,
+        highest_passed,
+        lowest_failed,
+        diagnosis.as_ref(),
+        early_stop,
+        is_conclusive,
+    );
+    if let Some(warning) = rate_search.highest_passed().and_then(short_step_warning) {
+        verdict.message.push_str(&format!(". Warning: {warning}"));
+    }
+    if !verdict.passed {
+        findings::info(code::INCONCLUSIVE, "the search did not find the capacity");
+    }
+    Ok(verdict)
+}
+
+fn report_step(name: &str, value: f64, unit: &str, step: &StepResult) {
+    let result = if step.failures.is_empty() {
+        "pass"
+    } else {
+        "fail"
+    };
+    let reason = step.failures.join(", ");
+    let labels = [
+        ("step", name),
+        ("result", result),
+        ("reason", reason.as_str()),
+    ];
+    run::report_metric(metric::SEARCH_STEP, value, unit, &labels.map(Label::from));
+}
