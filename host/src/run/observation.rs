@@ -24,13 +24,15 @@ use crate::{
 pub struct Observation {
     pub observer: Observer,
     period: Mutex<Option<Period>>,
+    /// Replaces `period` and `unmeasured` if only unmeasured work has followed.
+    provisional: Mutex<Option<(Period, Option<Work>)>>,
     pprof_directory: PathBuf,
     profilers: Mutex<JoinSet<Vec<Finding>>>,
     end: StopSignal,
     /// The number of objects that a benchmark has stated. By default, the successful creates count.
     pub objects: Mutex<Option<u64>>,
-    /// The work of the warm-ups within the period, which the report omits. `None` if it is unknown.
-    pub warm_ups: Mutex<Option<Work>>,
+    /// The warm-ups and deletions within the period, which the totals omit. `None` if it is unknown.
+    pub unmeasured: Mutex<Option<Work>>,
 }
 
 impl Observation {
@@ -43,27 +45,33 @@ impl Observation {
         Self {
             observer,
             period: Mutex::default(),
+            provisional: Mutex::default(),
             pprof_directory: directory
                 .unwrap_or(Path::new(""))
                 .join(format!("pprof-{run_id}")),
             profilers: Mutex::default(),
             end: StopSignal::new(),
             objects: Mutex::default(),
-            warm_ups: Mutex::new(Some(Work::default())),
+            unmeasured: Mutex::default(),
         }
     }
 
     /// Starts the observation. Work with a `scheduled` start does not wait for this call, and may even end first.
     pub(super) async fn begin(&self, thresholds: &LiveThresholds, scheduled: Option<Instant>) {
-        *self.profilers.lock() = self.observer.profile(&self.pprof_directory, &self.end);
+        // A process serves only one CPU profile at a time, so a second call keeps the profilers.
+        let is_first = self.period.lock().is_none();
+        if is_first {
+            *self.profilers.lock() = self.observer.profile(&self.pprof_directory, &self.end);
+        }
         let period = match scheduled {
             Some(at) => self.observer.start_period(at),
             None => self.observer.open().await,
         };
         *self.period.lock() = Some(period.clone());
+        *self.unmeasured.lock() = Some(Work::default());
         period.wait_for_baseline().await;
         // The user may prefer to stop a long run now.
-        for (name, failure) in period.failures() {
+        for (name, failure) in period.failures().into_iter().filter(|_| is_first) {
             terminal::print_message(format!(
                 "cannot observe component {name} yet: {}",
                 kperf_text::line(&failure)
@@ -80,6 +88,25 @@ impl Observation {
             });
             let _ = thresholds.observe_components(metrics, None, start.elapsed());
         });
+    }
+
+    /// The costs are divided by these requests too, because the components have served them within the period.
+    pub fn add_unmeasured(&self, series: &[Series], classes: &SeriesClasses) {
+        if let Some(work) = &mut *self.unmeasured.lock() {
+            *work = add_work(*work, series, classes);
+        }
+    }
+
+    pub(super) async fn end_provisionally(&self) {
+        let period = self.period.lock().clone();
+        if let Some(period) = period {
+            let copy = period.stopped_copy().await;
+            *self.provisional.lock() = Some((copy, *self.unmeasured.lock()));
+        }
+    }
+
+    pub(super) fn resume(&self) {
+        *self.provisional.lock() = None;
     }
 
     /// Ends the observation, without waiting for its last values.
@@ -99,8 +126,9 @@ impl Run {
             return;
         };
         self.checkpoint(report, "the last values of the observed components");
-        let warm_ups = *observation.warm_ups.lock();
-        let mut work = warm_ups.map_or_else(Work::default, |work| {
+        let provisional = observation.provisional.lock().take();
+        let (period, unmeasured) = provisional.unwrap_or((period, *observation.unmeasured.lock()));
+        let mut work = unmeasured.map_or_else(Work::default, |work| {
             add_work(work, measured::series(report), &self.classes)
         });
         work.objects = observation.objects.lock().unwrap_or(work.objects);

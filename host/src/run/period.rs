@@ -7,6 +7,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
+use tokio::task::JoinSet;
 
 use super::{LiveThresholds, Observation};
 use crate::monitoring::server_metrics::{ObserverHandle, Point};
@@ -53,7 +54,7 @@ impl Period {
         self.servers.get().is_some() || self.components.is_some()
     }
 
-    /// Takes the baselines.
+    /// Takes the baselines. They replace those of an earlier call.
     pub async fn open(&self, opening: Opening) {
         let servers = self.servers.get();
         let mut scheduled = None;
@@ -78,6 +79,38 @@ impl Period {
             components.begin(&self.thresholds, scheduled).await;
         }
         self.bounds.lock().0 = SystemTime::now();
+    }
+
+    /// Opens the period in the background at the start time of runners, unless the returned task is dropped first.
+    #[must_use]
+    pub fn open_at(self, start: impl Future<Output = SystemTime> + Send + 'static) -> JoinSet<()> {
+        JoinSet::from_iter([async move {
+            if self.is_monitored() {
+                self.open(Opening::At(start.await)).await;
+            }
+        }])
+    }
+
+    /// Takes the last values now. They count unless [`Self::resume`] follows.
+    pub async fn close_provisionally(&self) {
+        self.bounds.lock().1 = Some(SystemTime::now());
+        // The components come first, because the API server may be one of them and is busy with its scrape.
+        if let Some(components) = &self.components {
+            components.end_provisionally().await;
+        }
+        if let Some(servers) = self.servers.get() {
+            servers.finish_provisionally().await;
+        }
+    }
+
+    pub fn resume(&self) {
+        self.bounds.lock().1 = None;
+        if let Some(components) = &self.components {
+            components.resume();
+        }
+        if let Some(servers) = self.servers.get() {
+            servers.resume();
+        }
     }
 
     /// Does not wait for the last values. Only the first call has an effect.

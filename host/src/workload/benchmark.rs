@@ -16,6 +16,7 @@ mod grant_preflight;
 mod host_state;
 mod impact_and_diagnosis;
 mod kperf_bench_output;
+mod measured_work;
 mod measurement;
 mod object_tracking;
 mod part_results;

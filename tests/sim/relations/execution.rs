@@ -321,7 +321,7 @@ impl Outcome {
     /// The workload according to the server. Only its time distinguishes a request of the warm-up.
     pub(super) fn audited(&self, scenario: &Scenario) -> Counts {
         let mut measured = Vec::from_iter(self.workload());
-        if scenario.has_warm_up || differences::warms_up_by_itself(scenario.kind) {
+        if scenario.has_warm_up || scenario.kind == Kind::Search {
             let start = self.workload_phases().map(start_of).min();
             measured.retain(|request| start.is_some_and(|start| request.received >= start));
         }

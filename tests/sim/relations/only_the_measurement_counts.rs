@@ -18,7 +18,12 @@ const COUNT: &str = "sent < 1000";
 fn setup_and_warm_up_change_no_result() {
     let kinds = Kind::ALL.iter().copied();
     let rows: Vec<Kind> = kinds.filter(|kind| kind.has_common_keys()).collect();
-    let sample = [Kind::Profile, Kind::LocalRunners, Kind::Operator];
+    let sample = [
+        Kind::Search,
+        Kind::Profile,
+        Kind::LocalRunners,
+        Kind::Operator,
+    ];
     check_rows(&rows, &sample, |&kind, violations| {
         let [bare, prepared] = [false, true].map(|is_prepared| {
             let mut scenario = Scenario {

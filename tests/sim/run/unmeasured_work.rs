@@ -1,7 +1,19 @@
 //! A benchmark's own set-up and cleanup, a warm-up, and a step that is too short do not pass for a measurement.
 
-use kperf_tests::kperf;
-use serde_json::Value;
+use kperf_tests::{
+    kperf,
+    metrics_endpoint::MetricsEndpoint,
+    report_assertions::{finding, metric},
+};
+use serde_json::{Value, json};
+
+/// Also present if a busy machine has delayed the opening scrape.
+const INCLUDES_UNMEASURED_WORK: &str = "server/window-begins-early";
+
+fn served(report: &Value, verb: &str, resource: &str) -> f64 {
+    let labels = [("verb", verb), ("resource", resource)];
+    metric(report, "server_requests", &labels).unwrap_or_default()
+}
 
 fn sent_in_setup(report: &Value, name: &str) -> Option<u64> {
     let mut phases = report["phases"].as_array()?.iter();
@@ -20,6 +32,68 @@ fn test_objects_of_a_scenario_count_towards_no_threshold() {
     let report = kperf.json("r.json");
     assert_eq!(report["overall"]["sent"], 10);
     assert_eq!(sent_in_setup(&report, "create ConfigMaps"), Some(20));
+    assert_eq!(served(&report, "LIST", "configmaps"), 10.0);
+    if finding(&report, INCLUDES_UNMEASURED_WORK).is_none() {
+        assert_eq!(served(&report, "POST", "configmaps"), 0.0);
+    }
+}
+
+/// The component spends one second on each write of a ConfigMap.
+#[test]
+fn metrics_include_a_garbage_collection_only_between_measured_jobs() {
+    let kperf = kperf!();
+    let sim = kperf.start_sim(&["--audit-log=audit.log"]);
+    let log = kperf.path("audit.log");
+    let endpoint = MetricsEndpoint::start(move |_| {
+        let log = std::fs::read_to_string(&log).unwrap();
+        let events = log
+            .lines()
+            .filter_map(|line| serde_json::from_str::<Value>(line).ok());
+        let writes = events.filter(|event| {
+            event["objectRef"]["resource"] == "configmaps"
+                && (event["verb"] == "create" || event["verb"] == "delete")
+        });
+        format!(
+            "process_cpu_seconds_total {}\nprocess_resident_memory_bytes 1\n",
+            writes.count()
+        )
+    });
+    kperf.write(
+        "map.yaml",
+        "{apiVersion: v1, kind: ConfigMap, metadata: {name: 'm-{{.Iteration}}'}}",
+    );
+    let observe = format!("--observe=x={}", endpoint.url());
+    for (names, strategy, deleted) in [(&["a"][..], "default", 0.0), (&["b", "c"], "gvr", 4.0)] {
+        let jobs = Vec::from_iter(names.iter().map(|name| json!({
+            "name": name, "namespace": name, "namespacedIterations": false, "jobIterations": 4, "qps": 100, "burst": 100,
+            "preLoadImages": false, "gc": true, "objects": [{"objectTemplate": "map.yaml", "replicas": 1}],
+        })));
+        let file = json!({"global": {"deletionStrategy": strategy}, "jobs": jobs});
+        kperf.write("f.yaml", &file.to_string());
+        let _ = kperf
+            .run(&[
+                "run",
+                "f.yaml",
+                &observe,
+                "-o",
+                "r.json",
+                "--kubeconfig",
+                sim.kubeconfig(),
+            ])
+            .assert_exit_code(0);
+        let report = kperf.json("r.json");
+        assert_eq!(
+            served(&report, "POST", "configmaps"),
+            4.0 * names.len() as f64
+        );
+        assert_eq!(served(&report, "DELETE", "configmaps"), deleted);
+        assert_eq!(served(&report, "DELETE", "namespaces"), deleted / 4.0);
+        assert_eq!(
+            finding(&report, INCLUDES_UNMEASURED_WORK).is_some(),
+            deleted > 0.0
+        );
+        assert_eq!(metric(&report, "component_cpu_per_request", &[]), Some(1.0));
+    }
 }
 
 /// The runners also read a Secret, which the incident itself has no grant for.

@@ -29,6 +29,7 @@ const BASELINE_TIMEOUT: Duration = Duration::from_secs(5);
 const MAX_BASELINE_RENEWALS: usize = 2;
 /// Kubelets refresh their values within 20 s.
 const END_TIMEOUT: Duration = Duration::from_secs(25);
+const MISSING_END: &str = "the values at the end are missing";
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Polls only while a [`Period`] exists. The thread ends with the last clone.
@@ -190,10 +191,29 @@ impl Period {
         }
     }
 
+    /// Returns a copy that ends now. Waits only for the values of endpoints, because those of kubelets have timestamps.
+    pub async fn stopped_copy(&self) -> Self {
+        let components = self.observer.components.iter().zip(&*self.recorders);
+        let recorders = components.map(|(component, recorder)| {
+            // The lock prevents a round that only the original would receive.
+            let mut subscribers = component.recorders.lock();
+            let copy = Arc::new(Mutex::new(recorder.lock().clone()));
+            subscribers.push(Arc::downgrade(&copy));
+            copy
+        });
+        let copy = Self {
+            observer: self.observer.clone(),
+            recorders: recorders.collect(),
+        };
+        copy.stop();
+        let is_done = |recorder: &Recorder| recorder.is_finished() || recorder.reads_kubelets();
+        copy.wait_until(is_done, END_TIMEOUT, MISSING_END).await;
+        copy
+    }
+
     /// Waits for the values at the end of a stopped period.
     pub async fn results(&self, work: Work) -> Observed {
-        let failure = "the values at the end are missing";
-        self.wait_until(Recorder::is_finished, END_TIMEOUT, failure)
+        self.wait_until(Recorder::is_finished, END_TIMEOUT, MISSING_END)
             .await;
         self.results_so_far(work)
     }

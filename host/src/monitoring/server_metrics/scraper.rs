@@ -177,7 +177,7 @@ pub struct Observer {
 pub struct ObserverHandle {
     points: Arc<Mutex<Receiver<Vec<Point>>>>,
     commands: UnboundedSender<ObserverCommand>,
-    /// If several runs share the observer, only the start of the first counts.
+    /// If several runs share the observer, only the scheduled start of the first counts.
     has_reset: Arc<AtomicBool>,
 }
 
@@ -189,6 +189,9 @@ enum ObserverCommand {
         /// Dropped when the scrape has ended.
         done: oneshot::Sender<()>,
     },
+    /// Take a scrape that is the last unless `Resume` follows. The sender is dropped when the scrape has ended.
+    FinishProvisionally(oneshot::Sender<()>),
+    Resume,
     /// Take the last scrape, with an optional timeout.
     Finish(Option<Duration>),
 }
@@ -279,7 +282,9 @@ impl ObserverHandle {
     /// Replaces the first scrape once all runners are ready, so that their setup is not counted. If the new scrape
     /// misses the `deadline` or covers fewer instances, the first scrape remains and the report has a finding.
     pub fn reset_baseline(&self, deadline: Instant) {
-        self.send_reset(deadline);
+        if !self.has_reset.swap(true, Ordering::Relaxed) {
+            self.send_reset(deadline);
+        }
     }
 
     /// Replaces the first scrape after a warm-up or a set-up, and waits for the new scrape.
@@ -290,12 +295,23 @@ impl ObserverHandle {
 
     fn send_reset(&self, deadline: Instant) -> oneshot::Receiver<()> {
         let (done, is_done) = oneshot::channel();
-        if !self.has_reset.swap(true, Ordering::Relaxed) {
-            self.commands
-                .send(ObserverCommand::ResetBaseline { deadline, done })
-                .ok();
-        }
+        let command = ObserverCommand::ResetBaseline { deadline, done };
+        self.commands.send(command).ok();
         is_done
+    }
+
+    /// Takes the last scrape before work that may be the cleanup, and waits for that scrape.
+    pub async fn finish_provisionally(&self) {
+        let (done, is_done) = oneshot::channel();
+        self.commands
+            .send(ObserverCommand::FinishProvisionally(done))
+            .ok();
+        is_done.await.ok();
+    }
+
+    /// Discards the scrape of [`Self::finish_provisionally`].
+    pub fn resume(&self) {
+        self.commands.send(ObserverCommand::Resume).ok();
     }
 
     /// Returns the intervals that have ended since the last call.
@@ -323,6 +339,7 @@ async fn scrape_loop(
     observations.started = Some(SystemTime::now());
     let mut last = observations.before.clone();
     let mut scheduled = tokio::time::Instant::now();
+    let mut provisional = None;
     let timeout = loop {
         // `None` if adding the interval overflows.
         let next = mode
@@ -348,6 +365,11 @@ async fn scrape_loop(
                         last = scrape;
                     }
                 }
+                Some(ObserverCommand::FinishProvisionally(_done)) => {
+                    let copy = provisional.insert(observations.clone());
+                    add_last_scrape(&scraper, &last, started, copy).await;
+                }
+                Some(ObserverCommand::Resume) => provisional = None,
                 // The observer was dropped.
                 None => return,
             },
@@ -364,15 +386,27 @@ async fn scrape_loop(
             }
         }
     };
+    let scraper = match timeout {
+        Some(timeout) => scraper.with_timeout(timeout),
+        None => scraper,
+    };
+    match provisional {
+        Some(finished) => *observations = finished,
+        None => add_last_scrape(&scraper, &last, started, observations).await,
+    }
+}
+
+async fn add_last_scrape(
+    scraper: &Scraper,
+    last: &Scrape,
+    started: Instant,
+    observations: &mut Observations,
+) {
     if last.samples.is_empty() && observations.before.samples.is_empty() {
         // Without a first scrape, there is no baseline for the last scrape.
         return;
     }
     tokio::time::sleep(SETTLE_DELAY).await;
-    let scraper = match timeout {
-        Some(timeout) => scraper.with_timeout(timeout),
-        None => scraper,
-    };
     // Allow more than the scraper's own deadline, which preserves the samples of the instances that have responded.
     let scrape = shutdown::with_grace(
         SHUTDOWN_SCRAPE_TIMEOUT + Duration::from_secs(1),
@@ -381,7 +415,7 @@ async fn scrape_loop(
     let Some(after) = scrape.await else {
         return;
     };
-    observations.finish(&last, after, started.elapsed());
+    observations.finish(last, after, started.elapsed());
 }
 
 /// Appends an interval. If there are too many, adjacent intervals are merged, so that the whole run stays covered.

@@ -25,9 +25,7 @@ use kperf_engine::{
     histogram::TimeHistogram,
     phase_result::{Interval, counter},
 };
-use kperf_report::Severity;
 use kperf_results::{
-    names::code,
     report_builder::{self, MeasuredPhase},
     threshold::{ParseError, ThresholdSpec},
 };
@@ -48,6 +46,7 @@ use self::{
 use super::{
     checkpoints::RequestLog,
     host_state::{Host, interrupted},
+    measured_work::MeasuredWork,
     result_recorder::{LoadInfo, Recorder},
 };
 use crate::{
@@ -56,7 +55,7 @@ use crate::{
     output::run_exporters::IntervalSender,
     plugins::Plugins,
     process::{blocking_runtime::BlockingRuntime, exit_code::Exit},
-    run::{LiveThresholds, LoadFeed, Observation, Run, add_work},
+    run::{LiveThresholds, LoadFeed, Observation, Opening, Period, Run},
     workload::{
         load::{
             kind_discovery::{self, UnknownKind},
@@ -137,12 +136,10 @@ impl LoadHost for Host {
             for threshold in &request.thresholds {
                 self.loads.thresholds.add(threshold.clone());
             }
-            if request.profile.warm_up.is_some() {
-                self.record_warm_up();
-            }
+            let work = self.start_load_work(request.profile.warm_up.is_some());
             match &self.benchmark.runners {
-                Some(placement) => self.start_group(placement, request).await,
-                None => self.start_thread(&request).await,
+                Some(placement) => self.start_group(placement, request, work).await,
+                None => self.start_thread(&request, work).await,
             }
         };
         self.unless_stopped(start).await
@@ -197,7 +194,11 @@ impl Host {
     }
 
     /// Starts a load on a thread of this process. Returns once its first phase has started.
-    async fn start_thread(&self, request: &LoadRequest) -> Result<Box<dyn LoadHandle>, Failure> {
+    async fn start_thread(
+        &self,
+        request: &LoadRequest,
+        work: MeasuredWork,
+    ) -> Result<Box<dyn LoadHandle>, Failure> {
         let loads = &self.loads;
         let (specs, config) = self.prepare_to_start(request)?;
         self.check_load_grants(&request.name, &request.profile, &specs)?;
@@ -226,6 +227,7 @@ impl Host {
             thresholds: loads.thresholds.clone(),
             request_log: Arc::clone(&loads.request_log),
             observation: self.observation.clone(),
+            period_to_open: work.period_to_open.clone(),
             epoch: self.epoch,
         };
         let thread = std::thread::Builder::new()
@@ -242,8 +244,15 @@ impl Host {
                 )
             })?;
         loads.threads.lock().push((stop.clone(), thread));
-        RunningLoad::wait_for_start(stop, started_rx, outcome_rx, &self.session, handle::cancel)
-            .await
+        RunningLoad::wait_for_start(
+            stop,
+            started_rx,
+            outcome_rx,
+            &self.session,
+            work,
+            handle::cancel,
+        )
+        .await
     }
 
     /// Stops the loads that are still running, and waits for their results.
@@ -424,6 +433,7 @@ struct InProcessLoad {
     thresholds: LiveThresholds,
     request_log: Arc<RequestLog>,
     observation: Option<Arc<Observation>>,
+    period_to_open: Option<Period>,
     /// The start of the run.
     epoch: Instant,
 }
@@ -442,6 +452,7 @@ impl InProcessLoad {
             thresholds,
             request_log,
             observation,
+            period_to_open,
             epoch,
         } = self;
         let discovered = kind_discovery::connect(&specs, &engine.target, &[], UnknownKind::Wait);
@@ -457,12 +468,15 @@ impl InProcessLoad {
         runner.set_classes(&classes);
         runner.warm_up(&specs, &stop, &mut |interval| {
             request_log.add(interval);
-            if let Some(observation) = &observation
-                && let Some(work) = &mut *observation.warm_ups.lock()
-            {
-                *work = add_work(*work, &report_builder::interval(interval).series, &classes);
+            if let Some(observation) = &observation {
+                observation.add_unmeasured(&report_builder::interval(interval).series, &classes);
             }
         });
+        if let Some(period) = period_to_open.filter(|_| !session.stop().is_stopped()) {
+            let runtime =
+                BlockingRuntime::new().map_err(|error| failure("failed", error.to_string()))?;
+            runtime.block_on(period.open(Opening::AfterPreparation));
+        }
         if session.stop().is_stopped() {
             return Err(interrupted());
         }
@@ -482,17 +496,19 @@ impl InProcessLoad {
 }
 
 impl Host {
-    /// A load warms up within the measured period of its benchmark, possibly while other loads are measured.
-    fn record_warm_up(&self) {
-        let message = "the server metrics of the whole run include the warm-up of its loads";
-        self.recorder
-            .add_finding_once(Severity::Info, code::SERVER_WINDOW_BEGINS_EARLY, message);
-        // Runners do not report the requests of their warm-up.
-        if let Some(observation) = &self.observation
-            && self.benchmark.runners.is_some()
-        {
-            *observation.warm_ups.lock() = None;
+    /// Whatever a built-in benchmark does before its first load or bulk is set-up, such as creating nodes.
+    fn start_load_work(&self, has_warm_up: bool) -> MeasuredWork {
+        let work = self.start_measured_work(has_warm_up || self.benchmark.is_builtin);
+        if has_warm_up && work.period_to_open.is_none() {
+            self.report_unmeasured_work();
+            // Runners do not report the requests of their warm-up.
+            if let Some(observation) = &self.observation
+                && self.benchmark.runners.is_some()
+            {
+                *observation.unmeasured.lock() = None;
+            }
         }
+        work
     }
 }
 

@@ -194,7 +194,8 @@ impl ClusterHost for Host {
             let declared = Arc::clone(&self.declared);
             return Ok(Box::new(DryRunBulk { declared, denial }));
         }
-        Ok(Box::new(bulk_operation::RunningBulk::start(self, options)?))
+        let bulk = bulk_operation::RunningBulk::start(self, options).await?;
+        Ok(Box::new(bulk))
     }
 
     async fn webhook(&self, address: String) -> Result<Box<dyn WebhookHandle>, Failure> {

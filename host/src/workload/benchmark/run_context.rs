@@ -117,7 +117,8 @@ impl RunHost for Host {
 
     async fn report_document(&self, name: String, labels: Vec<Label>, text: String) {
         if name == UNMEASURED_BULK_DOCUMENT {
-            return self.recorder.set_unmeasured_bulk(text);
+            self.recorder.set_unmeasured_bulk(text);
+            return self.start_unmeasured_work().await;
         }
         let labels = labels.into_iter().map(Into::into);
         self.recorder.add_document(name, labels, text);

@@ -30,6 +30,7 @@ pub(crate) fn pull(plans: &[JobPlan<'_>], context: &RunContext) -> Result<(), Fa
         if images.is_empty() || !has_real_nodes(plan)? {
             continue;
         }
+        workload::bulk_operations::start_unmeasured_work();
         let start_ns = run::now_ns();
         let created = cluster::create_namespace(&namespace, &[label(JOB_LABEL, "preload")]);
         let result = match created {

@@ -23,6 +23,11 @@ pub fn exclude_from_totals(name: &str) {
     run::report_document(UNMEASURED_BULK_DOCUMENT, &[], name);
 }
 
+/// Marks the plugin's activity until its next load or bulk as set-up or cleanup.
+pub fn start_unmeasured_work() {
+    exclude_from_totals("");
+}
+
 /// Creates a bulk operation with a rate limit. Without a limit, it runs as fast as the server allows.
 pub fn bulk(name: impl Into<String>, rate_limit: Option<RateLimit>) -> Bulk {
     match rate_limit {

@@ -14,7 +14,7 @@ use kperf_runtime::{
 use run_result::rates::Rates;
 use tokio::sync::oneshot;
 
-use crate::workload::benchmark::host_state::interrupted;
+use crate::workload::benchmark::{host_state::interrupted, measured_work::MeasuredWork};
 
 pub(super) fn load_outcome(phases: &[MeasuredPhase]) -> LoadOutcome {
     let reports = Vec::from_iter(phases.iter().map(|phase| &phase.report));
@@ -56,6 +56,7 @@ pub(super) struct RunningLoad {
     /// The outcome, once `ended_within` has received it.
     outcome: Option<Result<LoadOutcome, Failure>>,
     session: Arc<Session>,
+    _work: MeasuredWork,
     /// Stops the load when the plugin drops the handle.
     on_drop: fn(load: &StopSignal, run: &StopSignal),
 }
@@ -67,6 +68,7 @@ impl RunningLoad {
         started_rx: oneshot::Receiver<()>,
         outcome_rx: oneshot::Receiver<Result<LoadOutcome, Failure>>,
         session: &Arc<Session>,
+        work: MeasuredWork,
         on_drop: fn(load: &StopSignal, run: &StopSignal),
     ) -> Result<Box<dyn LoadHandle>, Failure> {
         let handle = Self {
@@ -74,6 +76,7 @@ impl RunningLoad {
             outcome_rx,
             outcome: None,
             session: Arc::clone(session),
+            _work: work,
             on_drop,
         };
         match started_rx.await {

@@ -34,7 +34,7 @@ use crate::{
     },
     output::live_progress::LiveView,
     process::exit_code::{Exit, ExitError},
-    run::cleanup::CleanupOutcome,
+    run::{Period, cleanup::CleanupOutcome},
     workload::{
         benchmark::host_state::{Host, to_plugin_failure},
         runner_group::{
@@ -64,6 +64,7 @@ impl Host {
         &self,
         placement: &Placement,
         request: &LoadRequest,
+        period_to_open: Option<Period>,
     ) -> Result<SpawnedGroup, Failure> {
         let senders = Senders::for_placement(placement);
         let limits = &self.loads.limits;
@@ -109,6 +110,7 @@ impl Host {
             cleanup: self.cleanup,
             stop: stop.clone(),
             permit: Some(permit),
+            period_to_open,
         };
         let handshake = StartHandshake {
             ready_tx,

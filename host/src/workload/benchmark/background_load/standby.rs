@@ -11,9 +11,12 @@ use kperf_runtime::{
 use tokio::sync::oneshot;
 
 use super::{LoadRequest, handle::RunningLoad};
-use crate::workload::{
-    benchmark::{host_state::Host, result_recorder::LoadInfo},
-    runner_group::Placement,
+use crate::{
+    run::Opening,
+    workload::{
+        benchmark::{host_state::Host, measured_work::MeasuredWork, result_recorder::LoadInfo},
+        runner_group::Placement,
+    },
 };
 
 /// Loads beyond this number create their runners when they start.
@@ -79,22 +82,32 @@ impl Host {
         &self,
         placement: &Placement,
         request: LoadRequest,
+        work: MeasuredWork,
     ) -> Result<Box<dyn LoadHandle>, Failure> {
         self.prepare_standby(placement).await?;
+        // Runners on standby wait for the baselines. Other runners start at the time that they have agreed on.
+        let (before_release, at_start) = match self.benchmark.split_between {
+            Some(_) => (work.period_to_open.clone(), None),
+            None => (None, work.period_to_open.clone()),
+        };
         let ready = self.loads.standby.lock().take(&key(&request));
         let mut group = match ready {
             Some(group) => group,
-            None => self.spawn_group(placement, &request).await?,
+            None => self.spawn_group(placement, &request, at_start).await?,
         };
         self.recorder
             .add_load(LoadInfo::new(&request.text, request.runners));
         group.wait_until_ready().await;
+        if let Some(period) = before_release {
+            period.open(Opening::AfterPreparation).await;
+        }
         group.release_tx.send(()).ok();
         RunningLoad::wait_for_start(
             group.stop,
             group.started_rx,
             group.outcome_rx,
             &self.session,
+            work,
             |load, _| load.stop(),
         )
         .await
@@ -107,7 +120,8 @@ impl Host {
             // The benchmark may have created its namespace since the validation.
             let request = self.parse_load_request(name, text, runners)?;
             self.provide_namespace(&request.profile).await?;
-            groups.push((key(&request), self.spawn_group(placement, &request).await?));
+            let group = self.spawn_group(placement, &request, None).await?;
+            groups.push((key(&request), group));
         }
         for (_, group) in &mut groups {
             group.wait_until_ready().await;

@@ -21,9 +21,10 @@ use kperf_runtime::{
 use super::{bulk_intervals::BulkIntervals, parse_patch_type};
 use crate::{
     monitoring::server_metrics::request_labels::SeriesClasses,
-    run::{LiveThresholds, Observation, add_work},
+    run::{LiveThresholds, Observation, Opening},
     workload::benchmark::{
         host_state::{Host, to_plugin_failure},
+        measured_work::MeasuredWork,
         result_recorder::Recorder,
     },
 };
@@ -39,29 +40,19 @@ pub(super) struct RunningBulk {
     recorder: Arc<Recorder>,
     thresholds: LiveThresholds,
     _intervals: Option<Arc<BulkIntervals>>,
-    /// Set if the bulk is set-up or cleanup.
-    unmeasured: Option<UnmeasuredWork>,
-}
-
-/// The components are observed during a plugin's own set-up, so its requests count towards the denominators of their
-/// costs, as those of a warm-up do.
-struct UnmeasuredWork {
+    /// `None` if the bulk is set-up or cleanup.
+    work: Option<MeasuredWork>,
     observation: Option<Arc<Observation>>,
     classes: Arc<SeriesClasses>,
 }
 
-impl UnmeasuredWork {
-    fn record(&self, phase: &MeasuredPhase) {
-        if let Some(observation) = &self.observation
-            && let Some(work) = &mut *observation.warm_ups.lock()
-        {
-            *work = add_work(*work, &phase.report.series, &self.classes);
-        }
-    }
-}
-
 impl RunningBulk {
-    pub(super) fn start(host: &Host, options: BulkOptions) -> Result<Self, Failure> {
+    pub(super) async fn start(host: &Host, options: BulkOptions) -> Result<Self, Failure> {
+        let is_unmeasured = host.recorder.take_unmeasured_bulk(&options.name);
+        let work = (!is_unmeasured).then(|| host.start_measured_work(false));
+        if let Some(period) = work.as_ref().and_then(|work| work.period_to_open.as_ref()) {
+            period.open(Opening::AfterPreparation).await;
+        }
         let session_options = bulk::BulkOptions {
             name: options.name.clone(),
             rate_per_sec: options.rate_per_second,
@@ -72,7 +63,6 @@ impl RunningBulk {
         };
         let bulk = Bulk::start(&host.session, &session_options).map_err(to_plugin_failure)?;
         host.progress.add_bulk(&options.name, bulk.unfinished());
-        let is_unmeasured = host.recorder.take_unmeasured_bulk(&options.name);
         let intervals = if is_unmeasured {
             None
         } else {
@@ -81,10 +71,9 @@ impl RunningBulk {
         Ok(Self {
             thresholds: host.loads.thresholds.clone(),
             _intervals: intervals,
-            unmeasured: is_unmeasured.then(|| UnmeasuredWork {
-                observation: host.observation.clone(),
-                classes: Arc::clone(&host.loads.classes),
-            }),
+            work,
+            observation: host.observation.clone(),
+            classes: Arc::clone(&host.loads.classes),
             bulk,
             options: session_options,
             recorder: Arc::clone(&host.recorder),
@@ -150,8 +139,10 @@ impl BulkHandle for RunningBulk {
             outcome.phase.counters.insert(counter::DROPPED, 0);
         }
         let mut phase = to_phase(&self.options, &outcome);
-        if let Some(unmeasured) = &self.unmeasured {
-            unmeasured.record(&phase);
+        if self.work.is_none() {
+            if let Some(observation) = &self.observation {
+                observation.add_unmeasured(&phase.report.series, &self.classes);
+            }
             phase = phase.into_setup();
         }
         self.recorder.add_phase(phase);

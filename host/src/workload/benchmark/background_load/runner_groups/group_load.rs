@@ -23,7 +23,10 @@ use crate::{
     monitoring::server_metrics::request_labels::SeriesClasses,
     output::live_progress::LiveView,
     process::exit_code::{Exit, ExitError},
-    run::cleanup::{CleanupOptions, CleanupOutcome},
+    run::{
+        Period,
+        cleanup::{CleanupOptions, CleanupOutcome},
+    },
     workload::{
         benchmark::{
             progress::ProgressDisplay,
@@ -50,6 +53,7 @@ pub(super) struct GroupLoad {
     pub(super) stop: StopSignal,
     /// `None` once the runners have been released for other loads.
     pub(super) permit: Option<LoadPermit>,
+    pub(super) period_to_open: Option<Period>,
 }
 
 impl GroupLoad {
@@ -139,7 +143,10 @@ impl GroupLoad {
             on_start: &mut || notify(&mut started_tx),
             on_event,
         };
+        let period = self.period_to_open.take();
+        let opening = period.map(|period| period.open_at(running.start_time()));
         let supervised = supervisor.run(running, release, callbacks).await;
+        drop(opening);
         let collected = supervised.collect(running, &StopSignal::new()).await;
         // The load may have been shorter than the poll interval.
         if collected
