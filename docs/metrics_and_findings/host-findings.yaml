@@ -102,6 +102,10 @@
       severity: [error]
       meaning: "The load reached `--timeout`."
       fix: "For a planned end, use `--duration`."
+    - code: output/failed
+      severity: [error]
+      meaning: "Another output of the command could not be written. The result of the measurement is unaffected."
+      fix: "Standard error has the reason. Retry the export with `kperf-host report`."
     - code: threshold/aborted
       severity: [error]
       meaning: "A threshold with `abortOnFail` failed and ended the load."
@@ -328,6 +332,9 @@
       severity: [error]
       meaning: "The benchmark's own result: it failed or was inconclusive."
       fix: "See its other findings."
+    - code: benchmark/invalid-config
+      severity: [info]
+      meaning: "The benchmark rejected its configuration, so the exit code is 2. `plugin/failure` has the reason."
     - code: benchmark/no-node
       severity: [warning]
       meaning: "Pods cannot be scheduled. The message has the scheduler's reason."

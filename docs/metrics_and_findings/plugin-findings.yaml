@@ -21,6 +21,9 @@
     - code: threshold-exceeded
       severity: [warning, error]
       meaning: "A threshold of a kube-burner file, a ClusterLoader2 file or an incident's load failed. It is a warning if the file does not enforce it."
+    - code: threshold-passed
+      severity: [info]
+      meaning: "A latency threshold of a kube-burner file, or a threshold of an incident's load, passed."
     - code: creation-failed
       severity: [error]
       meaning: "Objects could not be created."

@@ -91,7 +91,7 @@ pub(crate) fn is_quoted_cause(finding: &Finding, report: &Report) -> bool {
     is_possible_cause && report.answer.message.ends_with(&finding.message)
 }
 
-/// True if the load generator was the bottleneck, so that the metrics do not describe the server.
+/// True if the load generator, and not the server, was the bottleneck.
 fn is_generator_bottleneck(report: &Report) -> bool {
     report.load_generator_status() == Some(LoadGeneratorStatus::Saturated)
         && !report.is_server_behind()
@@ -361,7 +361,8 @@ fn caveat(report: &Report) -> String {
     let overall = &report.overall;
     let error_ratio = overall.failed as f64 / overall.sent.max(1) as f64;
     if is_generator_bottleneck(report) {
-        "the load generator was saturated, so the metrics do not describe the server".to_owned()
+        "the load generator was saturated, so the metrics describe it as well as the server"
+            .to_owned()
     } else if let Some(message) = finding_message(report, code::SELF_CHECK_NO_SUCCESS) {
         message
     } else if let Some(dropped) = report

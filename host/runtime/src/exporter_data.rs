@@ -42,6 +42,18 @@ impl Reports {
         Some(report)
     }
 
+    /// Returns a copy whose first report is edited. `edit` does not see the raw samples.
+    #[must_use]
+    pub fn with_edited_first(&self, edit: impl FnOnce(&mut Report)) -> Option<Self> {
+        let mut documents = self.documents.clone();
+        let first = documents.first_mut()?;
+        let mut report = serde_json::from_str(first).ok()?;
+        edit(&mut report);
+        *first = serde_json::to_string(&report).ok()?;
+        let raw = self.raw.clone();
+        Some(Self { documents, raw })
+    }
+
     fn exchanges(&self, report: u32, phase: u32) -> Option<&Exchanges> {
         self.raw.get(report as usize)?.get(phase as usize)?.as_ref()
     }

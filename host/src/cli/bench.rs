@@ -27,9 +27,10 @@ use crate::{
     experiment::Experiment,
     input::overrides::Override,
     output::{live_progress::LiveView, run_exporters::ExportTarget, sink::Destination},
-    plan::{Input, Resolver, RunRequest, Warning, Workload},
+    plan::{Input, Mode, Resolver, RunRequest, Warning, Workload},
     plugins::{Plugins, shorthands, suggest_only},
     process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
+    run::earlier_reports,
     workload::benchmark::{KperfResult, PoolPlacement},
 };
 
@@ -112,6 +113,9 @@ fn run_scenario(
 ) -> Result<Exit, ExitError> {
     // kperf's result format lists every error.
     request.engine.failures = true;
+    if request.mode == Mode::Execute {
+        earlier_reports::track_result_file(flags.result.as_deref());
+    }
     let warn = &mut |warning: Warning| live.warn(warning);
     let mut plan = Resolver::new(&request, plugins, warn).resolve(None)?;
     if let Workload::Benchmark(benchmark) = &mut plan.workload {

@@ -159,7 +159,7 @@ impl View<'_> {
             out.fields(&[Field::new("Target", SIMULATOR_NOTICE)]);
         }
         (self.write_table)(&mut out);
-        write_findings(self.findings, &mut out);
+        write_findings(self.findings, result.kind, &mut out);
         out.heading("Conclusion");
         out.item(&self.conclusion, Tone::Plain);
         out.end_block();

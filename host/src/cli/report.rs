@@ -85,8 +85,7 @@ fn render(mut report: Report, args: &ReportArgs) -> Result<Exit, ExitError> {
     if report.answer.is_empty() {
         overall_result::conclude(&mut report, &ConclusionInputs::default());
     }
-    // A result that only a later version knows must not count as a pass.
-    let exit = report.answer.outcome().map_or(Exit::Failure, Exit::from);
+    let exit = Exit::from_report(&report);
     let exporters = Exporters::start(outputs, &report.run_id)?;
     let on_stderr = exporters.uses_stdout();
     Ok(run::print_and_export(report, exit, exporters, on_stderr))

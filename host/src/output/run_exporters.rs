@@ -11,13 +11,13 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 use anyhow::{Context as _, anyhow};
 use kperf_engine::phase_result::Interval;
 use kperf_report as report;
-use kperf_results::report_builder;
+use kperf_results::{names::code, report_builder};
 use kperf_runtime::{Plugin, Role};
 use tokio::sync::mpsc;
 
 pub use self::preflight::check_outputs;
 use crate::{
-    output::sink::{Destination, is_job_summary},
+    output::sink::{Destination, is_replaceable},
     process::{
         atomic_file,
         exit_code::{Exit, ExitError, OrExit as _},
@@ -46,13 +46,16 @@ impl ExportTarget {
 
     /// Returns whether the exporter can run twice without side effects, with the second result replacing the first.
     fn supports_checkpoints(&self) -> bool {
-        let Destination::File(path) = &self.destination else {
-            return false;
-        };
-        // Replacing the file behind a link such as `/dev/stdout` would leave the descriptor with a deleted file.
         self.is_builtin
-            && !is_job_summary(path)
-            && path.symlink_metadata().map_or(true, |file| file.is_file())
+            && matches!(&self.destination, Destination::File(path) if is_replaceable(path))
+    }
+
+    /// Returns whether the final report can be written again.
+    fn is_rewritable(&self) -> bool {
+        match self.destination {
+            Destination::Directory(_) | Destination::ConfigMap(_) => self.is_builtin,
+            _ => self.supports_checkpoints(),
+        }
     }
 
     /// Returns whether a provisional report would replace the file of an earlier run.
@@ -109,6 +112,8 @@ pub struct ExportResult {
     failures: Vec<(String, String)>,
     /// A message that names the fallback file of an undelivered report, and the command that exports it again.
     fallback_message: Option<String>,
+    /// True after [`Exporters::add_failure`].
+    has_other_failure: bool,
 }
 
 enum Message {
@@ -124,6 +129,8 @@ pub struct Exporters {
     thread: Option<std::thread::JoinHandle<ExportResult>>,
     uses_stdout: bool,
     supports_checkpoints: bool,
+    /// The command's own outputs that could not be written.
+    failures: Vec<&'static str>,
 }
 
 impl Exporters {
@@ -149,6 +156,7 @@ impl Exporters {
             thread: None,
             uses_stdout: outputs.iter().any(|output| output.destination.is_stdout()),
             supports_checkpoints: outputs.iter().any(ExportTarget::supports_checkpoints),
+            failures: Vec::new(),
         };
         if outputs.is_empty() {
             return Ok(exporters);
@@ -179,14 +187,15 @@ impl Exporters {
         IntervalSender(self.thread.is_some().then(|| self.messages.clone()))
     }
 
-    /// Writes a provisional report to the regular files of built-in exporters.
-    pub fn checkpoint(&self, report: impl FnOnce() -> report::Report) {
-        if self.supports_checkpoints {
-            let (done, written) = std::sync::mpsc::channel();
-            let message = Message::Checkpoint(Box::new(report()), done);
-            self.messages.send(message).ok();
-            written.recv_timeout(CHECKPOINT_TIMEOUT).ok();
-        }
+    /// Returns `None` if no output can hold a provisional report.
+    pub fn checkpoint_writer(&self) -> Option<CheckpointWriter> {
+        self.supports_checkpoints
+            .then(|| CheckpointWriter(self.messages.clone()))
+    }
+
+    /// Records that an output without an exporter could not be written. The caller prints the reason.
+    pub fn add_failure(&mut self, output: &'static str) {
+        self.failures.push(output);
     }
 
     /// Passes the report to every exporter and waits for them to finish.
@@ -197,17 +206,50 @@ impl Exporters {
     /// Like [`Self::finish`], but also passes the compared runs, for exporters that show them.
     pub fn finish_comparison(
         mut self,
-        report: report::Report,
+        mut report: report::Report,
         runs: Vec<report::Report>,
     ) -> ExportResult {
-        let Some(thread) = self.thread.take() else {
-            return ExportResult::default();
-        };
-        self.messages
-            .send(Message::Finish(Box::new(report), runs))
-            .ok();
-        let panicked = |_| ExportResult::all_failed("the exporter thread panicked".to_owned());
-        thread.join().unwrap_or_else(panicked)
+        for output in &self.failures {
+            add_failed_output(&mut report, output);
+        }
+        let result = self
+            .thread
+            .take()
+            .map_or_else(ExportResult::default, |thread| {
+                let message = Message::Finish(Box::new(report), runs);
+                self.messages.send(message).ok();
+                let panicked =
+                    |_| ExportResult::all_failed("the exporter thread panicked".to_owned());
+                thread.join().unwrap_or_else(panicked)
+            });
+        ExportResult {
+            has_other_failure: !self.failures.is_empty(),
+            ..result
+        }
+    }
+}
+
+/// The finding omits the reason, which may name a destination that other exporters must not learn.
+fn add_failed_output(report: &mut report::Report, output: &str) {
+    let effect = match Exit::from_report(report) {
+        Exit::Success => ", so the command ended with exit code 6",
+        _ => "",
+    };
+    let message = format!("{output} could not be written{effect}");
+    let finding = report::Finding::error(code::OUTPUT_FAILED, message);
+    report.findings.push(finding);
+}
+
+/// Writes provisional reports to the regular files of built-in exporters.
+#[derive(Clone)]
+pub struct CheckpointWriter(mpsc::UnboundedSender<Message>);
+
+impl CheckpointWriter {
+    pub fn write(&self, report: report::Report) {
+        let (done, written) = std::sync::mpsc::channel();
+        let message = Message::Checkpoint(Box::new(report), done);
+        self.0.send(message).ok();
+        written.recv_timeout(CHECKPOINT_TIMEOUT).ok();
     }
 }
 
@@ -215,7 +257,7 @@ impl ExportResult {
     fn all_failed(reason: String) -> Self {
         Self {
             failures: vec![("all".to_owned(), reason)],
-            fallback_message: None,
+            ..Self::default()
         }
     }
 
@@ -228,7 +270,7 @@ impl ExportResult {
         if let Some(message) = &self.fallback_message {
             terminal::print_message(message);
         }
-        self.failures.is_empty()
+        self.failures.is_empty() && !self.has_other_failure
     }
 }
 

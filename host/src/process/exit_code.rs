@@ -4,7 +4,8 @@ use std::{fmt, process::ExitCode};
 
 use kperf_cluster::api::{ApiFailure, Code};
 use kperf_pods::LaunchError;
-use kperf_report::Outcome;
+use kperf_report::{Outcome, Report};
+use kperf_results::names::code;
 
 /// See [`Exit::TABLE`] for the meaning of each code.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -61,6 +62,17 @@ impl Exit {
             "interrupted by Ctrl-C, SIGTERM, a closed terminal or the `--timeout` of a load; the report has the results so far",
         ),
     ];
+
+    /// The code of a concluded report. A result that only a later version knows must not count as a pass.
+    #[must_use]
+    pub fn from_report(report: &Report) -> Exit {
+        let mut findings = report.findings.iter();
+        let is_invalid = findings.any(|finding| finding.code == code::BENCHMARK_INVALID_CONFIG);
+        match report.answer.outcome() {
+            Some(Outcome::Error) if is_invalid => Exit::Usage,
+            outcome => outcome.map_or(Exit::Failure, Exit::from),
+        }
+    }
 
     /// Selects the code that takes precedence, if a command has several problems or several runs.
     #[must_use]

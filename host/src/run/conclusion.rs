@@ -93,14 +93,28 @@ pub(super) fn to_provisional(
 impl Run {
     /// Saves the measured data before a wait that a SIGKILL or the third signal may cut short.
     pub(super) fn checkpoint(&self, report: &Report, pending: &'static str) {
-        self.exporters
-            .checkpoint(|| to_provisional(report.clone(), &self.job.thresholds, pending));
-        // The third signal prints the summary.
-        let (report, thresholds) = (report.clone(), self.job.thresholds.clone());
-        let on_stderr = self.job.summary_on_stderr;
-        let render =
-            move || Summary::from_report(&to_provisional(report, &thresholds, pending), on_stderr);
-        signals::set_provisional_summary(&self.id, Box::new(render));
+        let writer = self.exporters.checkpoint_writer();
+        let (saved, thresholds) = (report.clone(), self.job.thresholds.clone());
+        let (last_writer, on_stderr) = (writer.clone(), self.job.summary_on_stderr);
+        let conclude_now = move || {
+            let mut report = to_provisional(saved, &thresholds, pending);
+            let message = format!("a third signal ended the run without waiting for {pending}");
+            report.answer = Answer::new(Outcome::Interrupted, message);
+            let summary = Summary::from_report(&report, on_stderr);
+            if let Some(writer) = last_writer {
+                writer.write(report);
+            }
+            // The exit code is that of the signal, even if the summary cannot be written.
+            let _ = summary.print();
+        };
+        signals::set_forced_conclusion(&self.id, Box::new(conclude_now));
+        if let Some(writer) = writer {
+            writer.write(to_provisional(
+                report.clone(),
+                &self.job.thresholds,
+                pending,
+            ));
+        }
     }
 
     /// Queries Prometheus, evaluates the thresholds and exports the report. This follows the cleanup, which gives Prometheus
@@ -122,7 +136,7 @@ impl Run {
                 live.print_message(text)
             })
         });
-        signals::discard_provisional_summary(&self.id);
+        signals::discard_forced_conclusion(&self.id);
         let query_thresholds = query_results.add_to_report(&mut report);
         evaluate_thresholds(&mut report, &self.job.thresholds, query_thresholds);
         let (requests, metrics) = (report.overall.sent, report.metrics.clone());
@@ -180,7 +194,8 @@ impl Run {
 /// A signal interrupts the run even if it arrives after the measurement, for example during the cleanup. Leftover
 /// objects then keep their exit code, on which scripts run `cleanup`.
 pub fn conclude(report: &mut Report, inputs: &ConclusionInputs) -> Exit {
-    let exit = Exit::from(overall_result::conclude(report, inputs));
+    overall_result::conclude(report, inputs);
+    let exit = Exit::from_report(report);
     let is_late_signal = shutdown::is_requested() && report.is_completed();
     if is_late_signal && matches!(exit, Exit::Success | Exit::NotPassed) {
         let message = "the run was interrupted after its measurement, which is complete";

@@ -22,7 +22,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use super::{cleanup::cleanup_command, earlier_reports};
 use crate::{
     process::{blocking_runtime::BlockingRuntime, exit_code::Exit, shutdown},
-    terminal::{self, print_message, summary::Summary},
+    terminal::{self, print_message},
 };
 
 /// The stop signals of the current runs. Empty only before the first run.
@@ -31,10 +31,10 @@ static EXITS_EARLY: AtomicBool = AtomicBool::new(false);
 static MAY_EXIT_EARLY: AtomicBool = AtomicBool::new(true);
 /// The `cleanup` commands of the runs whose objects are not deleted yet, by run ID.
 static OWNING_RUNS: Mutex<BTreeMap<String, String>> = Mutex::new(BTreeMap::new());
-/// The results that the process prints if the third signal ends it, by run ID.
-static PROVISIONAL_SUMMARIES: Mutex<BTreeMap<String, RenderSummary>> = Mutex::new(BTreeMap::new());
+/// Functions that save and print the results so far if the third signal ends the process, by run ID.
+static FORCED_CONCLUSIONS: Mutex<BTreeMap<String, Conclusion>> = Mutex::new(BTreeMap::new());
 
-type RenderSummary = Box<dyn FnOnce() -> Summary + Send>;
+type Conclusion = Box<dyn FnOnce() + Send>;
 
 /// How long the start of a run may take to stop by itself after a signal.
 const START_GRACE: Duration = Duration::from_secs(3);
@@ -100,14 +100,14 @@ pub(super) fn set_cleanup_command(run_id: &str, command: &str) {
     }
 }
 
-pub(super) fn set_provisional_summary(run_id: &str, render: RenderSummary) {
-    PROVISIONAL_SUMMARIES
+pub(super) fn set_forced_conclusion(run_id: &str, conclude: Conclusion) {
+    FORCED_CONCLUSIONS
         .lock()
-        .insert(run_id.to_owned(), render);
+        .insert(run_id.to_owned(), conclude);
 }
 
-pub(super) fn discard_provisional_summary(run_id: &str) {
-    PROVISIONAL_SUMMARIES.lock().remove(run_id);
+pub(super) fn discard_forced_conclusion(run_id: &str) {
+    FORCED_CONCLUSIONS.lock().remove(run_id);
 }
 
 /// Creates a [`StopSignal`] that signals trigger from now on, instead of those of earlier runs.
@@ -170,9 +170,10 @@ fn listen(registered: mpsc::Sender<()>) {
         print_message("aborting in-flight requests; interrupt again to exit immediately, without the cleanup");
         signals.next().await;
         terminal::full_screen::leave();
-        for render in std::mem::take(&mut *PROVISIONAL_SUMMARIES.lock()).into_values() {
-            // The exit code is that of the signal, even if the summary cannot be written.
-            let _ = render().print();
+        // The lock keeps the runs from writing their reports until the process has ended.
+        let mut conclusions = FORCED_CONCLUSIONS.lock();
+        for conclude in std::mem::take(&mut *conclusions).into_values() {
+            conclude();
         }
         for (run, command) in &*OWNING_RUNS.lock() {
             print_message(format_args!(

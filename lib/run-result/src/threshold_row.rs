@@ -1,10 +1,10 @@
 //! Lists the thresholds of a report in the same way for all outputs.
 //!
 //! A benchmark evaluates the thresholds of its own file, such as those of a kube-burner measurement or of an incident's
-//! load. The report has no entry for such a threshold, only a finding if it failed.
+//! load. The report has no entry for such a threshold, only a finding.
 
 use kperf_formats::finding_subjects::{self, Subjects};
-use kperf_report::{Finding, Report, Threshold};
+use kperf_report::{Finding, Report, Severity, Threshold};
 
 use crate::{RunResult, ThresholdStatus, comparison::threshold_title, missing_value, names::code};
 
@@ -33,12 +33,12 @@ impl<'a> ThresholdRow<'a> {
         });
         let subjects = finding_subjects(report);
         // A benchmark learns only that a threshold has not passed.
-        let status = match RunResult::of(report) {
+        let not_passed = match RunResult::of(report) {
             RunResult::Inconclusive => ThresholdStatus::NotEvaluated,
             _ => ThresholdStatus::Failed,
         };
         let findings = report.findings.iter();
-        let failed = findings
+        let mut own: Vec<Self> = findings
             .filter(|finding| Self::covers(finding, report))
             .map(|finding| {
                 let name = subjects
@@ -47,12 +47,19 @@ impl<'a> ThresholdRow<'a> {
                 Self {
                     name: name.to_owned(),
                     title: name.to_owned(),
-                    status,
+                    status: if finding.is_error() {
+                        not_passed
+                    } else {
+                        ThresholdStatus::Passed
+                    },
                     reason: &finding.message,
                     threshold: None,
                 }
-            });
-        evaluated.chain(failed).collect()
+            })
+            .collect();
+        // JUnit numbers cases with the same name, and a failed threshold keeps its released name.
+        own.sort_by_key(|row| row.status);
+        evaluated.chain(own).collect()
     }
 
     /// Returns the failed thresholds first, so that an output does not omit them.
@@ -64,6 +71,10 @@ impl<'a> ThresholdRow<'a> {
 
     /// Returns true if a row shows the finding, which then need not be listed as a warning.
     pub fn covers(finding: &Finding, report: &Report) -> bool {
+        // A merged report has no subjects, and a threshold that one of its runs has passed may have failed in another.
+        if finding.code == code::THRESHOLD_PASSED && finding.severity() == Some(Severity::Info) {
+            return finding_subjects(report).contains_key(&finding.message);
+        }
         let mut plugins = report.plugins.iter();
         finding.is_error()
             && (finding.code == code::THRESHOLD_EXCEEDED || finding.code == code::THRESHOLD_MISSED)

@@ -122,7 +122,11 @@ fn merge_sums_counters_and_combines_percentiles() {
     }
     assert_eq!(merged["overall"]["sent"], 270);
     assert_eq!(merged["phases"][0]["settings"]["runners"], "3");
-    assert_eq!(merged["phases"][0]["settings"]["conns"], "6");
+    // The runs were consecutive, so only their totals add up.
+    assert_eq!(merged["phases"][0]["settings"]["conns"], "2");
+    assert_eq!(merged["phases"][1]["settings"]["rate"], "400");
+    assert_eq!(merged["phases"][1]["settings"]["total"], "90");
+    assert!(merged["intervals"].is_null());
 
     // The percentiles cover all requests, within the histogram's precision of three significant digits.
     for (phase, latency_kind, column) in [
@@ -211,6 +215,7 @@ fn merge_sums_counters_and_combines_percentiles() {
     let remerged = kperf.json("more.json");
     assert_eq!(remerged["overall"]["sent"], 360);
     assert_eq!(remerged["phases"][0]["settings"]["runners"], "4");
+    assert_eq!(remerged["phases"][1]["settings"]["rate"], "400");
     kperf
         .run(&["merge", "merged.json", "b.json"])
         .assert_exit_code(1)

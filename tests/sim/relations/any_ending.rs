@@ -146,7 +146,7 @@ fn check_result(scenario: &Scenario, outcome: &Outcome, violations: &mut Violati
         return;
     }
     let results: &[&str] = match exit {
-        _ if scenario.has_any(&[KillInCleanup, ThirdSignalInCleanup]) => &["incomplete"],
+        _ if scenario.has(KillInCleanup) => &["incomplete"],
         _ if scenario.has(Timeout) && scenario.kind.is_profile() => &["interrupted"],
         _ if scenario.has(FailedPlugin) && scenario.kind == Kind::Experiment => &["failed"],
         Exit::Success | Exit::Output => &["passed"],
@@ -290,6 +290,7 @@ fn check_findings(scenario: &Scenario, outcome: &Outcome, violations: &mut Viola
     let reports_thresholds = differences::reports_thresholds(scenario.kind);
     for (event, code, applies) in [
         (FailedCleanup, "cleanup/left", true),
+        (FailedOutput, "output/failed", true),
         (Keep, "cleanup/kept", true),
         (Abort, "threshold/aborted", reports_thresholds),
         (Timeout, "run/timeout", scenario.kind.is_profile()),

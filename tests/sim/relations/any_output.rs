@@ -135,15 +135,19 @@ fn check_thresholds(name: &str, reading: &Reading, report: &Report, violations: 
             ),
         }
     }
-    let findings = report.findings.iter();
-    let failed_in_benchmark = findings
-        .filter(|finding| finding.is_error() && finding.code == "threshold-exceeded")
-        .count();
-    violations.require(
-        rows.len() == failed_in_benchmark && rows.iter().all(|row| row.starts_with("fail")),
-        format_args!(
-            "{name}: has {rows:?} for {failed_in_benchmark} failed thresholds of the benchmark"
-        ),
+    let count = |code: &str, severity| {
+        let findings = report.findings.iter();
+        findings
+            .filter(|finding| finding.code == code && finding.severity() == Some(severity))
+            .count()
+    };
+    let mut expected = vec!["fail"; count("threshold-exceeded", Severity::Error)];
+    expected.extend(vec!["pass"; count("threshold-passed", Severity::Info)]);
+    let statuses = Vec::from_iter(rows.iter().filter_map(|row| row.get(..4)));
+    violations.require_eq(
+        &format!("{name}: thresholds of the benchmark"),
+        statuses,
+        expected,
     );
 }
 
@@ -308,12 +312,14 @@ fn no_finding_code_hides_a_warning() {
 }
 
 #[test]
-fn failed_threshold_of_a_kube_burner_file_is_in_every_output() {
+fn thresholds_of_a_kube_burner_file_are_in_every_output() {
     const CONFIG: &str = "
 global:
   measurements:
     - name: podLatency
-      thresholds: [{conditionType: Ready, metric: P99, threshold: 1ns}]
+      thresholds:
+        - {conditionType: Ready, metric: P50, threshold: 1h}
+        - {conditionType: Ready, metric: P99, threshold: 1ns}
 jobs:
   - {name: pods, namespace: burner, jobIterations: 2, qps: 20, burst: 20, preLoadImages: false,
      objects: [{objectTemplate: pod.yaml, replicas: 1}]}
@@ -332,11 +338,55 @@ jobs:
         transcript.contains("RESULT: FAIL (1 threshold failed, exit code 3)"),
         "{transcript}"
     );
+    assert!(
+        transcript.contains("  PASS  pods: podLatency"),
+        "{transcript}"
+    );
     let junit = fs::read_to_string(kperf.path("out.junit")).unwrap();
     assert!(
         junit.contains("kube_burner: [threshold] pods: podLatency\""),
         "{junit}"
     );
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn every_output_names_a_failed_output() {
+    let kperf = binary();
+    kperf.write("stored.json", &with_outcome("load", "passed").to_string());
+    let command = "report stored.json -o markdown -o r.json -o r.xml -o r.html -o csv=/dev/full";
+    let output = kperf.run(&Vec::from_iter(command.split(' ')));
+    let files =
+        ["r.json", "r.xml", "r.html"].map(|name| fs::read_to_string(kperf.path(name)).unwrap());
+    let retry = kperf.run(&["report", "r.json"]).assert_exit_code(0);
+    for text in files
+        .iter()
+        .chain([&output.assert_exit_code(6).stdout, &retry.stdout])
+    {
+        let expected = "output csv could not be written, so the command ended with exit code 6";
+        assert!(text.contains(expected), "{text}");
+    }
+}
+
+#[test]
+fn send_lag_is_no_error_in_a_run_that_passed() {
+    let kperf = binary();
+    let mut report = stored_reports::read("load");
+    report["verdict"] = json!("invalid");
+    report["findings"] = json!([]);
+    add_finding(&mut report, "error", "self-check/send-lag");
+    report["phases"][0]["metrics"] =
+        json!([{"name": "send_lag_max", "value": 0.03, "unit": "seconds"}]);
+    report["thresholds"] = json!([]);
+    for (outcome, has_error) in [("passed", false), ("no-answer", true)] {
+        report["answer"] = json!({"outcome": outcome, "message": ""});
+        kperf.write("stored.json", &report.to_string());
+        let summary = kperf.run(&["report", "stored.json", "-o", "r.md"]).stdout;
+        let markdown = fs::read_to_string(kperf.path("r.md")).unwrap();
+        assert_eq!(summary.contains("error: planted"), has_error, "{summary}");
+        assert_eq!(markdown.contains("**Error:**"), has_error, "{markdown}");
+        assert!(summary.contains("the load was delivered"), "{summary}");
+    }
 }
 
 #[test]

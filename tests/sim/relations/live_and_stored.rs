@@ -5,7 +5,7 @@ use kperf_host::process::exit_code::Exit;
 use serde_json::{Value, json};
 
 use super::{
-    any_ending, check_rows, differences,
+    any_ending, binary, check_rows, differences,
     execution::{Counts, Execution, items},
     scenario::{Event::*, Kind, Scenario},
 };
@@ -24,7 +24,7 @@ fn conclusion(report: &Value) -> Value {
 #[test]
 fn stored_report_has_the_result_of_the_run() {
     let mut rows = any_ending::rows();
-    // An output is no part of a report, and a process that is ended in its cleanup has no result to compare.
+    // `report` retries a failed output, so it does not repeat exit code 6. A killed process has no result to compare.
     rows.retain(|&(kind, events)| {
         let scenario = Scenario::new(kind, events);
         // The exit code of an experiment is that of its table, which differs from that of an invalid run.
@@ -32,11 +32,12 @@ fn stored_report_has_the_result_of_the_run() {
             kind == Kind::Experiment && events.iter().copied().any(differences::invalidates_run);
         scenario.reaches_measurement()
             && !is_table
-            && !scenario.has_any(&[FailedOutput, ThirdSignalInCleanup, KillInCleanup])
+            && !scenario.has_any(&[FailedOutput, KillInCleanup])
     });
     let sample: &[any_ending::Row] = &[
         (Kind::Search, &[]),
         (Kind::Profile, &[SignalInMeasurement]),
+        (Kind::Profile, &[ThirdSignalInCleanup]),
         (Kind::RunnerGroup, &[Abort]),
         (Kind::KubeBurner, &[FailedThreshold]),
         (Kind::ThirdPartyBenchmark, &[]),
@@ -78,4 +79,20 @@ fn stored_report_has_the_result_of_the_run() {
             );
         }
     });
+}
+
+#[test]
+fn stored_report_of_a_rejected_configuration_has_exit_code_2() {
+    let kperf = binary();
+    let config = "{name: test, namespace: {number: 1}, steps: [{name: wait, measurements: [{method: Sleep, identifier: sleep, params: {duration: 1ms}}]}]}";
+    kperf.write("config.yaml", config);
+    for command in [
+        "run config.yaml --sim --namespace=ns-0 -o r.json",
+        "report r.json",
+        "merge r.json",
+    ] {
+        let output = kperf.run(&Vec::from_iter(command.split(' ')));
+        let expected = "RESULT: ERROR (invalid input, exit code 2)\n";
+        assert!(output.stdout.ends_with(expected), "{command}: {output:?}");
+    }
 }

@@ -72,12 +72,48 @@ fn every_command_replaces_the_report_if_its_target_is_missing() {
         "bench node10_job1_pod100",
         "rg run --runnergroup=g.yaml --local",
         "rg run --runnergroup=g.yaml --wait --runner-image=example.test/runner",
+        "rg result",
         "net launch --benchmark=iperf3-tcp --worker-image=example.test/worker",
     ] {
         let command = format!("{command} --kubeconfig=missing");
         let _ = kperf.run(&prepare(&kperf, &command)).assert_exit_code(4);
         assert_is_provisional(&kperf, "r.json");
     }
+}
+
+#[test]
+fn failed_command_deletes_its_result_file_but_invalid_input_does_not() {
+    let kperf = kperf!();
+    for (command, code) in [
+        ("bench node10_job1_pod100 --kubeconfig=missing --result", 4),
+        (
+            "net run --benchmark=iperf3-tcp --state=/dev/null/state --results",
+            1,
+        ),
+    ] {
+        kperf.write("r.json", "{}");
+        let run = |flag| {
+            let command = format!("{command}=r.json {flag}");
+            kperf.run(&Vec::from_iter(command.split_whitespace()))
+        };
+        let _ = run("--set=unknown=1").assert_exit_code(2);
+        assert!(kperf.path("r.json").exists(), "{command}");
+        let _ = run("").assert_exit_code(code);
+        assert!(!kperf.path("r.json").exists(), "{command}");
+    }
+}
+
+#[test]
+fn failed_merge_replaces_the_report_unless_it_is_an_input() {
+    let kperf = kperf!();
+    let _ = kperf
+        .run(&prepare(&kperf, "merge a.yaml r.json"))
+        .assert_exit_code(1);
+    assert_eq!(kperf.json("r.json").to_string(), "{}");
+    let _ = kperf
+        .run(&prepare(&kperf, "merge a.yaml"))
+        .assert_exit_code(1);
+    assert_is_provisional(&kperf, "r.json");
 }
 
 #[test]

@@ -155,7 +155,16 @@ impl Accumulator {
     }
 
     /// Builds the merged report. `missing_reports` are the findings about missing reports.
-    pub(super) fn finish(self, run_id: Option<String>, missing_reports: Vec<Finding>) -> Merged {
+    pub(super) fn finish(
+        mut self,
+        run_id: Option<String>,
+        missing_reports: Vec<Finding>,
+    ) -> Merged {
+        // Only the runners of a group have a common run ID.
+        let is_group = run_id.is_some();
+        if self.has_gaps() && !is_group {
+            self.intervals.discard_consecutive();
+        }
         let generator_status = match self.generator_status.status {
             LoadGeneratorStatus::Ok if !missing_reports.is_empty() => LoadGeneratorStatus::Degraded,
             status => status,
@@ -173,7 +182,7 @@ impl Accumulator {
             .phases
             .entries
             .into_iter()
-            .map(|((name, _), phase)| phase.finish(name))
+            .map(|((name, _), phase)| phase.finish(name, is_group))
             .collect();
         let names: Vec<&str> = phases.iter().map(|phase| phase.name.as_str()).collect();
         let phases_length_ns = total_length_ns(&phases);
@@ -246,6 +255,11 @@ impl Accumulator {
         }
     }
 
+    fn has_gaps(&self) -> bool {
+        let first = self.phases.entries.first();
+        first.is_some_and(|(_, phase)| phase.periods.has_gaps())
+    }
+
     /// Findings about the merge itself.
     fn merge_findings(&self) -> Vec<Finding> {
         let mut findings = Vec::new();
@@ -284,12 +298,9 @@ impl Accumulator {
             }
         }
         let phases = || self.phases.entries.iter().map(|(_, phase)| phase);
-        if phases()
-            .next()
-            .is_some_and(|first| first.periods.has_gaps())
-        {
-            let message = "not all runs overlapped; durations and rates exclude the gaps between runs, and the target rate is the sum \
-                           of the runs' target rates";
+        if self.has_gaps() {
+            let message =
+                "not all runs overlapped; durations and rates exclude the gaps between runs";
             findings.push(Finding::info(code::MERGE_APART, message));
         }
         if self.objects > 0 {

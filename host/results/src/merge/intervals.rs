@@ -18,6 +18,7 @@ use crate::{
 const MAX_START_SKEW_US: u64 = 5_000_000;
 /// Maximum number of intervals: one day at one interval per second.
 const MAX_INTERVALS: usize = 86_400;
+const NOT_CONCURRENT: &str = "the runs were not concurrent";
 
 #[derive(Debug, Default)]
 pub(super) struct Intervals {
@@ -38,6 +39,13 @@ impl Intervals {
         }
         if self.mismatch.is_some() {
             self.merged = OrderedMap::default();
+        }
+    }
+
+    /// Discards the intervals, because their sums would show the rates of consecutive runs as one rate.
+    pub(super) fn discard_consecutive(&mut self) {
+        if !std::mem::take(&mut self.merged).entries.is_empty() {
+            self.mismatch = Some(NOT_CONCURRENT);
         }
     }
 
@@ -74,7 +82,7 @@ impl Intervals {
             if sum.start_unix_us == 0 {
                 sum.start_unix_us = interval.start_unix_us;
             } else if sum.start_unix_us.abs_diff(interval.start_unix_us) > MAX_START_SKEW_US {
-                return Err("the runs were not concurrent");
+                return Err(NOT_CONCURRENT);
             }
             sum.start_unix_us = sum.start_unix_us.min(interval.start_unix_us);
             sum.length_ns = sum.length_ns.max(interval.length_ns);

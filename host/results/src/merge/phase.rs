@@ -7,7 +7,7 @@ use super::{
     active_periods::ActivePeriods,
     metadata::{MergedLabels, WorstStatus},
     metrics::Metrics,
-    profile_check::add_settings,
+    profile_check::{add_settings, concurrent_runners, limit_to_concurrent},
     raw_samples,
 };
 use crate::{
@@ -25,6 +25,8 @@ pub(super) struct PhaseAccumulator {
     runners: usize,
     /// When the runners were in this phase.
     pub(super) periods: ActivePeriods,
+    /// When the number of active runners changed, in nanoseconds since the Unix epoch, and by how much.
+    runner_changes: Vec<(u64, i128)>,
     arrival_periods: ActivePeriods,
     completion_periods: ActivePeriods,
     settings: MergedLabels,
@@ -45,6 +47,11 @@ impl PhaseAccumulator {
             .add(phase.start_unix_us, rates::arrival_ns(&phase), &[]);
         self.completion_periods
             .add(phase.start_unix_us, rates::completion_ns(&phase), &[]);
+        let start_ns = phase.start_unix_us.saturating_mul(1_000);
+        let end_ns = start_ns.saturating_add(phase.length_ns.max(1));
+        let active = i128::from(concurrent_runners(&phase.settings));
+        self.runner_changes
+            .extend([(start_ns, active), (end_ns, -active)]);
         add_settings(&mut self.settings, runner, &phase.settings);
         add_counts(&mut self.counters, &phase.counters);
         self.metrics.add(runner, phase.metrics);
@@ -63,7 +70,23 @@ impl PhaseAccumulator {
         self.runners += 1;
     }
 
-    pub(super) fn finish(mut self, name: String) -> Phase {
+    fn peak_runners(&mut self) -> u64 {
+        self.runner_changes.sort_unstable();
+        let (mut active, mut peak) = (0, 1);
+        for (_, change) in &self.runner_changes {
+            active += change;
+            peak = active.max(peak);
+        }
+        u64::try_from(peak).unwrap_or(u64::MAX)
+    }
+
+    /// The runners of a group count as concurrent, even if their load was too short to overlap.
+    pub(super) fn finish(mut self, name: String, is_group: bool) -> Phase {
+        let peak_runners = self.peak_runners();
+        let mut settings = self.settings.finish();
+        if !is_group {
+            limit_to_concurrent(&mut settings, peak_runners);
+        }
         let length_ns = self.periods.length_ns();
         let series = self.series.finish();
         let overall = SeriesSum::total("overall", &series);
@@ -81,7 +104,7 @@ impl PhaseAccumulator {
             start_unix_us: self.periods.start_unix_us(),
             length_ns,
             ended: self.ended.status.to_string(),
-            settings: self.settings.finish(),
+            settings,
             metrics,
             overall,
             series,

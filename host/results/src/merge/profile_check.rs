@@ -1,5 +1,5 @@
 //! Checks that all reports come from the same profile: the same plugins, the same phases in the same order, and the
-//! same per-runner settings. Settings such as the rate are summed.
+//! same per-runner settings. Settings such as the rate are summed over concurrent runners.
 
 use std::collections::BTreeSet;
 
@@ -37,6 +37,8 @@ const MATCHED_SETTINGS: [&str; 11] = [
 const ROUNDED_UP_SETTINGS: [&str; 2] = ["conns", "clients"];
 /// Setting of a merged phase: the number of its runners.
 const RUNNERS: &str = "runners";
+/// Setting of a merged phase: the most runners that were active at the same time. Absent if all of them were.
+const CONCURRENT_RUNNERS: &str = "concurrent_runners";
 
 /// The profile of the first report, to which the others are compared.
 #[derive(Debug)]
@@ -129,8 +131,8 @@ fn list<'a>(names: impl IntoIterator<Item = &'a (impl AsRef<str> + 'a)>, if_empt
 
 /// The per-runner settings, in the order of [`MATCHED_SETTINGS`].
 fn per_runner_settings(settings: &Labels) -> Vec<String> {
-    let runners = runners(settings);
     let per_runner = |key: &&str| {
+        let runners = summed_runners(settings, key);
         let text = settings.get(*key).map_or("not set", String::as_str);
         match text.parse::<f64>() {
             Ok(sum) if runners > 1 && SUMMED_SETTINGS.contains(key) => {
@@ -142,19 +144,61 @@ fn per_runner_settings(settings: &Labels) -> Vec<String> {
     MATCHED_SETTINGS.iter().map(per_runner).collect()
 }
 
-fn runners(settings: &Labels) -> u64 {
-    let count = settings.get(RUNNERS).and_then(|text| text.parse().ok());
-    count.filter(|runners| *runners > 0).unwrap_or(1)
+fn count(settings: &Labels, key: &str) -> Option<u64> {
+    settings.get(key)?.parse().ok().filter(|count| *count > 0)
 }
 
-/// Adds the settings of one report's phase to those of the merged phase.
+fn runners(settings: &Labels) -> u64 {
+    count(settings, RUNNERS).unwrap_or(1)
+}
+
+pub(super) fn concurrent_runners(settings: &Labels) -> u64 {
+    count(settings, CONCURRENT_RUNNERS).unwrap_or_else(|| runners(settings))
+}
+
+/// The number of runners in the sum of a setting. Only the totals of consecutive runs add up.
+fn summed_runners(settings: &Labels, key: &str) -> u64 {
+    match key {
+        "total" => runners(settings),
+        _ => concurrent_runners(settings),
+    }
+}
+
+/// Converts the sum of a setting to another number of runners.
+fn rescale(value: &str, from: u64, to: u64) -> String {
+    match value.parse::<f64>() {
+        // Rounding removes the error of the division.
+        Ok(sum) if from != to => ((sum / from as f64 * to as f64 * 1e9).round() / 1e9).to_string(),
+        _ => value.to_owned(),
+    }
+}
+
+/// Adds the settings of one report's phase to those of the merged phase, as if all runners were concurrent.
 pub(super) fn add_settings(sum: &mut MergedLabels, runner: &str, settings: &Labels) {
     sum.add_number(runner, RUNNERS, &runners(settings).to_string());
     for (name, value) in settings {
         match name.as_str() {
-            RUNNERS => {}
-            name if SUMMED_SETTINGS.contains(&name) => sum.add_number(runner, name, value),
+            RUNNERS | CONCURRENT_RUNNERS => {}
+            name if SUMMED_SETTINGS.contains(&name) => {
+                let value = rescale(value, summed_runners(settings, name), runners(settings));
+                sum.add_number(runner, name, &value);
+            }
             name => sum.add(runner, name, value),
+        }
+    }
+}
+
+/// Reduces the sums of [`add_settings`] to the runners that were active at the same time.
+pub(super) fn limit_to_concurrent(settings: &mut Labels, concurrent: u64) {
+    let all = runners(settings);
+    if concurrent >= all {
+        return;
+    }
+    settings.insert(CONCURRENT_RUNNERS.to_owned(), concurrent.to_string());
+    for key in SUMMED_SETTINGS {
+        let summed = summed_runners(settings, key);
+        if let Some(value) = settings.get_mut(key) {
+            *value = rescale(value, all, summed);
         }
     }
 }

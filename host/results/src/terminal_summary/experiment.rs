@@ -59,7 +59,7 @@ pub(super) fn write(report: &Report, table: &Table, out: &mut Layout) {
     for finding in &mut findings {
         finding.message = fit(&finding.message);
     }
-    write_findings(&findings, out);
+    write_findings(&findings, RunResult::of(report), out);
 
     if !report.answer.message.is_empty() {
         out.heading("Conclusion");

@@ -2,7 +2,7 @@
 
 use kperf_formats::report_names::FindingCode;
 use kperf_report::{Finding, Report, Severity};
-use run_result::ThresholdRow;
+use run_result::{RunResult, ThresholdRow};
 
 use super::layout::{Field, Layout, Tone};
 use crate::{names::code, overall_result};
@@ -32,7 +32,7 @@ pub(super) fn write_report_findings(report: &Report, out: &mut Layout) {
             && finding.severity() == Some(Severity::Info);
         !is_hidden_note && !is_shown_elsewhere(finding, report)
     });
-    write_findings(findings, out);
+    write_findings(findings, RunResult::of(report), out);
     let has_measurements = !report.phases.is_empty() || !report.distributions.is_empty();
     let is_partial = has_measurements && !report.is_completed();
     if conclusions.is_empty() && !is_partial {
@@ -52,7 +52,7 @@ pub(super) fn write_report_findings(report: &Report, out: &mut Layout) {
 fn is_shown_elsewhere(finding: &Finding, report: &Report) -> bool {
     match &FindingCode(&finding.code) {
         code::BENCHMARK_PASSED | code::BENCHMARK_FAILED => true,
-        code::INCONCLUSIVE | code::TARGET_SERVER_MESSAGE => {
+        code::BENCHMARK_INVALID_CONFIG | code::INCONCLUSIVE | code::TARGET_SERVER_MESSAGE => {
             finding.severity() == Some(Severity::Info)
         }
         _ => {
@@ -79,8 +79,13 @@ fn conclusions(report: &Report) -> Vec<&str> {
     messages
 }
 
-/// Writes a block of errors and warnings, and a block of notes.
-pub fn write_findings<'a>(findings: impl IntoIterator<Item = &'a Finding>, out: &mut Layout) {
+/// Writes a block of errors and warnings, and a block of notes. An error that has not kept the run from passing is
+/// shown as a warning.
+pub fn write_findings<'a>(
+    findings: impl IntoIterator<Item = &'a Finding>,
+    result: RunResult,
+    out: &mut Layout,
+) {
     let (mut notes, mut warnings): (Vec<&Finding>, Vec<&Finding>) = findings
         .into_iter()
         .partition(|finding| finding.severity() == Some(Severity::Info));
@@ -96,7 +101,7 @@ pub fn write_findings<'a>(findings: impl IntoIterator<Item = &'a Finding>, out: 
         out.heading("Warnings");
         let shown = out.limit(MAX_WARNINGS);
         for finding in warnings.iter().take(shown) {
-            if finding.is_error() {
+            if finding.is_error() && result > RunResult::Pass {
                 out.item(&format!("error: {}", finding.message), Tone::Bad);
             } else {
                 out.item(&finding.message, Tone::Caution);

@@ -15,7 +15,10 @@ use super::{
     layout::{Field, Layout, Row, Table, Tone},
     number_format, server_metrics,
 };
-use crate::{names::metric, report_builder::per_second, workflow_results::has_workflows};
+use crate::{
+    estimate::GeneratorEffect, names::metric, report_builder::per_second,
+    workflow_results::has_workflows,
+};
 
 const MAX_ERROR_CLASSES: usize = 6;
 const MAX_SERVER_MESSAGES: usize = 3;
@@ -330,6 +333,7 @@ pub(super) fn generator_fields(report: &Report, verbose: bool) -> Vec<Field> {
     let metric = |name| Some(number_format::seconds(single_load(report)?.metric(name)?));
     let lag = metric(metric::SEND_LAG_P99)
         .map_or_else(String::new, |lag| format!(" (send lag p99 {lag})"));
+    let is_delivered = GeneratorEffect::of(report).is_some_and(|effect| effect.is_load_delivered());
     let (text, tone) = match status {
         Some(GeneratorState::Ok) => (format!("ok{lag}"), Tone::Plain),
         Some(GeneratorState::Degraded) => (
@@ -341,6 +345,10 @@ pub(super) fn generator_fields(report: &Report, verbose: bool) -> Vec<Field> {
             Tone::Caution,
         ),
         Some(GeneratorState::Failed) => ("a generator plugin failed".to_owned(), Tone::Bad),
+        Some(GeneratorState::Saturated) if is_delivered => (
+            format!("saturated{lag}: the load was delivered, but latencies include the lag"),
+            Tone::Caution,
+        ),
         Some(GeneratorState::Saturated) => (
             format!("saturated{lag}: metrics are not reliable"),
             Tone::Bad,

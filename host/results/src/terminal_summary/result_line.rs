@@ -120,7 +120,7 @@ fn is_failed_benchmark(report: &Report) -> bool {
 fn count_thresholds(report: &Report, status: ThresholdStatus, verb: &str) -> Option<String> {
     let rows = ThresholdRow::from_report(report);
     let matching = rows.iter().filter(|row| row.status == status).count();
-    // A benchmark reports only those of its own thresholds that failed, so their total is unknown.
+    // A benchmark need not report those of its own thresholds that passed, so their total is unknown.
     let count = if rows.iter().all(|row| row.threshold.is_some()) {
         let total = kperf_text::count(rows.len(), "threshold");
         format!("{matching} of {total}")

@@ -42,6 +42,7 @@ pub fn run(args: &RunArgs, live: &LiveView) -> Result<Exit, ExitError> {
     local_run::plan_workers(usize::from(args.workers), &prepared.selection).or_exit(Exit::Usage)?;
     let outputs = output_flags::prepare(&args.output, &mut plugins)?;
     earlier_reports::track(&outputs);
+    earlier_reports::track_result_file(args.results.as_deref());
     check_results_writable(args.results.as_deref()).or_exit(Exit::Usage)?;
     let stop = signals::new_stop();
     let start = SystemTime::now();
@@ -51,8 +52,9 @@ pub fn run(args: &RunArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let thresholds = prepared.criteria.clone();
     let run = measure(args, prepared, stop, live)?;
     let is_written = write_results(&run, args.results.as_deref(), live);
-    let exit = reporter.finish(&run, &thresholds);
-    Ok(exit.with_outputs(is_written))
+    Ok(reporter
+        .with_results_file(is_written)
+        .finish(&run, &thresholds))
 }
 
 #[derive(Debug, Args)]

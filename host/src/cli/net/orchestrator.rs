@@ -75,6 +75,7 @@ fn measure(
     let prepared = measurement.prepare(&mut plugins)?;
     let outputs = output_flags::prepare(&args.output, &mut plugins)?;
     earlier_reports::track(&outputs);
+    earlier_reports::track_result_file(args.results.as_deref());
     result_output::check_results_writable(args.results.as_deref()).or_exit(Exit::Usage)?;
     let certificates = load_or_create_certificates(&args.tls, live)?;
     let start = SystemTime::now();
@@ -122,8 +123,8 @@ fn measure(
     display.finish();
     let run = result_output::run_or_failure(result, &benchmark, &main_metric)?;
     let is_written = result_output::write_results(&run, args.results.as_deref(), live);
-    let exit = reporter.finish(&run, &limits);
-    Ok((run, exit.with_outputs(is_written)))
+    let exit = reporter.with_results_file(is_written).finish(&run, &limits);
+    Ok((run, exit))
 }
 
 #[derive(Debug, Args)]

@@ -61,6 +61,14 @@ impl RunReporter {
         }
     }
 
+    /// Records whether the results file could be written.
+    pub fn with_results_file(mut self, is_written: bool) -> Self {
+        if !is_written {
+            self.exports.add_failure("the results file");
+        }
+        self
+    }
+
     /// Prints the summary, passes the report to the exporters, and returns the exit code.
     #[must_use]
     pub fn finish(self, run: &NetworkRun, thresholds: &PassCriteria) -> Exit {

@@ -9,9 +9,9 @@ use kperf_results::{interval_buffer::Intervals, names::code};
 use kperf_runtime::{BeginContext, Exporter, Reports};
 use tokio::sync::mpsc;
 
-use super::{ExportResult, ExportTarget, Message, save_fallback_report};
+use super::{ExportResult, ExportTarget, Message, add_failed_output, save_fallback_report};
 use crate::{
-    output::sink::{Destination, ExporterSink},
+    output::sink::{Destination, ExporterSink, is_job_summary},
     process::{blocking_runtime::BlockingRuntime, shutdown},
     terminal,
 };
@@ -55,11 +55,9 @@ pub(super) fn run(
 }
 
 struct OpenExporter {
-    name: String,
+    target: ExportTarget,
     exporter: Exporter,
     sinks: Arc<ExporterSink>,
-    is_builtin: bool,
-    writes_whole_report: bool,
     is_remote: bool,
     /// True after a call was cancelled, which leaves the exporter's instance unusable.
     is_cancelled: bool,
@@ -81,9 +79,8 @@ impl OpenExporter {
             sink_kind: output.destination.kind().to_owned(),
             labels: facts.collect(),
         };
-        let writes_whole_report = output.writes_whole_report();
         let is_remote = matches!(output.destination, Destination::Http(_));
-        let mut sinks = ExporterSink::new(output.destination);
+        let mut sinks = ExporterSink::new(output.destination.clone());
         if !output.is_builtin {
             sinks = sinks.untrusted(run_id);
         }
@@ -100,11 +97,9 @@ impl OpenExporter {
             .await
             .with_context(|| format!("output {}", output.name))?;
         Ok(Self {
-            is_builtin: output.is_builtin,
-            writes_whole_report,
             is_remote,
             is_cancelled: false,
-            name: output.name,
+            target: output,
             exporter,
             sinks,
             failure: None,
@@ -199,15 +194,22 @@ async fn serve(
     ExportResult::default()
 }
 
-/// Uses new instances of the exporters, because an instance finishes only once.
 async fn write_checkpoint(outputs: &[ExportTarget], report: report::Report) -> anyhow::Result<()> {
     let run_id = report.run_id.clone();
-    let reports = Arc::new(Reports::new(vec![report])?);
+    rewrite(outputs, &run_id, &Arc::new(Reports::new(vec![report])?)).await
+}
+
+/// Uses new instances of the exporters, because an instance finishes only once.
+async fn rewrite(
+    outputs: &[ExportTarget],
+    run_id: &str,
+    reports: &Arc<Reports>,
+) -> anyhow::Result<()> {
     let mut result = Ok(());
     for output in outputs {
-        let finished = OpenExporter::open(output.clone(), &run_id, &[])
+        let finished = OpenExporter::open(output.clone(), run_id, &[])
             .await?
-            .finish(&reports);
+            .finish(reports);
         result = result.and(finished.await.map_err(anyhow::Error::msg));
     }
     result
@@ -238,9 +240,22 @@ fn serialise(
     Ok([complete, Arc::new(Reports::new(redacted)?)])
 }
 
-async fn finish(exporters: Vec<OpenExporter>, reports: Vec<report::Report>) -> ExportResult {
-    let has_third_party = exporters.iter().any(|output| !output.is_builtin);
-    let [reports, redacted] = match serialise(reports, has_third_party) {
+/// Files precede URLs, so that an unresponsive server cannot block them. Streams cannot be written again, so they come
+/// last, when the failures of all other outputs are known.
+fn write_order(output: &ExportTarget) -> u8 {
+    match &output.destination {
+        _ if output.is_rewritable() => 0,
+        Destination::Http(_) => 2,
+        Destination::Stdout => 3,
+        Destination::File(path) if is_job_summary(path) => 3,
+        _ => 1,
+    }
+}
+
+async fn finish(mut exporters: Vec<OpenExporter>, reports: Vec<report::Report>) -> ExportResult {
+    let run_id = reports.first().map(|report| report.run_id.clone());
+    let has_third_party = exporters.iter().any(|output| !output.target.is_builtin);
+    let [mut reports, mut redacted] = match serialise(reports, has_third_party) {
         Ok(reports) => reports,
         Err(error) => {
             return ExportResult::all_failed(format!(
@@ -248,37 +263,51 @@ async fn finish(exporters: Vec<OpenExporter>, reports: Vec<report::Report>) -> E
             ));
         }
     };
-    // Write files first, so that an unresponsive server cannot block them.
-    let (remote, local): (Vec<OpenExporter>, Vec<OpenExporter>) =
-        exporters.into_iter().partition(|output| output.is_remote);
-    let grace = SHUTDOWN_GRACE / u32::try_from(remote.len().max(1)).unwrap_or(u32::MAX);
-    let mut failures = Vec::new();
-    let mut is_saved = false;
-    for output in local.into_iter().chain(remote) {
-        let name = output.name.clone();
-        // A report from which the server's messages were withheld does not replace the fallback file.
-        let saves_report =
-            output.writes_whole_report && (output.is_builtin || Arc::ptr_eq(&reports, &redacted));
-        let reports = if output.is_builtin {
+    let is_redacted = !Arc::ptr_eq(&reports, &redacted);
+    exporters.sort_by_key(|output| write_order(&output.target));
+    let remote_count = exporters.iter().filter(|output| output.is_remote).count();
+    let grace = SHUTDOWN_GRACE / u32::try_from(remote_count.max(1)).unwrap_or(u32::MAX);
+    let (mut written, mut failures) = (Vec::new(), Vec::new());
+    for output in exporters {
+        let target = output.target.clone();
+        let own = if target.is_builtin {
             &reports
         } else {
             &redacted
         };
         let finished = if output.is_remote {
-            let finished = shutdown::with_grace(grace, output.finish(reports)).await;
+            let finished = shutdown::with_grace(grace, output.finish(own)).await;
             finished.unwrap_or_else(|| Err(CANCELLED.to_owned()))
         } else {
-            output.finish(reports).await
+            output.finish(own).await
         };
-        match finished {
-            Ok(()) => is_saved |= saves_report,
-            Err(message) => failures.push((name, message)),
+        let Err(message) = finished else {
+            written.push(target);
+            continue;
+        };
+        let name = format!("output {}", target.name);
+        for reports in [&mut reports, &mut redacted] {
+            if let Some(edited) =
+                reports.with_edited_first(|report| add_failed_output(report, &name))
+            {
+                *reports = Arc::new(edited);
+            }
         }
+        failures.push((target.name, message));
+    }
+    // A report from which the server's messages were withheld does not replace the fallback file.
+    let is_saved = written
+        .iter()
+        .any(|output| output.writes_whole_report() && (output.is_builtin || !is_redacted));
+    written.retain(|output| output.is_rewritable() && !failures.is_empty());
+    if let Err(error) = rewrite(&written, &run_id.unwrap_or_default(), &reports).await {
+        tracing::debug!("cannot add the failed outputs to the other outputs: {error:#}");
     }
     let is_lost = !failures.is_empty() && !is_saved;
     let lost = is_lost.then(|| reports.first()).flatten();
     ExportResult {
         fallback_message: lost.map(|report| save_fallback_report(&report)),
         failures,
+        has_other_failure: false,
     }
 }

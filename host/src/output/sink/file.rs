@@ -33,6 +33,12 @@ pub fn is_job_summary(path: &Path) -> bool {
     summary.is_some() && summary == resolve(path)
 }
 
+/// Returns true if `path` is a regular file that only this command writes, or does not exist. Replacing the file behind
+/// a link such as `/dev/stdout` would leave the descriptor with a deleted file.
+pub fn is_replaceable(path: &Path) -> bool {
+    !is_job_summary(path) && path.symlink_metadata().map_or(true, |file| file.is_file())
+}
+
 /// A file being written.
 pub(super) struct OutputFile {
     /// The path as the user wrote it, for messages.

@@ -159,6 +159,7 @@ impl Measurement for BenchmarkMeasurement {
             let writing = kperf.write(&facts, phases, &run_info, cores);
             if let Err(error) = run.runtime()?.block_on(writing) {
                 live.print_message(&format!("cannot write the kperf result: {error:#}"));
+                run.exporters.add_failure("the kperf result");
                 exit = exit.combine(Exit::Output);
             }
         }

@@ -203,6 +203,10 @@ impl PluginOutcome {
                 let details = error.details();
                 let code = format!("plugin/{}", details.code);
                 add_finding(Severity::Error, &code, message.clone());
+                if self.is_invalid_config() {
+                    let message = format!("{name} rejected its configuration");
+                    add_finding(Severity::Info, code::BENCHMARK_INVALID_CONFIG, message);
+                }
                 let requested_grants: Vec<Grant> = info
                     .wanted_grants
                     .iter()

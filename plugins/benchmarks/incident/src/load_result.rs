@@ -33,6 +33,8 @@ pub(crate) struct LoadResult {
     recovery_seconds: Option<f64>,
     /// The expression and a message for each threshold that failed during the incident.
     pub(crate) failed_thresholds: Vec<(String, String)>,
+    /// The expression and the measured value of each threshold that passed.
+    pub(crate) passed_thresholds: Vec<(String, String)>,
 }
 
 impl LoadResult {
@@ -104,6 +106,7 @@ impl LoadResult {
             diagnosis,
             recovery_seconds,
             failed_thresholds,
+            passed_thresholds: evaluation.passed_thresholds,
         })
     }
 

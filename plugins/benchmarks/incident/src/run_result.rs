@@ -97,7 +97,7 @@ pub(crate) fn conclude(incident: &Incident, timeline: &Timeline) -> Result<Verdi
         Some(doubt) if has_thresholds => format!("{sentences}. The impact is uncertain: {doubt}"),
         Some(doubt) => return Ok(inconclusive(&format!("{doubt}. {sentences}"))),
     };
-    results.iter().for_each(report_failed_thresholds);
+    results.iter().for_each(report_thresholds);
     let passed = results
         .iter()
         .all(|result| result.failed_thresholds.is_empty());
@@ -105,10 +105,15 @@ pub(crate) fn conclude(incident: &Incident, timeline: &Timeline) -> Result<Verdi
 }
 
 /// The subject of each finding names a JUnit test case, so it must not change.
-fn report_failed_thresholds(result: &LoadResult) {
+fn report_thresholds(result: &LoadResult) {
     for (expression, message) in &result.failed_thresholds {
         workload::finding_subjects::set_next(&format!("{}: {expression}", result.name));
         findings::error(code::THRESHOLD_EXCEEDED, message);
+    }
+    for (expression, value) in &result.passed_thresholds {
+        let subject = format!("{}: {expression}", result.name);
+        let message = format!("{subject} passed during the incident (measured {value})");
+        workload::finding_subjects::report_passed_threshold(&subject, &message);
     }
 }
 

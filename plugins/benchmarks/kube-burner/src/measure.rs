@@ -410,6 +410,26 @@ impl JobMeasurements {
         problems.add_with_subject(&subject, code::THRESHOLD_EXCEEDED, message);
     }
 
+    /// Returns a message if the threshold has failed, and otherwise reports that it has passed.
+    fn evaluate(
+        &self,
+        measurement: &str,
+        threshold: &Threshold,
+        latency: &Latency,
+        samples_ns: &[u64],
+    ) -> Option<String> {
+        let violation = evaluate(measurement, threshold, latency, samples_ns);
+        if violation.is_none() {
+            let subject = format!("{}: {measurement}", self.job);
+            let (metric, condition) = (&threshold.metric, &threshold.condition_type);
+            let limit = go_duration::format(u64::try_from(threshold.threshold.ns).unwrap_or(0));
+            let message =
+                format!("{subject}: {metric} of {condition} is within its threshold of {limit}");
+            workload::finding_subjects::report_passed_threshold(&subject, &message);
+        }
+        violation
+    }
+
     /// Reports the latencies of each condition. Returns a message for each failed threshold.
     fn report_and_evaluate(
         &self,
@@ -453,7 +473,7 @@ impl JobMeasurements {
                 workload::report_latencies(distribution, &labels, &samples_ns, missing);
                 let latency = latency_evaluation::summarise(&samples_ns, total);
                 violations.extend(applicable.iter().filter_map(|threshold| {
-                    evaluate(SERVICE_LATENCY, threshold, &latency, &samples_ns)
+                    self.evaluate(SERVICE_LATENCY, threshold, &latency, &samples_ns)
                 }));
                 continue;
             }
@@ -490,7 +510,7 @@ impl JobMeasurements {
             };
             let to_evaluate = applicable.into_iter();
             violations.extend(to_evaluate.filter_map(|threshold| {
-                evaluate(definition.name, threshold, &latency, &samples_ns)
+                self.evaluate(definition.name, threshold, &latency, &samples_ns)
             }));
         }
         Ok(violations)

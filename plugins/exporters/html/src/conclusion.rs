@@ -51,9 +51,9 @@ pub(crate) fn validity_notes(report: &Report) -> Vec<String> {
             "Latency is underestimated: some requests failed, or were never sent because all clients were busy.",
         ),
         Some(GeneratorState::Failed) => Some("Load generator: a generator plugin failed."),
-        Some(GeneratorState::Saturated) => Some(
-            "Load generator: saturated. The results do not reflect the performance of the server.",
-        ),
+        Some(GeneratorState::Saturated) => {
+            Some("Load generator: saturated. The metrics describe it as well as the server.")
+        }
         _ => None,
     };
     let mut sentences: Vec<&str> = generator.into_iter().collect();

@@ -108,7 +108,9 @@ fn load_generator(report: &Report) -> &'static str {
             "latency is underestimated, because requests failed or were never sent"
         }
         Some(GeneratorState::Failed) => "a generator plugin failed",
-        Some(GeneratorState::Saturated) => "saturated; the metrics do not describe the server",
+        Some(GeneratorState::Saturated) => {
+            "saturated; the metrics describe it as well as the server"
+        }
         _ => "",
     }
 }
@@ -144,8 +146,13 @@ pub(crate) fn status_cell(status: ThresholdStatus) -> String {
 
 pub(crate) fn write_warnings(report: &Report, document: &mut Document) {
     let mut items = Vec::new();
+    // As in the summary, a run that has passed has no errors.
+    let has_passed = RunResult::of(report) <= RunResult::Pass;
     for (label, severity) in [
-        ("Error", Severity::Error),
+        (
+            if has_passed { "Warning" } else { "Error" },
+            Severity::Error,
+        ),
         ("Warning", Severity::Warning),
         ("Skipped", Severity::Info),
     ] {

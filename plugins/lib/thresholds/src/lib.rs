@@ -40,6 +40,8 @@ pub struct Evaluation {
     pub failures: Vec<String>,
     /// The expression of each threshold that failed.
     pub failed_thresholds: Vec<String>,
+    /// The expression and the measured value of each threshold that passed.
+    pub passed_thresholds: Vec<(String, String)>,
     /// True if thresholds failed only because requests failed.
     pub is_error_failure: bool,
     /// The values of the additional expressions.
@@ -203,6 +205,7 @@ fn summarise(thresholds: &[String], results: &[run::Judged]) -> Evaluation {
         .and_then(|result| result.measured)
         .unwrap_or(0.0);
     let pairs = thresholds.iter().zip(threshold_results);
+    let passes = pairs.clone().filter(|(_, result)| result.passed);
     let failures = pairs.filter(|(_, result)| !result.passed);
     // A window or a kind of API call also lacks a value if all of its requests failed.
     let may_lack_value =
@@ -223,6 +226,13 @@ fn summarise(thresholds: &[String], results: &[run::Judged]) -> Evaluation {
         failed_thresholds: failures
             .clone()
             .map(|(threshold, _)| threshold.clone())
+            .collect(),
+        passed_thresholds: passes
+            .filter_map(|(threshold, result)| {
+                let value =
+                    Amount::distinct_from(result.measured?, parse_bound(threshold), &result.unit);
+                Some((threshold.clone(), value.to_string()))
+            })
             .collect(),
         failures: failures
             .map(|(threshold, result)| describe_failure(threshold, result, error_ratio))

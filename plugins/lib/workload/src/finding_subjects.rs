@@ -11,6 +11,12 @@ pub fn warn_not_measured(subject: &str, message: &str) {
     findings::warning(code::NOT_MEASURED, message);
 }
 
+/// Reports that a threshold of the benchmark's own file has passed. `subject` is the same as for a failure.
+pub fn report_passed_threshold(subject: &str, message: &str) {
+    set_next(subject);
+    findings::info(code::THRESHOLD_PASSED, message);
+}
+
 /// Sets the subject of the next finding.
 pub fn set_next(subject: &str) {
     run::report_document(finding_subjects::NEXT_SUBJECT, &[], subject);

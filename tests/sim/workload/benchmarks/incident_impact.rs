@@ -24,7 +24,7 @@ fn incident_report_names_degraded_load_and_slowdown_factor() {
     let storm = json!({"name": "storm", "client": "$clients", "conns": 2, "requests": [
         {"shares": 1, "staleList": {"version": "v1", "resource": "nodes"}},
     ]});
-    let incident = json!({"incident": "everybody lists", "variables": {"clients": 1}, "loads": measured_load(&["response p50 < 5ms"]),
+    let incident = json!({"incident": "everybody lists", "variables": {"clients": 1}, "loads": measured_load(&["response p50 < 5ms", "errors ratio <= 100%"]),
         "periods": {"before": "8s", "during": "8s", "after": "8s"}, "disruptions": [storm]});
     kperf.write("incident.yaml", &incident.to_string());
     // With 400 clients and a server capacity of 200 req/s, each request waits 2 s.
@@ -46,6 +46,7 @@ fn incident_report_names_degraded_load_and_slowdown_factor() {
             "Cause: the API server",
             "(× ",
             "threshold `response p50 < 5ms` failed",
+            "PASS reads: errors ratio <= 100%",
         ],
     );
     let report = kperf.json("r.json");

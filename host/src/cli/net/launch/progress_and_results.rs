@@ -102,11 +102,9 @@ pub(super) fn conclude(
     let has_leftovers = !launched.cleanup.is_complete();
     let exit = reporter
         .with_leftovers(has_leftovers)
+        .with_results_file(written.is_ok())
         .finish(&run, &prepared.criteria);
-    match failure {
-        Some(error) => Err(error),
-        None => Ok(exit.with_outputs(written.is_ok())),
-    }
+    failure.map_or(Ok(exit), Err)
 }
 
 /// Returns instructions for fetching results that are still in the cluster.
