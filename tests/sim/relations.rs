@@ -4,7 +4,7 @@
 //! A relation runs a sample of its rows. `KPERF_TEST_ROWS=all` selects every row, and any other value selects the rows
 //! whose names contain it.
 
-mod access_reviews;
+pub(crate) mod access_reviews;
 mod any_ending;
 mod any_output;
 mod any_way_to_run;

@@ -1,4 +1,4 @@
-//! The simulator does not serve access reviews. This proxy allows and records them, and forwards all other requests.
+//! The simulator has no RBAC. This proxy allows and records access reviews, and can confine a tenant to one namespace.
 
 use std::{
     io::{self, BufRead, BufReader, Read, Write as _},
@@ -12,21 +12,23 @@ use kperf_control_plane::Client;
 use kperf_tests::fault_injection::tcp_server::TcpServer;
 use serde_json::{Value, json};
 
-pub(super) struct ReviewProxy {
+pub(crate) struct ReviewProxy {
     server: TcpServer,
     reviews: Arc<Mutex<Vec<Value>>>,
 }
 
 impl ReviewProxy {
-    pub(super) fn start(kubeconfig: &Path) -> Self {
+    /// With `tenant`, the proxy denies the searches by label outside that namespace.
+    pub(crate) fn start(kubeconfig: &Path, tenant: Option<&'static str>) -> Self {
         let client = Client::from_kubeconfig(kubeconfig).unwrap();
         let reviews = Arc::new(Mutex::new(Vec::new()));
         let shared = Arc::clone(&reviews);
-        let server = TcpServer::start(move |stream, _| serve(&stream, &client, &shared)).unwrap();
+        let server =
+            TcpServer::start(move |stream, _| serve(&stream, &client, &shared, tenant)).unwrap();
         Self { server, reviews }
     }
 
-    pub(super) fn url(&self) -> String {
+    pub(crate) fn url(&self) -> String {
         format!("http://127.0.0.1:{}", self.server.port())
     }
 
@@ -41,7 +43,12 @@ impl ReviewProxy {
     }
 }
 
-fn serve(mut stream: &TcpStream, client: &Client, reviews: &Mutex<Vec<Value>>) -> io::Result<()> {
+fn serve(
+    mut stream: &TcpStream,
+    client: &Client,
+    reviews: &Mutex<Vec<Value>>,
+    tenant: Option<&str>,
+) -> io::Result<()> {
     let mut reader = BufReader::new(stream);
     let head: Vec<String> = (&mut reader)
         .lines()
@@ -63,11 +70,15 @@ fn serve(mut stream: &TcpStream, client: &Client, reviews: &Mutex<Vec<Value>>) -
     let mut body = vec![0; length.map_or(0, |(_, length)| length.parse().unwrap())];
     reader.read_exact(&mut body)?;
 
+    let is_outside = tenant.is_some_and(|name| !path.contains(&format!("/namespaces/{name}/")));
     let (status, mut body): (u16, Box<dyn Read>) = if path.contains("/selfsubjectaccessreviews") {
         let mut review: Value = serde_json::from_slice(&body)?;
         review["status"] = json!({"allowed": true});
         reviews.lock().unwrap().push(review.clone());
         (201, Box::new(io::Cursor::new(review.to_string())))
+    } else if is_outside && path.contains("labelSelector") {
+        let status = json!({"apiVersion": "v1", "kind": "Status", "status": "Failure", "reason": "Forbidden", "code": 403});
+        (403, Box::new(io::Cursor::new(status.to_string())))
     } else {
         let body = (!body.is_empty()).then_some(body.as_slice());
         let response = client

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use kperf_tests::{ProcessOutput, kperf};
+use kperf_tests::{ProcessOutput, kperf, repo_root};
 use serde_json::{Value, json};
 
 use super::{
@@ -33,7 +33,7 @@ fn dry_run_names_what_the_run_uses() {
             },
             ..Scenario::new(kind, &[])
         });
-        let proxy = ReviewProxy::start(&execution.kperf.path("kubeconfig"));
+        let proxy = ReviewProxy::start(&execution.kperf.path("kubeconfig"), None);
         let sim = &execution.cluster.sim;
         let kubeconfig = sim.kubeconfig();
         execution
@@ -48,6 +48,10 @@ fn dry_run_names_what_the_run_uses() {
         violations.require_eq("the earlier output", text.as_str(), "an earlier result");
         violations.record(&preview);
         violations.require_eq("exit code of the dry run", preview.code, Some(0));
+        violations.require(
+            preview.stderr.contains("\ncleanup: delete "),
+            "the preview omits the cleanup",
+        );
         let requests = execution.cluster.log.read();
         let writes = requests
             .iter()
@@ -58,7 +62,37 @@ fn dry_run_names_what_the_run_uses() {
         violations.require(outcome.reported().succeeded > 0, "the run measured nothing");
         check_objects(kind, &preview, &outcome, violations);
         check_permissions(&proxy, &outcome, violations);
+        if matches!(kind, Kind::Operator | Kind::KubeBurner) {
+            check_watches(&proxy, &outcome, violations);
+        }
     });
+}
+
+#[test]
+fn dry_run_reviews_the_watches_of_waits_and_measurements() {
+    let kperf = kperf!();
+    let sim = kperf.start_sim(&[]);
+    for file in ["kube-burner/density.yml", "clusterloader2/config.yaml"] {
+        let proxy = ReviewProxy::start(&sim.kubeconfig, None);
+        let path = repo_root().join("examples/workloads").join(file);
+        let _ = kperf
+            .run(&[
+                "run",
+                path.to_str().unwrap(),
+                "--dry-run",
+                "--server",
+                &proxy.url(),
+            ])
+            .assert_exit_code(0);
+        for resource in ["pods", "deployments"] {
+            for verb in ["list", "watch"] {
+                assert!(
+                    proxy.has_reviewed(verb, resource),
+                    "{file}: {verb} {resource}"
+                );
+            }
+        }
+    }
 }
 
 /// With `$index`, each runner and each faster step of a search addresses further objects. No row exceeds the 30 objects
@@ -207,4 +241,25 @@ fn check_permissions(proxy: &ReviewProxy, outcome: &Outcome, violations: &mut Vi
         .map(|request| format!("{} {}", request.verb, request.resource))
         .collect();
     violations.require_eq("writes without a review", unreviewed, BTreeSet::new());
+}
+
+/// The dry run has reviewed the permissions for the waits and measurements of the run.
+fn check_watches(proxy: &ReviewProxy, outcome: &Outcome, violations: &mut Violations) {
+    let watched: BTreeSet<&str> = outcome
+        .requests
+        .iter()
+        .filter(|request| request.is_from_run && request.verb == "watch")
+        .map(|request| &*request.resource)
+        // A run only counts the nodes, and continues if that is denied.
+        .filter(|resource| *resource != "nodes")
+        .collect();
+    violations.require(!watched.is_empty(), "the run watched nothing");
+    for resource in watched {
+        for verb in ["list", "watch"] {
+            violations.require(
+                proxy.has_reviewed(verb, resource),
+                format_args!("no review of {verb} {resource}"),
+            );
+        }
+    }
 }

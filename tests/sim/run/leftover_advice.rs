@@ -3,7 +3,9 @@
 use std::path::Path;
 
 use kperf_control_plane::Client;
-use kperf_tests::{eventually, kperf, report_assertions::finding};
+use kperf_tests::{ClusterCli, eventually, kperf, report_assertions::finding};
+
+use crate::relations::access_reviews::ReviewProxy;
 
 const CREATES: &str = "version: 1
 specs:
@@ -77,16 +79,37 @@ specs: [{rate: 50, total: 1000000, requests: [{request: {path: /api/v1/nodes/nod
 }
 
 #[test]
-fn cleanup_of_runners_in_an_existing_namespace_tolerates_denied_lists() {
+fn cleanup_of_runners_searches_the_namespaces_of_a_tenant() {
     let kperf = kperf!();
-    let sim = kperf.start_sim(&["--faults=respond=403:list:nodes"]);
-    kperf.write("load.yaml", &format!("{CREATES}cleanup: true\n"));
-    let command = "run load.yaml --runners=2 --local --namespace=default --kubeconfig";
-    let arguments = Vec::from_iter(command.split(' ').chain([sim.kubeconfig()]));
-    kperf
-        .run(&arguments)
-        .assert_exit_code(0)
-        .assert_stderr_contains(&["deleted 7 configmaps"]);
+    let sim = kperf.start_sim(&[]);
+    let proxy = ReviewProxy::start(&sim.kubeconfig, Some("default"));
+    let kubeconfig = std::fs::read_to_string(&sim.kubeconfig).unwrap();
+    kperf.write("tenant", &kubeconfig.replace(&sim.url, &proxy.url()));
+    let tenant = ClusterCli {
+        kperf: &kperf,
+        kubeconfig: "tenant",
+    };
+    // The proxy supports only HTTP/1.1.
+    let profile = format!("{CREATES}    disableHTTP2: true\ncleanup: true\n");
+    kperf.write("load.yaml", &profile);
+    let client = Client::from_kubeconfig(&sim.kubeconfig).unwrap();
+    let objects = || {
+        client
+            .get("/api/v1/namespaces/default/configmaps")
+            .unwrap()
+            .json()["items"]
+            .clone()
+    };
+    let before = objects();
+    for flag in ["", "--namespace=default"] {
+        tenant
+            .run(&format!(
+                "run load.yaml --runners=2 --local --server-metrics=off {flag}"
+            ))
+            .assert_exit_code(0)
+            .assert_stderr_contains(&["deleted 7 configmaps"]);
+        assert_eq!(objects(), before);
+    }
 }
 
 #[test]

@@ -203,39 +203,24 @@ impl LoadObjects {
             })
     }
 
-    /// Returns the namespaces in which runners are known to create objects of this resource.
-    pub(crate) fn runner_namespaces(&self, resource: &Resource) -> BTreeSet<String> {
-        self.runner_creations()
-            .filter_map(|request| request.namespace)
-            .filter(|namespace| resource.namespaced && self.covers(resource, namespace))
-            .map(str::to_owned)
-            .collect()
-    }
-
-    fn runner_creations(&self) -> impl Iterator<Item = Request<'_>> {
-        let requests = self.runner_grants.iter().flat_map(Grant::requests);
-        requests.filter(|request| request.verb == Verb::Create && request.subresource.is_empty())
+    /// Returns the namespaces in which this process or a runner creates objects. Empty stands for the whole cluster.
+    pub(crate) fn namespaces(&self) -> impl Iterator<Item = &str> {
+        let recorded = self.labelled.values().flat_map(|(_, names)| names);
+        let of_runners = (self.runner_grants.iter().flat_map(Grant::requests))
+            .filter(|request| request.verb == Verb::Create && request.subresource.is_empty())
+            .map(|request| request.namespace.unwrap_or_default());
+        recorded.map(String::as_str).chain(of_runners)
     }
 
     /// Returns whether neither this process nor a runner creates objects outside the namespace.
     pub(crate) fn is_confined_to(&self, namespace: &str) -> bool {
-        let mut recorded = self.labelled.values().flat_map(|(_, names)| names);
-        self.labelled.len() < MAX_RESOURCES
-            && recorded.all(|name| name == namespace)
-            && self
-                .runner_creations()
-                .all(|request| request.namespace == Some(namespace))
+        self.labelled.len() < MAX_RESOURCES && self.namespaces().all(|name| name == namespace)
     }
 
     /// Returns the namespace if all labelled objects are in the same one.
     pub fn only_namespace(&self) -> Option<&str> {
-        let mut namespaces = self
-            .labelled
-            .values()
-            .flat_map(|(_, namespaces)| namespaces);
-        let first = namespaces.next()?;
-        let is_only = !first.is_empty() && !self.is_partial && namespaces.all(|next| next == first);
-        is_only.then_some(first)
+        let first = self.namespaces().next()?;
+        (!first.is_empty() && self.is_confined_to(first)).then_some(first)
     }
 }
 

@@ -132,31 +132,28 @@ impl RunObjects {
 
     /// Returns the namespace if the run did not create it, and every recorded object is in it.
     pub fn only_namespace(&self) -> Option<&str> {
-        let only = if !self.includes_loads() {
-            self.existing_namespace()?
-        } else if self.loads.is_partial {
-            self.existing_namespace()
-                .filter(|namespace| self.loads.is_confined_to(namespace))?
-        } else {
-            self.loads.only_namespace()?
+        let only = match self.existing_namespace() {
+            existing if !self.includes_loads() => existing?,
+            Some(existing) => self.loads.is_confined_to(existing).then_some(existing)?,
+            None => self.loads.only_namespace()?,
         };
         self.kinds
             .iter()
             .flat_map(|(_, namespaces)| namespaces)
-            .chain(&self.existing_namespace)
             .all(|namespace| namespace == only)
             .then_some(only)
     }
 
-    /// For a run in an existing namespace, returns the other namespaces in which its runners create the kind. Its user
-    /// may be unable to search the whole cluster.
-    pub(crate) fn other_runner_namespaces(&self, resource: &Resource) -> BTreeSet<String> {
-        let Some(existing) = self.existing_namespace() else {
-            return BTreeSet::new();
-        };
-        let mut namespaces = self.loads.runner_namespaces(resource);
-        namespaces.remove(existing);
-        namespaces
+    /// Returns the namespaces in which the loads create the kind, apart from the namespaces that the cleanup empties anyway.
+    pub(crate) fn load_namespaces(&self, resource: &Resource) -> BTreeSet<String> {
+        let is_emptied =
+            |name| self.created_namespace(name) || self.existing_namespace() == Some(name);
+        (self.loads.namespaces())
+            .filter(|name| {
+                resource.namespaced && !is_emptied(name) && self.loads.covers(resource, name)
+            })
+            .map(str::to_owned)
+            .collect()
     }
 
     pub(crate) fn may_lose_label(&self) -> bool {

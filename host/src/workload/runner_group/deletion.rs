@@ -19,9 +19,6 @@ use crate::{
     },
 };
 
-/// The timeout for each deletion of a failed `rg run`.
-pub(super) const DELETE_TIMEOUT: Duration = Duration::from_secs(60);
-
 /// Deletes the named groups, or all groups if `names` is empty.
 pub fn delete_groups(
     connection: &ClusterConnection,
@@ -140,6 +137,7 @@ pub(super) async fn delete_failed_group(
     target: &RunTarget,
     cluster: &Cluster,
     group: &GroupRef,
+    timeout: Duration,
     live: &LiveView,
 ) -> CleanupOutcome {
     let statuses = runner_group::list_statuses(cluster, &group.namespace, Some(&group.name)).await;
@@ -149,7 +147,7 @@ pub(super) async fn delete_failed_group(
         }
         statuses => CleanupOptions {
             keep: statuses.is_err(),
-            timeout: DELETE_TIMEOUT,
+            timeout,
         },
     };
     let outcome = dispose(cluster, group, options, false, live).await;

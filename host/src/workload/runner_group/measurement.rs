@@ -10,8 +10,7 @@ use tokio::task::JoinHandle;
 
 use super::{
     Callbacks, Group, Launcher, OnInterrupt, PhaseEvent, RunningGroup, START_TIMEOUT, Site,
-    Supervision, Supervisor,
-    deletion::{self, DELETE_TIMEOUT},
+    Supervision, Supervisor, deletion,
     launcher_results::LauncherResults,
     report::{self, LiveResults},
     running_group::cluster_store,
@@ -27,7 +26,7 @@ use crate::{
         shutdown,
     },
     run::{
-        LiveThresholds, Measured, Measurement, Opening, Period, Preflight, Run, Timeout, Workload,
+        LiveThresholds, Measured, Measurement, Period, Preflight, Run, Timeout, Workload,
         cleanup::CleanupOutcome, format_grants, job::Job, preview::DryRun, signals,
         target::RunTarget,
     },
@@ -60,11 +59,8 @@ impl GroupWorkload {
     fn check_cluster(&self, target: &RunTarget, namespace: &str) -> Result<bool, ExitError> {
         let runtime = BlockingRuntime::new().or_exit(Exit::Failure)?;
         let cluster = target.cluster(&runtime).or_exit(Exit::Target)?;
-        let is_cluster_wide = self
-            .group
-            .grants
-            .iter()
-            .any(|grant| grant.namespace().is_none());
+        let grants = self.group.account_grants();
+        let is_cluster_wide = grants.iter().any(|grant| grant.namespace().is_none());
         runtime.block_on(check_permissions(&cluster, namespace, is_cluster_wide))?;
         Ok(runtime.block_on(namespace_exists(&cluster, namespace))?)
     }
@@ -84,6 +80,7 @@ impl Preflight for GroupWorkload {
             Some(_) => "plan:",
             None => "plan of each runner:",
         };
+        let remains = self.launcher.supervision != Supervision::Owned && !self.group.cleanup;
         let mut plan = load::preview::plan(job, self.group.phases(), self.load_copies(), heading)?;
         let mut runners = format!(
             "runner group {}: {}",
@@ -98,6 +95,9 @@ impl Preflight for GroupWorkload {
                     " in namespace {namespace}; {}",
                     describe_permissions(&self.group)
                 ));
+                if remains {
+                    runners.push_str("; the group remains until `kperf-host rg delete`");
+                }
                 if let Some(Err(error)) = plan
                     .cluster
                     .as_ref()
@@ -143,7 +143,7 @@ impl Workload for GroupWorkload {
 }
 
 fn describe_permissions(group: &Group) -> String {
-    let grants = format_grants(&group.grants).unwrap_or_else(|| "none".to_owned());
+    let grants = format_grants(&group.account_grants()).unwrap_or_else(|| "none".to_owned());
     format!("service account permissions: {grants}")
 }
 
@@ -331,8 +331,12 @@ impl Measurement for GroupMeasurement {
             )),
             Supervision::Attached if options.keep => deletion::keep(group),
             Supervision::Attached if self.has_failed => run.clean_up_with(
-                deletion::delete_failed_group(&run.target, cluster, group, live),
+                deletion::delete_failed_group(&run.target, cluster, group, options.timeout, live),
             ),
+            // The search for the load's objects finds the group only if the user may list the whole cluster.
+            Supervision::Attached if self.workload.group.cleanup && !self.has_unread_reports => {
+                run.clean_up_with(deletion::dispose(cluster, group, options, false, live))
+            }
             Supervision::Attached => CleanupOutcome::default(),
         }
     }
@@ -357,7 +361,7 @@ impl Measurement for GroupMeasurement {
                 && let Err(error) = deletion::delete_empty_namespace(
                     session.cluster(),
                     namespace,
-                    DELETE_TIMEOUT,
+                    run.job.cleanup.timeout,
                     live,
                 )
                 .await
@@ -406,14 +410,9 @@ impl Launch {
         let Some(on_interrupt) = self.on_interrupt else {
             return Ok((running, None));
         };
-        let (period, start_time) = (self.period.clone(), running.start_time());
-        let opening = tokio::spawn(async move {
-            if period.is_monitored() {
-                period.open(Opening::At(start_time.await)).await;
-            }
-        });
+        let opening = self.period.clone().open_at(running.start_time());
         let supervised = self.supervise(&mut running, &interrupt, on_interrupt).await;
-        opening.abort();
+        drop(opening);
         self.period.close();
         Ok((running, Some(supervised)))
     }

@@ -366,10 +366,6 @@ fn service_account_grants(
     warnings: &mut Vec<String>,
 ) -> Result<Vec<Grant>, ExitError> {
     let mut grants = expand_run_scope(user_grants(file, options), &access.policy);
-    // A service account that the user names already has its permissions.
-    if file.service_account.is_some() {
-        return Ok(grants);
-    }
     let mut others = Vec::new();
     let entries = phases.iter().flat_map(|phase| &phase.generators);
     if entries.clone().any(|entry| entry.user.is_some()) {
@@ -395,7 +391,7 @@ fn service_account_grants(
         };
         let missing = required_grants::missing_grants(entry, &current_access)?;
         grants.extend(missing.grants);
-        if let Some(request) = missing.paths.first() {
+        if let (Some(request), None) = (missing.paths.first(), &file.service_account) {
             warnings.push(format!(
                 "{}: no RBAC permission can be derived for `{}`; for runners in a cluster, set `serviceAccount` to an account that may send this request",
                 entry.location,
@@ -412,6 +408,17 @@ impl Group {
     /// The run ID, which is also the label of all objects of the group.
     pub fn run(&self) -> &RunId {
         &self.run
+    }
+
+    /// The permissions to give the runners. A service account that the user names already has those of the generators.
+    pub fn account_grants(&self) -> Vec<Grant> {
+        match self.file.service_account {
+            Some(_) => expand_run_scope(
+                user_grants(&self.file, &self.options),
+                &self.bundle.plan.access.policy,
+            ),
+            None => self.grants.clone(),
+        }
     }
 
     /// The load as the profile describes it.
@@ -456,7 +463,7 @@ impl Group {
                 .or_exit(Exit::Usage)?,
             image_pull_policy: file.image_pull_policy.clone(),
             bundle: self.bundle.clone(),
-            grants: self.grants.clone(),
+            grants: self.account_grants(),
             service_account: file.service_account.clone(),
             owner: file
                 .owner

@@ -85,12 +85,11 @@ impl Cleaner {
         {
             listing.extend(self.list_recorded(resource, namespaces, recorded).await?);
         }
-        // A denied search of the whole cluster must not prevent the deletion of the recorded objects. A run in an existing
-        // namespace needs no such permission, unless it may create the kind outside the namespaces that are searched.
+        // A denied search of the whole cluster must not prevent the deletion of the recorded objects. Nor does it matter for
+        // a kind that the loads create only in known namespaces, which are searched next.
         let is_search_optional = self.recorded.as_ref().is_some_and(|recorded| {
-            let is_confined =
-                recorded.existing_namespace().is_some() && !recorded.loads().covers(resource, "");
-            recorded.loads().is_partial && (!target.is_speculative || is_confined)
+            let loads = recorded.loads();
+            loads.is_partial && !(target.is_speculative && loads.covers(resource, ""))
         });
         for namespace in &target.labelled_in {
             match self.list_labelled(resource, namespace).await {
@@ -98,6 +97,10 @@ impl Cleaner {
                     if failure.code == Code::Forbidden
                         && is_search_optional
                         && namespace.is_empty() => {}
+                Ok(everywhere) if namespace.is_empty() => {
+                    listing.extend(everywhere);
+                    break;
+                }
                 listed => listing.extend(listed?),
             }
         }

@@ -66,7 +66,8 @@ pub(super) async fn find(
                 let target = entry(&mut targets, &Arc::new(resource));
                 target.labelled_in = BTreeSet::from([String::new()]);
                 target.is_speculative = target.recorded_in.is_none();
-                let namespaces = recorded.map(|run| run.other_runner_namespaces(&target.resource));
+                // The user may be unable to search the whole cluster.
+                let namespaces = recorded.map(|run| run.load_namespaces(&target.resource));
                 target.labelled_in.extend(namespaces.unwrap_or_default());
             }
         }
