@@ -86,6 +86,7 @@ pub(super) fn dry_run<W: Preflight>(
     let mut finished = FinishedRun::default();
     for (job, workload) in plans {
         check_outputs(&job.outputs)?;
+        let cleanup = describe_cleanup(&job);
         let dry_run = workload.dry_run(job, live)?;
         finished.exit = finished.exit.combine(dry_run.exit);
         let Some(mut plan) = dry_run.plan else {
@@ -93,6 +94,7 @@ pub(super) fn dry_run<W: Preflight>(
         };
         plan.setup.print_plan();
         plan.description.iter().for_each(print_message);
+        print_message(cleanup);
         plan.setup.add_intents(&mut plan.intents);
         components::print_components(&plan.components, &mut plan.intents);
         let preview = plan
@@ -102,6 +104,17 @@ pub(super) fn dry_run<W: Preflight>(
         print_dry_run(preview.transpose()?.as_ref(), &plan.intents);
     }
     Ok(finished)
+}
+
+fn describe_cleanup(job: &Job) -> &'static str {
+    if job.cleanup.keep {
+        "cleanup: skipped (--keep), so the objects that the run creates remain"
+    } else if job.deletes_load_objects {
+        "cleanup: delete the objects that the run and its loads create; --keep skips the cleanup"
+    } else {
+        "cleanup: delete the objects that the run creates; a load's objects outside the run's namespaces need \
+         --cleanup or `cleanup: true`; --keep skips the cleanup"
+    }
 }
 
 /// Returns the cluster that a dry run queries. Returns `None` for the simulator. Also returns `None`, with a warning,

@@ -73,3 +73,25 @@ fn dry_run_rejects_a_test_that_needs_its_own_namespaces() {
         .assert_exit_code(2)
         .assert_stderr_contains(&["needs its own namespace"]);
 }
+
+#[test]
+fn preview_describes_the_cleanup() {
+    let kperf = kperf!();
+    kperf.write("load.yaml", LOAD);
+    for (flag, line) in [
+        (
+            "--yes",
+            "a load's objects outside the run's namespaces need --cleanup",
+        ),
+        (
+            "--cleanup",
+            "cleanup: delete the objects that the run and its loads create; --keep skips",
+        ),
+        ("--keep", "cleanup: skipped (--keep)"),
+    ] {
+        kperf
+            .run(&["run", "load.yaml", "--sim", "--dry-run", flag])
+            .assert_exit_code(0)
+            .assert_stderr_contains(&[line]);
+    }
+}
