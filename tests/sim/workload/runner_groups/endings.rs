@@ -2,7 +2,7 @@
 
 use kperf_control_plane::Client;
 use kperf_tests::{
-    ChildProcess, Kperf, SimServer, kperf,
+    ChildProcess, Kperf, SimServer, eventually, kperf,
     report_assertions::{finding, metrics},
     send_signal,
 };
@@ -12,6 +12,7 @@ use super::api_coordination::{NAMESPACE, get, mount_projected_volume, rg, start_
 
 const NODES: &str = "requests: [{request: {path: /api/v1/nodes}}]";
 const PODS: &str = "/api/v1/namespaces/runnergroups-kperf-io/pods";
+const JOB: &str = "/apis/batch/v1/namespaces/runnergroups-kperf-io/jobs/g";
 
 struct Testbed {
     kperf: Kperf,
@@ -83,6 +84,13 @@ impl Testbed {
     fn start_runner(&self, group: &str) -> ChildProcess {
         let plan = mount_projected_volume(&self.kperf, &self.client, group);
         start_runner(&self.kperf, &self.server, &plan, group, 0)
+    }
+
+    fn set_status(&self, path: &str, status: &Value) {
+        let response = self
+            .client
+            .merge_patch(&format!("{path}/status"), &json!({"status": status}));
+        response.unwrap().error_for_status().unwrap();
     }
 
     fn exists(&self, path: &str) -> bool {
@@ -158,6 +166,42 @@ fn result_agrees_with_the_launcher() {
 }
 
 #[test]
+fn runner_that_a_threshold_stops_does_not_count_as_failed() {
+    let testbed = Testbed::new();
+    let profile = format!("specs: [{{rate: 10, duration: 1h, {NODES}}}]");
+    let mut launcher = testbed.start_group(&profile, &["--threshold=sent < 3 abort"]);
+    testbed.wait_for_pod(&mut launcher, "g");
+    let _ = testbed.start_runner("g").wait().assert_exit_code(0);
+    let _ = launcher.wait().assert_exit_code(3);
+    let pods = get(&testbed.client, PODS);
+    let pod = pods["items"][0]["metadata"]["name"].as_str().unwrap();
+    testbed.set_status(&format!("{PODS}/{pod}"), &json!({"phase": "Succeeded"}));
+    let status = eventually("the group has finished", || {
+        let output =
+            rg(&testbed.kperf, &testbed.server, &["status", "-o", "json"]).assert_exit_code(0);
+        let status = serde_json::from_str::<Value>(&output.stdout).unwrap()[0].take();
+        (status["state"] == "finished")
+            .then_some(status)
+            .ok_or(output.stdout)
+    });
+    let counts = ["reported", "succeeded", "failed"].map(|key| status[key].as_u64());
+    assert_eq!(counts, [1, 1, 0].map(Some));
+}
+
+#[test]
+fn cleanup_of_the_load_deletes_the_group() {
+    let testbed = Testbed::new();
+    let mut launcher = testbed.start_group(
+        &format!("cleanup: true, specs: [{{total: 1, {NODES}}}]"),
+        &[],
+    );
+    testbed.wait_for_pod(&mut launcher, "g");
+    let _runner = testbed.start_runner("g");
+    let _ = launcher.wait().assert_exit_code(0);
+    assert!(!testbed.exists(JOB) && !testbed.exists(NAMESPACE));
+}
+
+#[test]
 fn runners_stop_before_their_setup_is_deleted() {
     for ending in ["--timeout=1s", "signal"] {
         let testbed = Testbed::new();
@@ -176,16 +220,24 @@ fn runners_stop_before_their_setup_is_deleted() {
             testbed.wait_for_pod(&mut launcher, "g");
             launcher.interrupt();
         }
+        // The Job controller counts a deleted pod as failed. The simulator replaces the pod instead, so that the launcher
+        // would wait for a report until its timeout.
+        eventually("the set-up is deleted", || {
+            let deleted = testbed.deleted_resources();
+            if !deleted.is_empty() {
+                let failed =
+                    json!({"failed": 1, "conditions": [{"type": "Failed", "status": "True"}]});
+                testbed.set_status(JOB, &failed);
+            }
+            let is_deleted = deleted.iter().any(|resource| resource == "namespaces");
+            is_deleted.then_some(()).ok_or_else(|| deleted.join(", "))
+        });
         // Runners that never start deliver no report.
         let _ = launcher
             .wait()
             .assert_exit_code(if ending == "signal" { 130 } else { 1 });
         let deleted = testbed.deleted_resources();
         assert_eq!(deleted[0], "pods", "{ending}: {deleted:?}");
-        assert!(
-            deleted.iter().any(|resource| resource == "namespaces"),
-            "{ending}: {deleted:?}"
-        );
         assert!(
             testbed.exists(&format!("{NAMESPACE}/configmaps/g")),
             "{ending}"
