@@ -136,6 +136,7 @@ pub struct RunArgs {
     pub dry_run: bool,
     /// Maximum time to wait, 0 = no limit.
     ///
+    /// The time includes the start and the warm-up of the runners, unless a threshold has `abort`. It excludes the set-up.
     /// After the timeout, groups in a cluster keep running, unless they have a set-up, a cleanup or an aborting
     /// threshold. Those groups and local runners are stopped, and report partial results.
     #[arg(long, value_name = "TIME", default_value = "1h", value_parser = super::parse_seconds_or_duration)]
