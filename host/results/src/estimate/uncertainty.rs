@@ -23,6 +23,8 @@ pub enum Uncertainty {
     ScrapeGap,
     /// The samples cover another period than the run.
     PartialPeriod,
+    /// The throughput includes the wait for the last response, which matters in a short run.
+    LastResponse,
     /// The capacity lies between two steps of a search.
     SearchPrecision,
 }
@@ -63,6 +65,7 @@ impl Uncertainty {
             Self::ScrapeGap | Self::PartialPeriod => {
                 "check the warnings about the scrapes, or scrape more often during a longer run"
             }
+            Self::LastResponse => "run the load for much longer than its latency",
             Self::SearchPrecision => "lower --precision",
         }
     }
@@ -98,6 +101,9 @@ impl fmt::Display for Uncertainty {
             Self::ScrapeGap => f.write_str("the metric was not sampled throughout the run"),
             Self::PartialPeriod => {
                 f.write_str("the samples do not cover the same period as the run")
+            }
+            Self::LastResponse => {
+                f.write_str("the throughput includes the wait for the last response")
             }
             Self::SearchPrecision => f.write_str("a search finds only a range"),
         }

@@ -237,6 +237,7 @@ pub(super) fn invalid_measurement(reason: Uncertainty) -> Option<InvalidMeasurem
         Uncertainty::HistogramBucket
         | Uncertainty::ScrapeGap
         | Uncertainty::PartialPeriod
+        | Uncertainty::LastResponse
         | Uncertainty::SearchPrecision => None,
     }
 }

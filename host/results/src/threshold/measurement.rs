@@ -9,7 +9,7 @@ use super::{
     workflows,
 };
 use crate::{
-    estimate::{Bucket, Estimate, GeneratorEffect, LatencyStatistic},
+    estimate::{Bucket, Estimate, GeneratorEffect, LatencyStatistic, Uncertainty, served_rate},
     histogram::quantile_seconds,
     lower_bound::{AT_MOST, BOUND_LABEL},
     names::metric,
@@ -82,9 +82,23 @@ impl ThresholdSpec {
                 let is_rate = self.is_rate() || measurement.unit == "objects-per-second";
                 estimate = self.bound_by_generator(estimate, is_rate, generator, report);
             }
+            if failures == Failures::CountAsSlow {
+                estimate = self.bound_by_failures(estimate, report);
+            }
+            estimate = self.bound_by_last_response(estimate, report);
             measurement.estimate = self.count_unfinished_as_failed(estimate, report);
         }
         measurements
+    }
+
+    /// A server that has kept up with an open loop may sustain the rate of its schedule.
+    fn bound_by_last_response(&self, estimate: Estimate, report: &Report) -> Estimate {
+        let is_min_throughput = self.is_on(metric::REQUEST_THROUGHPUT) && !self.is_upper_bound();
+        if is_min_throughput && let Some(rate) = served_rate(report, self.load()) {
+            let value = estimate.value;
+            return estimate.widen(value, rate, Uncertainty::LastResponse);
+        }
+        estimate
     }
 
     fn latency(

@@ -331,6 +331,17 @@ impl ThresholdSpec {
         estimate
     }
 
+    /// A server's latency does not describe the planned work if most requests failed.
+    pub(super) fn bound_by_failures(&self, estimate: Estimate, report: &Report) -> Estimate {
+        let ratio = report.overall.failed as f64 / report.overall.sent.max(1) as f64;
+        if !self.is_on_server_latency() || ratio <= MAJORITY {
+            return estimate;
+        }
+        let (value, noun, cause) = (estimate.value, "requests", MissingCause::Failed);
+        let reason = Uncertainty::MissingSamples { ratio, noun, cause };
+        estimate.widen(value, f64::INFINITY, reason)
+    }
+
     /// Returns the statistic if the fraction `slow` of the work were infinitely slow, or 0 if that cannot fail the threshold.
     fn with_slow_work(&self, population: &Population<'_>, slow: f64) -> f64 {
         let times = population.latencies.times;

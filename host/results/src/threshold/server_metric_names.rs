@@ -70,7 +70,23 @@ pub const SERVER_LABELS: [&str; 18] = [
     "when",
 ];
 
+/// The server-side latencies. They include failed requests, which are often fast.
+const SERVER_LATENCIES: [&str; 8] = [
+    metric::SERVER_LATENCY.as_str(),
+    metric::SERVER_QUEUE_WAIT.as_str(),
+    metric::SERVER_WEBHOOK_LATENCY.as_str(),
+    metric::SERVER_ETCD_LATENCY.as_str(),
+    metric::SERVER_TIME_IN_QUEUES_P99.as_str(),
+    metric::SERVER_TIME_IN_WEBHOOKS_P99.as_str(),
+    metric::SERVER_TIME_IN_ETCD_P99.as_str(),
+    metric::SERVER_INTERVAL_LATENCY_P99.as_str(),
+];
+
 impl ThresholdSpec {
+    pub(super) fn is_on_server_latency(&self) -> bool {
+        SERVER_LATENCIES.iter().any(|name| self.is_on(name))
+    }
+
     /// True if the threshold needs scrapes of the API servers during the run.
     pub fn needs_server_samples(&self) -> bool {
         let mut labels = self.selector().labels.iter();

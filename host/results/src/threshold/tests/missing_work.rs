@@ -152,3 +152,20 @@ fn unfinished_objects_add_to_the_slow_samples() {
         assert_eq!(first_passes(&report, &[expression]), passed, "{expression}");
     }
 }
+
+#[test]
+fn server_latency_does_not_pass_if_most_requests_failed() {
+    let threshold = "server_latency < 1s";
+    for (failed, expressions, passes) in [
+        (10, &[threshold][..], true),
+        (80, &[threshold], false),
+        (80, &[threshold, "errors ratio < 90%"], true),
+    ] {
+        let report = Report {
+            overall: series("overall", &[MS; 20], failed),
+            metrics: vec![metric("server_latency", 0.01, "seconds", &[])],
+            ..Report::default()
+        };
+        assert_eq!(first_passes(&report, expressions), passes, "{failed}");
+    }
+}
