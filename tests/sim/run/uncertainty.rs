@@ -76,6 +76,37 @@ fn pause_voids_only_the_thresholds_that_it_could_have_changed() {
 }
 
 #[test]
+fn pause_does_not_void_the_top_level_thresholds_of_an_incident() {
+    let kperf = kperf!();
+    let sim = kperf.start_sim(&["--audit-log=audit.log"]);
+    kperf.write(
+        "incident.yaml",
+        "incident: test
+periods: {before: 8s, during: 8s, after: 8s}
+loads: [{name: r, rate: 5, client: 100, requests: [{request: {path: /api/v1/nodes/node-0}}]}]
+disruptions: [{name: map, count: 1, manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: disruption}}}]
+",
+    );
+    let mut run = kperf.start(&[
+        "run",
+        "incident.yaml",
+        "--threshold=response p99 < 1m",
+        "--kubeconfig",
+        sim.kubeconfig(),
+    ]);
+    eventually("the incident", || {
+        let log = std::fs::read_to_string(kperf.path("audit.log")).unwrap_or_default();
+        log.contains("disruption")
+            .then_some(())
+            .ok_or_else(String::new)
+    });
+    send_signal(run.id(), "STOP");
+    thread::sleep(Duration::from_millis(2100));
+    send_signal(run.id(), "CONT");
+    let _ = run.wait().assert_exit_code(0);
+}
+
+#[test]
 fn limit_inside_a_bucket_keeps_its_result_with_a_warning() {
     let kperf = kperf!();
     let _ = kperf

@@ -27,6 +27,8 @@ use crate::{
 
 /// How long a plugin may take to return after the run is stopped.
 const GRACE_PERIOD: Duration = Duration::from_secs(5);
+/// The label of the run context that is present if the run has thresholds of its own, which the host evaluates.
+const THRESHOLDS_LABEL: &str = "kperf-host.io/has-thresholds";
 
 pub(super) enum PluginOutcome {
     Returned(Verdict),
@@ -68,6 +70,9 @@ pub(super) fn run_context(run: &Run, dry_run: bool) -> RunContext {
     labels.extend(namespace.map(|name| (NAMESPACE_LABEL.to_owned(), name.to_owned())));
     let namespace = run.job.setup.namespace();
     labels.extend(namespace.map(|name| (RUN_NAMESPACE_LABEL.to_owned(), name.to_owned())));
+    if !run.job.thresholds.is_empty() {
+        labels.push((THRESHOLDS_LABEL.to_owned(), true.to_string()));
+    }
     RunContext {
         run_id: run.id.clone(),
         seed: run.seed,

@@ -74,7 +74,7 @@ impl Benchmark for IncidentBenchmark {
         let webhooks =
             slow_webhooks::register(&incident.disruptions, &incident.namespace, &context.run_id)?;
         let timeline = timeline::run(&incident, &webhooks)?;
-        run_result::conclude(&incident, &timeline)
+        run_result::conclude(&context, &incident, &timeline)
     }
 }
 

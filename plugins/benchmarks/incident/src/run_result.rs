@@ -10,8 +10,14 @@ use crate::{
 };
 
 const DATABASE_FULL: &str = "the API server's database is full: compact and defragment etcd, then run `etcdctl alarm disarm`";
+/// The label of the run context that is present if the run has top-level thresholds.
+const THRESHOLDS_LABEL: &str = "kperf-host.io/has-thresholds";
 
-pub(crate) fn conclude(incident: &Incident, timeline: &Timeline) -> Result<Verdict, Failure> {
+pub(crate) fn conclude(
+    context: &RunContext,
+    incident: &Incident,
+    timeline: &Timeline,
+) -> Result<Verdict, Failure> {
     for (name, at_ns) in [
         (metric::INCIDENT_BEGIN, timeline.start_ns),
         (metric::INCIDENT_END, timeline.stop_ns),
@@ -91,7 +97,8 @@ pub(crate) fn conclude(incident: &Incident, timeline: &Timeline) -> Result<Verdi
         None
     };
     // Thresholds have bounds of their own, and need no baseline.
-    let has_thresholds = incident.loads.iter().any(MeasuredLoad::has_thresholds);
+    let has_thresholds = context.label(THRESHOLDS_LABEL).is_some()
+        || incident.loads.iter().any(MeasuredLoad::has_thresholds);
     let sentences = match doubt {
         None => sentences,
         Some(doubt) if has_thresholds => format!("{sentences}. The impact is uncertain: {doubt}"),
