@@ -219,7 +219,7 @@
       fix: "Use `rg run --wait` or `--local`."
     - code: server/window-begins-early
       severity: [info]
-      meaning: "The metrics include the requests sent during the warm-up, or while the runners were starting."
+      meaning: "The metrics include unmeasured requests: those of a warm-up, of starting runners, or of deletions between the measured parts of a benchmark."
     - code: server/of-all-groups
       severity: [info]
       meaning: "The metrics cover all runner groups together."

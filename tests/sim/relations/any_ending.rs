@@ -256,9 +256,6 @@ pub(super) fn check_monitoring(
     );
     let tolerance = differences::monitoring_tolerance(kind);
     let mut expected = measured.saturating_sub(tolerance)..=with_warm_up.min(measured + tolerance);
-    if differences::warms_up_by_itself(kind) {
-        expected = *expected.start()..=with_warm_up;
-    }
     if outcome.has_late_scrape() {
         expected = 0..=with_warm_up;
     }

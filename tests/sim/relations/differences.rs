@@ -85,9 +85,3 @@ pub(super) fn monitoring_tolerance(kind: Kind) -> u64 {
         _ => 0,
     }
 }
-
-/// A search and an incident warm up their loads. Their metrics of servers and components include the warm-up, and so does
-/// the denominator of their costs.
-pub(super) fn warms_up_by_itself(kind: Kind) -> bool {
-    kind == Kind::Search || kind.is_incident()
-}

@@ -58,10 +58,6 @@ enum_with_list! {
 }
 
 impl Kind {
-    pub(super) fn is_incident(self) -> bool {
-        matches!(self, Self::Incident | Self::IncidentWithRunners)
-    }
-
     /// Whether the input file has the requests of a load profile.
     pub(super) fn has_load(self) -> bool {
         self.has_common_keys() && self != Self::Operator
