@@ -171,15 +171,21 @@ impl<'a> Population<'a> {
             .filter(|bound| run_result::run_of(bound).is_none())
             .map(|bound| bound.value);
         let run_length = (report.length_ns > 0).then_some(report.length_ns as f64 / 1e9);
-        let mut findings = report.findings.iter();
-        let has_timed_out = findings.any(|finding| finding.code == code::PLUGIN_TIMEOUT);
+        let has_finding = |code| report.findings.iter().any(|finding| finding.code == code);
+        let was_cut_short =
+            report.end_state() == Some(EndState::Interrupted) || has_finding(code::PLUGIN_TIMEOUT);
+        let noun = if may_be_slow && (was_cut_short || has_finding(code::THRESHOLD_ABORTED)) {
+            "planned objects, including any that were not yet created when the run ended early,"
+        } else {
+            "objects"
+        };
         let unfinished = if may_be_slow { latency.missing } else { 0 };
         Self {
             unfinished,
             untimed: latency.missing - unfinished,
             max_untimed: reported_bound.or(run_length).unwrap_or(f64::INFINITY),
-            was_cut_short: report.end_state() == Some(EndState::Interrupted) || has_timed_out,
-            ..Self::new("objects", &latency.times)
+            was_cut_short,
+            ..Self::new(noun, &latency.times)
         }
     }
 
