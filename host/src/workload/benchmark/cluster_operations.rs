@@ -25,7 +25,10 @@ use kperf_runtime::{
 use serde_json::Value;
 
 use self::{background_call::CallRequest, dry_run_bulk::DryRunBulk, url_fetch::UrlFetch};
-use super::host_state::{Host, to_plugin_failure};
+use super::{
+    dry_run::DECLARATION,
+    host_state::{Host, to_plugin_failure},
+};
 
 fn to_json_string(object: Result<Value, ApiFailure>) -> Result<String, Failure> {
     object
@@ -190,9 +193,8 @@ impl ClusterHost for Host {
     }
 
     async fn bulk(&self, options: BulkOptions) -> Result<Box<dyn BulkHandle>, Failure> {
-        if let Err(denial) = self.check_can_modify() {
-            let declared = Arc::clone(&self.declared);
-            return Ok(Box::new(DryRunBulk { declared, denial }));
+        if options.name == DECLARATION || self.check_can_modify().is_err() {
+            return Ok(Box::new(DryRunBulk(Arc::clone(&self.declared))));
         }
         let bulk = bulk_operation::RunningBulk::start(self, options).await?;
         Ok(Box::new(bulk))

@@ -1,7 +1,8 @@
 //! The preview of a benchmark, for its dry run and for the countdown.
 //!
 //! In a dry run a plugin declares a change by attempting it: the host denies the call and records it. The host also
-//! records what the plugin lists and watches, and the loads that it validates.
+//! records what the plugin lists and watches, and the loads that it validates. Before its set-up, a real run can declare
+//! changes too, so that their grants are checked in time.
 
 use std::{collections::BTreeSet, rc::Rc, sync::Arc, time::Duration};
 
@@ -22,7 +23,7 @@ use kperf_runtime::{
 use tracing::subscriber::NoSubscriber;
 
 use super::{
-    Benchmark,
+    Benchmark, grant_preflight,
     host_state::Host,
     measurement::BenchmarkWorkload,
     plugin_execution::{self, PluginOutcome},
@@ -51,13 +52,14 @@ use crate::{
         self,
         kind_discovery::{self, UnknownKind},
         phases::{PreparedPhase, planned_seconds},
-        required_grants::format_flags,
     },
 };
 
 /// Timeout for the plugin's dry run when the user did not request the preview.
 const SILENT_DRY_RUN_TIMEOUT: Duration = Duration::from_secs(60);
 pub(super) const WRITE_DENIED: &str = "cannot modify the cluster in a dry run";
+/// A bulk operation or a tracker with this name only declares its requests, also in a real run.
+pub(super) const DECLARATION: &str = "kperf-host.io/declaration";
 const MAX_LOADS: usize = 32;
 /// Bounds the memory that such findings use.
 const MAX_FAILURES: usize = 20;
@@ -159,7 +161,7 @@ pub fn validate_silently(
 ) -> Result<f64, ExitError> {
     let live = &LiveView::silent();
     super::check_thresholds(&job, benchmark, &job.thresholds).or_exit(Exit::Usage)?;
-    super::grant_preflight::check(&job, benchmark, live)?;
+    grant_preflight::check(&job, benchmark, live)?;
     job.target = TargetChoice::Sim(Box::default()).with_simulator_addons();
     let target = target::resolve(&job.target)?;
     let declared = silent_dry_run(&job, benchmark, &target, live)?;
@@ -278,22 +280,10 @@ fn check_grants(
     setup: &Setup,
     cluster: &RunTarget,
 ) -> Result<BTreeSet<String>, ExitError> {
-    let (missing, existing) = inspect(cluster, shutdown::signal(), async |inspector| {
-        let mut existing = inspector.existing_namespaces(intents).await;
-        // A tenant may be unable to get its own namespace.
-        existing.extend(setup.existing_namespace().map(str::to_owned));
-        (
-            inspector.missing_grants(intents, policy, &existing).await,
-            existing,
-        )
+    let (problem, existing) = inspect(cluster, shutdown::signal(), async |inspector| {
+        grant_preflight::find_missing(inspector, intents, policy, setup).await
     })?;
-    if !missing.is_empty() {
-        terminal::warn(format_args!(
-            "the benchmark needs grants that it does not have, for example in namespaces that already exist; \
-             to allow its requests, add {}",
-            format_flags(&missing)
-        ));
-    }
+    problem.into_iter().for_each(terminal::warn);
     Ok(existing)
 }
 

@@ -1,4 +1,6 @@
-//! Checks the grants that a third-party benchmark and the generators of its loads need, before they send anything.
+//! Checks the grants that a benchmark and the generators of its loads need, before they send anything.
+
+use std::{collections::BTreeSet, time::Duration};
 
 use anyhow::Context as _;
 use kperf_cluster::{
@@ -6,7 +8,9 @@ use kperf_cluster::{
     access::{
         authorization_gate::{Access, MissingGrants},
         grant::Grant,
+        policy::Policy,
     },
+    run_preview::{Inspector, Intents},
 };
 use kperf_runtime::{Failure, failure};
 
@@ -18,6 +22,7 @@ use crate::{
     run::{
         job::{Job, Mode},
         run_id,
+        setup::Setup,
         target::TargetChoice,
     },
     workload::{
@@ -31,6 +36,8 @@ use crate::{
         runner_group::Placement,
     },
 };
+
+const INSPECTION_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Rejects the run if a grant in `x-grants` is missing. A missing grant in `wanted-grants` is only a warning, because
 /// that list does not depend on the configuration, and a run may need only a part of it.
@@ -73,7 +80,42 @@ pub(super) fn check(job: &Job, benchmark: &Benchmark, live: &LiveView) -> Result
     Ok(())
 }
 
+/// Describes the grants that the plugin's own calls lack, if any. Also returns the namespaces of these calls that exist.
+pub(super) async fn find_missing(
+    inspector: &mut Inspector,
+    intents: &Intents,
+    policy: Policy,
+    setup: &Setup,
+) -> (Option<String>, BTreeSet<String>) {
+    let mut existing = inspector.existing_namespaces(intents).await;
+    // A tenant may be unable to get its own namespace.
+    existing.extend(setup.existing_namespace().map(str::to_owned));
+    let missing = inspector.missing_grants(intents, policy, &existing).await;
+    let problem = (!missing.is_empty()).then(|| {
+        format!(
+            "the benchmark needs grants that it does not have, for example in namespaces that already exist; \
+             to allow its requests, add {}",
+            format_flags(&missing)
+        )
+    });
+    (problem, existing)
+}
+
 impl Host {
+    /// Rejects the run if the changes that the plugin has declared need grants that it does not have.
+    pub(super) async fn check_declared_changes(&self) -> Result<(), Failure> {
+        if self.targets_simulator {
+            return Ok(());
+        }
+        let (intents, policy) = (
+            self.take_declared().intents,
+            self.session.gate().access().policy,
+        );
+        let mut inspector = Inspector::new(self.session.cluster().clone(), INSPECTION_TIMEOUT);
+        let (problem, _) = find_missing(&mut inspector, &intents, policy, &self.setup).await;
+        problem.map_or(Ok(()), |problem| Err(failure("invalid-config", problem)))
+    }
+
     /// Fails with `denied` if an untrusted generator of a load needs grants that the run does not have.
     pub(super) fn check_load_grants(
         &self,

@@ -30,6 +30,7 @@ use kperf_runtime::{
 use self::latency_monitor::LatencyMonitors;
 use super::{
     cluster_operations::{to_api_scope, to_selection},
+    dry_run::DECLARATION,
     host_state::{Host, to_plugin_failure, unless_stopped},
     progress::ProgressDisplay,
     result_recorder::Recorder,
@@ -48,6 +49,9 @@ impl TrackingHost for Host {
     async fn track(&self, options: TrackerOptions) -> Result<Box<dyn TrackerHandle>, Failure> {
         let namespace = &options.within.namespace;
         self.declare_access(&[Verb::List, Verb::Watch], &options.of, namespace);
+        if options.name == DECLARATION {
+            return Err(failure("denied", "a declaration starts no watch"));
+        }
         let resource = self.authorize_watch(&options).await?;
         let spec = spec::from_options(&options, &resource)?;
         let track_options = TrackOptions::default();

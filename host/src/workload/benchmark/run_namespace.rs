@@ -74,6 +74,7 @@ impl Host {
         if self.benchmark.is_dry_run() || !self.is_setup_deferred() {
             return Ok(());
         }
+        self.unless_stopped(self.check_declared_changes()).await?;
         self.check_can_modify()?;
         let reporter = SetupReporter {
             host: self,

@@ -10,16 +10,14 @@ use crate::measurements::Task;
 use crate::test_config::reconcile_replicas::{BundleAction, Reconciler, Verb};
 use crate::test_config::resolved::{StepWork, Test, TestPhase};
 
-pub(crate) fn declare(context: &RunContext, test: &Test) {
+pub(crate) fn declare(test: &Test) {
     let creates_namespaces = test.namespaces > 0;
-    dry_run_preview::declare(
-        context,
-        creates_namespaces.then(dry_run_preview::namespace_creation),
-    );
+    dry_run_preview::declare(creates_namespaces.then(dry_run_preview::namespace_creation));
     let own_namespaces = test.own_namespaces();
     let new_namespaces: BTreeSet<String> = own_namespaces
         .filter(|_| !test.enable_existing_namespaces)
         .collect();
+    let namespaces = test.all_namespaces();
     let mut reconciler = Reconciler::default();
     for step in &test.steps {
         match &step.work {
@@ -28,7 +26,14 @@ pub(crate) fn declare(context: &RunContext, test: &Test) {
                     Task::NodeSync(task) => task.preview(),
                     _ => None,
                 });
-                dry_run_preview::declare(context, patches);
+                dry_run_preview::declare(patches);
+                for (kind, namespace) in calls.iter().filter_map(|call| call.task.watch()) {
+                    match namespace {
+                        Some(namespace) => dry_run_preview::declare_watch(kind, namespace),
+                        None => (namespaces.iter())
+                            .for_each(|name| dry_run_preview::declare_watch(kind.clone(), name)),
+                    }
+                }
             }
             StepWork::Phases(phases) => {
                 if let Err(failure) = count_existing_objects(&mut reconciler, phases) {
@@ -40,7 +45,7 @@ pub(crate) fn declare(context: &RunContext, test: &Test) {
                     let actions =
                         reconciler.plan(&phase.namespaces, &phase.object_set_keys(), replicas);
                     let actions = actions.unwrap_or_default();
-                    dry_run_preview::declare(context, operations(phase, actions, &new_namespaces));
+                    dry_run_preview::declare(operations(phase, actions, &new_namespaces));
                 }
             }
         }

@@ -1,4 +1,4 @@
-//! Declares the changes of an incident in a dry run. The host denies each call, and records it for its preview.
+//! Declares the changes of an incident, for the preview of a dry run and for the check of its grants.
 
 use kperf_sdk::benchmark::prelude::*;
 
@@ -11,8 +11,7 @@ use crate::{
 /// The maximum number of deletions that are declared per entry.
 const MAX_DELETIONS: u64 = 1000;
 
-/// Must only be called in a dry run.
-pub(crate) fn declare(incident: &Incident) {
+pub(crate) fn declare(incident: &Incident, is_dry_run: bool) {
     let mut operations = Vec::new();
     for disruption in &incident.disruptions {
         match &disruption.kind {
@@ -22,16 +21,13 @@ pub(crate) fn declare(incident: &Incident) {
                 // incident's own namespace is new, so one deletion there is enough to check the permission.
                 let is_in_own_namespace = incident.is_new_namespace
                     && objects.manifest["metadata"]["namespace"] == *incident.namespace;
-                let max = if is_in_own_namespace {
-                    1
-                } else {
-                    MAX_DELETIONS
-                };
+                let lists_objects = is_dry_run && !is_in_own_namespace;
+                let max = if lists_objects { MAX_DELETIONS } else { 1 };
                 let count = objects.count(incident.periods.during);
                 operations.extend(
                     (0..count.min(max)).map(|index| provision_objects::deletion(objects, index)),
                 );
-                if !is_in_own_namespace && count > max {
+                if lists_objects && count > max {
                     let name = &disruption.name;
                     let message =
                         format!("{name}: the dry run covers only {max} of {count} objects");
@@ -52,8 +48,5 @@ pub(crate) fn declare(incident: &Incident) {
             DisruptionKind::Load(_) | DisruptionKind::Command(_) => {}
         }
     }
-    let bulk = Bulk::new(&BulkOptions::unpaced("dry run", 1));
-    for operation in operations {
-        bulk.push(&[Action::of(operation)]).ok();
-    }
+    workload::dry_run_preview::declare(operations);
 }

@@ -63,8 +63,8 @@ impl Benchmark for IncidentBenchmark {
         }
         run::describe(&incident.title);
         preflight::check(&incident, context.dry_run)?;
+        dry_run_preview::declare(&incident, context.dry_run);
         if context.dry_run {
-            dry_run_preview::declare(&incident);
             for line in describe_plan(&incident) {
                 findings::info(code::DRY_RUN, &line);
             }

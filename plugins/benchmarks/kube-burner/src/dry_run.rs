@@ -4,8 +4,15 @@ use kperf_sdk::benchmark::prelude::*;
 use workload::{dry_run_preview, manifest};
 
 use crate::{
-    config_file::Object, config_loader::LoadedConfig, execute::JobPlan, existing_object_jobs,
-    kubevirt, names::code, namespaces, object_selector::Selection, preload_images,
+    config_file::Object,
+    config_loader::LoadedConfig,
+    execute::JobPlan,
+    existing_object_jobs, kubevirt, measure,
+    names::code,
+    namespaces,
+    object_selector::Selection,
+    preload_images,
+    readiness_wait::{WaitSpec, WaitTarget},
     standalone_measurement,
 };
 
@@ -18,38 +25,40 @@ pub(crate) fn run(context: &RunContext, source: &LoadedConfig) -> Result<(), Fai
             print_message(&line);
         }
         let plan = JobPlan { job, templates };
+        measure::declare_watches(&source.file.global.measurements, job);
         if job.job_type == "create" {
-            dry_run_preview::declare(context, create_operations(&context.run_id, plan)?);
-        } else {
-            for object in &job.objects {
-                dry_run_preview::declare(
-                    context,
-                    selector_operations(&context.run_id, plan, object),
-                );
+            declare_creations(context, plan)?;
+            continue;
+        }
+        for object in &job.objects {
+            dry_run_preview::declare(selector_operations(&context.run_id, plan, object));
+            let kind = existing_object_jobs::target_kind(plan, object);
+            if let Some(wait) = WaitTarget::for_object(object, kind, &context.run_id)? {
+                dry_run_preview::declare_watch(Kind::from(&wait.kind), "");
             }
         }
     }
     Ok(())
 }
 
-/// Returns one create operation per kind, and one for the job's namespaces if the job uses them.
-fn create_operations(run_id: &str, plan: JobPlan<'_>) -> Result<Vec<Operation>, Failure> {
-    let mut operations = Vec::new();
-    for (object, template) in plan.job.objects.iter().zip(plan.templates) {
-        let Some(template) = template.as_ref().filter(|_| object.replicas > 0) else {
-            continue;
-        };
-        for (document, first) in template.objects(run_id, 0, 1)?.iter().enumerate() {
-            let mut namespace = template.explicit_namespace(document, first);
-            if namespace.is_empty() {
-                namespace = namespaces::name_for_iteration(plan, 0);
-                operations.push(dry_run_preview::namespace_creation());
-            }
-            let kind = Kind::from(&manifest::Kind::from_manifest(first));
-            operations.push(dry_run_preview::creation(&kind, &namespace));
+/// Declares the creation and the watches of each kind, and the job's namespaces if the job uses them.
+fn declare_creations(context: &RunContext, plan: JobPlan<'_>) -> Result<(), Failure> {
+    for (object, mut namespace, first) in plan.first_objects(&context.run_id)? {
+        let kind = Kind::from(&manifest::Kind::from_manifest(&first));
+        if namespace.is_empty() {
+            namespace = namespaces::name_for_iteration(plan, 0);
+            let creates_namespace = workload::namespaces::existing(context).is_none();
+            dry_run_preview::declare(creates_namespace.then(dry_run_preview::namespace_creation));
+        }
+        dry_run_preview::declare([dry_run_preview::creation(&kind, &namespace)]);
+        if let Some(wait) = WaitSpec::for_object(object, &first, &context.run_id)? {
+            dry_run_preview::declare_watch(Kind::from(&wait.target.kind), "");
+        }
+        if plan.job.verify_objects {
+            dry_run_preview::declare_watch(kind, "");
         }
     }
-    Ok(operations)
+    Ok(())
 }
 
 /// Returns the requests of a delete, patch, read or kubevirt job for the objects that its selector currently matches.

@@ -8,7 +8,7 @@ use workload::{Problems, bulk_operations, ms};
 
 use crate::{
     churn,
-    config_file::{Hook, Job},
+    config_file::{Hook, Job, Object},
     config_loader::LoadedConfig,
     create_job::{self, CreateJob},
     existing_object_jobs, health_check,
@@ -66,6 +66,25 @@ pub(crate) struct Execution<'a> {
 pub(crate) struct JobPlan<'a> {
     pub(crate) job: &'a Job,
     pub(crate) templates: &'a [Option<ObjectTemplate>],
+}
+
+impl<'a> JobPlan<'a> {
+    /// Renders the first object of each manifest that the job creates. Returns it with its entry and its explicit namespace.
+    pub(crate) fn first_objects(
+        self,
+        run_id: &str,
+    ) -> Result<Vec<(&'a Object, String, Value)>, Failure> {
+        let mut objects = Vec::new();
+        for (object, template) in self.job.objects.iter().zip(self.templates) {
+            let Some(template) = template.as_ref().filter(|_| object.replicas > 0) else {
+                continue;
+            };
+            for (document, first) in template.objects(run_id, 0, 1)?.into_iter().enumerate() {
+                objects.push((object, template.explicit_namespace(document, &first), first));
+            }
+        }
+        Ok(objects)
+    }
 }
 
 pub(crate) fn run(

@@ -97,6 +97,9 @@ impl Benchmark for KubeBurner {
             Profiles::read(&source.file, &search_path, &|path| run::read_file(path))?;
         profiles.environment = config.environment;
         profiles.check()?;
+        if workload::namespaces::existing(&context).is_some() {
+            namespaces::check_existing(&context, &source)?;
+        }
         if context.dry_run {
             dry_run::run(&context, &source)?;
             return Ok(Verdict::passed("nothing was created"));

@@ -35,6 +35,21 @@ use vm_creation::VmCreationTimes;
 
 const SERVICE_LATENCY: &str = "serviceLatency";
 
+/// Declares the watches of a job's measurements, for a dry run.
+pub(crate) fn declare_watches(global: &[Measurement], job: &Job) {
+    for definition in MEASUREMENTS
+        .iter()
+        .filter(|definition| definition.applies_to(job))
+    {
+        if (global.iter().chain(&job.measurements)).any(|wanted| wanted.name == definition.name) {
+            workload::dry_run_preview::declare_watch(
+                Kind::new(definition.api_version, definition.kind),
+                "",
+            );
+        }
+    }
+}
+
 /// Merges the job's measurements into the global measurements.
 fn merge_measurements(global: &[Measurement], overrides: &[Measurement]) -> Vec<Measurement> {
     let mut merged = global.to_vec();
@@ -292,9 +307,7 @@ impl JobMeasurements {
                 .iter()
                 .filter(|candidate| candidate.name == name)
             {
-                let applies_to_job = definition.job_types.is_empty()
-                    || definition.job_types.contains(&&*job.job_type);
-                if !applies_to_job && !job.metrics_aggregate {
+                if !definition.applies_to(job) {
                     continue;
                 }
                 match MeasurementTracker::start(execution, job, definition, &thresholds) {

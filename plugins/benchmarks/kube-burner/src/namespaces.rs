@@ -4,10 +4,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kperf_sdk::benchmark::prelude::*;
-use workload::{Problems, label, ms, namespaces};
+use workload::{Problems, label, manifest, ms, namespaces};
 
 use crate::{
     config_file::{Job, label_text},
+    config_loader::LoadedConfig,
     execute::{JOB_LABEL, JobPlan, RUN_LABEL, UUID_LABEL},
     names::code,
     rate_limiter::RateLimiter,
@@ -20,6 +21,31 @@ pub(crate) struct Namespaces {
     creators: BTreeMap<String, Option<String>>,
     /// True once a template has created a namespace, which a later job may then use as its job namespace.
     pub(crate) has_templated_namespaces: bool,
+}
+
+/// With `--namespace`, rejects a file whose jobs need other namespaces, before any job or hook has run.
+pub(crate) fn check_existing(context: &RunContext, source: &LoadedConfig) -> Result<(), Failure> {
+    let jobs = source.file.jobs.iter().zip(&source.templates);
+    for (job, templates) in
+        jobs.filter(|(job, _)| job.job_type == "create" && job.max_iterations() > 0)
+    {
+        let plan = JobPlan { job, templates };
+        let needs_namespaces =
+            plan.first_objects(&context.run_id)?
+                .iter()
+                .any(|(_, namespace, first)| {
+                    let kind = Kind::from(&manifest::Kind::from_manifest(first));
+                    namespace.is_empty()
+                        && cluster::discover(&kind).is_ok_and(|resource| resource.namespaced)
+                });
+        if needs_namespaces {
+            // The host creates nothing: it accepts the namespace of `--namespace`, and rejects every other.
+            names_for_job(plan)
+                .iter()
+                .try_for_each(|name| cluster::create_namespace(name, &[]))?;
+        }
+    }
+    Ok(())
 }
 
 /// Returns the namespaces of all iterations, including those of the last `incrementalLoad` step.

@@ -33,7 +33,7 @@ impl Benchmark for OperatorBenchmark {
                 rate => format!("at {rate} per second"),
             };
             let objects = kperf_text::count(file.count, "object");
-            workload.preview(&context, &format!("{objects} {rate}"));
+            workload.preview(&format!("{objects} {rate}"));
             return Ok(Verdict::passed("nothing was created"));
         }
         run::apply_setup()?;

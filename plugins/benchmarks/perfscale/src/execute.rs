@@ -73,7 +73,7 @@ pub(crate) fn run_plan(plan: &Plan) -> Result<Verdict, Failure> {
 }
 
 /// Dry run: reports the objects that would be created, without creating them.
-pub(crate) fn describe(context: &RunContext, plan: &Plan) -> Result<Verdict, Failure> {
+pub(crate) fn describe(plan: &Plan) -> Result<Verdict, Failure> {
     report_notices(plan);
     for workload in &plan.workloads {
         let settings = &workload.workload;
@@ -98,14 +98,14 @@ pub(crate) fn describe(context: &RunContext, plan: &Plan) -> Result<Verdict, Fai
             findings::info(code::DRY_RUN, &line);
             let first = object.manifest(1, object.first_replica)?;
             findings::info(code::DRY_RUN, &format!("  {}", first.object));
-            declare_requests(context, workload, object);
+            declare_requests(workload, object);
         }
     }
     Ok(Verdict::passed("nothing was created"))
 }
 
 /// Attempts each kind of request that the run sends for an object, so that the host can check its grants and permissions.
-fn declare_requests(context: &RunContext, workload: &WorkloadPlan, object: &ObjectPlan) {
+fn declare_requests(workload: &WorkloadPlan, object: &ObjectPlan) {
     let (kind, namespace) = (Kind::from(&object.kind), object.namespace(1));
     let mut operations = vec![
         dry_run_preview::namespace_creation(),
@@ -115,7 +115,7 @@ fn declare_requests(context: &RunContext, workload: &WorkloadPlan, object: &Obje
         // Churn deletes only objects of the run, so no name is needed.
         operations.push(Operation::delete(kind.clone(), &namespace, ""));
     }
-    dry_run_preview::declare(context, operations);
+    dry_run_preview::declare(operations);
     let is_namespaced = cluster::discover(&kind).is_ok_and(|resource| resource.namespaced);
     let scope = Scope::namespace(if is_namespaced { &namespace } else { "" })
         .labels(format!("{WORKLOAD_LABEL}={}", workload.run_id()));

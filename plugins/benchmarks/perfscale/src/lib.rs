@@ -34,7 +34,7 @@ impl Benchmark for KubevirtDensity {
             .collect::<Result<BTreeMap<_, _>, Failure>>()?;
         let plan = Plan::new(&config, &templates, &context.run_id)?;
         if context.dry_run {
-            return execute::describe(&context, &plan);
+            return execute::describe(&plan);
         }
         execute::run_plan(&plan)
     }

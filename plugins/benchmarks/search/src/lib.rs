@@ -156,7 +156,7 @@ fn search_operator(
     let steps = operator_rate_step::OperatorSteps::new(context, file, config)?;
     register_thresholds(steps.thresholds())?;
     if context.dry_run {
-        steps.preview(context);
+        steps.preview();
         return Ok(Verdict::passed("nothing was created"));
     }
     run::apply_setup()?;

@@ -53,12 +53,12 @@ impl OperatorSteps {
         &self.thresholds
     }
 
-    pub(crate) fn preview(&self, context: &RunContext) {
+    pub(crate) fn preview(&self) {
         let amount = format!(
             "objects for at least {} s at each rate",
             self.min_step_seconds
         );
-        self.workload.preview(context, &amount);
+        self.workload.preview(&amount);
         let thresholds = self.thresholds.join(", ");
         findings::info(
             code::DRY_RUN,

@@ -81,6 +81,7 @@ impl OperatorWorkload {
         for (key, child) in workload.children() {
             template::discover_namespaced(key, &child.kind(), context.dry_run)?;
         }
+        workload.declare_changes(context);
         Ok(workload)
     }
 
@@ -93,8 +94,8 @@ impl OperatorWorkload {
         .filter_map(|(key, goal)| Some((key, goal?.child.as_ref()?)))
     }
 
-    /// Describes and declares the changes of a run, for a dry run. `amount` says how many objects the run creates.
-    pub fn preview(&self, context: &RunContext, amount: &str) {
+    /// Describes a run and declares its watches, for a dry run. `amount` says how many objects the run creates.
+    pub fn preview(&self, amount: &str) {
         let kind = self.objects.kind();
         let mut lines = vec![format!(
             "{}: creates {amount}, and waits until {}",
@@ -125,7 +126,26 @@ impl OperatorWorkload {
             findings::info(code::DRY_RUN, &line);
         }
 
-        // The host denies these calls, and records them for its preview.
+        let namespace = self.objects.namespace().unwrap_or_default();
+        for (_, child) in self.children() {
+            Tracker::start(
+                &child
+                    .tracker_options(&namespace)
+                    .milestone(Milestone::new("seen")),
+            )
+            .ok();
+        }
+        let scope =
+            Scope::namespace(namespace).labels(format!("{}={}", lifecycle::RUN_LABEL, self.run_id));
+        Tracker::start(
+            &TrackerOptions::new("dry run", kind, scope).milestone(Milestone::new("seen")),
+        )
+        .ok();
+    }
+
+    /// Lets the host check the grants and, in a dry run, the permissions.
+    fn declare_changes(&self, context: &RunContext) {
+        let kind = self.objects.kind();
         let mut operations: Vec<_> = self
             .objects
             .render(0)
@@ -145,22 +165,8 @@ impl OperatorWorkload {
                 &json!({}),
             ));
         }
-        operations.push(Operation::delete(kind.clone(), &namespace, &name));
-        dry_run_preview::declare(context, operations);
-        for (_, child) in self.children() {
-            Tracker::start(
-                &child
-                    .tracker_options(&namespace)
-                    .milestone(Milestone::new("seen")),
-            )
-            .ok();
-        }
-        let scope =
-            Scope::namespace(namespace).labels(format!("{}={}", lifecycle::RUN_LABEL, self.run_id));
-        Tracker::start(
-            &TrackerOptions::new("dry run", kind, scope).milestone(Milestone::new("seen")),
-        )
-        .ok();
+        operations.push(Operation::delete(kind, &namespace, &name));
+        dry_run_preview::declare(operations);
     }
 
     /// Takes `count` new objects through their lifecycle at `rate` objects per second (0 for no limit), and reports the

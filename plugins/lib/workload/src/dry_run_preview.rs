@@ -8,18 +8,28 @@ use crate::names::code;
 /// Number of operations passed to the host in one call.
 const BATCH_SIZE: usize = 100;
 
-/// Does nothing outside a dry run, where the host would perform the operations.
-pub fn declare(context: &RunContext, operations: impl IntoIterator<Item = Operation>) {
-    if !context.dry_run {
-        return;
-    }
-    let bulk = Bulk::new(&BulkOptions::unpaced("dry run", 1));
+/// The host only records the requests of a bulk operation or a tracker with this name.
+const DECLARATION: &str = "kperf-host.io/declaration";
+
+/// In a real run, `run::apply_setup` rejects the run if these operations lack grants.
+pub fn declare(operations: impl IntoIterator<Item = Operation>) {
+    let bulk = Bulk::new(&BulkOptions::unpaced(DECLARATION, 1));
     let mut actions = operations.into_iter().map(Action::of).peekable();
     while actions.peek().is_some() {
         let chunk: Vec<Action> = actions.by_ref().take(BATCH_SIZE).collect();
         // The denial is expected.
         bulk.push(&chunk).ok();
     }
+}
+
+/// Declares the list and the watch of a wait or a measurement. An empty namespace stands for the whole cluster.
+pub fn declare_watch(kind: Kind, namespace: &str) {
+    Tracker::start(&TrackerOptions::new(
+        DECLARATION,
+        kind,
+        Scope::namespace(namespace),
+    ))
+    .ok();
 }
 
 /// Returns a create operation for [`declare`], which does not need a complete manifest.

@@ -15,7 +15,7 @@ use crate::test_config::decode::Fields;
 
 #[derive(Clone, Debug)]
 pub struct WaitParams {
-    selector: Selector,
+    pub(super) selector: Selector,
     /// Exact number of pods that must be running and ready.
     desired: u32,
     timeout_ns: u64,

@@ -84,6 +84,12 @@ impl WaitParams {
         })
     }
 
+    /// See [`super::Task::watch`].
+    pub(super) fn watch(&self) -> (Kind, Option<&str>) {
+        let is_cluster_wide = !matches!(self.scope, ObjectScope::Range { .. });
+        (self.kind.clone(), is_cluster_wide.then_some(""))
+    }
+
     pub(super) async fn wait(&self, execution: &mut Execution<'_>) -> Result<(), StepError> {
         let selector = Selector {
             labels: self.labels.clone(),

@@ -9,8 +9,8 @@ use crate::test_config::decode::Fields;
 
 #[derive(Clone, Debug)]
 pub struct WaitParams {
-    kind: &'static str,
-    selector: Selector,
+    pub(super) kind: &'static str,
+    pub(super) selector: Selector,
     /// Count only volumes of this provisioner. Empty means all provisioners.
     provisioner: String,
     desired: u32,

@@ -17,7 +17,7 @@ pub(super) struct MeasurementDefinition {
     pub(super) name: &'static str,
     /// Name of the distribution in the report.
     pub(super) distribution: &'static MetricName<'static>,
-    api_version: &'static str,
+    pub(super) api_version: &'static str,
     pub(super) kind: &'static str,
     objects: ObjectFilter,
     /// The job types to which this measurement applies; empty = all.
@@ -375,6 +375,12 @@ pub(crate) fn conditions(measurement: &str) -> Option<Vec<&'static str>> {
 }
 
 impl MeasurementDefinition {
+    pub(super) fn applies_to(&self, job: &Job) -> bool {
+        self.job_types.is_empty()
+            || self.job_types.contains(&&*job.job_type)
+            || job.metrics_aggregate
+    }
+
     /// Starts tracking the measured objects. `selector` matches the labelled objects.
     pub(super) fn start_tracker(&self, selector: &str, job: &Job) -> Result<Tracker, Failure> {
         let (mut scope, mut captures) = (Scope::everywhere(), CAPTURES.to_vec());
