@@ -111,6 +111,8 @@ pub struct CleanupArgs {
     )]
     pub cleanup: bool,
     /// Maximum time for deleting the objects that the run created.
+    ///
+    /// Each runner group and each node pool has the same time again.
     #[arg(long, value_name = "TIME", default_value = "5m", value_parser = super::parse_seconds_or_duration, help_heading = "Run", hide_short_help = true)]
     pub cleanup_timeout: Duration,
 }

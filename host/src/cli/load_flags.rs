@@ -152,6 +152,8 @@ pub struct EngineArgs {
     pub drain: Option<Duration>,
     /// Stop a load that has no duration after the server has been unreachable for this long, 0 = never. The default
     /// allows for a server restart.
+    ///
+    /// A shorter time also ends the retries of a set-up and of a benchmark's requests, which otherwise take up to 50 s.
     #[arg(
         long,
         value_name = "TIME",

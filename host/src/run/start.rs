@@ -4,7 +4,7 @@ use std::{
     cell::OnceCell,
     num::NonZero,
     sync::Arc,
-    time::{Instant, SystemTime},
+    time::{Duration, Instant, SystemTime},
 };
 
 use kperf_cluster::{
@@ -139,8 +139,12 @@ impl Run {
     pub fn open_session(&self, access: Option<Access>) -> Result<&Arc<Session>, ExitError> {
         let id: RunId = self.id.parse().or_exit(Exit::Failure)?;
         let cluster = self.target.cluster(self.runtime()?).or_exit(Exit::Target)?;
+        let policy = RetryPolicy {
+            max_outage: self.job.load.max_outage.unwrap_or(Duration::MAX),
+            ..RetryPolicy::for_benchmarks()
+        };
         let mut session = Session::new(cluster, id, Vec::new(), self.epoch, self.job.stop.clone())
-            .with_retry_policy(RetryPolicy::for_benchmarks());
+            .with_retry_policy(policy);
         if let Some(access) = access {
             session = session.with_access(access);
         }

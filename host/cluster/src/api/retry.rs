@@ -27,6 +27,8 @@ pub struct RetryPolicy {
     pub transient_retries: u32,
     /// Transient retries end this long after the first failure, because each attempt may take a minute.
     pub transient_window: Duration,
+    /// Retries of a request without a response end this long after the first failure.
+    pub max_outage: Duration,
     /// Retries after a 401, which may be an expired token or an API server that is starting.
     pub unauthorized_retries: u32,
     /// Retries after any other 403.
@@ -43,6 +45,7 @@ impl Default for RetryPolicy {
             max_retry_after: Duration::from_secs(60),
             transient_retries: BRIEF_RETRIES,
             transient_window: Duration::MAX,
+            max_outage: Duration::MAX,
             unauthorized_retries: 0,
             forbidden_retries: 0,
         }
@@ -202,9 +205,12 @@ where
     };
     let first_failure = tokio::time::Instant::now();
     while let Err(failure) = &outcome.result {
-        let window_applies =
-            failure.status != 0 && failure.code != Code::Throttled && failure.retry_after.is_none();
-        if window_applies && first_failure.elapsed() >= policy.transient_window {
+        let window = match failure.status {
+            0 => policy.max_outage,
+            _ if failure.code == Code::Throttled || failure.retry_after.is_some() => Duration::MAX,
+            _ => policy.transient_window,
+        };
+        if first_failure.elapsed() >= window {
             break;
         }
         let Some(delay) =

@@ -34,6 +34,8 @@ use crate::{
 const POLL_INTERVAL: Duration = Duration::from_millis(300);
 /// The maximum interval between pod polls. A pod's node is only visible in the full Pod object.
 const MAX_POLL_INTERVAL: Duration = Duration::from_secs(3);
+/// Time after the timeout for a last poll, which can name the objects that remain.
+const LAST_POLL_TIMEOUT: Duration = Duration::from_secs(2);
 const MAX_CONCURRENT_POD_DELETES: usize = 50;
 const DELETING_CONTROLLERS: &str = "deleting the controllers";
 
@@ -63,7 +65,10 @@ pub async fn delete(
         progress,
         deadline: Instant::now() + options.timeout,
     };
-    deletion.run().await
+    // The timeout also ends retries, and requests without a response.
+    let result =
+        tokio::time::timeout_at(deletion.deadline + LAST_POLL_TIMEOUT, deletion.run()).await;
+    result.unwrap_or_else(|_| Err(deletion.timeout_error("its objects".to_owned())))
 }
 
 struct PoolDeletion<'a> {
@@ -356,19 +361,26 @@ impl PoolDeletion<'_> {
         PoolError::from_api_failure(self.name, &context, failure)
     }
 
+    fn timeout_error(&self, remaining: String) -> PoolError {
+        PoolError::DeletionTimeout {
+            name: self.name.to_owned(),
+            remaining,
+            timeout: self.options.timeout,
+        }
+    }
+
     async fn wait_before_poll(&self, remaining: u64, noun: &str) -> Result<(), PoolError> {
         self.wait_for(POLL_INTERVAL, remaining, noun).await
     }
 
     async fn wait_for(&self, delay: Duration, remaining: u64, noun: &str) -> Result<(), PoolError> {
         if Instant::now() >= self.deadline {
-            return Err(PoolError::DeletionTimeout {
-                name: self.name.to_owned(),
-                remaining: kperf_text::count(remaining, noun),
-                timeout: self.options.timeout,
-            });
+            return Err(self.timeout_error(kperf_text::count(remaining, noun)));
         }
-        let slept = self.session.sleep(delay).await;
+        let slept = self
+            .session
+            .sleep(delay.min(self.deadline - Instant::now()))
+            .await;
         slept.map_err(|failure| self.api_error("waiting for the deletion", failure))
     }
 }
