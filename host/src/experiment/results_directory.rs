@@ -33,6 +33,8 @@ pub(super) struct ResultsDirectory {
     pub(super) order: Vec<usize>,
     pub(super) runs: Vec<PlannedRun>,
     pub(super) states: Mutex<Vec<RunState>>,
+    /// The runs that `--resume` adds. They are saved when the first run starts, so a rejected command changes nothing.
+    extension: Mutex<Option<Extension>>,
     /// The targets when a resumed experiment stopped.
     pub(super) recorded_targets: Option<String>,
 }
@@ -61,6 +63,7 @@ impl ResultsDirectory {
         };
         let order = schedule::order(experiment.variants.len(), experiment.repeat, seed);
         let mut runs = plan_runs(&experiment.variants, &order);
+        let mut extension = None;
         let (states, recorded_targets) = if let Some(mut progress) = progress {
             let mut changed = inputs.differences(&progress.header.inputs);
             let recorded = progress.header.runs;
@@ -80,12 +83,10 @@ impl ResultsDirectory {
             let added_runs = runs.split_off(recorded.len());
             // The stored reports keep their names, although more runs may have longer numbers.
             runs = [recorded, added_runs.clone()].concat();
-            if !added_runs.is_empty() {
-                journal.append(&Extension {
-                    command: experiment.redactor.command_line(),
-                    added_runs,
-                })?;
-            }
+            extension = (!added_runs.is_empty()).then(|| Extension {
+                command: experiment.redactor.command_line(),
+                added_runs,
+            });
             progress.states.resize(runs.len(), RunState::default());
             (progress.states, progress.targets)
         } else {
@@ -113,6 +114,7 @@ impl ResultsDirectory {
             order,
             runs,
             states: Mutex::new(states),
+            extension: Mutex::new(extension),
             recorded_targets,
         })
     }
@@ -138,6 +140,9 @@ impl ResultsDirectory {
     ) -> Result<(), ExitError> {
         let state = &mut self.states.lock()[index];
         change(state);
+        if let Some(extension) = self.extension.lock().take() {
+            self.journal.append(&extension).or_exit(Exit::Output)?;
+        }
         self.journal.append(&(index, state)).or_exit(Exit::Output)
     }
 }

@@ -638,8 +638,9 @@ fn resume_cleans_up_the_whole_cluster_and_rejects_another_server() {
     let elsewhere = kperf!();
     let other = elsewhere.start_sim(&[OBJECTS]);
     fs::copy(other.kubeconfig(), kperf.path("config")).unwrap();
+    // The rejected command must not add its repetitions to the journal.
     kperf
-        .run(&command)
+        .run(&[&command[..], &["--repeat=50"]].concat())
         .assert_exit_code(2)
         .assert_stderr_contains(&["the target has changed"]);
 
