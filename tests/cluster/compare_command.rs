@@ -17,12 +17,13 @@ fn detects_latency_regression_from_larger_list() {
             .chain(["--kubeconfig", &kubeconfig]);
         let _ = kperf.run(&args.collect::<Vec<_>>()).assert_exit_code(0);
     };
-    let list = "run --plugin quorum_list --set version=v1 --set resource=configmaps --total 30";
+    let list = "run --plugin quorum_list --set version=v1 --set resource=configmaps --total 15";
     for side in ["before", "after"] {
         if side == "after" {
             run_on_server("data cm add long --total 300 --size 4096");
         }
-        for run in 0..3 {
+        // On a busy machine, the variance of fewer runs can leave even this regression inconclusive.
+        for run in 0..8 {
             run_on_server(&format!("{list} --output json={side}/{run}.json"));
         }
     }

@@ -22,8 +22,8 @@ fn write_reports(kperf: &Kperf, directory: &str, latency: &str, count: u32) {
 fn detects_latency_regression_and_improvement() {
     let kperf = kperf!();
     // A shorter latency would vary too much between the runs on a busy machine.
-    write_reports(&kperf, "before", "150ms", 4);
-    write_reports(&kperf, "after", "2s", 4);
+    write_reports(&kperf, "before", "400ms", 5);
+    write_reports(&kperf, "after", "2s", 5);
     let args = [
         "compare",
         "before",
@@ -36,7 +36,7 @@ fn detects_latency_regression_and_improvement() {
     let compared = kperf.run(&args).assert_exit_code(3);
     for line in [
         "**regression: overall latency ",
-        "(4 runs before, 4 after); mean latency (overall) +",
+        "(5 runs before, 5 after); mean latency (overall) +",
         "| API server",
         "| metric | before | after | change | confidence interval (corrected) | result |",
         "| load p50 | ",
@@ -105,9 +105,9 @@ fn rejects_invalid_reports_and_arguments() {
 #[test]
 fn history_flag_finds_first_regressed_run() {
     let kperf = kperf!();
-    write_reports(&kperf, "z", "50ms", 3);
-    write_reports(&kperf, "y", "50ms", 3);
-    write_reports(&kperf, "x", "500ms", 3);
+    write_reports(&kperf, "z", "200ms", 3);
+    write_reports(&kperf, "y", "200ms", 3);
+    write_reports(&kperf, "x", "2s", 4);
     let args = "compare --history x y z --output json=h.json --output html=h.html";
     let args: Vec<&str> = args.split(' ').collect();
     let output = kperf.run(&args).assert_exit_code(3);
@@ -115,7 +115,7 @@ fn history_flag_finds_first_regressed_run() {
         "regression since x/0 (2",
         "overall latency ",
         "│",
-        "9 runs)",
+        "10 runs)",
     ] {
         assert!(
             output.text().contains(expected),
@@ -133,7 +133,7 @@ fn history_flag_finds_first_regressed_run() {
         ("verdict", "worse"),
     ];
     let seconds = metric(&report, "history", &since).unwrap();
-    assert!(seconds >= 0.5, "{seconds}");
+    assert!(seconds >= 2.0, "{seconds}");
 
     let args = "compare --history y z --tolerance 100% --markdown --output junit=h.xml";
     let args: Vec<&str> = args.split(' ').collect();
