@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use kperf_results::statistics::{Estimate, estimate};
+use kperf_results::statistics::{SampleMean, estimate};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -49,7 +49,7 @@ pub struct Summary {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub labels: BTreeMap<String, String>,
     #[serde(flatten)]
-    pub estimate: Estimate,
+    pub estimate: SampleMean,
 }
 
 impl NetworkRun {

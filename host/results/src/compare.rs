@@ -38,6 +38,7 @@ pub use self::{
 };
 use self::{
     effect::Criteria,
+    inconclusive::MissingResults,
     metric_extraction::{Observation, observations},
     samples::{Sample, Samples, is_quorum},
     significance::Sampling,
@@ -99,7 +100,7 @@ pub enum Verdict {
     Unconfirmed(Option<usize>),
     /// Inconclusive: the runs show no regression, but send lag makes the interval too wide for equivalence.
     WidenedBySendLag,
-    /// Inconclusive: the runs show no regression, but tolerated failures make the interval too wide for equivalence.
+    /// Inconclusive: the runs show no regression, but failures prevent equivalence or an improvement.
     WidenedByMissingSamples,
     /// The variance between runs is too high. Contains an estimate of the additional runs needed on each side; `None`
     /// if more than 100 would be needed in total.
@@ -188,6 +189,8 @@ pub struct Comparison {
     pub rows: Vec<Row>,
     /// The latency breakdown as report metrics. Empty unless a latency regressed.
     pub breakdown: Vec<Metric>,
+    /// Set if the comparison would pass, but the runs after the change lack results.
+    missing_results: Option<MissingResults>,
     /// Excluded runs, and other caveats of the comparison.
     pub findings: Vec<Finding>,
 }
@@ -197,9 +200,10 @@ pub struct Comparison {
 pub fn compare(before: &[Report], after: &[Report], tolerances: &[Tolerance]) -> Comparison {
     let input = (before, after);
     let (mut before, mut after) = (run_selection::valid(before), run_selection::valid(after));
+    let mut outages = run_selection::without_success(input.1);
     if after.is_empty() && !before.is_empty() {
         // If no run after the change has a successful request, that is the result of the comparison.
-        after = run_selection::without_success(input.1);
+        after.append(&mut outages);
     }
     for runs in [&mut before, &mut after] {
         runs.sort_by_key(|run| repetition(run));
@@ -220,9 +224,12 @@ pub fn compare(before: &[Report], after: &[Report], tolerances: &[Tolerance]) ->
         comparison.findings.extend(finding);
     }
     if comparison.outcome() == Outcome::Passed {
-        comparison
-            .findings
-            .extend(inconclusive::unconfirmed_finding(&comparison.rows));
+        comparison.missing_results = MissingResults::detect(&before, &after, outages.len());
+        let finding = comparison
+            .missing_results
+            .map(MissingResults::finding)
+            .or_else(|| inconclusive::unconfirmed_finding(comparison.rows.iter()));
+        comparison.findings.extend(finding);
     }
     let mut warnings = RunWarnings::default();
     for (side, runs) in [("before", &before), ("after", &after)] {
@@ -286,6 +293,7 @@ fn compare_runs(before: &[&Report], after: &[&Report], tolerances: &[Tolerance])
         .chain(individual)
         .map(|(metric, alpha)| metric.row(Sampling::Independent, alpha, tolerances))
         .collect();
+    inconclusive::withhold_improvements_after_failures(&mut rows);
     rows.sort_by_key(|row| match row.verdict {
         Verdict::Inconclusive(_) => (row.is_informational, Verdict::Inconclusive(None)),
         verdict => (row.is_informational, verdict),
@@ -295,6 +303,7 @@ fn compare_runs(before: &[&Report], after: &[&Report], tolerances: &[Tolerance])
         runs,
         rows,
         breakdown: Vec::new(),
+        missing_results: None,
         findings,
     }
 }
@@ -376,6 +385,8 @@ struct MetricSamples {
     bound: Option<Bound>,
     /// Whether the values differ in their kind of bound.
     is_mixed: bool,
+    /// Whether the bounds allow the true increase to be smaller than the measured one.
+    may_overstate: bool,
     before: Samples,
     after: Samples,
 }
@@ -389,6 +400,7 @@ impl MetricSamples {
             is_primary: observation.is_primary,
             bound: observation.bound,
             is_mixed: false,
+            may_overstate: false,
             before: Samples::default(),
             after: Samples::default(),
         }
@@ -397,11 +409,14 @@ impl MetricSamples {
     fn add(&mut self, side: usize, observation: &Observation, report: &Report) {
         self.is_mixed |= self.bound != observation.bound;
         self.bound = Bound::combine(self.bound, observation.bound);
-        let samples = if side == 0 {
-            &mut self.before
+        let (samples, harmless_bound) = if side == 0 {
+            (&mut self.before, Bound::AtMost)
         } else {
-            &mut self.after
+            (&mut self.after, Bound::AtLeast)
         };
+        self.may_overstate |= observation
+            .bound
+            .is_some_and(|bound| bound != harmless_bound);
         samples.0.push(Sample {
             repetition: repetition(report),
             ..observation.sample(report)
@@ -426,6 +441,8 @@ impl MetricSamples {
         let criteria = Criteria::new(measure, alpha, tolerance(tolerances, measure))
             .tolerating_failures(tolerates_failures(tolerances));
         let result = significance::test(&self.before, &self.after, sampling, criteria);
+        // A lower bound above an exact baseline proves an increase.
+        let is_proven = result.verdict == Verdict::Regression && !self.may_overstate;
         Row {
             name: self.name.clone(),
             measure,
@@ -437,7 +454,7 @@ impl MetricSamples {
             interval: result.interval,
             critical_value: measure.unscaled(result.critical_value),
             verdict: match result.verdict {
-                _ if self.is_mixed => Verdict::MixedSampling,
+                _ if self.is_mixed && !is_proven => Verdict::MixedSampling,
                 Verdict::Regression if is_informational => Verdict::Increase,
                 verdict => verdict,
             },
@@ -471,6 +488,7 @@ fn overall_latency(metrics: &[MetricSamples], runs: (usize, usize)) -> Option<Me
         is_primary: true,
         bound: None,
         is_mixed: false,
+        may_overstate: false,
         before: mean_per_run(|metric| &metric.before, runs.0),
         after: mean_per_run(|metric| &metric.after, runs.1),
     })

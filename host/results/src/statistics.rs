@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 /// The sample mean of one metric, with its confidence interval.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Estimate {
+pub struct SampleMean {
     pub samples: u64,
     pub mean: f64,
     /// Half-width of the 95 % confidence interval of the mean; `None` for a single sample.
@@ -18,10 +18,10 @@ pub struct Estimate {
 }
 
 /// Estimates the mean; `None` if there are no samples.
-pub fn estimate(samples: &[f64]) -> Option<Estimate> {
+pub fn estimate(samples: &[f64]) -> Option<SampleMean> {
     let (mean, variance) = mean_and_variance_of_mean(samples)?;
     let ci95 = variance.map(|variance| t_critical(samples.len() - 1, 0.025) * variance.sqrt());
-    Some(Estimate {
+    Some(SampleMean {
         samples: samples.len() as u64,
         mean,
         ci95,
@@ -78,13 +78,18 @@ fn mean_and_variance_of_mean(samples: &[f64]) -> Option<(f64, Option<f64>)> {
     if samples.is_empty() {
         return None;
     }
-    let count = samples.len() as f64;
-    let mean = samples.iter().sum::<f64>() / count;
-    let variance = (samples.len() > 1).then(|| {
-        let sum_of_squares: f64 = samples.iter().map(|sample| (sample - mean).powi(2)).sum();
-        sum_of_squares / (count - 1.0) / count
-    });
-    Some((mean, variance))
+    let mean = samples.iter().sum::<f64>() / samples.len() as f64;
+    Some((mean, (samples.len() > 1).then(|| variance_of_mean(samples))))
+}
+
+/// Needs at least two values.
+fn variance_of_mean(values: &[f64]) -> f64 {
+    sum_of_squares(values) / (values.len() * (values.len() - 1)) as f64
+}
+
+fn sum_of_squares(values: &[f64]) -> f64 {
+    let mean = values.iter().sum::<f64>() / values.len() as f64;
+    values.iter().map(|value| (value - mean).powi(2)).sum()
 }
 
 /// Above this many degrees of freedom, the t distribution equals the normal distribution to the printed precision.

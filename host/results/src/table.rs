@@ -46,7 +46,7 @@ pub struct TableBuilder {
     has_thresholds: bool,
     /// Whether all requests of a run failed. Such a run is invalid, but a gate must not ignore it.
     has_outage: bool,
-    advisor: Advisor,
+    is_resumable: bool,
 }
 
 impl TableBuilder {
@@ -61,7 +61,7 @@ impl TableBuilder {
 
     /// Set this if the runs are those of one experiment, to which `--resume` can add repetitions.
     pub fn set_resumable(&mut self, is_resumable: bool) {
-        self.advisor = Advisor { is_resumable };
+        self.is_resumable = is_resumable;
     }
 
     /// Adds a run. Its report, if there is one, determines its status.
@@ -137,8 +137,12 @@ impl TableBuilder {
         }
         let mut table = self.lay_out(factors, baseline);
         let effects = self.add_columns(&mut table);
-        table.conclusions = conclusion::statements(&table, baseline.0, &effects, self.advisor);
-        let gate = Gate::evaluate(&table, &effects, self.advisor);
+        let advisor = Advisor {
+            is_resumable: self.is_resumable,
+            repetitions: self.variants.values().map(Vec::len).max().unwrap_or(0),
+        };
+        table.conclusions = conclusion::statements(&table, baseline.0, &effects, advisor);
+        let gate = Gate::evaluate(&table, &effects, advisor);
         let mut labels = Labels::new();
         if gate.undecided > 0 {
             labels.insert(INCONCLUSIVE_LABEL.to_owned(), gate.undecided.to_string());
@@ -222,13 +226,15 @@ impl TableBuilder {
                 is_logarithmic: measure != Measure::ErrorRatio
                     && values.iter().all(|reading| reading.estimate.value > 0.0),
                 alpha: ALPHA / 2.0 * share / comparisons.max(1) as f64,
-                tolerance: is_gated.then(|| tolerance(&self.tolerances, measure).unwrap_or(0.0)),
+                is_gated,
+                tolerance: tolerance(&self.tolerances, measure).filter(|_| is_gated),
                 tolerates_failures: has_error_ratio && tolerates_failures(&self.tolerances),
             };
-            effects.push(test.add_cells(&mut table.rows, &readings));
+            let (column_effects, samples) = test.add_cells(&mut table.rows, &readings);
+            effects.push(column_effects);
             let slopes = lines
                 .iter()
-                .filter_map(|line| line.slope(table, table.columns.len(), test.alpha));
+                .filter_map(|line| line.slope(table, table.columns.len(), &samples, test.alpha));
             let slopes = Vec::from_iter(slopes);
             table.slopes.extend(slopes);
             table.columns.push(Column {
@@ -236,7 +242,7 @@ impl TableBuilder {
                 title: title.clone(),
                 unit: unit.to_owned(),
                 higher_is_better: (measure != Measure::Value).then(|| measure.sign() < 0.0),
-                tolerance: test.tolerance,
+                tolerance: is_gated.then(|| test.tolerance.unwrap_or(0.0)),
             });
         }
         effects

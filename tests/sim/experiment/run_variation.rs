@@ -1,6 +1,6 @@
 //! Outliers and other differences between runs, in histories, comparisons and tables.
 
-use kperf_report::{Finding, LoadGeneratorStatus};
+use kperf_report::{Finding, LoadGeneratorStatus, Outcome};
 use kperf_tests::{Kperf, ProcessOutput, kperf};
 use run_result::experiment::Verdict;
 use serde_json::{Value, json};
@@ -52,34 +52,147 @@ fn old_outlier_does_not_hide_a_regression() {
     }
 }
 
+/// A valid run whose requests were sent `lag_ms` late.
+fn degraded(latency_ms: f64, lag_ms: f64) -> Value {
+    let mut report = load(latency_ms);
+    report["overall"]["service_time"] =
+        load(latency_ms - lag_ms)["overall"]["response_time"].clone();
+    // The stored buckets do not match the edited percentiles.
+    report["overall"]["service_time"]["hdr_v2_deflate_base64"] = json!("");
+    report["phases"][0]["metrics"] = ["send_lag_p50", "send_lag_p99", "send_lag_max"]
+        .map(|name| json!({"name": name, "value": lag_ms / 1e3, "unit": "seconds"}))
+        .into();
+    report["verdict"] = json!(LoadGeneratorStatus::Degraded.to_string());
+    report["findings"] = json!([Finding::warning("self-check/send-lag", "late")]);
+    report
+}
+
+#[test]
+fn history_neither_passes_nor_fails_an_unconfirmed_regression() {
+    for (recent, outcome) in [
+        (vec![load(23.0), load(24.0)], Outcome::Inconclusive),
+        (vec![degraded(30.0, 25.0); 5], Outcome::Inconclusive),
+        (vec![load(40.0), load(40.2)], Outcome::Failed),
+        (vec![load(20.1), load(19.9)], Outcome::Passed),
+    ] {
+        let kperf = kperf!();
+        let baseline = [20.0, 20.2, 19.8, 20.1].repeat(5).into_iter().map(load);
+        write_series(&kperf, "nightly", baseline.chain(recent));
+        let output = kperf.run(&["compare", "--history", "nightly", "-o", "h.json"]);
+        let result = &kperf.json("h.json")["answer"]["outcome"];
+        assert_eq!(*result, outcome.to_string(), "{}", output.text());
+    }
+}
+
+#[test]
+fn other_runs_do_not_stand_in_for_an_outage() {
+    let kperf = write_runs(&["a", "b"], |_, noise| with_phase(load(20.0 * noise)));
+    edit_run(&kperf, "b", 2, |report| {
+        let overall = &mut report["overall"];
+        (overall["failed"], overall["succeeded"]) = (overall["sent"].clone(), json!(0));
+        report["findings"] = json!([Finding::error("self-check/no-success", "none")]);
+        *report = with_phase(report.take());
+    });
+    let outcome = Outcome::Inconclusive.to_string();
+    assert_gates(&kperf, &["--tolerance=50%"], &outcome);
+}
+
+#[test]
+fn zero_tolerance_fails_a_small_but_significant_change() {
+    let kperf = write_runs(&["a", "b"], |index, noise| {
+        with_phase(load([20.0, 20.16][index] * (1e-4 * deviation(noise)).exp()))
+    });
+    assert_gates(&kperf, &["--tolerance=0%"], &Outcome::Failed.to_string());
+}
+
 #[test]
 fn send_lag_is_not_blamed_for_noise() {
-    let lagging = |latency_ms: f64| {
-        let mut report = load(latency_ms);
-        report["overall"]["service_time"] =
-            load(latency_ms - 8.0)["overall"]["response_time"].clone();
-        report["phases"][0]["metrics"] = ["send_lag_p50", "send_lag_p99", "send_lag_max"]
-            .map(|name| json!({"name": name, "value": 0.008, "unit": "seconds"}))
-            .into();
-        report["verdict"] = json!(LoadGeneratorStatus::Degraded.to_string());
-        report["findings"] = json!([Finding::warning("self-check/send-lag", "late")]);
-        report
-    };
+    let lagging = |latency_ms| degraded(latency_ms, 8.0);
     let output = compare([23.0, 24.0].map(lagging), [102.0, 202.0].map(load));
     let text = output.assert_exit_code(0).text();
     assert!(text.contains("more runs per side"), "{text}");
     assert!(!text.contains("needs a free CPU"), "{text}");
 }
 
+/// Sends 100 requests.
+fn failing(failed: u64) -> Value {
+    let mut report = load(20.0);
+    let overall = &mut report["overall"];
+    (overall["sent"], overall["failed"], overall["succeeded"]) =
+        (json!(100), json!(failed), json!(100 - failed));
+    report
+}
+
 #[test]
-fn interval_of_an_error_ratio_ends_at_100_points() {
-    let failing = |failed: u64| {
-        let mut report = load(20.0);
-        let overall = &mut report["overall"];
-        (overall["sent"], overall["failed"], overall["succeeded"]) =
-            (json!(100), json!(failed), json!(100 - failed));
+fn history_tests_error_ratios_as_counts() {
+    let kperf = kperf!();
+    write_series(
+        &kperf,
+        "nightly",
+        [0, 0, 0, 0, 0, 0, 20, 20, 20].map(failing),
+    );
+    let output = kperf.run(&["compare", "--history", "nightly"]);
+    let text = output.assert_exit_code(3).text();
+    assert!(text.contains("regression since 6"), "{text}");
+}
+
+#[test]
+fn cheap_failures_are_no_improvement() {
+    for (failed, is_improvement) in [(0, true), (40, false)] {
+        let run = |failed, megabytes: f64| {
+            let labels = json!({"when": "max"});
+            with_metric(
+                failing(failed),
+                "server_memory",
+                megabytes * 1e6,
+                "bytes",
+                &labels,
+            )
+        };
+        let before = [run(0, 9000.0), run(0, 9000.1)];
+        let text = compare(before, [run(failed, 1000.0), run(failed, 1000.01)]).text();
+        assert_eq!(text.contains("improvement:"), is_improvement, "{text}");
+    }
+}
+
+#[test]
+fn lower_bound_above_an_exact_baseline_is_a_regression() {
+    let run = |(megabytes, bound): (f64, Option<&str>)| {
+        let mut labels = json!({"component": "c", "statistic": "max"});
+        if let Some(bound) = bound {
+            labels["bound"] = json!(bound);
+        }
+        let component = json!({"component": "c"});
+        with_metric(
+            with_metric(load(20.0), "component_instances", 1.0, "count", &component),
+            "component_memory",
+            megabytes * 1e6,
+            "bytes",
+            &labels,
+        )
+    };
+    let bound = Some("at-least");
+    for (before, after, exit_code) in [(None, bound, 3), (bound, None, 0)] {
+        let before = [(100.0, before), (100.001, before)].map(run);
+        let after = [(900.0, after), (900.01, after)].map(run);
+        let _ = compare(before, after).assert_exit_code(exit_code);
+    }
+}
+
+#[test]
+fn component_without_metrics_after_the_change_does_not_pass() {
+    let unobserved = |latency_ms| {
+        let mut report = load(latency_ms);
+        report["findings"] = json!([Finding::warning("observe/no-data", "c has no metrics")]);
         report
     };
+    let runs = [20.0, 20.1];
+    let _ = compare(runs.map(load), runs.map(unobserved)).assert_exit_code(3);
+    let _ = compare(runs.map(unobserved), runs.map(unobserved)).assert_exit_code(0);
+}
+
+#[test]
+fn interval_of_an_error_ratio_ends_at_100_points() {
     let text = compare([0, 0].map(failing), [0, 86].map(failing)).text();
     assert!(text.contains("-100 to +100 pp"), "{text}");
 }

@@ -2,7 +2,7 @@
 
 use super::{Measure, samples::Samples};
 use crate::{
-    statistics::sampling_error::{SamplingError, StdError, binomial_std_error},
+    statistics::sampling_error::{SamplingError, StdError},
     threshold::MissingKind,
 };
 
@@ -12,7 +12,7 @@ const EQUIVALENCE_MARGIN: f64 = 0.05;
 const MIN_EFFECT: f64 = 0.01;
 /// An inconclusive error ratio may hide a regression only if its mean rose by more than this absolute difference, or
 /// by more than a smaller tolerance. In short runs, a single failure widens the interval beyond the equivalence margin.
-const MATERIAL_ERROR_INCREASE: f64 = 0.01;
+pub(super) const MATERIAL_ERROR_INCREASE: f64 = 0.01;
 /// Probability in each tail outside the 95 % confidence interval.
 pub(crate) const ALPHA_PER_TAIL: f64 = 0.025;
 /// Maximum number of runs per side to recommend; more would take too long.
@@ -69,6 +69,10 @@ impl Criteria {
             min_effect: MIN_EFFECT.min(margin) * mean.abs(),
             ..Self::new(measure, alpha, tolerance)
         }
+    }
+
+    pub(crate) fn with_alpha(self, alpha: f64) -> Self {
+        Self { alpha, ..self }
     }
 
     pub(crate) fn two_sided(self, is_two_sided: bool) -> Self {
@@ -138,6 +142,8 @@ pub(crate) struct Effect {
     range: [f64; 2],
     /// The same range, from only the bounds that can block a gate.
     blocking_range: [f64; 2],
+    /// The same range, without the failures that the user tolerates.
+    untolerated_range: [f64; 2],
     /// True if missing samples widen the range.
     pub(crate) has_missing_samples: bool,
     error: SamplingError,
@@ -166,9 +172,10 @@ impl Effect {
         after: &Samples,
         criteria: Criteria,
     ) -> Self {
-        let ratios = before.ratios().zip(after.ratios());
-        let floor = ratios.map_or(0.0, |(before, after)| binomial_std_error(&before, &after));
-        let error = SamplingError::with_shared_variance(&before.values(), &after.values(), floor);
+        let error = match before.ratios().zip(after.ratios()) {
+            Some((before, after)) => SamplingError::of_ratio_segments(&before, &after),
+            None => SamplingError::with_shared_variance(&before.values(), &after.values(), 0.0),
+        };
         Self::new(before, after, criteria, error)
     }
 
@@ -191,6 +198,7 @@ impl Effect {
                 sides.map(Samples::blocking_slack),
                 [before_blocking, after_blocking],
             ),
+            untolerated_range: range(sides.map(Samples::slack), [before_blocking, after_blocking]),
             has_missing_samples: before_missing + after_missing > 0.0,
             error,
             runs: before.len().min(after.len()),
@@ -263,7 +271,7 @@ impl Effect {
     /// True if the bounds alone leave room for a change beyond the equivalence margin, and more runs do not help.
     pub(crate) fn is_limited_by_bounds(&self) -> bool {
         (self.range[1] - self.range[0]) / 2.0 > self.criteria.equivalence_margin
-            && self.runs_needed().is_none()
+            && self.additional_runs().is_none()
     }
 
     pub(crate) fn obstacle(&self) -> Option<Obstacle> {
@@ -289,7 +297,7 @@ impl Effect {
 
     /// True if the 95 % interval includes a regression beyond the equivalence margin.
     pub(crate) fn may_hide_regression(&self) -> bool {
-        let [_, worst] = self.criteria.severity(self.range);
+        let [_, worst] = self.criteria.severity(self.untolerated_range);
         worst > self.criteria.material_increase
             && worst + self.error.margin(ALPHA_PER_TAIL) > self.criteria.equivalence_margin
     }
@@ -308,11 +316,11 @@ impl Effect {
         sign * (criteria.tolerance + self.error.margin(criteria.alpha) + slack)
     }
 
-    /// The number of runs per side that would decide the test, if the means and the variances stayed the same.
-    pub(crate) fn runs_needed(&self) -> Option<usize> {
-        (self.runs + 1..=MAX_RECOMMENDED_RUNS).find(|total| {
+    /// The number of additional runs per side that would decide the test, if the means and the variances stayed the same.
+    pub(crate) fn additional_runs(&self) -> Option<usize> {
+        (1..=MAX_RECOMMENDED_RUNS.saturating_sub(self.runs)).find(|added| {
             let projected = Self {
-                error: self.error.projected(self.runs.max(2), *total),
+                error: self.error.projected(self.runs.max(2), self.runs + added),
                 ..self.clone()
             };
             let headroom = self.criteria.equivalence_margin - self.largest_within_bounds();

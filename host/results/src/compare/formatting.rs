@@ -8,7 +8,7 @@ use run_result::{Breakdown, comparison::format_row_change, experiment::Bound};
 
 use super::{
     Comparison, Conclusion, Row, Verdict, breakdown,
-    inconclusive::{UNRESOLVED_SUMMARY, has_unresolved_metrics},
+    inconclusive::{self, has_unresolved_metrics},
 };
 use crate::{
     lower_bound::{AT_LEAST, AT_MOST, BOUND_LABEL, PARTIAL},
@@ -57,16 +57,11 @@ impl Comparison {
     }
 
     fn describe_changes(&self) -> String {
+        if let Some(missing) = self.missing_results {
+            return format!("inconclusive: {missing}");
+        }
         if has_unresolved_metrics(&self.findings) {
-            let mut verdicts = self.rows.iter().map(|row| row.verdict);
-            let summary = if verdicts.clone().any(Verdict::is_caused_by_send_lag) {
-                "inconclusive: the send lag is too high to rule out a regression"
-            } else if verdicts.any(Verdict::is_caused_by_missing_samples) {
-                "inconclusive: too many samples are missing to rule out a regression"
-            } else {
-                UNRESOLVED_SUMMARY
-            };
-            return summary.to_owned();
+            return inconclusive::summary(self.rows.iter()).to_owned();
         }
         Conclusion::from_rows(&self.rows).describe(|_| None)
     }

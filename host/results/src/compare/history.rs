@@ -8,7 +8,7 @@ mod formatting;
 
 use std::{cmp::Reverse, collections::BTreeSet};
 
-use kperf_report::{Finding, Report};
+use kperf_report::{Finding, Outcome, Report};
 use run_result::experiment::Bound;
 
 use super::{
@@ -118,6 +118,11 @@ pub fn history(reports: &[Report], tolerances: &[Tolerance]) -> History {
     };
     if !history.has_enough_runs() {
         inconclusive::withhold_passes(history.trends.iter_mut().map(|trend| &mut trend.last));
+    }
+    if history.outcome() == Outcome::Passed {
+        let rows = history.trends.iter().map(|trend| &trend.last);
+        let finding = inconclusive::unconfirmed_finding(rows);
+        history.findings.extend(finding);
     }
     history
 }
@@ -381,6 +386,7 @@ impl MetricSeries {
                     .fold(None, Bound::combine),
                 // One such run must not disable a long history. A finding reports a change of the sampling.
                 is_mixed: false,
+                may_overstate: false,
                 before,
                 after,
             };
@@ -397,7 +403,10 @@ impl MetricSeries {
         let is_change = |row: &Row| {
             matches!(
                 row.verdict,
-                Verdict::Regression | Verdict::Increase | Verdict::Improvement
+                Verdict::Regression
+                    | Verdict::Unconfirmed(_)
+                    | Verdict::Increase
+                    | Verdict::Improvement
             )
         };
         if recent_row.as_ref().is_some_and(is_change) {
@@ -418,16 +427,15 @@ impl MetricSeries {
             .collect();
         // After a partial recovery, the metric is still worse than before the regression.
         let last_segment_start = splits.last().copied().unwrap_or(0);
+        let is_worse = |row: &Row| row.is_regression() || row.prevents_pass();
         let unrecovered = (0..changes.len()).rev().find_map(|index| {
-            let change = changes
-                .get(index)
-                .filter(|change| change.row.is_regression())?;
+            let change = changes.get(index).filter(|change| is_worse(&change.row))?;
             let before = self.segment(*bounds.get(index)?, *bounds.get(index + 1)?);
             let (run, row) = (
                 change.run,
                 row(before, self.segment(last_segment_start, count)),
             );
-            row.is_regression().then_some((index, Change { run, row }))
+            is_worse(&row).then_some((index, Change { run, row }))
         });
         if let Some((index, change)) = unrecovered {
             changes.truncate(index);

@@ -1,14 +1,21 @@
 //! Handles comparisons whose runs cannot rule out a regression.
 
-use kperf_report::Finding;
+use std::fmt;
 
-use super::{Measure, Row, Verdict, abbreviate_list, samples::LAG_REMEDY};
+use kperf_report::{Finding, Report};
+
+use super::{
+    Measure, Row, Verdict, abbreviate_list, effect::MATERIAL_ERROR_INCREASE, samples::LAG_REMEDY,
+};
 use crate::names::code;
 
-/// The conclusion if there is an [`unresolved_finding`]. The finding names the metrics and the next step.
-pub(super) const UNRESOLVED_SUMMARY: &str =
-    "inconclusive: the runs vary too much to rule out a regression";
 const MISSING_SAMPLES_REMEDY: &str = "fix the errors, or allow more time for the work to finish";
+
+impl Row {
+    pub(super) fn prevents_pass(&self) -> bool {
+        !self.is_informational && self.verdict.prevents_pass()
+    }
+}
 
 /// Marks equivalent and improved metrics as inconclusive, for a comparison with too few valid runs.
 pub(super) fn withhold_passes<'a>(rows: impl Iterator<Item = &'a mut Row>) {
@@ -19,14 +26,26 @@ pub(super) fn withhold_passes<'a>(rows: impl Iterator<Item = &'a mut Row>) {
     }
 }
 
+/// Failed requests are often fast and cheap, so a server with more of them has not improved.
+pub(super) fn withhold_improvements_after_failures(rows: &mut [Row]) {
+    let has_more_failures = rows.iter().any(|row| {
+        row.measure == Measure::ErrorRatio && row.is_primary && row.change > MATERIAL_ERROR_INCREASE
+    });
+    for row in rows.iter_mut().filter(|_| has_more_failures) {
+        if !row.is_primary
+            && row.measure != Measure::ErrorRatio
+            && row.verdict == Verdict::Improvement
+        {
+            row.verdict = Verdict::WidenedByMissingSamples;
+        }
+    }
+}
+
 /// Returns a finding that names the rows with signs of a regression that the runs cannot confirm, if there are any.
-pub(super) fn unconfirmed_finding(rows: &[Row]) -> Option<Finding> {
-    let rows = Vec::from_iter(
-        rows.iter()
-            .filter(|row| !row.is_informational && row.verdict.prevents_pass()),
-    );
-    // The rows are ordered by verdict, so bounds come before noise.
-    let advice = match rows.first()?.verdict {
+pub(super) fn unconfirmed_finding<'a>(rows: impl Iterator<Item = &'a Row>) -> Option<Finding> {
+    let rows = Vec::from_iter(rows.filter(|row| row.prevents_pass()));
+    // Bounds are ordered before noise.
+    let advice = match rows.iter().map(|row| row.verdict).min()? {
         Verdict::MaskedBySendLag => {
             format!("send lag could explain or hide it; {LAG_REMEDY}")
         }
@@ -85,7 +104,64 @@ pub(super) fn unresolved_finding<'a>(rows: impl Iterator<Item = &'a Row>) -> Opt
     })
 }
 
-/// Returns true if an [`unconfirmed_finding`] or an [`unresolved_finding`] is among `findings`.
+/// Results that the runs after the change lack. The remaining results cannot stand in for them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum MissingResults {
+    /// This many runs had no successful request.
+    Outage(usize),
+    ComponentMetrics,
+}
+
+impl MissingResults {
+    pub(super) fn detect(before: &[&Report], after: &[&Report], outages: usize) -> Option<Self> {
+        let lacks_component = |run: &&Report| {
+            let mut findings = run.findings.iter();
+            findings.any(|finding| finding.code == code::OBSERVE_NO_DATA)
+        };
+        if outages > 0 {
+            return Some(Self::Outage(outages));
+        }
+        let is_new = after.iter().all(lacks_component) && !before.iter().any(lacks_component);
+        is_new.then_some(Self::ComponentMetrics)
+    }
+
+    pub(super) fn finding(self) -> Finding {
+        let message = format!("{self}; find the cause, and repeat the runs");
+        Finding::warning(code::COMPARE_INCONCLUSIVE, message)
+    }
+}
+
+impl fmt::Display for MissingResults {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Outage(runs) => {
+                let runs = kperf_text::count(*runs, "run");
+                write!(f, "no request succeeded in {runs} after the change")
+            }
+            Self::ComponentMetrics => {
+                f.write_str("an observed component has no metrics after the change")
+            }
+        }
+    }
+}
+
+/// The conclusion if there is an [`unconfirmed_finding`] or an [`unresolved_finding`], which names the metrics and the
+/// next step.
+pub(super) fn summary<'a>(rows: impl Iterator<Item = &'a Row> + Clone) -> &'static str {
+    let is_unconfirmed = rows.clone().any(Row::prevents_pass);
+    let mut verdicts = rows
+        .filter(|row| row.prevents_pass() || !is_unconfirmed && row.may_hide_regression)
+        .map(|row| row.verdict);
+    if verdicts.clone().any(Verdict::is_caused_by_send_lag) {
+        "inconclusive: the send lag is too high to rule out a regression"
+    } else if verdicts.any(Verdict::is_caused_by_missing_samples) {
+        "inconclusive: too many samples are missing to rule out a regression"
+    } else {
+        "inconclusive: the runs vary too much to rule out a regression"
+    }
+}
+
+/// Returns true if one of the findings of this module is among `findings`.
 pub(super) fn has_unresolved_metrics(findings: &[Finding]) -> bool {
     findings
         .iter()

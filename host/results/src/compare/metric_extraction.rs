@@ -14,6 +14,7 @@ use run_result::{
 
 use super::{
     Tolerance, component_rows,
+    effect::MATERIAL_ERROR_INCREASE,
     own_traffic::OwnTraffic,
     samples::{Sample, has_only_jitter, is_saturated},
 };
@@ -447,7 +448,11 @@ impl Collector {
 
     fn add_response_size(&mut self, name: &str, series: &Series) {
         let bytes = series.received_bytes as f64 / series.succeeded as f64;
-        self.add(&format!("{name} response"), Measure::Size, bytes, false);
+        if let Some(size) = self.add(&format!("{name} response"), Measure::Size, bytes, false) {
+            // The bytes include the error responses.
+            let error_ratio = series.failed as f64 / series.sent as f64;
+            size.bound = (error_ratio > MATERIAL_ERROR_INCREASE).then_some(Bound::AtMost);
+        }
     }
 
     /// Adds the metrics with which a benchmark describes a controller. The peak queue depth is left out: it is often 0,

@@ -1,7 +1,7 @@
 //! Turns the change of a metric into the verdict of its row.
 
 use super::{
-    Verdict,
+    ALPHA, Verdict,
     effect::{ALPHA_PER_TAIL, Criteria, Effect, Obstacle},
     samples::Samples,
 };
@@ -23,8 +23,8 @@ pub(super) struct TestResult {
 pub(super) enum Sampling {
     /// Two separate sets of runs, whose variances may differ.
     Independent,
-    /// Adjacent segments of one series. The variance of the longer segment is assumed to apply to the shorter segment
-    /// too.
+    /// Adjacent segments of one series. A change is detected with the variance that both segments share, and a
+    /// regression is then confirmed with the variance of each.
     AdjacentSegments,
 }
 
@@ -58,11 +58,17 @@ pub(super) fn test(
         Sampling::AdjacentSegments => None,
     };
     let effect = effect.unwrap_or_else(|| Effect::with_shared_variance(before, after, criteria));
-    let more_runs = || Some(effect.runs_needed()? - before.len().min(after.len()));
+    // The detection has already corrected for multiple comparisons.
+    let is_unconfirmed = || {
+        sampling == Sampling::AdjacentSegments
+            && Effect::between(before, after, criteria.with_alpha(ALPHA))
+                .is_some_and(|effect| !effect.exceeds_tolerance())
+    };
     let verdict = match effect.obstacle() {
         Some(Obstacle::Bounds) if effect.has_missing_samples => Verdict::MaskedByMissingSamples,
         Some(Obstacle::Bounds) => Verdict::MaskedBySendLag,
-        Some(Obstacle::UnknownVariance) => Verdict::Unconfirmed(more_runs()),
+        Some(Obstacle::UnknownVariance) => Verdict::Unconfirmed(effect.additional_runs()),
+        None if effect.exceeds_tolerance() && is_unconfirmed() => Verdict::Unconfirmed(None),
         None if effect.exceeds_tolerance() => Verdict::Regression,
         None if effect.is_better() => Verdict::Improvement,
         None if effect.is_equivalent() => Verdict::Equivalent,
@@ -72,7 +78,7 @@ pub(super) fn test(
         None if effect.is_limited_by_bounds() => Verdict::WidenedBySendLag,
         // A history cannot be extended with past runs, so do not recommend more runs.
         None if sampling == Sampling::AdjacentSegments => Verdict::Inconclusive(None),
-        None => Verdict::Inconclusive(more_runs()),
+        None => Verdict::Inconclusive(effect.additional_runs()),
     };
     // The interval is the one on which the verdict is based.
     let alpha = match verdict {
@@ -102,7 +108,7 @@ pub(super) struct SplitTest {
 }
 
 impl SplitTest {
-    /// Reaches the same decision as [`test()`], but much faster.
+    /// Detects the same changes as [`test()`], but much faster.
     pub(super) fn new(before: &Samples, after: &Samples, criteria: Criteria) -> Self {
         let effect = Effect::with_shared_variance(before, after, criteria);
         let std_error = (1.0 / before.len() as f64 + 1.0 / after.len() as f64).sqrt();

@@ -1,6 +1,6 @@
 //! Fits a straight line to repeated measurements whose noise grows with their size.
 
-use super::{sampling_error::variance_of_mean, t_critical};
+use super::{t_critical, variance_of_mean};
 
 /// The measurements at one value of the independent variable.
 #[derive(Debug)]

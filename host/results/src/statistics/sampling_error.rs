@@ -1,10 +1,10 @@
 //! The sampling error of the difference between two sets of runs.
 //!
-//! Equal variances are never assumed for a decision, because a few runs cannot confirm them.
+//! A regression never rests on equal variances alone, because a few runs cannot confirm them.
 
 use std::iter::zip;
 
-use super::{t_critical, t_survival, welch_satterthwaite};
+use super::{sum_of_squares, t_critical, t_survival, variance_of_mean, welch_satterthwaite};
 
 /// With fewer pairs, a paired test loses more degrees of freedom than it gains by removing the drift.
 const MIN_PAIRS: usize = 5;
@@ -41,6 +41,9 @@ impl SamplingError {
     /// Returns `None` unless both sets have two values.
     pub(crate) fn of_means(a: &[f64], b: &[f64], is_paired: bool) -> Option<Self> {
         let (value, df) = welch_satterthwaite(a, b, 1.0)?;
+        // A small set whose runs happen to agree would borrow the degrees of freedom of a large set. For sets of the
+        // same size, both standard errors are equal.
+        let value = value.max(pooled(a, b).value);
         let paired = (is_paired && a.len() >= MIN_PAIRS).then(|| paired(a, b));
         let with_paired = |test| [test].into_iter().chain(paired).collect();
         Some(Self {
@@ -66,9 +69,10 @@ impl SamplingError {
                 false => NORMAL_DF,
             },
         };
-        // Bursts of errors are an unlikely explanation if every run is worse than each run of a steady baseline.
-        let is_worse = |after: &f64| before.values.iter().all(|before| after > before);
-        let is_consistent = !before.is_overdispersed() && after.values.iter().all(is_worse);
+        // Bursts of errors are an unlikely explanation if most runs are worse than the baseline ever was.
+        let ceiling = before.ceiling();
+        let worse = after.values.iter().filter(|ratio| **ratio > ceiling);
+        let is_consistent = 2 * worse.count() > after.values.len();
         Some(Self {
             tests: vec![test],
             optimistic_tests: Vec::from_iter(is_consistent.then_some(binomial)),
@@ -85,6 +89,16 @@ impl SamplingError {
             tests: vec![test],
             optimistic_tests: Vec::new(),
         }
+    }
+
+    /// The test of [`Self::of_ratios`] if both sets have two values, and that of [`Self::with_shared_variance`].
+    pub(crate) fn of_ratio_segments(before: &Ratios, after: &Ratios) -> Self {
+        let floor = binomial_std_error(before, after);
+        let mut error = Self::with_shared_variance(&before.values, &after.values, floor);
+        if let Some(counts) = Self::of_ratios(before, after) {
+            error.tests.extend(counts.tests);
+        }
+        error
     }
 
     pub(crate) fn add_optimistic_test(&mut self, test: StdError) {
@@ -149,6 +163,17 @@ impl Ratios {
         self.values.iter().sum::<f64>() / self.values.len() as f64
     }
 
+    /// The highest ratio. If the errors come in bursts, the range of the ratios is added as a margin.
+    fn ceiling(&self) -> f64 {
+        let highest = self.values.iter().copied().fold(0.0, f64::max);
+        let lowest = self.values.iter().copied().fold(highest, f64::min);
+        if self.is_overdispersed() {
+            highest + (highest - lowest)
+        } else {
+            highest
+        }
+    }
+
     fn failures(&self) -> f64 {
         zip(&self.values, &self.trials)
             .map(|(ratio, trials)| ratio * trials)
@@ -178,7 +203,7 @@ impl Ratios {
 }
 
 /// The standard error of the difference, if all trials of both sets fail independently with the same probability.
-pub(crate) fn binomial_std_error(a: &Ratios, b: &Ratios) -> f64 {
+fn binomial_std_error(a: &Ratios, b: &Ratios) -> f64 {
     let probability = (a.failures() + b.failures()) / a.trials.iter().chain(&b.trials).sum::<f64>();
     (a.binomial_variance(probability) + b.binomial_variance(probability)).sqrt()
 }
@@ -198,16 +223,6 @@ fn pooled(a: &[f64], b: &[f64]) -> StdError {
         value: (variance / a.len() as f64 + variance / b.len() as f64).sqrt(),
         df,
     }
-}
-
-fn sum_of_squares(values: &[f64]) -> f64 {
-    let mean = values.iter().sum::<f64>() / values.len() as f64;
-    values.iter().map(|value| (value - mean).powi(2)).sum()
-}
-
-/// Needs at least two values.
-pub(crate) fn variance_of_mean(values: &[f64]) -> f64 {
-    sum_of_squares(values) / (values.len() * (values.len() - 1)) as f64
 }
 
 #[cfg(test)]

@@ -28,6 +28,8 @@ pub(super) struct ColumnTest {
     pub(super) is_logarithmic: bool,
     /// The one-sided significance level of each cell.
     pub(super) alpha: f64,
+    pub(super) is_gated: bool,
+    /// `None` unless the column is gated, and the user has set a tolerance for its measure.
     pub(super) tolerance: Option<f64>,
     /// True if the table has an error ratio with a tolerance.
     pub(super) tolerates_failures: bool,
@@ -35,12 +37,12 @@ pub(super) struct ColumnTest {
 
 impl ColumnTest {
     /// Appends a cell to each row. `readings` has an entry for each run of each row. Returns the effect of each row that
-    /// could be tested.
+    /// could be tested, and the values on which each cell is based.
     pub(super) fn add_cells(
         &self,
         rows: &mut [Row],
         readings: &[Vec<Option<&Reading>>],
-    ) -> Vec<Option<Effect>> {
+    ) -> (Vec<Option<Effect>>, Vec<Vec<f64>>) {
         let (cells, groups): (Vec<Cell>, Vec<Samples>) = zip(&*rows, readings)
             .map(|(row, readings)| self.summarise(row, readings))
             .unzip();
@@ -55,7 +57,11 @@ impl ColumnTest {
             row.cells.push(cell);
             effects.push(effect);
         }
-        effects
+        let unscaled = |group: &Samples| {
+            let values = group.values().into_iter();
+            values.map(|value| self.unscaled(value)).collect()
+        };
+        (effects, groups.iter().map(unscaled).collect())
     }
 
     fn unscaled(&self, value: f64) -> f64 {
@@ -127,7 +133,7 @@ impl ColumnTest {
             return Effect::between(before, after, criteria);
         }
         let mut effect = between_without_drift(groups, pair, criteria)?;
-        if self.tolerance.is_some() && before.repetitions() == after.repetitions() {
+        if self.is_gated && before.repetitions() == after.repetitions() {
             let own = PooledVariance::new(
                 &[before.values(), after.values()],
                 before.is_paired_with(after),
@@ -139,11 +145,9 @@ impl ColumnTest {
     }
 
     fn criteria(&self, before: &Samples) -> Criteria {
-        // A gated column without a tolerance of its own is treated as in `compare`.
-        let tolerance = self.tolerance.filter(|tolerance| *tolerance > 0.0);
         let criteria = match self.is_logarithmic || self.measure == Measure::ErrorRatio {
-            true => Criteria::new(self.measure, self.alpha, tolerance),
-            false => Criteria::linear(self.measure, self.alpha, tolerance, before.mean()),
+            true => Criteria::new(self.measure, self.alpha, self.tolerance),
+            false => Criteria::linear(self.measure, self.alpha, self.tolerance, before.mean()),
         };
         criteria
             .two_sided(self.measure == Measure::Value)
@@ -172,7 +176,7 @@ impl ColumnTest {
                 false if effect.is_better() => Verdict::Improvement,
                 false => Verdict::NotSignificant,
             },
-            exceeds_tolerance: self.tolerance.is_some() && effect.exceeds_tolerance(),
+            exceeds_tolerance: self.is_gated && effect.exceeds_tolerance(),
             ..untested
         }
     }

@@ -8,9 +8,11 @@ use crate::{
 };
 
 /// Words the remedies for the source of the runs.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug)]
 pub(super) struct Advisor {
     pub(super) is_resumable: bool,
+    /// The runs of each variant so far, including invalid runs.
+    pub(super) repetitions: usize,
 }
 
 impl Advisor {
@@ -36,9 +38,12 @@ impl Advisor {
         if effects.iter().any(|effect| effect.is_limited_by_bounds()) {
             return "the bounds of the values are too wide for more repetitions to help".to_owned();
         }
-        let needed: Option<Vec<usize>> =
-            effects.iter().map(|effect| effect.runs_needed()).collect();
-        match needed.into_iter().flatten().max() {
+        let needed: Option<Vec<usize>> = effects
+            .iter()
+            .map(|effect| effect.additional_runs())
+            .collect();
+        let added = needed.into_iter().flatten().max();
+        match added.map(|added| self.repetitions + added) {
             Some(runs) if self.is_resumable => {
                 format!("about {runs} repetitions would settle it (--resume --repeat {runs})")
             }

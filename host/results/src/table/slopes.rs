@@ -38,11 +38,24 @@ pub(super) fn lines(table: &Table) -> Vec<Line> {
 }
 
 impl Line {
-    /// `alpha` is the one-sided significance level, of both the test and the interval.
-    pub(super) fn slope(&self, table: &Table, column: usize, alpha: f64) -> Option<Slope> {
+    /// `alpha` is the one-sided significance level, of both the test and the interval. `samples` has the values of each row.
+    pub(super) fn slope(
+        &self,
+        table: &Table,
+        column: usize,
+        samples: &[Vec<f64>],
+        alpha: f64,
+    ) -> Option<Slope> {
         let factor = &table.factors[self.factor];
-        let rows = self.rows.iter().map(|row| &table.rows[*row]);
-        let levels = rows.map(|row| level(factor, &row.levels[self.factor], &row.cells[column]));
+        let levels = self.rows.iter().map(|&index| {
+            let row = &table.rows[index];
+            level(
+                factor,
+                &row.levels[self.factor],
+                &row.cells[column],
+                &samples[index],
+            )
+        });
         let mut levels: Vec<Level> = levels.collect::<Option<_>>()?;
         levels.sort_by(|a, b| a.x.total_cmp(&b.x));
         let fit = LineFit::new(&levels)?;
@@ -69,11 +82,11 @@ impl Line {
 }
 
 /// Returns `None` for a cell without an exact value.
-fn level(factor: &Factor, name: &str, cell: &Cell) -> Option<Level> {
+fn level(factor: &Factor, name: &str, cell: &Cell, values: &[f64]) -> Option<Level> {
     let index = factor.levels.iter().position(|level| level == name)?;
     Some(Level {
         x: factor.numeric_values.as_ref()?[index],
-        values: cell.values.iter().flatten().copied().collect(),
+        values: values.to_vec(),
         scale: cell.estimate.filter(|_| cell.bound.is_none())?,
     })
 }

@@ -49,6 +49,17 @@ fn throughput_does_not_exceed_the_capacity_of_the_server() {
 }
 
 #[test]
+fn wait_for_the_last_response_does_not_fail_a_throughput_threshold() {
+    let kperf = kperf!();
+    // The throughput is about 40 requests in 4 s.
+    let load = format!("{LOAD} --sim-faults latency=2s --rate 20 --total 40 --client 40");
+    let command = format!("{load} --threshold request_throughput>15");
+    let _ = kperf.run(&words(&command)).assert_exit_code(3);
+    let report = kperf.json("r.json");
+    assert_eq!(report["answer"]["outcome"], "no-answer", "{report}");
+}
+
+#[test]
 fn send_rate_covers_the_steps_after_the_last_arrival() {
     let kperf = kperf!();
     let steps = "[{name: a, path: /version}, {think: 2s}, {name: b, path: /version}]";

@@ -9,7 +9,7 @@ use crate::{
     compare::{
         Conclusion, Measure, Row,
         formatting::{report_from_rows, result_message},
-        inconclusive::{UNRESOLVED_SUMMARY, has_unresolved_metrics, unresolved_finding},
+        inconclusive::{self, has_unresolved_metrics, unresolved_finding},
     },
     names::metric,
 };
@@ -49,7 +49,8 @@ impl History {
             format!("{valid} of {}", kperf_text::count(total, "run"))
         };
         if has_unresolved_metrics(&self.findings) {
-            return format!("{UNRESOLVED_SUMMARY} ({runs})");
+            let rows = self.trends.iter().map(|trend| &trend.last);
+            return format!("{} ({runs})", inconclusive::summary(rows));
         }
         match self.outcome() {
             Outcome::Inconclusive if valid < 2 * MIN_SEGMENT_LEN => format!(

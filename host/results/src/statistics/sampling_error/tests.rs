@@ -50,3 +50,30 @@ fn overdispersed_runs_use_welch_test() {
     assert!(varying.may_be_significant(0.09, 0.001));
     assert!(!ratios([0.0, 0.0, 0.27]).may_be_significant(0.09, 0.001));
 }
+
+#[test]
+fn two_similar_runs_do_not_borrow_the_precision_of_a_long_baseline() {
+    // Welch's test alone gives p = 0.0001, and Student's test p = 0.09.
+    let baseline = [18.0, 19.0, 20.0, 21.0, 22.0].repeat(4);
+    let error = SamplingError::of_means(&baseline, &[21.4, 21.5], false).unwrap();
+    assert!(!error.is_significant(1.45, 0.05));
+}
+
+#[test]
+fn errors_in_most_runs_call_for_more_runs() {
+    let side = |failures: [u32; 5]| Ratios {
+        values: failures.map(|count| f64::from(count) / 1000.0).to_vec(),
+        trials: vec![1000.0; 5],
+    };
+    for (before, after, is_suspect) in [
+        ([0, 0, 0, 0, 3], [30, 50, 90, 150, 300], true),
+        ([0; 5], [0, 500, 500, 500, 500], true),
+        ([0; 5], [0, 0, 0, 0, 500], false),
+        ([0, 0, 100, 0, 200], [0, 250, 300, 0, 350], false),
+    ] {
+        let (before, after) = (side(before), side(after));
+        let error = SamplingError::of_ratios(&before, &after).unwrap();
+        let difference = after.mean() - before.mean();
+        assert_eq!(error.may_be_significant(difference, 0.001), is_suspect);
+    }
+}
