@@ -1,6 +1,6 @@
 //! A search step that sends requests at a fixed rate.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 
 use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
@@ -38,18 +38,27 @@ const DEFAULT_THRESHOLDS: [&str; 2] = ["response p99 < 1s", "errors ratio < 0.1%
 /// A workflow can fail although all its requests have an expected status.
 const DEFAULT_WORKFLOW_THRESHOLD: &str = "workflow_error_ratio < 0.1%";
 
-/// The metric expressions that [`Backlog::new`] needs, and a latency, which shows whether the step has samples.
-const STEP_EXPRESSIONS: [&str; 4] = [
+/// The metric expressions that [`Backlog::new`] and [`is_latency_rising`] need. The last is a latency, which shows whether
+/// the step has samples.
+const STEP_EXPRESSIONS: [&str; 8] = [
     "unanswered",
     "dropped",
     "unanswered_halfway",
-    "response p99",
+    "arrival_period",
+    "completion_period",
+    "response p10",
+    "response p50",
+    "response p90",
 ];
 /// A step fails if its backlog grows by more than this fraction of its requests, because a threshold would fail in a
 /// longer step.
 const MAX_BACKLOG_RATIO: f64 = 0.004;
-/// A backlog of up to this many requests is ignored.
+/// A backlog of up to this many requests fails a step only if the latency rises too.
 const MIN_BACKLOG: f64 = 5.0;
+/// The number of requests in flight varies by one even at a constant latency.
+const MIN_GROWTH: f64 = 2.0;
+/// A smaller rise of the latency is the jitter of a busy machine.
+const MIN_RISE_SECONDS: f64 = 0.05;
 /// A step also fails if more than this fraction of its requests is never sent because all clients are waiting for
 /// responses.
 const MAX_UNSENT_RATIO: f64 = 0.002;
@@ -72,6 +81,8 @@ pub(crate) struct RequestWorkload {
     workflows: Option<WorkflowTiming>,
     runners: u32,
     is_first_step: Cell<bool>,
+    /// The rates of the steps whose backlog grew, but by too few requests to fail them.
+    doubtful_rates: RefCell<Vec<f64>>,
 }
 
 impl RequestWorkload {
@@ -110,6 +121,7 @@ impl RequestWorkload {
             workflows,
             runners: config.runners.max(1),
             is_first_step: Cell::new(true),
+            doubtful_rates: RefCell::default(),
         })
     }
 
@@ -201,15 +213,21 @@ impl RequestWorkload {
         seconds.max(self.min_seconds)
     }
 
-    /// Returns a warning if the time limit of the search makes a step at `rate` too short for its thresholds.
+    /// Returns a warning if a step at `rate` is too short for its thresholds, or was too short to rule out an overload.
     pub(crate) fn short_step_warning(&self, rate: f64) -> Option<String> {
         let seconds = self.step_seconds(rate);
         let needed = self.step_seconds_within(rate, MAX_STEP_SECONDS);
-        (rate > 0.0 && seconds < needed).then(|| {
-            format!(
+        if rate > 0.0 && seconds < needed {
+            return Some(format!(
                 "--timeout shortens a step at {rate}/s from {needed} s to {seconds} s, which is too short for its \
                  thresholds, so a pass is unreliable; raise --timeout to {:.0}s",
                 needed as f64 * MIN_STEPS
+            ));
+        }
+        self.doubtful_rates.borrow().contains(&rate).then(|| {
+            format!(
+                "the backlog grew slightly at {rate}/s, and a step of {seconds} s cannot distinguish that from noise, \
+                 so the capacity may be lower; raise --step"
             )
         })
     }
@@ -249,11 +267,16 @@ impl RequestWorkload {
         if failures.is_empty() && self.has_unfinished_iterations(name)? {
             failures.push("workflow iterations did not finish".to_owned());
         }
-        if failures.is_empty() && backlog.is_growing() {
+        // Think times delay the last response of a workflow, whatever the latency.
+        let is_rising = !self.has_workflows() && is_latency_rising(&evaluation.values, backlog);
+        if failures.is_empty() && (backlog.is_growing() || is_rising) {
             failures.push(format!(
                 "the request backlog is growing ({:.2} s of added delay after {seconds} s)",
                 backlog.seconds()
             ));
+        }
+        if backlog.may_be_growing() {
+            self.doubtful_rates.borrow_mut().push(rate);
         }
         Ok(StepResult {
             evidence: Evidence {
@@ -402,10 +425,40 @@ impl Backlog {
         self.all_clients_busy() || self.pending - self.baseline > self.tolerance(MAX_BACKLOG_RATIO)
     }
 
+    /// Returns true if the same growth would fail a step with more requests.
+    fn may_be_growing(&self) -> bool {
+        let growth = self.pending - self.baseline;
+        (MIN_GROWTH..=MIN_BACKLOG).contains(&growth)
+            && growth > MAX_BACKLOG_RATIO * self.rate * self.step_seconds
+    }
+
     /// Returns the number of requests above which a backlog is significant.
     fn tolerance(&self, ratio: f64) -> f64 {
         (ratio * self.rate * self.step_seconds).max(MIN_BACKLOG)
     }
+}
+
+/// Detects an overload in a step with too few requests for [`Backlog::is_growing`]. An overload raises the latency
+/// steadily, so the percentiles are evenly spaced and the last request is among the slowest. A stall, or a latency that
+/// is high but constant, has another shape.
+fn is_latency_rising(values: &[Option<f64>], backlog: Backlog) -> bool {
+    let &[
+        ..,
+        Some(arrival),
+        Some(completion),
+        Some(p10),
+        Some(p50),
+        Some(p90),
+    ] = values
+    else {
+        return false;
+    };
+    let (rise, interval) = (p90 - p10, 1.0 / backlog.rate);
+    let last_latency = completion - arrival + interval;
+    backlog.pending - backlog.baseline > MAX_BACKLOG_RATIO * backlog.rate * backlog.step_seconds
+        && rise > MIN_RISE_SECONDS.max(MIN_GROWTH * interval)
+        && (p50 - p10).min(p90 - p50) > rise / 3.0
+        && last_latency >= p90
 }
 
 #[cfg(test)]

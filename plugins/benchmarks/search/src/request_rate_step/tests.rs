@@ -75,6 +75,33 @@ fn distinguishes_growing_backlog_from_high_latency() {
 }
 
 #[test]
+fn short_step_fails_only_if_its_latency_rises_steadily() {
+    for (case, halfway, completion, [p10, p50, p90], is_rising) in [
+        ("18% overload", 8.0, 1.2, [0.044, 0.117, 0.19], true),
+        ("constant latency", 11.0, 1.2, [0.2, 0.205, 0.21], false),
+        ("late stall", 1.0, 1.2, [0.002, 0.003, 0.12], false),
+        ("slow and fast", 8.0, 1.2, [0.002, 0.2, 0.205], false),
+        ("last is fast", 8.0, 1.1, [0.044, 0.117, 0.19], false),
+        ("no growth", 13.0, 1.2, [0.044, 0.117, 0.19], false),
+        ("jitter", 11.0, 1.2, [0.16, 0.18, 0.2], false),
+    ] {
+        let values = [13.0, 0.0, halfway, 1.0, completion, p10, p50, p90].map(Some);
+        let backlog = Backlog::new(&values, 70.7, 1.0);
+        assert_eq!(is_latency_rising(&values, backlog), is_rising, "{case}");
+    }
+}
+
+#[test]
+fn slight_growth_is_doubtful_only_in_a_short_step() {
+    let is_doubtful = |pending: f64, seconds| {
+        Backlog::new(&[Some(pending), None, Some(4.0)], 65.0, seconds).may_be_growing()
+    };
+    assert!(is_doubtful(7.0, 1.0));
+    assert!(!is_doubtful(5.0, 1.0));
+    assert!(!is_doubtful(7.0, 30.0));
+}
+
+#[test]
 fn search_step_overrides_rate_and_duration_but_keeps_requests() {
     let profile = json!({
         "version": 1, "thresholds": ["response p99 < 1s"],
