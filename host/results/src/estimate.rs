@@ -17,7 +17,7 @@ pub use self::{
     histogram_bucket::{Bucket, bucket_boundaries},
     uncertainty::{MissingCause, Uncertainty},
 };
-use crate::lower_bound::bound_of;
+use crate::lower_bound::{bound_of, has_restarted};
 
 /// A measured value, and the bounds of the true value. Most values are exact.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -57,19 +57,27 @@ impl Estimate {
     /// Has only the bounds of the metric's label `bound`.
     pub(crate) fn from_bound_label(metric: &Metric, report: &Report) -> Self {
         let (value, estimate) = (metric.value, Self::exact(metric.value));
+        let restart_or = |reason| match has_restarted(metric, report) {
+            true => Uncertainty::Restart,
+            false => reason,
+        };
         match bound_of(metric, report) {
             None => estimate,
             Some(Bound::AtLeast) if Bucket::is_overflow(metric) => {
                 estimate.widen(value, f64::INFINITY, Uncertainty::HistogramBucket)
             }
-            Some(Bound::AtLeast) => estimate.widen(value, f64::INFINITY, Uncertainty::ScrapeGap),
+            Some(Bound::AtLeast) => {
+                estimate.widen(value, f64::INFINITY, restart_or(Uncertainty::ScrapeGap))
+            }
             Some(Bound::AtMost) if Bucket::is_quantile(metric) => {
                 estimate.widen(0.0, value, Uncertainty::HistogramBucket)
             }
             Some(Bound::AtMost) => estimate.widen(0.0, value, Uncertainty::ScrapeGap),
-            Some(Bound::Partial) => {
-                estimate.widen(f64::NEG_INFINITY, f64::INFINITY, Uncertainty::PartialPeriod)
-            }
+            Some(Bound::Partial) => estimate.widen(
+                f64::NEG_INFINITY,
+                f64::INFINITY,
+                restart_or(Uncertainty::PartialPeriod),
+            ),
         }
     }
 

@@ -1,7 +1,7 @@
 //! Reads the label of a metric whose value is only a bound.
 
 use kperf_report::{Metric, Report};
-use run_result::experiment::Bound;
+use run_result::{experiment::Bound, names::metric::COMPONENT_RESTARTS};
 
 use crate::names::metric;
 
@@ -25,4 +25,16 @@ pub(crate) fn bound_of(metric: &Metric, report: &Report) -> Option<Bound> {
 pub(crate) fn is_lower_bound(metric: &Metric, report: &Report) -> bool {
     matches!(metric.label(BOUND_LABEL), None | Some(AT_LEAST | PARTIAL))
         && bound_of(metric, report).is_some()
+}
+
+/// True if a restart explains the bound of a metric. It does not explain the bound of the number of restarts.
+pub(crate) fn has_restarted(metric: &Metric, report: &Report) -> bool {
+    let (restarts, keys) = match metric.label("component") {
+        Some(_) => (COMPONENT_RESTARTS, ["component", "part"]),
+        None => (metric::SERVER_RESTARTED, ["instance", "part"]),
+    };
+    metric.name != restarts
+        && run_result::named(report, restarts).any(|count| {
+            count.value > 0.0 && keys.iter().all(|key| count.label(key) == metric.label(key))
+        })
 }

@@ -164,10 +164,11 @@ fn determine_outcome(report: &Report, inputs: &ConclusionInputs) -> (Outcome, St
             "cleanup failed: the run has leftover objects".to_owned(),
         );
     }
+    // A failed threshold is a definite result, whatever else is unknown.
+    let has_failed = matches!(threshold_failure(report), Some((Outcome::Failed, _)));
     if let Some(message) = finding_message(report, code::BENCHMARK_FAILED) {
         // A benchmark can only pass or fail, so a finding marks an inconclusive result.
-        let is_inconclusive = finding_message(report, code::INCONCLUSIVE).is_some()
-            && !matches!(threshold_failure(report), Some((Outcome::Failed, _)));
+        let is_inconclusive = finding_message(report, code::INCONCLUSIVE).is_some() && !has_failed;
         let outcome = if is_inconclusive {
             Outcome::Inconclusive
         } else {
@@ -177,7 +178,7 @@ fn determine_outcome(report: &Report, inputs: &ConclusionInputs) -> (Outcome, St
     }
     abort
         .or_else(|| load_failure(report))
-        .or(no_success)
+        .or(no_success.filter(|_| !has_failed))
         .or_else(|| threshold_failure(report))
         .or_else(|| unfinished_workflow(report))
         .or_else(|| {
@@ -266,9 +267,7 @@ pub(crate) fn unfinished_workflow(report: &Report) -> Option<(Outcome, String)> 
 pub(crate) fn no_success_outcome(report: &Report) -> Option<(Outcome, String)> {
     no_successful_request(report).or_else(|| {
         let message = workflow_results::describe_unsuccessful(&report.phases)?;
-        // The run measured other requests, so a failed threshold is a definite result.
-        let has_failed = matches!(threshold_failure(report), Some((Outcome::Failed, _)));
-        (!has_failed).then_some((Outcome::Inconclusive, message))
+        Some((Outcome::Inconclusive, message))
     })
 }
 

@@ -53,6 +53,7 @@ mod parse;
 mod selector;
 mod selector_inspection;
 mod server_errors;
+mod server_events;
 mod server_metric_names;
 mod unit;
 mod workflows;

@@ -66,7 +66,7 @@ fn thresholds_determine_pass_or_fail() {
 }
 
 #[test]
-fn load_without_successful_requests_is_inconclusive() {
+fn load_without_successful_requests_is_inconclusive_unless_a_threshold_fails() {
     let faults = ["--sim-faults", "5xx=1", "--max-retries", "0"];
     let arguments = [&LOAD[..], &faults].concat();
     let report = run(3, "no-answer", &arguments);
@@ -74,6 +74,8 @@ fn load_without_successful_requests_is_inconclusive() {
     // The result is inconclusive even with a threshold that is met.
     let threshold = ["--threshold", "achieved_rate > 0"];
     run(3, "no-answer", &[&arguments[..], &threshold].concat());
+    let threshold = ["--threshold", "errors count == 0"];
+    run(3, "missed", &[&arguments[..], &threshold].concat());
 }
 
 #[test]

@@ -19,8 +19,10 @@ pub enum Uncertainty {
     },
     /// A quantile comes from a histogram of a server or of a component.
     HistogramBucket,
-    /// A scrape was late or failed, or an instance restarted.
+    /// A scrape was late or failed.
     ScrapeGap,
+    /// An instance of the server or of the component restarted.
+    Restart,
     /// The samples cover another period than the run.
     PartialPeriod,
     /// The throughput includes the wait for the last response, which matters in a short run.
@@ -60,11 +62,12 @@ impl Uncertainty {
                 MissingCause::NeverSent => "use --client auto, or lower the rate",
             },
             Self::HistogramBucket => {
-                "use the mean, a client-side latency, or a limit at a boundary of a bucket"
+                "use the mean, a client-side latency, or a limit with `<=` at a boundary of a bucket"
             }
             Self::ScrapeGap | Self::PartialPeriod => {
                 "check the warnings about the scrapes, or scrape more often during a longer run"
             }
+            Self::Restart => "find the cause of the restart, and repeat the run",
             Self::LastResponse => "run the load for much longer than its latency",
             Self::SearchPrecision => "lower --precision",
         }
@@ -99,6 +102,7 @@ impl fmt::Display for Uncertainty {
             }
             Self::HistogramBucket => f.write_str("a histogram shows only the bucket of a quantile"),
             Self::ScrapeGap => f.write_str("the metric was not sampled throughout the run"),
+            Self::Restart => f.write_str("an instance restarted, which reset its metrics"),
             Self::PartialPeriod => {
                 f.write_str("the samples do not cover the same period as the run")
             }

@@ -41,18 +41,25 @@ impl Outcomes {
                 || report.thresholds.iter().all(|threshold| threshold.passed)
                     && unfinished_workflow(report).is_none()
         };
+        let mut message = report.answer.message.clone();
         let runs = if has_outcome(Outcome::Unreachable) {
             &mut self.unreachable
         } else if has_outcome(Outcome::Incomplete) {
             &mut self.incomplete
         } else if has_outcome(Outcome::Inconclusive) && is_unsuccessful() {
             &mut self.no_success
+        } else if has_outcome(Outcome::Failed)
+            && let Some((_, reason)) = no_success_outcome(report)
+        {
+            // The merged metrics may pass the threshold that this run failed.
+            message = reason;
+            &mut self.no_success
         } else {
             return;
         };
         let runs = runs.get_or_insert_with(|| Runs {
             names: RunnerNames::default(),
-            message: report.answer.message.clone(),
+            message,
         });
         runs.names.add(runner);
     }

@@ -188,7 +188,7 @@ fn recognises_result_decided_by_thresholds_in_any_wording() {
         (100, &unevaluated, "other", true),
         (100, &passed, "benchmark/passed", false),
         (100, &failed, "benchmark/failed", false),
-        (0, &failed, "other", false),
+        (0, &failed, "other", true),
         (0, &unevaluated, "other", false),
     ] {
         let mut report = load_report(succeeded, "http/404");

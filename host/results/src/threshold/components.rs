@@ -151,9 +151,15 @@ impl ThresholdSpec {
             .find(|name| has_no_data(*name) || !has_value(*name));
         let evaluation = self.evaluate_values(values.clone(), GeneratorEffect::of(report));
         let is_undecided = evaluation.decision == Decision::Pass || values.is_empty();
+        let remedy = match self.statistic {
+            Statistic::Count | Statistic::Rate => {
+                "; if a series appears only with its first event, initialise it to 0 or select the metric without labels"
+            }
+            _ => "",
+        };
         match unmeasured.filter(|_| is_undecided) {
             Some(name) => self.without_value(Some(format!(
-                "the value was not measured for component {name}"
+                "the value was not measured for component {name}{remedy}"
             ))),
             None => evaluation,
         }

@@ -169,6 +169,10 @@ impl Evaluation {
         };
         threshold.unit.clone_from(&measurement.unit);
         threshold.reason = match self.uncertainty() {
+            // Without a reason, a lower bound would look like the true value.
+            None if self.decision == Decision::Fail && measurement.is_scraped_lower_bound() => {
+                describe_bounds(measurement)
+            }
             None => String::new(),
             Some(missing) if self.decision == Decision::Fail => describe_missing(spec, missing),
             Some(reason) => match invalid_measurement(reason) {
@@ -187,10 +191,16 @@ impl Evaluation {
     pub(super) fn finding(&self) -> Option<Finding> {
         let expression = &self.spec.expression;
         let Some(measurement) = &self.measurement else {
-            let message = format!(
-                "threshold `{expression}` has no samples; check that its work ran and succeeded, and that the JSON \
-                 report has a metric with these labels"
-            );
+            let remedy = match self.spec.selector().server_event() {
+                Some(_) => {
+                    "a count is 0 only if the scraped API servers expose it and did not restart, and its labels are \
+                     those of a row of `server_requests` or `server_answered`; check the warnings, or remove the labels"
+                }
+                None => {
+                    "check that its work ran and succeeded, and that the JSON report has a metric with these labels"
+                }
+            };
+            let message = format!("threshold `{expression}` has no samples; {remedy}");
             let finding = Finding::info(code::THRESHOLD_INCONCLUSIVE, message);
             return self.problem.is_none().then_some(finding);
         };
@@ -204,7 +214,10 @@ impl Evaluation {
             )
         } else {
             let estimate = measurement.estimate.clone().within(measurement.bucket);
-            if self.spec.decide(&estimate) == self.decision {
+            // A bucket excludes its lower boundary.
+            let mut open = estimate.clone();
+            open.lower = estimate.lower.next_up().min(measurement.estimate.lower);
+            if self.spec.decide(&open) == self.decision {
                 return None;
             }
             let measurement = Measurement {
@@ -237,6 +250,7 @@ pub(super) fn invalid_measurement(reason: Uncertainty) -> Option<InvalidMeasurem
         Uncertainty::HistogramBucket
         | Uncertainty::ScrapeGap
         | Uncertainty::PartialPeriod
+        | Uncertainty::Restart
         | Uncertainty::LastResponse
         | Uncertainty::SearchPrecision => None,
     }
@@ -268,7 +282,11 @@ fn describe_bounds(measurement: &Measurement) -> String {
             format(lower),
             format(upper)
         ),
+        (true, false) if lower == value.next_up() => {
+            format!("{subject} is above {}", format(value))
+        }
         (true, false) => format!("{subject} is at least {}", format(lower)),
+        (false, false) if lower == value => format!("{subject} is at least {}", format(lower)),
         (false, true) => format!("{subject} is at most {}", format(upper)),
         (false, false) => format!("{subject} may be higher or lower than {}", format(value)),
     }

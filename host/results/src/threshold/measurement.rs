@@ -50,7 +50,19 @@ impl Measurement {
         } else {
             measurement.estimate = Estimate::from_bound_label(metric, report);
         }
+        // A bucket excludes its lower boundary.
+        if Bucket::is_overflow(metric) {
+            measurement.estimate.lower = metric.value.next_up();
+        }
         measurement
+    }
+
+    pub(super) fn is_scraped_lower_bound(&self) -> bool {
+        use Uncertainty::{HistogramBucket, Restart, ScrapeGap};
+        matches!(
+            *self.estimate.reasons,
+            [HistogramBucket | ScrapeGap | Restart]
+        ) && self.estimate.upper.is_infinite()
     }
 
     pub(super) fn value(&self) -> f64 {

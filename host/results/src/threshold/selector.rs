@@ -78,6 +78,9 @@ impl Selector {
 
     /// A counter of the whole run or, if the selector has labels, the sum over the matching series.
     pub(super) fn counter(&self, report: &Report) -> Option<Measurement> {
+        if self.is_observed_server_event(report) {
+            return Some(Measurement::count(0));
+        }
         let name = self.name.as_deref().filter(|_| !report.phases.is_empty())?;
         if !self.labels.is_empty() || status_of(name).is_some() {
             let series = self.labelled_series(report).into_iter();
@@ -140,9 +143,6 @@ impl Selector {
             .plugins
             .iter()
             .any(|plugin| plugin.world == "benchmark");
-        let has_metric = |name| report.metric(name).is_some();
-        let has_apf_metrics =
-            has_metric(metric::SERVER_SEATS) || has_metric(metric::SERVER_QUEUE_WAIT);
         [
             (counter::LATE, true),
             (counter::DROPPED, true),
@@ -154,16 +154,6 @@ impl Selector {
                 has_load && report.overall.received_bytes == 0,
             ),
             (metric::API_RETRIES.as_str(), is_benchmark),
-            (
-                metric::SERVER_REQUESTS_FAILED.as_str(),
-                has_metric(metric::SERVER_REQUESTS),
-            ),
-            (
-                metric::SERVER_RESTARTED.as_str(),
-                has_metric(metric::SERVER_ANSWERED),
-            ),
-            (metric::SERVER_REJECTED.as_str(), has_apf_metrics),
-            (metric::SERVER_REJECTED_SUM.as_str(), has_apf_metrics),
         ]
         .into_iter()
         .any(|(name, is_counted)| is_counted && self.matches_name(name))

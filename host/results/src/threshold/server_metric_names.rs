@@ -70,8 +70,10 @@ pub const SERVER_LABELS: [&str; 18] = [
     "when",
 ];
 
-/// The server-side latencies. They include failed requests, which are often fast.
-const SERVER_LATENCIES: [&str; 8] = [
+/// The server-side latencies, and the breakdown that is derived from them. They include failed requests, which are often fast.
+const SERVER_LATENCIES: [&str; 10] = [
+    metric::ADDED_LATENCY.as_str(),
+    metric::ADDED_LATENCY_DETAIL.as_str(),
     metric::SERVER_LATENCY.as_str(),
     metric::SERVER_QUEUE_WAIT.as_str(),
     metric::SERVER_WEBHOOK_LATENCY.as_str(),

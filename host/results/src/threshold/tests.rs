@@ -407,7 +407,12 @@ fn omitted_counter_is_zero_only_if_the_run_counted_it() {
         phases: vec![bulk],
         ..Report::default()
     };
-    let server_metrics = ["server_requests", "server_answered", "server_seats"];
+    let server_metrics = [
+        "server_requests",
+        "server_answered",
+        "server_seats",
+        "server_cores",
+    ];
     let counted = Report {
         phases: vec![Phase::default()],
         plugins: vec![kperf_report::Plugin {
@@ -428,6 +433,9 @@ fn omitted_counter_is_zero_only_if_the_run_counted_it() {
         "server_restarted",
         "server_rejected",
         "server_rejected_sum",
+        "server_terminated_watchers",
+        "server_watch_cache_initializations",
+        "server_memory_short",
     ] {
         assert_eq!(measured(&counted, name), Some(0.0), "{name}");
         assert_eq!(measured(&uncounted, name), None, "{name}");
@@ -484,4 +492,39 @@ fn threshold_on_an_unknown_phase_lists_the_phases() {
     let spec = ThresholdSpec::parse(r#"errors count == 0 in "reads""#).unwrap();
     let result = &super::evaluate(&report, &[spec])[0];
     assert!(!result.passed && result.reason.ends_with(r#"only "reads during""#));
+}
+
+#[test]
+fn labelled_server_event_is_zero_only_if_the_scrapes_would_show_it() {
+    let pods = [("verb", "GET"), ("resource", "pods")];
+    let measured = |name: &str, more: &[Metric]| {
+        let report = Report {
+            metrics: [&[metric("server_requests", 9.0, "requests", &pods)], more].concat(),
+            ..Report::default()
+        };
+        let spec = ThresholdSpec::parse(&format!("{name} == 0")).unwrap();
+        evaluate(&report, &[spec])[0].measured
+    };
+    let failed_pods = r#"server_requests_failed{resource="pods"}"#;
+    for (name, expected) in [
+        (failed_pods, Some(0.0)),
+        (
+            r#"server_requests_failed{verb="GET",code="503"}"#,
+            Some(0.0),
+        ),
+        (r#"server_terminated_watchers{resource="pods"}"#, Some(0.0)),
+        (r#"server_requests_failed{resource="pod"}"#, None),
+        (r#"server_requests_failed{code="5xx"}"#, None),
+        (r#"server_terminated_watchers{verb="GET"}"#, None),
+        ("server_memory_short", None),
+    ] {
+        assert_eq!(measured(name, &[]), expected, "{name}");
+    }
+    let others = [("resource", "(others)")];
+    for hiding in [
+        metric("server_restarted", 1.0, "count", &[]),
+        metric("server_requests_failed", 1.0, "requests", &others),
+    ] {
+        assert_eq!(measured(failed_pods, &[hiding]), None);
+    }
 }

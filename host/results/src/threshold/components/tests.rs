@@ -89,6 +89,8 @@ fn bounds_decide_only_in_one_direction() {
             (r#"component_metric{metric="time"} p50 < 1ms"#, NotEvaluated),
             (r#"component_metric{metric="time"} p99 < 20s"#, NotEvaluated),
             (r#"component_metric{metric="time"} p99 < 5s"#, Failed),
+            (r#"component_metric{metric="time"} p99 <= 10s"#, Failed),
+            (r#"component_metric{metric="time"} p50 <= 5ms"#, Passed),
         ],
     );
 }
@@ -180,4 +182,34 @@ fn reason_quotes_the_bound_closest_to_the_limit() {
     let spec = ThresholdSpec::parse("component_instance_memory max < 100").unwrap();
     let reason = &evaluate(&report, &[spec])[0].reason;
     assert!(reason.contains("for a is at least 32 B"), "{reason}");
+}
+
+#[test]
+fn reason_names_the_bound_and_its_cause() {
+    let report = report(&format!(
+        "{HEALTHY}
+        component_instances 1 count component=gap
+        component_restarts 0 count component=gap bound=at-least
+        component_instances 1 count component=crash
+        component_restarts 1 count component=crash
+        component_cpu 0.1 cores component=crash statistic=mean bound=at-least"
+    ));
+    for (expression, expected) in [
+        (
+            r#"component_restarts{component="gap"} == 0"#,
+            "is at least 0, because the metric was not sampled",
+        ),
+        (
+            r#"component_cpu{component="crash"} mean < 1"#,
+            "because an instance restarted",
+        ),
+        (
+            r#"component_metric{component="a",metric="time"} p99 < 5s"#,
+            "is above 10",
+        ),
+    ] {
+        let spec = ThresholdSpec::parse(expression).unwrap();
+        let reason = &evaluate(&report, &[spec])[0].reason;
+        assert!(reason.contains(expected), "{expression}: {reason}");
+    }
 }

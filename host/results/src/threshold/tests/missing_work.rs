@@ -159,11 +159,15 @@ fn server_latency_does_not_pass_if_most_requests_failed() {
     for (failed, expressions, passes) in [
         (10, &[threshold][..], true),
         (80, &[threshold], false),
+        (10, &["added_latency < 1s"], true),
+        (80, &["added_latency < 1s"], false),
         (80, &[threshold, "errors ratio < 90%"], true),
     ] {
         let report = Report {
             overall: series("overall", &[MS; 20], failed),
-            metrics: vec![metric("server_latency", 0.01, "seconds", &[])],
+            metrics: ["server_latency", "added_latency"]
+                .map(|name| metric(name, 0.01, "seconds", &[]))
+                .to_vec(),
             ..Report::default()
         };
         assert_eq!(first_passes(&report, expressions), passes, "{failed}");
