@@ -18,6 +18,7 @@ fn describe(measured: RequestStats, worsened: &[&str], recovery_seconds: Option<
         is_delayed: false,
         has_failed_iterations: false,
         has_stalled_baseline: false,
+        passed_thresholds: Vec::new(),
         impact: LoadImpact {
             baseline: stats(0.009, 0.085),
             measured,
