@@ -455,7 +455,9 @@ fn is_latency_rising(values: &[Option<f64>], backlog: Backlog) -> bool {
     };
     let (rise, interval) = (p90 - p10, 1.0 / backlog.rate);
     let last_latency = completion - arrival + interval;
-    backlog.pending - backlog.baseline > MAX_BACKLOG_RATIO * backlog.rate * backlog.step_seconds
+    // About half of the rise occurs in the second half of the step. A wide but stable distribution adds no requests.
+    let min_added_delay = (rise / 3.0).max(MAX_BACKLOG_RATIO * backlog.step_seconds);
+    (backlog.pending - backlog.baseline) * interval > min_added_delay
         && rise > MIN_RISE_SECONDS.max(MIN_GROWTH * interval)
         && (p50 - p10).min(p90 - p50) > rise / 3.0
         && last_latency >= p90

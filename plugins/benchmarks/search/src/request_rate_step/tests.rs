@@ -82,7 +82,7 @@ fn short_step_fails_only_if_its_latency_rises_steadily() {
         ("late stall", 1.0, 1.2, [0.002, 0.003, 0.12], false),
         ("slow and fast", 8.0, 1.2, [0.002, 0.2, 0.205], false),
         ("last is fast", 8.0, 1.1, [0.044, 0.117, 0.19], false),
-        ("no growth", 13.0, 1.2, [0.044, 0.117, 0.19], false),
+        ("wide but stable", 11.0, 1.2, [0.044, 0.117, 0.19], false),
         ("jitter", 11.0, 1.2, [0.16, 0.18, 0.2], false),
     ] {
         let values = [13.0, 0.0, halfway, 1.0, completion, p10, p50, p90].map(Some);
