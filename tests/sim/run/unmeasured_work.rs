@@ -96,6 +96,51 @@ fn metrics_include_a_garbage_collection_only_between_measured_jobs() {
     }
 }
 
+/// The component grows once the object group has been deleted.
+#[test]
+fn pause_after_the_deletion_of_an_object_group_is_measured() {
+    let kperf = kperf!();
+    let sim = kperf.start_sim(&["--audit-log=audit.log"]);
+    let log = kperf.path("audit.log");
+    let endpoint = MetricsEndpoint::start(move |_| {
+        let log = std::fs::read_to_string(&log).unwrap();
+        let bytes = if log.contains(r#""verb":"delete""#) {
+            1e10
+        } else {
+            1.0
+        };
+        format!("process_cpu_seconds_total 1\nprocess_resident_memory_bytes {bytes}\n")
+    });
+    kperf.write(
+        "map.yaml",
+        "{apiVersion: v1, kind: ConfigMap, metadata: {name: m}}",
+    );
+    let job = json!({
+        "name": "a", "namespace": "a", "jobIterations": 1, "preLoadImages": false, "jobPause": "1s",
+        "objects": [{"objectTemplate": "map.yaml", "replicas": 1, "group": {"id": 1, "gc": true}}],
+    });
+    kperf.write("f.yaml", &json!({"jobs": [job]}).to_string());
+    let observe = format!("--observe=x={}", endpoint.url());
+    let threshold = "--threshold=component_memory max < 1GiB";
+    let arguments = [
+        "run",
+        "f.yaml",
+        &observe,
+        threshold,
+        "-o",
+        "r.json",
+        "--kubeconfig",
+        sim.kubeconfig(),
+    ];
+    let _ = kperf.run(&arguments).assert_exit_code(3);
+    let peak = metric(
+        &kperf.json("r.json"),
+        "component_memory",
+        &[("statistic", "max")],
+    );
+    assert_eq!(peak, Some(1e10));
+}
+
 /// The runners also read a Secret, which the incident itself has no grant for.
 #[test]
 fn deletion_that_ends_an_incident_counts_towards_no_total() {

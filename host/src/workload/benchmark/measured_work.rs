@@ -1,7 +1,7 @@
 //! Fits the run's [`Period`] to a benchmark's loads and bulks.
 //!
 //! The host does not know a plugin's plan. It therefore opens the period again if the first measured work follows a set-up,
-//! and closes the period provisionally when unmeasured work starts later.
+//! and closes the period provisionally when the plugin announces its cleanup.
 
 use std::{mem, sync::Arc};
 
@@ -51,11 +51,12 @@ impl Host {
         }
     }
 
-    pub(super) async fn start_unmeasured_work(&self) {
+    /// One unmeasured bulk does not end the period, because waits and pauses that count may follow it.
+    pub(super) async fn start_unmeasured_work(&self, is_one_bulk: bool) {
         let stage = *self.work.stage.lock();
         match stage {
             Stage::Starting => *self.work.stage.lock() = Stage::SettingUp,
-            Stage::Measuring if Arc::strong_count(&self.work.running) > 1 => {
+            Stage::Measuring if is_one_bulk || Arc::strong_count(&self.work.running) > 1 => {
                 self.report_unmeasured_work();
             }
             Stage::Measuring => {

@@ -117,8 +117,9 @@ impl RunHost for Host {
 
     async fn report_document(&self, name: String, labels: Vec<Label>, text: String) {
         if name == UNMEASURED_BULK_DOCUMENT {
+            let is_one_bulk = !text.is_empty();
             self.recorder.set_unmeasured_bulk(text);
-            return self.start_unmeasured_work().await;
+            return self.start_unmeasured_work(is_one_bulk).await;
         }
         let labels = labels.into_iter().map(Into::into);
         self.recorder.add_document(name, labels, text);

@@ -395,7 +395,8 @@ impl<'a> CreateJob<'a> {
     }
 
     pub(crate) fn delete_all(&mut self, execution: &mut Execution<'_>) -> Result<(), Failure> {
-        workload::bulk_operations::start_unmeasured_work();
+        // Namespaces are deleted without a bulk, but the report must still note the unmeasured work.
+        workload::bulk_operations::exclude_from_totals("delete namespaces");
         let plan = self.plan;
         let is_by_kind = execution.source.file.global.deletion_strategy == "gvr";
         let deletes_every_kind = is_by_kind || execution.namespaces.has_preexisting();

@@ -138,8 +138,8 @@ pub(crate) fn run(
     }
     report_nodes();
     let mut windows = Vec::new();
-    for plan in plans {
-        windows.push(execution.run_job(plan)?);
+    for (index, plan) in plans.iter().enumerate() {
+        windows.push(execution.run_job(*plan, index + 1 == plans.len())?);
     }
     if windows.is_empty() {
         standalone_measurement::run(&mut execution)?;
@@ -193,7 +193,7 @@ pub(crate) fn pause(activity: &str, ns: i64) -> Result<(), Failure> {
 }
 
 impl<'a> Execution<'a> {
-    fn run_job(&mut self, plan: JobPlan<'a>) -> Result<JobWindow, Failure> {
+    fn run_job(&mut self, plan: JobPlan<'a>, is_last: bool) -> Result<JobWindow, Failure> {
         let job = plan.job;
         run::progress(&format!("job {}", job.name), 0, 0);
         let (start_ns, problems_before) = (run::now_ns(), self.problems.0.len());
@@ -230,6 +230,9 @@ impl<'a> Execution<'a> {
                 self.final_waits.extend(targets);
             }
             if is_complete && job.gc {
+                if is_last && self.final_waits.is_empty() && self.measurements.is_none() {
+                    workload::bulk_operations::start_unmeasured_work();
+                }
                 cleanup_result = creation.delete_all(self);
             }
             creation.finish()?;
