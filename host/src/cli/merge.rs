@@ -17,13 +17,10 @@ use crate::{
         output_flags::{self, OutputArgs},
     },
     input::report_files::expand_paths,
-    output::{
-        live_progress::LiveView,
-        run_exporters::{ExportTarget, Exporters},
-    },
+    output::{live_progress::LiveView, run_exporters::Exporters},
     plugins::Plugins,
     process::exit_code::{Exit, ExitError, OrExit as _},
-    run::{self, earlier_reports},
+    run,
 };
 
 pub fn run(args: &MergeArgs, live: &LiveView) -> Result<Exit, ExitError> {
@@ -43,11 +40,7 @@ pub fn run(args: &MergeArgs, live: &LiveView) -> Result<Exit, ExitError> {
         .iter()
         .filter(|output| !(output.is_builtin && output.writes_whole_report()));
     output_flags::protect_inputs(conversions, &files)?;
-    let is_no_input =
-        |output: &&ExportTarget| output_flags::protect_inputs([*output], &files).is_ok();
-    earlier_reports::track(outputs.iter().filter(is_no_input));
     let merged = merge_files(&files, args, live)?;
-    earlier_reports::keep();
     let inputs = merged.conclusion_inputs.clone();
     let report = merged.evaluate(&extra_thresholds, args.runner_lines).report;
     let exports = Exporters::start(outputs, &report.run_id)?;

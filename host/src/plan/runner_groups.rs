@@ -6,11 +6,8 @@ use kperf_cluster::access::grant::Grant;
 use super::{Mode, Resolver, RunRequest, Warning, load::check_thresholds};
 use crate::{
     input::{common_keys::CommonKeys, profile::GroupFile},
-    output::{
-        live_progress::LiveView, run_exporters::ExportTarget, selection::OutputSelection,
-        url_redaction::redact_urls,
-    },
-    plugins::{Plugins, file_access::FileAccess, shorthands},
+    output::{live_progress::LiveView, selection::OutputSelection, url_redaction::redact_urls},
+    plugins::{file_access::FileAccess, shorthands},
     process::{
         blocking_runtime::BlockingRuntime,
         exit_code::{Exit, ExitError, OrExit as _, bail_usage},
@@ -124,13 +121,6 @@ impl GroupRequest {
         names: &[String],
         live: &LiveView,
     ) -> Result<Exit, ExitError> {
-        let mut plugins = self.run.new_plugins()?;
-        // Without names, the files that depend on `{group}` are unknown until the cluster responds.
-        let mut outputs = self.outputs.prepare(&mut plugins)?;
-        for name in names {
-            outputs.extend(self.outputs_of(name, &mut plugins)?);
-        }
-        earlier_reports::track(&outputs);
         let connection = connect(&self.run.target()?)?;
         let groups = find_groups(&connection, namespace, names)?;
         if groups.is_empty() {
@@ -140,13 +130,14 @@ impl GroupRequest {
         }
         self.check_destinations(groups.len())?;
         let warn = &mut |warning: Warning| live.warn(warning);
-        let mut resolver = Resolver::new(&self.run, plugins, warn);
+        let mut resolver = Resolver::new(&self.run, self.run.new_plugins()?, warn);
         let mut jobs = Vec::with_capacity(groups.len());
         for group in groups {
             let (common, files) = (CommonKeys::default(), FileAccess::none());
             let job = self.job(&mut resolver, &group.name, &common, &files)?;
             jobs.push((group, job));
         }
+        // Until the groups are found, an earlier file may be the only copy of their results.
         earlier_reports::track(jobs.iter().flat_map(|(_, job)| &job.outputs));
         earlier_reports::replace();
         report_results(&connection.resolved, jobs, live)
@@ -159,23 +150,15 @@ impl GroupRequest {
         common: &CommonKeys,
         files: &FileAccess,
     ) -> Result<Job, ExitError> {
-        Ok(Job {
-            outputs: self.outputs_of(group, &mut resolver.plugins)?,
-            // The set-up depends on the run ID, so it is part of the prepared group.
-            ..resolver.job(common, files, Setup::default())?
-        })
-    }
-
-    fn outputs_of(
-        &self,
-        group: &str,
-        plugins: &mut Plugins,
-    ) -> Result<Vec<ExportTarget>, ExitError> {
         let mut selection = self.outputs.clone();
         for output in &mut selection.outputs {
             *output = output.replace("{group}", group);
         }
-        selection.prepare(plugins)
+        Ok(Job {
+            outputs: selection.prepare(&mut resolver.plugins)?,
+            // The set-up depends on the run ID, so it is part of the prepared group.
+            ..resolver.job(common, files, Setup::default())?
+        })
     }
 
     /// Rejects a destination that several groups would share.

@@ -72,7 +72,6 @@ fn every_command_replaces_the_report_if_its_target_is_missing() {
         "bench node10_job1_pod100",
         "rg run --runnergroup=g.yaml --local",
         "rg run --runnergroup=g.yaml --wait --runner-image=example.test/runner",
-        "rg result",
         "net launch --benchmark=iperf3-tcp --worker-image=example.test/worker",
     ] {
         let command = format!("{command} --kubeconfig=missing");
@@ -103,17 +102,14 @@ fn failed_command_deletes_its_result_file_but_invalid_input_does_not() {
     }
 }
 
+/// The file may be the only copy of the results that these commands read.
 #[test]
-fn failed_merge_replaces_the_report_unless_it_is_an_input() {
+fn command_that_cannot_read_its_results_keeps_the_report() {
     let kperf = kperf!();
-    let _ = kperf
-        .run(&prepare(&kperf, "merge a.yaml r.json"))
-        .assert_exit_code(1);
-    assert_eq!(kperf.json("r.json").to_string(), "{}");
-    let _ = kperf
-        .run(&prepare(&kperf, "merge a.yaml"))
-        .assert_exit_code(1);
-    assert_is_provisional(&kperf, "r.json");
+    for (command, code) in [("merge a.yaml", 1), ("rg result --kubeconfig=missing", 4)] {
+        let _ = kperf.run(&prepare(&kperf, command)).assert_exit_code(code);
+        assert_eq!(kperf.json("r.json").to_string(), "{}", "{command}");
+    }
 }
 
 #[test]
