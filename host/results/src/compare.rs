@@ -200,10 +200,9 @@ pub struct Comparison {
 pub fn compare(before: &[Report], after: &[Report], tolerances: &[Tolerance]) -> Comparison {
     let input = (before, after);
     let (mut before, mut after) = (run_selection::valid(before), run_selection::valid(after));
-    let mut outages = run_selection::without_success(input.1);
     if after.is_empty() && !before.is_empty() {
         // If no run after the change has a successful request, that is the result of the comparison.
-        after.append(&mut outages);
+        after = run_selection::without_success(input.1);
     }
     for runs in [&mut before, &mut after] {
         runs.sort_by_key(|run| repetition(run));
@@ -224,7 +223,7 @@ pub fn compare(before: &[Report], after: &[Report], tolerances: &[Tolerance]) ->
         comparison.findings.extend(finding);
     }
     if comparison.outcome() == Outcome::Passed {
-        comparison.missing_results = MissingResults::detect(&before, &after, outages.len());
+        comparison.missing_results = MissingResults::detect(input.0, input.1);
         let finding = comparison
             .missing_results
             .map(MissingResults::finding)

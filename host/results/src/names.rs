@@ -1,5 +1,8 @@
 //! The metric names and finding codes that the host reports or reads.
 
+/// The label value of the row that sums the series for which a report has no row of their own.
+pub const OTHERS: &str = "(others)";
+
 kperf_formats::metric_names! { pub [
     ACHIEVED_RATE, ADDED_LATENCY, ADDED_LATENCY_DETAIL,
     AFTER, API_CALL_LATENCY, API_RETRIES, ARRIVAL_PERIOD, BASELINE_LATENCY, BEFORE, CASE,

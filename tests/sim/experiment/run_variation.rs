@@ -181,14 +181,17 @@ fn lower_bound_above_an_exact_baseline_is_a_regression() {
 
 #[test]
 fn component_without_metrics_after_the_change_does_not_pass() {
-    let unobserved = |latency_ms| {
-        let mut report = load(latency_ms);
-        report["findings"] = json!([Finding::warning("observe/no-data", "c has no metrics")]);
-        report
+    let run = |memory: Option<f64>| {
+        let labels = json!({"component": "c"});
+        let report = with_metric(load(20.0), "component_instances", 1.0, "count", &labels);
+        let labels = json!({"component": "c", "statistic": "max"});
+        memory.into_iter().fold(report, |report, bytes| {
+            with_metric(report, "component_memory", bytes, "bytes", &labels)
+        })
     };
-    let runs = [20.0, 20.1];
-    let _ = compare(runs.map(load), runs.map(unobserved)).assert_exit_code(3);
-    let _ = compare(runs.map(unobserved), runs.map(unobserved)).assert_exit_code(0);
+    for (before, exit_code) in [(Some(1e8), 3), (None, 0)] {
+        let _ = compare([before; 2].map(run), [None; 2].map(run)).assert_exit_code(exit_code);
+    }
 }
 
 #[test]

@@ -5,9 +5,10 @@ use std::fmt;
 use kperf_report::{Finding, Report};
 
 use super::{
-    Measure, Row, Verdict, abbreviate_list, effect::MATERIAL_ERROR_INCREASE, samples::LAG_REMEDY,
+    Measure, Row, Verdict, abbreviate_list, component_rows, effect::MATERIAL_ERROR_INCREASE,
+    run_selection::without_success, samples::LAG_REMEDY,
 };
-use crate::names::code;
+use crate::{component_metrics::components, names::code};
 
 const MISSING_SAMPLES_REMEDY: &str = "fix the errors, or allow more time for the work to finish";
 
@@ -107,22 +108,25 @@ pub(super) fn unresolved_finding<'a>(rows: impl Iterator<Item = &'a Row>) -> Opt
 /// Results that the runs after the change lack. The remaining results cannot stand in for them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum MissingResults {
-    /// This many runs had no successful request.
+    /// This many runs had no successful request, which is a larger share than before the change.
     Outage(usize),
     ComponentMetrics,
 }
 
 impl MissingResults {
-    pub(super) fn detect(before: &[&Report], after: &[&Report], outages: usize) -> Option<Self> {
-        let lacks_component = |run: &&Report| {
-            let mut findings = run.findings.iter();
-            findings.any(|finding| finding.code == code::OBSERVE_NO_DATA)
-        };
-        if outages > 0 {
-            return Some(Self::Outage(outages));
+    /// `before` and `after` are all input runs.
+    pub(super) fn detect(before: &[Report], after: &[Report]) -> Option<Self> {
+        let [old, new] = [before, after].map(|runs| without_success(runs).len());
+        if new * before.len() > old * after.len() {
+            return Some(Self::Outage(new));
         }
-        let is_new = after.iter().all(lacks_component) && !before.iter().any(lacks_component);
-        is_new.then_some(Self::ComponentMetrics)
+        let has_metrics = |runs: &[Report], name: &str| {
+            let mut rows = runs.iter().flat_map(component_rows::from_report);
+            rows.any(|(.., metric)| metric.label("component") == Some(name))
+        };
+        components(&after.first()?.metrics)
+            .any(|name| has_metrics(before, name) && !has_metrics(after, name))
+            .then_some(Self::ComponentMetrics)
     }
 
     pub(super) fn finding(self) -> Finding {

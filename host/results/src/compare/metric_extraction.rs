@@ -21,7 +21,7 @@ use super::{
 use crate::{
     estimate::{Estimate, GeneratorEffect, LatencyStatistic},
     lower_bound::bound_of,
-    names::{code, metric},
+    names::{OTHERS, code, metric},
     terminal_summary::number_format::labels as format_labels,
     threshold::{MissingWork, Population},
     user_results::is_user_result,
@@ -551,7 +551,7 @@ impl Collector {
                     .map(|(_, text)| &**text)
                     .collect();
                 // Skip `(others)`: it may group different series in each run.
-                if !labels.contains(&"(others)") && own_traffic.includes(metric) {
+                if !labels.contains(&OTHERS) && own_traffic.includes(metric) {
                     let labels = labels.join(" ");
                     let name = match name {
                         metric::SERVER_QUEUE_WAIT => apf_queue_row(&labels),

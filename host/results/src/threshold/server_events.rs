@@ -4,10 +4,7 @@ use kperf_formats::report_names::MetricName;
 use kperf_report::Report;
 
 use super::selector::Selector;
-use crate::names::metric;
-
-/// The row that sums the resources for which the report has no row of their own.
-const OTHER_RESOURCES: &str = "(others)";
+use crate::names::{OTHERS, metric};
 
 type Name = &'static MetricName<'static>;
 
@@ -65,8 +62,7 @@ impl Selector {
         // A restart loses the events since the last scrape.
         let may_be_lost = name != metric::SERVER_RESTARTED
             && report.metric(metric::SERVER_RESTARTED).is_some()
-            || run_result::named(report, name)
-                .any(|row| row.label("resource") == Some(OTHER_RESOURCES));
+            || run_result::named(report, name).any(|row| row.label("resource") == Some(OTHERS));
         let mut rows = witnesses
             .iter()
             .flat_map(|witness| run_result::named(report, witness));

@@ -9,15 +9,13 @@ use kperf_report as report;
 use kperf_results::{
     estimate::{Bucket, bucket_boundaries},
     lower_bound::{AT_LEAST, BOUND_LABEL},
-    names::metric,
+    names::{OTHERS, metric},
 };
 
 use super::Observations;
 
 /// Applies separately to request types, rejections, queues, webhooks, etcd operations and object kinds.
 const MAX_ROWS: usize = 40;
-/// The label value of the row that aggregates all rows beyond the limit.
-pub(crate) const OTHERS: &str = "(others)";
 /// Estimates; see [`Buckets::quantile`].
 const QUANTILES: [(f64, &str); 3] = [(0.5, "0.5"), (0.9, "0.9"), (0.99, "0.99")];
 
