@@ -199,6 +199,12 @@ pub(super) fn limit_to_concurrent(settings: &mut Labels, concurrent: u64) {
         let summed = summed_runners(settings, key);
         if let Some(value) = settings.get_mut(key) {
             *value = rescale(value, all, summed);
+            // The mean of runs with different settings may be fractional.
+            if let Ok(mean) = value.parse::<f64>()
+                && ROUNDED_UP_SETTINGS.contains(&key)
+            {
+                *value = mean.ceil().to_string();
+            }
         }
     }
 }
