@@ -116,7 +116,7 @@
     - code: threshold/bucket
       severity: [warning]
       meaning: "The limit lies inside the histogram bucket of a quantile, so the result depends on the interpolation."
-      fix: "Use the mean, a client-side latency, or a limit at a boundary of a bucket."
+      fix: "Use the mean, a client-side latency, or a limit with `<=` at a boundary of a bucket."
     - code: threshold/window
       severity: [info]
       meaning: "Names the worst window of a threshold that did not fail, unless all windows had the same value, or notes that the run was shorter than the window."
