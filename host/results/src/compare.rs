@@ -19,6 +19,7 @@ mod formatting;
 mod history;
 mod inconclusive;
 pub(crate) mod metric_extraction;
+mod metric_samples;
 mod outliers;
 pub(crate) mod own_traffic;
 pub(crate) mod run_selection;
@@ -37,10 +38,9 @@ pub use self::{
     metric_extraction::Measure,
 };
 use self::{
-    effect::Criteria,
     inconclusive::MissingResults,
-    metric_extraction::{Observation, observations},
-    samples::{Sample, Samples, is_quorum},
+    metric_samples::{MetricSamples, collect_samples, overall_latency},
+    samples::is_quorum,
     significance::Sampling,
 };
 use crate::{names::code, run_warnings::RunWarnings};
@@ -337,25 +337,6 @@ pub(crate) fn abbreviate_list(mut names: Vec<String>) -> String {
     names.join(", ")
 }
 
-fn collect_samples(before: &[&Report], after: &[&Report]) -> Vec<MetricSamples> {
-    let mut metrics: Vec<MetricSamples> = Vec::new();
-    for (side, reports) in [before, after].into_iter().enumerate() {
-        for report in reports {
-            for observation in observations(report) {
-                let is_same_metric = |metric: &MetricSamples| {
-                    metric.measure == observation.measure && metric.name == observation.name
-                };
-                let index = metrics.iter().position(is_same_metric).unwrap_or_else(|| {
-                    metrics.push(MetricSamples::for_metric(&observation));
-                    metrics.len() - 1
-                });
-                metrics[index].add(side, &observation, report);
-            }
-        }
-    }
-    metrics
-}
-
 /// Returns the tolerance for a measure. A tolerance for the specific measure takes precedence over the general
 /// tolerance. The general tolerance does not apply to the error ratio: accepting 10 % higher latency does not mean
 /// accepting that 10 % of the requests fail.
@@ -373,124 +354,6 @@ pub(crate) fn tolerance(tolerances: &[Tolerance], measure: Measure) -> Option<f6
 
 pub(crate) fn tolerates_failures(tolerances: &[Tolerance]) -> bool {
     tolerance(tolerances, Measure::ErrorRatio).is_some_and(|fraction| fraction > 0.0)
-}
-
-/// The observations of one metric in all runs.
-struct MetricSamples {
-    name: String,
-    measure: Measure,
-    unit: String,
-    is_primary: bool,
-    bound: Option<Bound>,
-    /// Whether the values differ in their kind of bound.
-    is_mixed: bool,
-    /// Whether the bounds allow the true increase to be smaller than the measured one.
-    may_overstate: bool,
-    before: Samples,
-    after: Samples,
-}
-
-impl MetricSamples {
-    fn for_metric(observation: &Observation) -> Self {
-        Self {
-            name: observation.name.clone(),
-            measure: observation.measure,
-            unit: observation.unit.clone(),
-            is_primary: observation.is_primary,
-            bound: observation.bound,
-            is_mixed: false,
-            may_overstate: false,
-            before: Samples::default(),
-            after: Samples::default(),
-        }
-    }
-
-    fn add(&mut self, side: usize, observation: &Observation, report: &Report) {
-        self.is_mixed |= self.bound != observation.bound;
-        self.bound = Bound::combine(self.bound, observation.bound);
-        let (samples, harmless_bound) = if side == 0 {
-            (&mut self.before, Bound::AtMost)
-        } else {
-            (&mut self.after, Bound::AtLeast)
-        };
-        self.may_overstate |= observation
-            .bound
-            .is_some_and(|bound| bound != harmless_bound);
-        samples.0.push(Sample {
-            repetition: repetition(report),
-            ..observation.sample(report)
-        });
-    }
-
-    /// Returns true if a run was excluded.
-    fn exclude_lagged(&mut self, tolerances: &[Tolerance]) -> bool {
-        let tolerance = self
-            .measure
-            .scaled_regression(tolerance(tolerances, self.measure).unwrap_or(0.0));
-        let runs = self.before.len() + self.after.len();
-        self.before = self.before.without_lagged(tolerance);
-        self.after = self.after.without_lagged(tolerance);
-        self.before.len() + self.after.len() < runs
-    }
-
-    fn row(&self, sampling: Sampling, alpha: f64, tolerances: &[Tolerance]) -> Row {
-        let measure = self.measure;
-        let is_informational = measure.is_informational(tolerances);
-        let before = self.before.mean();
-        let criteria = Criteria::new(measure, alpha, tolerance(tolerances, measure))
-            .tolerating_failures(tolerates_failures(tolerances));
-        let result = significance::test(&self.before, &self.after, sampling, criteria);
-        // A lower bound above an exact baseline proves an increase.
-        let is_proven = result.verdict == Verdict::Regression && !self.may_overstate;
-        Row {
-            name: self.name.clone(),
-            measure,
-            unit: self.unit.clone(),
-            is_primary: self.is_primary,
-            before: measure.unscaled(before),
-            after: measure.unscaled(self.after.mean()),
-            change: measure.relative_change(self.after.mean() - before),
-            interval: result.interval,
-            critical_value: measure.unscaled(result.critical_value),
-            verdict: match result.verdict {
-                _ if self.is_mixed && !is_proven => Verdict::MixedSampling,
-                Verdict::Regression if is_informational => Verdict::Increase,
-                verdict => verdict,
-            },
-            is_informational,
-            may_hide_regression: self.is_primary && result.may_hide_regression,
-            bound: self.bound,
-        }
-    }
-}
-
-/// The overall latency: the geometric mean of the primary latency metrics of each run. Includes only metrics that every
-/// run has.
-fn overall_latency(metrics: &[MetricSamples], runs: (usize, usize)) -> Option<MetricSamples> {
-    let latencies: Vec<&MetricSamples> = metrics
-        .iter()
-        .filter(|metric| metric.is_primary && matches!(metric.measure, Measure::P50 | Measure::P99))
-        .filter(|metric| (metric.before.len(), metric.after.len()) == runs)
-        .collect();
-    let mean_per_run = |side: fn(&MetricSamples) -> &Samples, runs: usize| {
-        let mean = |run: usize| {
-            Sample::mean(&Vec::from_iter(
-                latencies.iter().map(|metric| side(metric).0[run]),
-            ))
-        };
-        Samples((0..runs).map(mean).collect())
-    };
-    (!latencies.is_empty()).then(|| MetricSamples {
-        name: OVERALL_LATENCY_NAME.to_owned(),
-        measure: Measure::OverallLatency,
-        unit: Measure::OverallLatency.unit().to_owned(),
-        is_primary: true,
-        bound: None,
-        is_mixed: false,
-        may_overstate: false,
-        before: mean_per_run(|metric| &metric.before, runs.0),
-        after: mean_per_run(|metric| &metric.after, runs.1),
-    })
 }
 
 impl Comparison {

@@ -79,7 +79,7 @@ fn conclusions(report: &Report) -> Vec<&str> {
     messages
 }
 
-/// Writes a block of errors and warnings, and a block of notes. An error that has not kept the run from passing is
+/// Writes a block of errors and warnings, and a block of notes. An error that has not prevented a pass is
 /// shown as a warning.
 pub fn write_findings<'a>(
     findings: impl IntoIterator<Item = &'a Finding>,

@@ -94,7 +94,7 @@ impl OperatorWorkload {
         .filter_map(|(key, goal)| Some((key, goal?.child.as_ref()?)))
     }
 
-    /// Describes a run and declares its watches, for a dry run. `amount` says how many objects the run creates.
+    /// Describes a run and declares its watches, for a dry run. `amount` describes the objects that the run creates.
     pub fn preview(&self, amount: &str) {
         let kind = self.objects.kind();
         let mut lines = vec![format!(

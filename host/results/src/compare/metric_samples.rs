@@ -1,0 +1,154 @@
+//! Collects the samples of each metric from the runs before and after a change, and turns them into a row.
+
+use kperf_report::Report;
+use run_result::experiment::Bound;
+
+use super::{
+    Measure, OVERALL_LATENCY_NAME, Row, Tolerance, Verdict,
+    effect::Criteria,
+    metric_extraction::{Observation, observations},
+    repetition,
+    samples::{Sample, Samples},
+    significance::{self, Sampling},
+    tolerance, tolerates_failures,
+};
+
+/// The observations of one metric in all runs.
+pub(super) struct MetricSamples {
+    pub(super) name: String,
+    pub(super) measure: Measure,
+    pub(super) unit: String,
+    pub(super) is_primary: bool,
+    pub(super) bound: Option<Bound>,
+    /// Whether the values differ in their kind of bound.
+    pub(super) is_mixed: bool,
+    /// Whether the bounds allow the true increase to be smaller than the measured one.
+    pub(super) may_overstate: bool,
+    pub(super) before: Samples,
+    pub(super) after: Samples,
+}
+
+impl MetricSamples {
+    fn for_metric(observation: &Observation) -> Self {
+        Self {
+            name: observation.name.clone(),
+            measure: observation.measure,
+            unit: observation.unit.clone(),
+            is_primary: observation.is_primary,
+            bound: observation.bound,
+            is_mixed: false,
+            may_overstate: false,
+            before: Samples::default(),
+            after: Samples::default(),
+        }
+    }
+
+    fn add(&mut self, side: usize, observation: &Observation, report: &Report) {
+        self.is_mixed |= self.bound != observation.bound;
+        self.bound = Bound::combine(self.bound, observation.bound);
+        let (samples, harmless_bound) = if side == 0 {
+            (&mut self.before, Bound::AtMost)
+        } else {
+            (&mut self.after, Bound::AtLeast)
+        };
+        self.may_overstate |= observation
+            .bound
+            .is_some_and(|bound| bound != harmless_bound);
+        samples.0.push(Sample {
+            repetition: repetition(report),
+            ..observation.sample(report)
+        });
+    }
+
+    /// Returns true if a run was excluded.
+    pub(super) fn exclude_lagged(&mut self, tolerances: &[Tolerance]) -> bool {
+        let tolerance = self
+            .measure
+            .scaled_regression(tolerance(tolerances, self.measure).unwrap_or(0.0));
+        let runs = self.before.len() + self.after.len();
+        self.before = self.before.without_lagged(tolerance);
+        self.after = self.after.without_lagged(tolerance);
+        self.before.len() + self.after.len() < runs
+    }
+
+    pub(super) fn row(&self, sampling: Sampling, alpha: f64, tolerances: &[Tolerance]) -> Row {
+        let measure = self.measure;
+        let is_informational = measure.is_informational(tolerances);
+        let before = self.before.mean();
+        let criteria = Criteria::new(measure, alpha, tolerance(tolerances, measure))
+            .tolerating_failures(tolerates_failures(tolerances));
+        let result = significance::test(&self.before, &self.after, sampling, criteria);
+        // A lower bound above an exact baseline proves an increase.
+        let is_proven = result.verdict == Verdict::Regression && !self.may_overstate;
+        Row {
+            name: self.name.clone(),
+            measure,
+            unit: self.unit.clone(),
+            is_primary: self.is_primary,
+            before: measure.unscaled(before),
+            after: measure.unscaled(self.after.mean()),
+            change: measure.relative_change(self.after.mean() - before),
+            interval: result.interval,
+            critical_value: measure.unscaled(result.critical_value),
+            verdict: match result.verdict {
+                _ if self.is_mixed && !is_proven => Verdict::MixedSampling,
+                Verdict::Regression if is_informational => Verdict::Increase,
+                verdict => verdict,
+            },
+            is_informational,
+            may_hide_regression: self.is_primary && result.may_hide_regression,
+            bound: self.bound,
+        }
+    }
+}
+
+/// The overall latency: the geometric mean of the primary latency metrics of each run. Includes only metrics that every
+/// run has.
+pub(super) fn overall_latency(
+    metrics: &[MetricSamples],
+    runs: (usize, usize),
+) -> Option<MetricSamples> {
+    let latencies: Vec<&MetricSamples> = metrics
+        .iter()
+        .filter(|metric| metric.is_primary && matches!(metric.measure, Measure::P50 | Measure::P99))
+        .filter(|metric| (metric.before.len(), metric.after.len()) == runs)
+        .collect();
+    let mean_per_run = |side: fn(&MetricSamples) -> &Samples, runs: usize| {
+        let mean = |run: usize| {
+            Sample::mean(&Vec::from_iter(
+                latencies.iter().map(|metric| side(metric).0[run]),
+            ))
+        };
+        Samples((0..runs).map(mean).collect())
+    };
+    (!latencies.is_empty()).then(|| MetricSamples {
+        name: OVERALL_LATENCY_NAME.to_owned(),
+        measure: Measure::OverallLatency,
+        unit: Measure::OverallLatency.unit().to_owned(),
+        is_primary: true,
+        bound: None,
+        is_mixed: false,
+        may_overstate: false,
+        before: mean_per_run(|metric| &metric.before, runs.0),
+        after: mean_per_run(|metric| &metric.after, runs.1),
+    })
+}
+
+pub(super) fn collect_samples(before: &[&Report], after: &[&Report]) -> Vec<MetricSamples> {
+    let mut metrics: Vec<MetricSamples> = Vec::new();
+    for (side, reports) in [before, after].into_iter().enumerate() {
+        for report in reports {
+            for observation in observations(report) {
+                let is_same_metric = |metric: &MetricSamples| {
+                    metric.measure == observation.measure && metric.name == observation.name
+                };
+                let index = metrics.iter().position(is_same_metric).unwrap_or_else(|| {
+                    metrics.push(MetricSamples::for_metric(&observation));
+                    metrics.len() - 1
+                });
+                metrics[index].add(side, &observation, report);
+            }
+        }
+    }
+    metrics
+}
