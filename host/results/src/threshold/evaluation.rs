@@ -147,6 +147,8 @@ impl Evaluation {
                     cause: MissingCause::Untimed,
                     ..
                 } if self.is_within_limit() => 1,
+                // This reason is recorded only if it exceeds the effect of the send lag.
+                Uncertainty::LastResponse => 1,
                 Uncertainty::MissingSamples { .. } => 3,
                 _ => 2,
             }),

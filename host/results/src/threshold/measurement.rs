@@ -105,8 +105,9 @@ impl ThresholdSpec {
 
     /// A server that has kept up with an open loop may sustain the rate of its schedule.
     fn bound_by_last_response(&self, estimate: Estimate, report: &Report) -> Estimate {
-        let is_min_throughput = self.is_on(metric::REQUEST_THROUGHPUT) && !self.is_upper_bound();
-        if is_min_throughput && let Some(rate) = served_rate(report, self.load()) {
+        if self.is_min_throughput()
+            && let Some(rate) = served_rate(report, self.load())
+        {
             let value = estimate.value;
             return estimate.widen(value, rate, Uncertainty::LastResponse);
         }

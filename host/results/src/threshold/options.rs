@@ -180,6 +180,10 @@ impl ThresholdSpec {
         RATES.iter().any(|rate| self.is_on(rate))
     }
 
+    pub(super) fn is_min_throughput(&self) -> bool {
+        self.is_on(metric::REQUEST_THROUGHPUT) && !self.is_upper_bound()
+    }
+
     pub(super) fn is_latency(&self) -> bool {
         matches!(
             self.statistic,

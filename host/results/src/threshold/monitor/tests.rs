@@ -103,6 +103,18 @@ fn aborted_after(expression: &str, parts: &[Vec<Interval>]) -> Option<usize> {
 }
 
 #[test]
+fn wait_for_the_first_response_does_not_lower_the_throughput_of_a_window() {
+    let threshold = "request_throughput >= 90 over 2s abort";
+    for (latency_ms, aborted) in [(300, None), (10, Some(2))] {
+        let load = [
+            seconds(1, 70, 0, latency_ms),
+            seconds(5, 100, 0, latency_ms),
+        ];
+        assert_eq!(aborted_after(threshold, &load), aborted);
+    }
+}
+
+#[test]
 fn reports_the_worst_window() {
     let load = [
         healthy(20),
@@ -528,6 +540,7 @@ fn memory_does_not_grow_with_the_window() {
         let mut window = Window::new(length, Rounding::Up);
         for second in 0..2000 {
             let slice = Slice {
+                phase_starts: 0,
                 start: SECOND * second,
                 end: SECOND * (second + 1),
                 length: SECOND,

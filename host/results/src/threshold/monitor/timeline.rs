@@ -12,6 +12,7 @@ use crate::estimate::MIN_LAG;
 pub(super) struct Step {
     pub(super) start: Duration,
     pub(super) end: Duration,
+    pub(super) starts_phase: bool,
     /// The length without the drain period. A window of the drain period alone would hold only the slowest requests,
     /// and have a rate of zero.
     pub(super) sending: Duration,
@@ -56,7 +57,8 @@ impl Timeline {
     }
 
     pub(super) fn advance(&mut self, interval: &Interval) -> Step {
-        if self.phase.name.as_ref() != Some(&interval.phase) {
+        let starts_phase = self.phase.name.as_ref() != Some(&interval.phase);
+        if starts_phase {
             self.phase = PhaseState {
                 name: Some(interval.phase.clone()),
                 ..PhaseState::default()
@@ -97,6 +99,7 @@ impl Timeline {
         Step {
             start,
             end: self.elapsed,
+            starts_phase,
             sending,
             pause,
             ends_in_pause: overrun >= MIN_LAG,

@@ -148,7 +148,9 @@ impl Tracker {
         let spec = &self.spec;
         self.waiting = waiting;
         self.tolerance = step.tolerance;
-        if spec.metric_name().is_some() && !spec.has_statistic() || spec.is_on_errors() {
+        let is_on_counts =
+            spec.metric_name().is_some() && !spec.has_statistic() || spec.is_on_errors();
+        if is_on_counts && !spec.is_min_throughput() {
             series.response_time = TimeHistogram::default();
             series.service_time = TimeHistogram::default();
         }
@@ -167,6 +169,7 @@ impl Tracker {
             } else {
                 step.sending
             },
+            phase_starts: step.starts_phase.into(),
             pause: step.pause,
             series,
             counters: interval.counters.clone(),
@@ -249,6 +252,11 @@ impl Tracker {
             return None;
         }
         let stalled = self.add_stalled_requests(&mut sum);
+        if self.spec.is_min_throughput() {
+            // After the start of a phase, no response can arrive before the shortest latency has passed.
+            let fastest = Duration::from_nanos(sum.series.service_time.min());
+            sum.length -= fastest.saturating_mul(sum.phase_starts).min(sum.length / 2);
+        }
         // A request may fail many windows after it was sent, so ratios refer to the finished requests.
         if self.spec.is_error_ratio() || self.spec.is_on_errors() {
             let has_drops = sum

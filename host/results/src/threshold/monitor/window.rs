@@ -14,6 +14,8 @@ pub(super) struct Slice {
     pub(super) end: Duration,
     /// The part of the time from `start` to `end` that counts towards the length of a window.
     pub(super) length: Duration,
+    /// The number of phases that start in the slice.
+    pub(super) phase_starts: u32,
     /// The longest delay of the load generator.
     pub(super) pause: Duration,
     pub(super) series: Series,
@@ -25,6 +27,7 @@ impl Slice {
     pub(super) fn append(&mut self, next: &Self) {
         self.end = next.end;
         self.length = self.length.saturating_add(next.length);
+        self.phase_starts += next.phase_starts;
         self.pause = self.pause.max(next.pause);
         self.series.merge(&next.series);
         for (name, count) in &next.counters {
