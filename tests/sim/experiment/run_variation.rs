@@ -98,6 +98,24 @@ fn other_runs_do_not_stand_in_for_an_outage() {
 }
 
 #[test]
+fn one_stalled_run_does_not_hide_a_regression() {
+    for (stalled, latency_ms, outcome) in [
+        ("b", 100.0, Outcome::Inconclusive),
+        ("a", 100.0, Outcome::Inconclusive),
+        ("b", 50.0, Outcome::Passed),
+    ] {
+        let kperf = write_runs(&["a", "b"], |index, noise| {
+            with_phase(load([50.0, latency_ms][index] * noise))
+        });
+        edit_run(&kperf, stalled, 2, |report| {
+            report["overall"] = load(4000.0)["overall"].take();
+            *report = with_phase(report.take());
+        });
+        assert_gates(&kperf, &["--tolerance=10%"], &outcome.to_string());
+    }
+}
+
+#[test]
 fn zero_tolerance_fails_a_small_but_significant_change() {
     let kperf = write_runs(&["a", "b"], |index, noise| {
         with_phase(load([20.0, 20.16][index] * (1e-4 * deviation(noise)).exp()))

@@ -128,7 +128,7 @@ impl Criteria {
 pub(crate) enum Obstacle {
     /// Some values within the bounds of the samples are a significant regression, and others are not.
     Bounds,
-    /// The regression is significant only if the runs of both sides vary equally.
+    /// The regression is significant only if the runs of both sides vary equally, or without an outlier.
     UnknownVariance,
 }
 
@@ -146,6 +146,8 @@ pub(crate) struct Effect {
     untolerated_range: [f64; 2],
     /// True if missing samples widen the range.
     pub(crate) has_missing_samples: bool,
+    /// True if the change exceeds the tolerance once the variance of an outlier no longer hides it.
+    is_hidden_by_outlier: bool,
     error: SamplingError,
     /// The size of the smaller set.
     runs: usize,
@@ -154,6 +156,14 @@ pub(crate) struct Effect {
 impl Effect {
     /// Returns `None` unless both sets have two runs.
     pub(crate) fn between(before: &Samples, after: &Samples, criteria: Criteria) -> Option<Self> {
+        let mut effect = Self::of_all_runs(before, after, criteria)?;
+        let [old, new] = [before, after].map(|runs| runs.without_outlier(criteria.measure.sign()));
+        effect.is_hidden_by_outlier = old.len() + new.len() < before.len() + after.len()
+            && Self::of_all_runs(&old, &new, criteria).is_some_and(|rest| rest.exceeds_tolerance());
+        Some(effect)
+    }
+
+    fn of_all_runs(before: &Samples, after: &Samples, criteria: Criteria) -> Option<Self> {
         let error = match before.ratios().zip(after.ratios()) {
             Some((before, after)) => SamplingError::of_ratios(&before, &after),
             None => SamplingError::of_means(
@@ -200,6 +210,7 @@ impl Effect {
             ),
             untolerated_range: range(sides.map(Samples::slack), [before_blocking, after_blocking]),
             has_missing_samples: before_missing + after_missing > 0.0,
+            is_hidden_by_outlier: false,
             error,
             runs: before.len().min(after.len()),
         }
@@ -291,7 +302,7 @@ impl Effect {
         } else {
             let is_suspect =
                 best >= min_effect && self.error.may_be_significant(best - tolerance, alpha);
-            is_suspect.then_some(Obstacle::UnknownVariance)
+            (is_suspect || self.is_hidden_by_outlier).then_some(Obstacle::UnknownVariance)
         }
     }
 

@@ -10,6 +10,10 @@ use crate::{
 
 /// Runs vary by more than this fraction, so narrower bounds do not block a gate.
 const NEGLIGIBLE_WIDTH: f64 = 0.05;
+/// Fewer runs cannot show that one of them is an outlier.
+const MIN_RUNS_WITH_OUTLIER: usize = 4;
+/// The minimum distance of an outlier from the other runs, as a multiple of their range.
+const MIN_OUTLIER_DISTANCE: f64 = 3.0;
 pub(crate) const LAG_REMEDY: &str =
     "free a CPU core for each load generator thread, or lower the rate";
 
@@ -206,6 +210,21 @@ impl Samples {
             && self
                 .0
                 .is_sorted_by(|a, b| a.repetition.is_some() && a.repetition < b.repetition)
+    }
+
+    /// Leaves out the worst run if it lies far from the others. `sign` is positive if higher values are worse.
+    pub(super) fn without_outlier(&self, sign: f64) -> Self {
+        let mut runs = self.0.clone();
+        runs.sort_by(|a, b| (sign * a.value).total_cmp(&(sign * b.value)));
+        if let [best, .., next, worst] = runs[..]
+            && runs.len() >= MIN_RUNS_WITH_OUTLIER
+            && (worst.value - next.value).abs()
+                > MIN_OUTLIER_DISTANCE * (next.value - best.value).abs()
+        {
+            runs.pop();
+            return Self(runs);
+        }
+        self.clone()
     }
 
     /// Leaves out the runs that send lag may have distorted by more than `tolerance`, if enough other runs remain.
