@@ -139,6 +139,24 @@ impl MeasurementTracker {
         count
     }
 
+    /// Gives the youngest objects of a job that does not wait as much time as the thresholds allow.
+    fn wait_until_due(&self) -> Result<(), Failure> {
+        let limits = self
+            .thresholds
+            .iter()
+            .map(|threshold| threshold.threshold.ns);
+        let limit_ns = limits.max().and_then(|ns| u64::try_from(ns).ok());
+        let condition = self.definition.ready_condition;
+        let Some(limit_ns) = limit_ns.filter(|_| !condition.is_empty()) else {
+            return Ok(());
+        };
+        let count = self.tracker.counts().seen;
+        match self.tracker.wait(condition, count, workload::ms(limit_ns)) {
+            Err(failure) if failure.code == "interrupted" => Err(failure),
+            _ => Ok(()),
+        }
+    }
+
     /// Calls `visit` for each measured object. The second argument is false for objects created since the measurement
     /// started, and true for older objects that have changed since.
     fn for_each(&self, mut visit: impl FnMut(&Tracked, bool)) {
@@ -236,7 +254,10 @@ pub(crate) fn warn_unevaluated_thresholds(execution: &Execution<'_>) {
         })
         .collect();
     for name in names.difference(&execution.measured_names) {
-        let message = format!("{name} has no samples, so its thresholds were not evaluated");
+        let message = format!(
+            "{name} has no samples, so its thresholds were not evaluated; check that the jobs create such objects with \
+             kube-burner's labels, or add a --threshold, which cannot pass without samples"
+        );
         let subject = match *name {
             pvc_resize::DISPLAY_NAME => pvc_resize::CONDITION,
             name => name,
@@ -361,6 +382,10 @@ impl JobMeasurements {
         }
         if self.waits_for_ready && is_complete {
             self.catch_up(creation)?;
+        } else if is_complete {
+            self.trackers
+                .iter()
+                .try_for_each(MeasurementTracker::wait_until_due)?;
         }
         workload::background_task::set(None);
         if let Some(violations) = self

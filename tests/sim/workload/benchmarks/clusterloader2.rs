@@ -381,6 +381,17 @@ fn concurrent_exec_measurements_time_out_independently() {
     assert!(stdout.contains("`sleep 1.9` failed"), "{stdout}");
 }
 
+#[test]
+fn warns_if_pod_startup_latency_matches_no_pod() {
+    let step = |action: &str| {
+        format!(
+            "measurements: [{{method: PodStartupLatency, identifier: p, params: {{action: {action}, labelSelector: a = typo}}}}]"
+        )
+    };
+    let text = run_steps(&[&step("start"), TWO_PODS, &step("gather")], 0);
+    assert!(text.contains("p matched no pod"), "{text}");
+}
+
 /// ClusterLoader2's `CreateObject` and `getReplicaCountOfNewObject` allow both cases.
 #[test]
 fn existing_objects_and_unknown_kinds_do_not_fail_step() {

@@ -230,6 +230,17 @@ fn preexisting_objects_are_reused_and_not_deleted() {
 }
 
 #[test]
+fn youngest_pods_of_a_job_that_does_not_wait_fail_no_threshold() {
+    let threshold = json!({"conditionType": "Ready", "metric": "P99", "threshold": "1m"});
+    let config = json!({
+        "global": {"measurements": [{"name": "podLatency", "thresholds": [threshold]}]},
+        "jobs": [{"name": "j", "namespace": "n", "jobIterations": 5, "waitWhenFinished": false,
+            "objects": [{"objectTemplate": "pod.yml"}]}],
+    });
+    let _ = Fixture::new(&[]).run(config, &[]).assert_exit_code(0);
+}
+
+#[test]
 fn job_wait_options_match_kube_burner() {
     let unschedulable_pod = "apiVersion: v1\nkind: Pod\nmetadata: {name: never}\nspec: {nodeSelector: {no: node}, containers: [{name: c, image: i}]}\n";
     let fixture = Fixture::new(&[("never.yml", unschedulable_pod)]);

@@ -320,6 +320,13 @@ impl Execution<'_> {
                 summarise(latencies),
                 self.shared.config.definition().name()
             ));
+            // As in ClusterLoader2, this does not fail the run.
+            if latencies.sorted.is_empty() && latencies.missing == 0 {
+                let message = format!(
+                    "{name} matched no pod, so its thresholds were not evaluated; check its selectors"
+                );
+                workload::finding_subjects::warn_not_measured(&name, &message);
+            }
         }
         let set_prefix = match set {
             PodSet::All => String::new(),
