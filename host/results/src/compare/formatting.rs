@@ -279,7 +279,7 @@ impl fmt::Display for Verdict {
             }
             Self::TooFewRuns => f.write_str("inconclusive: too few valid runs"),
             Self::MixedSampling => {
-                f.write_str("inconclusive: only some runs sampled it fully, needs equal sampling")
+                f.write_str("inconclusive: some runs have only a bound, after gaps or errors")
             }
             Self::Improvement => f.write_str("improvement"),
             Self::Equivalent => f.write_str("equivalent"),

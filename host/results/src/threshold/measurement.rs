@@ -84,7 +84,9 @@ impl ThresholdSpec {
         if self.is_latency() {
             let populations = self.populations(report).into_iter();
             return populations
-                .filter_map(|population| self.latency(&population, failures, generator.as_ref()))
+                .filter_map(|population| {
+                    self.latency(&population, failures, generator.as_ref(), report)
+                })
                 .collect();
         }
         let mut measurements = self.exact_measurements(report);
@@ -119,8 +121,12 @@ impl ThresholdSpec {
         population: &Population<'_>,
         failures: Failures,
         generator: Option<&GeneratorEffect>,
+        report: &Report,
     ) -> Option<Measurement> {
-        let estimate = self.measured_latency(population, generator)?;
+        let mut estimate = self.measured_latency(population, generator)?;
+        if failures == Failures::CountAsSlow {
+            estimate = self.bound_by_failures(estimate, report);
+        }
         Some(Measurement {
             estimate: self.add_missing_samples(estimate, population, failures, generator),
             ..Measurement::new(0.0, "seconds")

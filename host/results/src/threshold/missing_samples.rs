@@ -337,13 +337,22 @@ impl ThresholdSpec {
         estimate
     }
 
-    /// A server's latency does not describe the planned work if most requests failed.
+    /// A server's latency does not describe the planned work if most requests failed. Nor does the delivery of events if
+    /// most watches or most writes failed.
     pub(super) fn bound_by_failures(&self, estimate: Estimate, report: &Report) -> Estimate {
-        let ratio = report.overall.failed as f64 / report.overall.sent.max(1) as f64;
-        if !self.is_on_server_latency() || ratio <= MAJORITY {
+        let error_ratio = |series: &Series| series.failed as f64 / series.sent.max(1) as f64;
+        let (ratio, noun) = if self.is_on_server_latency() {
+            (error_ratio(&report.overall), "requests")
+        } else if self.is_on(metric::WATCH_DELIVERY) && self.is_latency() {
+            let ratios = measured::series(report).map(error_ratio);
+            (ratios.fold(0.0, f64::max), "requests of one type")
+        } else {
+            return estimate;
+        };
+        if ratio <= MAJORITY {
             return estimate;
         }
-        let (value, noun, cause) = (estimate.value, "requests", MissingCause::Failed);
+        let (value, cause) = (estimate.value, MissingCause::Failed);
         let reason = Uncertainty::MissingSamples { ratio, noun, cause };
         estimate.widen(value, f64::INFINITY, reason)
     }

@@ -173,3 +173,18 @@ fn server_latency_does_not_pass_if_most_requests_failed() {
         assert_eq!(first_passes(&report, expressions), passes, "{failed}");
     }
 }
+
+#[test]
+fn watch_delivery_does_not_pass_if_most_watches_failed() {
+    for (failed, passes) in [(0, true), (25, false)] {
+        let report = Report {
+            series: vec![
+                series("PATCH /x", &[MS; 300], 0),
+                series("WATCH /x", &[MS; 4], failed),
+            ],
+            distributions: vec![distribution("watch_delivery", &[], &[MS; 100], 0)],
+            ..Report::default()
+        };
+        assert_eq!(first_passes(&report, &["watch_delivery p99 < 1s"]), passes);
+    }
+}
