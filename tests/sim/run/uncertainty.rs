@@ -75,6 +75,32 @@ fn pause_voids_only_the_thresholds_that_it_could_have_changed() {
     assert_eq!(statuses(&merged), expected, "{merged:#}");
 }
 
+/// The pause lasts one interval, so the interval ends on time and does not reveal it.
+#[test]
+fn pause_does_not_abort_a_closed_loop() {
+    let kperf = kperf!();
+    let sim = kperf.start_sim(&["--faults=latency=200ms"]);
+    let mut load = kperf.start_load(&[
+        "run",
+        "--plugin=stale_get",
+        "--set=name=node-0",
+        "--client=1",
+        "--duration=9s",
+        "--interval=3s",
+        "--server-metrics=off",
+        "--threshold=response p99 < 2500ms over 3s abort",
+        "--output=json=r.json",
+        "--kubeconfig",
+        sim.kubeconfig(),
+    ]);
+    send_signal(load.id(), "STOP");
+    thread::sleep(Duration::from_secs(3));
+    send_signal(load.id(), "CONT");
+    let _ = load.wait();
+    let report = kperf.json("r.json");
+    assert_eq!(report["ended"], "completed", "{}", report["thresholds"]);
+}
+
 #[test]
 fn pause_does_not_void_the_top_level_thresholds_of_an_incident() {
     let kperf = kperf!();

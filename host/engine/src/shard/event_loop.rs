@@ -350,6 +350,10 @@ async fn drive(
             () = sleep_until(next_timer) => with_phase(phase, Phase::fire_timers),
             () = sleep_until(Some(next_interval)) => {
                 next_interval += interval;
+                let last_response = Duration::from_nanos(phase.borrow().totals.last_response_ns);
+                if start.elapsed() > last_response + MIN_SILENCE {
+                    read_pending_responses().await;
+                }
                 let finished_interval = intervals.end_interval(&mut phase.borrow_mut(), &pool.counters);
                 let shard = assignment.context.shard;
                 let _ = assignment.messages.send(ShardMessage::Interval { shard, interval: finished_interval });
@@ -369,6 +373,16 @@ async fn drive(
     }
     pacer.abort();
     end_reason
+}
+
+/// An interval that ends this long after the last response may have ended in a pause of the process.
+const MIN_SILENCE: Duration = Duration::from_millis(20);
+
+/// Lets the runtime poll the sockets, and then lets the connections read from them. After a pause, the timers fire
+/// first, so an interval would otherwise show its requests as stalled, without the send lag that reveals the pause.
+async fn read_pending_responses() {
+    yield_now().await;
+    yield_now().await;
 }
 
 /// Drives the rate limiter: wakes the phase whenever an arrival is released, or more requests should be fetched.
