@@ -162,7 +162,7 @@ fn merge_recomputes_ratios_and_latency_threshold_fails_when_most_iterations_fail
     let merged = kperf.json("m.json");
     assert_contains(
         merged["answer"]["message"].as_str().unwrap(),
-        &["no iteration of workflow"],
+        &["threshold `workflow p99 < 1h` failed"],
     );
     for scope in [&merged, &merged["phases"][0]] {
         let values = ["started", "succeeded", "failed", "error_ratio"]
