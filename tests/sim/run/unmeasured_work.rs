@@ -173,6 +173,7 @@ disruptions: [{name: maps, count: 4, manifest: {apiVersion: v1, kind: ConfigMap,
         .sum();
     assert!(reads > 0);
     assert_eq!(report["overall"]["sent"], reads + 4);
+    assert_eq!(finding(&report, "threshold/inconclusive"), None);
 }
 
 #[test]

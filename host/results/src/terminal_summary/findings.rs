@@ -94,7 +94,7 @@ pub fn write_findings<'a>(
     notes.sort_by_key(|note| {
         !matches!(
             &FindingCode(&note.code),
-            code::CLEANUP_REMAINING | code::CLEANUP_UNTRACKED
+            code::CLEANUP_KEPT | code::CLEANUP_REMAINING | code::CLEANUP_UNTRACKED
         )
     });
     if !warnings.is_empty() {

@@ -191,6 +191,10 @@ impl GroupLoad {
         merged
             .findings
             .retain(|finding| !workflow_results::is_workflow_finding(finding));
+        // The run evaluates the user's thresholds. Those of the runners only request distributions.
+        merged
+            .findings
+            .retain(|finding| finding.code != code::THRESHOLD_INCONCLUSIVE);
         // The server's warnings belong to the run, so that several loads do not repeat them.
         for warning in merged
             .findings
