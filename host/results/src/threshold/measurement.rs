@@ -105,7 +105,7 @@ impl ThresholdSpec {
         measurements
     }
 
-    /// A server that has kept up with an open loop may sustain the rate of its schedule.
+    /// Without a backlog, the throughput of an open loop may be as high as its scheduled rate.
     fn bound_by_last_response(&self, estimate: Estimate, report: &Report) -> Estimate {
         if self.is_min_throughput()
             && let Some(rate) = served_rate(report, self.load())
