@@ -153,7 +153,8 @@ fn cpu_and_memory_agree_with_the_cgroup() {
         (bytes > Some(96.0 * MIB)).then_some(()).ok_or(text)
     });
 
-    let run = fixture.start_run(30, &[fixture.pods_component()]);
+    // A rate needs two samples within the run, and the kubelet may take 20 s for each.
+    let run = fixture.start_run(45, &[fixture.pods_component()]);
     let before = fixture.call("steady", "cgroup");
     let report = fixture.finish(run, 0);
     let after = fixture.call("steady", "cgroup");
