@@ -101,6 +101,33 @@ fn pause_does_not_abort_a_closed_loop() {
     assert_eq!(report["ended"], "completed", "{}", report["thresholds"]);
 }
 
+/// The built-in simulator is paused too, so no response is read late, and no request is sent late.
+#[test]
+fn pause_of_the_server_and_the_load_generator_fails_no_threshold() {
+    let kperf = kperf!();
+    let mut load = kperf.start_load(&[
+        "run",
+        "--plugin=stale_get",
+        "--set=name=node-0",
+        "--sim=nodes=1,pods=0",
+        "--sim-faults=latency=500ms",
+        "--client=4",
+        "--duration=10s",
+        "--threshold=response max < 2500ms",
+        "--threshold=response p95 < 2500ms",
+        "--threshold=response max < 250ms",
+        "--output=json=r.json",
+    ]);
+    send_signal(load.id(), "STOP");
+    thread::sleep(Duration::from_secs(3));
+    send_signal(load.id(), "CONT");
+    let _ = load.wait().assert_exit_code(3);
+    let report = kperf.json("r.json");
+    let statuses = statuses(&report);
+    assert!(!statuses[..2].contains(&Failed), "{report:#}");
+    assert_eq!(statuses[2], Failed, "{report:#}");
+}
+
 #[test]
 fn pause_does_not_void_the_top_level_thresholds_of_an_incident() {
     let kperf = kperf!();

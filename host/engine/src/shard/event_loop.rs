@@ -300,6 +300,7 @@ async fn drive(
     let pacer = spawn_local(pacer(Rc::clone(phase), Rc::clone(&signals)));
     let interval = assignment.config.interval.max(MIN_INTERVAL);
     let mut next_interval = start + interval;
+    let mut next_heartbeat = Instant::now() + HEARTBEAT;
     let grace = match phase_config.pacing {
         Pacing::OpenLoop { .. } | Pacing::Staged(_) => END_GRACE,
         Pacing::ClosedLoop => Duration::ZERO,
@@ -321,6 +322,13 @@ async fn drive(
         read_coalescing::set_next_timer(timers.into_iter().flatten().min());
         tokio::select! {
             biased;
+            () = sleep_until(Some(next_heartbeat)) => {
+                let pause = next_heartbeat.elapsed();
+                next_heartbeat = Instant::now() + HEARTBEAT;
+                if pause >= HEARTBEAT {
+                    phase.borrow_mut().record_pause(pause);
+                }
+            }
             () = signals.runner.notified() => {}
             state = stopped(&mut stop) => match state {
                 Some(StopState::Aborted) => {
@@ -374,6 +382,9 @@ async fn drive(
     pacer.abort();
     end_reason
 }
+
+/// The period of the timer that detects a pause of the process, and the shortest delay of that timer that counts as one.
+const HEARTBEAT: Duration = Duration::from_millis(100);
 
 /// An interval that ends this long after the last response may have ended in a pause of the process.
 const MIN_SILENCE: Duration = Duration::from_millis(20);

@@ -346,7 +346,7 @@ pub(super) fn generator_fields(report: &Report, verbose: bool) -> Vec<Field> {
         ),
         Some(GeneratorState::Failed) => ("a generator plugin failed".to_owned(), Tone::Bad),
         Some(GeneratorState::Saturated) if is_delivered => (
-            format!("saturated{lag}: the load was delivered, but latencies include the lag"),
+            format!("saturated{lag}: the load was delivered, but latencies may include the lag"),
             Tone::Caution,
         ),
         Some(GeneratorState::Saturated) => (

@@ -1,6 +1,6 @@
 //! Records the measurements of each request, and reports its outcome to the source.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use http::{Method, StatusCode};
 
@@ -74,6 +74,20 @@ impl Phase {
         if halfway_ns.is_some_and(|halfway_ns| arrival.scheduled_ns >= halfway_ns) {
             *halfway_ns = None;
             self.recorder.counters.in_flight_halfway += u64::from(self.clients.busy());
+        }
+    }
+
+    /// Records a pause of the process as send lag. If the server was paused too, as on the same machine, the pause delays
+    /// the requests in flight but no send.
+    pub(in crate::shard) fn record_pause(&mut self, pause: Duration) {
+        // In an open loop, the arrivals that became due show how many requests the pause has delayed.
+        let samples = if self.settings.is_open_loop {
+            self.clients.busy().min(1)
+        } else {
+            self.clients.busy()
+        };
+        for _ in 0..samples {
+            self.recorder.send_lag.record(as_ns(pause));
         }
     }
 
