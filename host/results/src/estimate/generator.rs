@@ -170,6 +170,11 @@ impl GeneratorEffect {
         estimate.widen(lower, value, self.reason)
     }
 
+    /// Whether a window of this length may have been empty, because the load generator was paused for all of it.
+    pub(crate) fn was_paused_for(&self, window: Duration) -> bool {
+        self.lag.max >= window.as_secs_f64()
+    }
+
     /// Raises the upper bound of a rate, or of a count in a fixed time, by the time that the load generator has lost.
     pub fn bound_rate(&self, estimate: Estimate) -> Estimate {
         let remaining = 1.0 - DELAYS_PER_REQUEST * self.lag.max / self.length;

@@ -180,7 +180,11 @@ impl ThresholdSpec {
         } else if !generator.is_load_delivered() {
             estimate.widen(0.0, f64::INFINITY, generator.reason)
         } else if !self.is_upper_bound() && (is_rate || self.options.window.is_some()) {
-            generator.bound_rate(estimate)
+            let window = self.options.window;
+            match window.filter(|window| generator.was_paused_for(*window)) {
+                Some(_) => estimate.widen(0.0, f64::INFINITY, generator.reason),
+                None => generator.bound_rate(estimate),
+            }
         } else {
             estimate
         }

@@ -356,7 +356,7 @@ fn interval_that_ends_in_a_pause_is_evaluated_with_the_next() {
     let mut paused = [seconds(1, 5, 0, 10), seconds(1, 195, 0, 10)].concat();
     paused[0].length = Duration::from_millis(1100);
     paused[1].length = Duration::from_millis(900);
-    paused[1].max_send_lag = SECOND;
+    paused[1].max_send_lag = Duration::from_millis(950);
     assert!(
         result(
             "achieved_rate > 90 over 1s",
@@ -366,6 +366,18 @@ fn interval_that_ends_in_a_pause_is_evaluated_with_the_next() {
     );
     paused.truncate(1);
     assert!(!result("achieved_rate > 90 over 1s", &[healthy(3), paused]).passed);
+}
+
+#[test]
+fn rate_does_not_pass_across_a_pause_that_is_longer_than_the_window() {
+    let mut paused = [seconds(1, 30, 0, 10), seconds(1, 170, 0, 10)].concat();
+    paused[0].length = Duration::from_millis(1800);
+    paused[1].length = Duration::from_millis(200);
+    paused[1].max_send_lag = Duration::from_millis(1500);
+    let load = [healthy(5), paused, healthy(5)];
+    let short_window = result("achieved_rate > 90 over 1s", &load);
+    assert_eq!(short_window.reason, GENERATOR_SATURATED);
+    assert!(result("achieved_rate > 90 over 5s", &load).passed);
 }
 
 #[test]
