@@ -113,6 +113,9 @@
     - code: threshold/inconclusive
       severity: [warning, info]
       meaning: "A metric has no samples, or the [bounds](../guides/thresholds.md#uncertainty) of its value lie on both sides of the limit. Names the bounds, their reason and the remedy."
+    - code: threshold/not-evaluated
+      severity: [warning]
+      meaning: "A benchmark ended before it evaluated a threshold of its own file, for example after an abort, a signal or a timeout."
     - code: threshold/bucket
       severity: [warning]
       meaning: "The limit lies inside the histogram bucket of a quantile, so the result depends on the interpolation."

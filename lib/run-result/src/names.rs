@@ -27,4 +27,5 @@ kperf_formats::finding_codes! { pub [
     "benchmark/": BENCHMARK_FAILED, BENCHMARK_PASSED;
     "compare/": COMPARE_INCONCLUSIVE;
     "target/": TARGET_SERVER_MESSAGE;
+    "threshold/": THRESHOLD_NOT_EVALUATED;
 ]}

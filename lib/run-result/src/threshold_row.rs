@@ -47,10 +47,10 @@ impl<'a> ThresholdRow<'a> {
                 Self {
                     name: name.to_owned(),
                     title: name.to_owned(),
-                    status: if finding.is_error() {
-                        not_passed
-                    } else {
-                        ThresholdStatus::Passed
+                    status: match finding.severity() {
+                        Some(Severity::Info) => ThresholdStatus::Passed,
+                        Some(Severity::Warning) => ThresholdStatus::NotEvaluated,
+                        _ => not_passed,
                     },
                     reason: &finding.message,
                     threshold: None,
@@ -75,9 +75,12 @@ impl<'a> ThresholdRow<'a> {
         if finding.code == code::THRESHOLD_PASSED && finding.severity() == Some(Severity::Info) {
             return finding_subjects(report).contains_key(&finding.message);
         }
+        let has_failed = finding.is_error()
+            && (finding.code == code::THRESHOLD_EXCEEDED || finding.code == code::THRESHOLD_MISSED);
+        let is_pending = finding.severity() == Some(Severity::Warning)
+            && finding.code == code::THRESHOLD_NOT_EVALUATED;
         let mut plugins = report.plugins.iter();
-        finding.is_error()
-            && (finding.code == code::THRESHOLD_EXCEEDED || finding.code == code::THRESHOLD_MISSED)
+        (has_failed || is_pending)
             && plugins.any(|plugin| plugin.world == "benchmark")
             && RunResult::of(report) > RunResult::Pass
     }

@@ -9,6 +9,18 @@ use std::{fmt, ops::Deref};
 /// does not add it to the report. The released `bulk-options` have no such field.
 pub const UNMEASURED_BULK_DOCUMENT: &str = "kperf-host.io/unmeasured-bulk";
 
+/// The documents by which a plugin announces a threshold of its own file, and then marks it as evaluated. Their text is
+/// the subject of the threshold. The host lists the thresholds that are still pending when the plugin ends.
+pub const PENDING_THRESHOLD_DOCUMENT: &str = "kperf-host.io/pending-threshold";
+/// See [`PENDING_THRESHOLD_DOCUMENT`].
+pub const EVALUATED_THRESHOLD_DOCUMENT: &str = "kperf-host.io/evaluated-threshold";
+
+/// A bulk operation or a tracker with this name only declares its requests, also in a real run.
+pub const DECLARATION: &str = "kperf-host.io/declaration";
+
+/// The label of the run context that is present if the run has top-level thresholds, which the host evaluates.
+pub const THRESHOLDS_LABEL: &str = "kperf-host.io/has-thresholds";
+
 macro_rules! name_type {
     ($(#[$doc:meta])* $name:ident) => {
         $(#[$doc])*

@@ -15,6 +15,7 @@ use kperf_cluster::{
     api::{ApiFailure, Code, Command, PatchType, Scope as ApiScope},
     session::stall_diagnosis::Selection,
 };
+use kperf_formats::report_names::DECLARATION;
 use kperf_runtime::{
     Failure, Label, async_trait,
     benchmark::{
@@ -26,7 +27,6 @@ use serde_json::Value;
 
 use self::{background_call::CallRequest, dry_run_bulk::DryRunBulk, url_fetch::UrlFetch};
 use super::{
-    dry_run::DECLARATION,
     host_state::{Host, to_plugin_failure},
 };
 

@@ -58,8 +58,6 @@ use crate::{
 /// Timeout for the plugin's dry run when the user did not request the preview.
 const SILENT_DRY_RUN_TIMEOUT: Duration = Duration::from_secs(60);
 pub(super) const WRITE_DENIED: &str = "cannot modify the cluster in a dry run";
-/// A bulk operation or a tracker with this name only declares its requests, also in a real run.
-pub(super) const DECLARATION: &str = "kperf-host.io/declaration";
 const MAX_LOADS: usize = 32;
 /// Bounds the memory that such findings use.
 const MAX_FAILURES: usize = 20;

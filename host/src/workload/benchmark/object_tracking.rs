@@ -16,6 +16,7 @@ use kperf_cluster::{
     object_tracking::{self, ObjectRecord, TrackError, TrackOptions, Tracker},
     session::stall_diagnosis::Selection,
 };
+use kperf_formats::report_names::DECLARATION;
 use kperf_report::{self as report, Severity};
 use kperf_results::names::{code, metric};
 use kperf_runtime::{
@@ -30,7 +31,6 @@ use kperf_runtime::{
 use self::latency_monitor::LatencyMonitors;
 use super::{
     cluster_operations::{to_api_scope, to_selection},
-    dry_run::DECLARATION,
     host_state::{Host, to_plugin_failure, unless_stopped},
     progress::ProgressDisplay,
     result_recorder::Recorder,

@@ -7,6 +7,7 @@ use std::{
 
 use kperf_cluster::access::grant::Grant;
 use kperf_engine::{StopSignal, phase_result::EndReason, request::SourceError};
+use kperf_formats::report_names::THRESHOLDS_LABEL;
 use kperf_report::Severity;
 use kperf_results::names::code;
 use kperf_runtime::{
@@ -27,8 +28,6 @@ use crate::{
 
 /// How long a plugin may take to return after the run is stopped.
 const GRACE_PERIOD: Duration = Duration::from_secs(5);
-/// The label of the run context that is present if the run has thresholds of its own, which the host evaluates.
-const THRESHOLDS_LABEL: &str = "kperf-host.io/has-thresholds";
 
 pub(super) enum PluginOutcome {
     Returned(Verdict),
@@ -172,6 +171,9 @@ impl PluginOutcome {
         let add_finding = |severity, code: &str, message| {
             host.recorder.add_final_finding(severity, code, message)
         };
+        if !self.is_pass() {
+            host.recorder.report_pending_thresholds();
+        }
         let info = host.benchmark.plugin.manifest();
         let name = &info.name;
         match self {

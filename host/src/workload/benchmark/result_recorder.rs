@@ -8,7 +8,10 @@ use std::{
 };
 
 use kperf_engine::{phase_result::EndReason, request::redaction::redact_output};
-use kperf_formats::finding_subjects::{NEXT_SUBJECT, Subjects};
+use kperf_formats::{
+    finding_subjects::{NEXT_SUBJECT, Subjects},
+    report_names::{EVALUATED_THRESHOLD_DOCUMENT, PENDING_THRESHOLD_DOCUMENT},
+};
 use kperf_report::{self as report, Severity};
 use kperf_results::{
     names::{code, metric},
@@ -147,6 +150,8 @@ struct RecorderState {
     subjects: Subjects,
     /// The subject of the plugin's next finding.
     next_subject: Option<String>,
+    /// The subjects of the plugin's own thresholds that it has not evaluated yet.
+    pending_thresholds: BTreeSet<String>,
     /// The name of the plugin's next bulk, if that bulk is set-up or cleanup.
     unmeasured_bulk: Option<String>,
     values: usize,
@@ -169,6 +174,19 @@ impl RecorderState {
     fn admit_entry(&mut self, length: impl Fn(&ExtraResults) -> usize) -> bool {
         let fits = length(&self.results) < MAX_ENTRIES;
         self.admit(fits)
+    }
+
+    /// An oversized document is dropped instead of being truncated.
+    fn add_document(&mut self, name: String, labels: report::Labels, text: String) {
+        let documents = &self.results.documents;
+        let bytes: usize = documents.iter().map(|document| document.text.len()).sum();
+        let fits = text.len() <= MAX_DOCUMENT_BYTES.min(MAX_TOTAL_DOCUMENT_BYTES - bytes)
+            && documents.len() < MAX_DOCUMENTS;
+        if self.admit(fits) {
+            let name = truncate(name, MAX_NAME_BYTES);
+            let document = report::Document { name, labels, text };
+            self.results.documents.push(document);
+        }
     }
 }
 
@@ -233,7 +251,7 @@ impl Recorder {
         }
     }
 
-    /// An oversized document is dropped instead of being truncated.
+    /// Some documents are messages to the host, which the report does not include.
     pub(crate) fn add_document(
         &self,
         name: String,
@@ -241,20 +259,19 @@ impl Recorder {
         text: String,
     ) {
         let mut state = self.state.lock();
-        if name == NEXT_SUBJECT {
-            state.next_subject = Some(truncate(text, MAX_TEXT_BYTES));
-            return;
-        }
-        let documents = &state.results.documents;
-        let bytes: usize = documents.iter().map(|document| document.text.len()).sum();
-        let fits = text.len() <= MAX_DOCUMENT_BYTES.min(MAX_TOTAL_DOCUMENT_BYTES - bytes)
-            && documents.len() < MAX_DOCUMENTS;
-        if state.admit(fits) {
-            state.results.documents.push(report::Document {
-                name: truncate(name, MAX_NAME_BYTES),
-                labels: truncate_labels(labels),
-                text,
-            });
+        let subject = |text| truncate(text, MAX_TEXT_BYTES);
+        match &*name {
+            NEXT_SUBJECT => state.next_subject = Some(subject(text)),
+            PENDING_THRESHOLD_DOCUMENT => {
+                let fits = state.pending_thresholds.len() < MAX_ENTRIES;
+                if state.admit(fits) {
+                    state.pending_thresholds.insert(subject(text));
+                }
+            }
+            EVALUATED_THRESHOLD_DOCUMENT => {
+                state.pending_thresholds.remove(&subject(text));
+            }
+            _ => state.add_document(name, truncate_labels(labels), text),
         }
     }
 
@@ -286,6 +303,16 @@ impl Recorder {
                 state.subjects.insert(message, subject);
             }
             state.results.findings.push(finding);
+        }
+    }
+
+    /// Lists the thresholds that the plugin has announced, but not evaluated.
+    pub(crate) fn report_pending_thresholds(&self) {
+        let pending = std::mem::take(&mut self.state.lock().pending_thresholds);
+        for subject in pending {
+            let message = format!("the benchmark ended without evaluating `{subject}`");
+            self.state.lock().next_subject = Some(subject);
+            self.add_plugin_finding(Severity::Warning, code::THRESHOLD_NOT_EVALUATED, message);
         }
     }
 

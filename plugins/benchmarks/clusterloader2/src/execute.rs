@@ -13,7 +13,7 @@ use kperf_formats::{go_json, report_names::FindingCode};
 use kperf_sdk::benchmark::prelude::*;
 use workload::{Problems, label};
 
-use crate::measurements::{Call, MeasurementState};
+use crate::measurements::{Call, MeasurementState, pending_thresholds};
 use crate::phase_plan::Planner;
 use crate::test_config::resolved::{StepWork, Test};
 use crate::{
@@ -110,6 +110,7 @@ pub(crate) fn run_test(
     config: &Config,
     test: &Test,
 ) -> Result<Verdict, Failure> {
+    pending_thresholds::announce(test);
     create_namespaces(test)?;
     let shared = SharedState {
         context,
@@ -238,14 +239,13 @@ async fn run_calls<'a>(
 ) -> (MeasurementState, Vec<CallOutcome<'a>>) {
     let mut outcomes = Vec::new();
     for call in calls {
-        let mut location = format!("{step} {}", call.entry);
-        if !call.entry.ends_with(&call.identifier) {
-            location.push_str(&call.identifier);
-        }
-        let mut execution = Execution::new(shared, state, location);
+        let mut execution = Execution::new(shared, state, call.location(step));
         let result = call.task.run(&call.identifier, &mut execution).await;
         let should_stop = record_error(&execution.location, result, &mut execution.problems);
         let is_aborted = should_stop.is_err();
+        if !is_aborted {
+            workload::finding_subjects::set_evaluated(&execution.location);
+        }
         state = execution.state;
         outcomes.push(CallOutcome {
             call,

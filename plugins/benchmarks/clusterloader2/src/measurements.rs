@@ -15,6 +15,7 @@ mod network_performance;
 mod network_policy_enforcement;
 mod network_probes;
 mod oom_tracker;
+pub(crate) mod pending_thresholds;
 pub mod pod_startup;
 pub(crate) mod prometheus;
 mod resource_claim_latency;
@@ -457,6 +458,15 @@ impl Call {
             path: path.to_owned(),
             entry: String::new(),
         })
+    }
+
+    /// The prefix of the call's messages, such as `[step: 02] Wait [00] - Jobs`.
+    pub(crate) fn location(&self, step: &str) -> String {
+        let mut location = format!("{step} {}", self.entry);
+        if !self.entry.ends_with(&self.identifier) {
+            location.push_str(&self.identifier);
+        }
+        location
     }
 
     /// Describes how the call's results differ without Prometheus.

@@ -70,6 +70,7 @@ impl Benchmark for IncidentBenchmark {
             }
             return Ok(Verdict::passed("nothing was created"));
         }
+        run_result::announce_thresholds(&incident);
         run::apply_setup()?;
         let webhooks =
             slow_webhooks::register(&incident.disruptions, &incident.namespace, &context.run_id)?;

@@ -1,6 +1,8 @@
 //! Draws the conclusion of a run: which loads were degraded, how much, for how long, and why.
 
+use kperf_formats::report_names::THRESHOLDS_LABEL;
 use kperf_sdk::benchmark::prelude::*;
+use workload::finding_subjects;
 
 use crate::{
     config::{DisruptionKind, Incident, MeasuredLoad},
@@ -10,8 +12,6 @@ use crate::{
 };
 
 const DATABASE_FULL: &str = "the API server's database is full: compact and defragment etcd, then run `etcdctl alarm disarm`";
-/// The label of the run context that is present if the run has top-level thresholds.
-const THRESHOLDS_LABEL: &str = "kperf-host.io/has-thresholds";
 
 pub(crate) fn conclude(
     context: &RunContext,
@@ -111,16 +111,31 @@ pub(crate) fn conclude(
     Ok(Verdict::passed_if(passed, sentences))
 }
 
-/// The subject of each finding names a JUnit test case, so it must not change.
+/// The subject names a JUnit test case, so it must not change.
+fn threshold_subject(load: &str, expression: &str) -> String {
+    format!("{load}: {expression}")
+}
+
+pub(crate) fn announce_thresholds(incident: &Incident) {
+    for load in &incident.loads {
+        for expression in &load.thresholds {
+            finding_subjects::set_pending(&threshold_subject(&load.name, expression));
+        }
+    }
+}
+
 fn report_thresholds(result: &LoadResult) {
     for (expression, message) in &result.failed_thresholds {
-        workload::finding_subjects::set_next(&format!("{}: {expression}", result.name));
+        let subject = threshold_subject(&result.name, expression);
+        finding_subjects::set_evaluated(&subject);
+        finding_subjects::set_next(&subject);
         findings::error(code::THRESHOLD_EXCEEDED, message);
     }
     for (expression, value) in &result.passed_thresholds {
-        let subject = format!("{}: {expression}", result.name);
+        let subject = threshold_subject(&result.name, expression);
         let message = format!("{subject} passed during the incident (measured {value})");
-        workload::finding_subjects::report_passed_threshold(&subject, &message);
+        finding_subjects::set_evaluated(&subject);
+        finding_subjects::report_passed_threshold(&subject, &message);
     }
 }
 

@@ -92,6 +92,7 @@ pub(crate) fn run(
     source: &LoadedConfig,
     profiles: &Profiles,
 ) -> Result<Verdict, Failure> {
+    measure::pending_thresholds::announce_all(&source.file);
     Watchers::prepare(&source.file.jobs)?;
     let default_job = Job::default();
     let mut execution = Execution {

@@ -12,6 +12,7 @@ mod exec_pod;
 mod latency_documents;
 mod latency_evaluation;
 mod network_policy_latency;
+pub(crate) mod pending_thresholds;
 mod pprof;
 mod pvc_resize;
 mod service_latency;
@@ -275,6 +276,8 @@ pub(crate) struct JobMeasurements {
     waits_for_ready: bool,
     /// Failure messages for the thresholds of skipped measurements.
     skipped_thresholds: Vec<String>,
+    /// The subjects of the announced thresholds.
+    pending_thresholds: Vec<String>,
     trackers: Vec<MeasurementTracker>,
     pvc_resize: Option<PvcResize>,
     policies: Option<NetworkPolicyLatency>,
@@ -354,6 +357,7 @@ impl JobMeasurements {
             pprof,
             services,
             skipped_thresholds,
+            pending_thresholds: pending_thresholds::announce(&execution.source.file, job),
         })
     }
 
@@ -435,6 +439,9 @@ impl JobMeasurements {
                     self.fail_threshold(execution, tracked.definition.name, violation);
                 }
             }
+        }
+        for subject in self.pending_thresholds.iter().filter(|_| is_complete) {
+            workload::finding_subjects::set_evaluated(subject);
         }
         self.pprof
             .filter(|_| is_complete)

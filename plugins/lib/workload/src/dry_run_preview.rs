@@ -1,15 +1,13 @@
 //! Declares changes in a dry run. The host denies each change, and records it for its preview of the affected objects and
 //! the required permissions.
 
+use kperf_formats::report_names::DECLARATION;
 use kperf_sdk::benchmark::prelude::*;
 
 use crate::names::code;
 
 /// Number of operations passed to the host in one call.
 const BATCH_SIZE: usize = 100;
-
-/// The host only records the requests of a bulk operation or a tracker with this name.
-const DECLARATION: &str = "kperf-host.io/declaration";
 
 /// In a real run, `run::apply_setup` rejects the run if these operations lack grants.
 pub fn declare(operations: impl IntoIterator<Item = Operation>) {
