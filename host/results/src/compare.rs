@@ -18,6 +18,7 @@ pub(crate) mod effect;
 mod formatting;
 mod history;
 mod inconclusive;
+mod measure;
 pub(crate) mod metric_extraction;
 mod metric_samples;
 mod outliers;
@@ -35,7 +36,7 @@ pub use self::{
     },
     conclusion::Conclusion,
     history::{Change, History, Run, Trend, history},
-    metric_extraction::Measure,
+    measure::Measure,
 };
 use self::{
     inconclusive::MissingResults,

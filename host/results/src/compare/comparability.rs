@@ -6,8 +6,8 @@ use kperf_report::{Finding, Phase, Report, Severity};
 use run_result::experiment::Bound;
 
 use super::{
-    component_rows,
-    metric_extraction::{Measure, loads, observations},
+    Measure, component_rows,
+    metric_extraction::{loads, observations},
 };
 use crate::names::code;
 

@@ -1,11 +1,13 @@
 //! Extracts the metrics to compare from a report.
 
-use std::{collections::BTreeMap, fmt, str::FromStr};
+mod scraped_metrics;
+
+use std::collections::BTreeMap;
 
 use kperf_formats::report_names::{FindingCode, MetricName};
 use kperf_report::{Distribution, Finding, Histogram, Phase, Report, Series};
 use run_result::{
-    comparison::{RowKind, apf_queue_row},
+    comparison::RowKind,
     expected_statuses,
     experiment::Bound,
     rates::Rates,
@@ -13,19 +15,19 @@ use run_result::{
 };
 
 use super::{
-    Tolerance, component_rows,
+    Measure,
     effect::MATERIAL_ERROR_INCREASE,
-    own_traffic::OwnTraffic,
     samples::{Sample, has_only_jitter, is_saturated},
 };
 use crate::{
     estimate::{Estimate, GeneratorEffect, LatencyStatistic},
-    lower_bound::bound_of,
-    names::{OTHERS, code, metric},
+    names::{code, metric},
     terminal_summary::number_format::labels as format_labels,
     threshold::{MissingWork, Population},
     user_results::is_user_result,
 };
+
+const QUANTILES: [(Measure, f64); 2] = [(Measure::P50, 0.5), (Measure::P99, 0.99)];
 
 /// The value of one metric in one run.
 pub(super) struct Observation {
@@ -56,183 +58,6 @@ impl Observation {
             missing: self.missing,
             ..sample
         }
-    }
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Measure {
-    /// Geometric mean of p50 and p99 over all loads and distributions, in seconds.
-    OverallLatency,
-    P50,
-    P99,
-    /// Mean of a server-side latency, in seconds. The server's histograms are too coarse for percentiles.
-    Mean,
-    /// Fraction of the requests that failed.
-    ErrorRatio,
-    /// Throughput of a closed-loop load in requests per second, which the server determines. Higher is better.
-    Rate,
-    /// CPU time of the server per request, or of a controller per object, in seconds.
-    Cpu,
-    /// Peak memory of the server or of a controller, in bytes.
-    Memory,
-    /// Objects that a controller reconciles per second. Higher is better.
-    Throughput,
-    /// API requests of a controller per object.
-    Requests,
-    /// CPU usage of a component. It rises with the throughput, so an increase need not be a regression.
-    Cores,
-    /// CPU time of etcd per request, in seconds.
-    EtcdCpu,
-    /// Bytes per response, or memory growth per object.
-    Size,
-    /// A metric that the user selected from a component's endpoint.
-    Value,
-}
-
-/// Converts a relative change in latency to an equally important change in the error ratio: 0.1 percentage points more
-/// errors matter as much as 5 % higher latency.
-const ERROR_RATIO_SCALE: f64 = 0.02;
-const QUANTILES: [(Measure, f64); 2] = [(Measure::P50, 0.5), (Measure::P99, 0.99)];
-
-impl Measure {
-    const ALL: [Self; 14] = [
-        Self::OverallLatency,
-        Self::P50,
-        Self::P99,
-        Self::Mean,
-        Self::ErrorRatio,
-        Self::Rate,
-        Self::Cpu,
-        Self::Memory,
-        Self::Throughput,
-        Self::Requests,
-        Self::Cores,
-        Self::EtcdCpu,
-        Self::Size,
-        Self::Value,
-    ];
-
-    /// The display name of the row that has this measure and `name`.
-    pub(super) fn title(self, name: &str) -> String {
-        run_result::comparison::row_title(name, self.name())
-    }
-
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::OverallLatency => "together",
-            Self::P50 => "p50",
-            Self::P99 => "p99",
-            Self::Mean => "mean",
-            Self::ErrorRatio => "failed",
-            Self::Rate => "rate",
-            Self::Cpu => "cpu",
-            Self::Memory => "memory",
-            Self::Throughput => "throughput",
-            Self::Requests => "requests",
-            Self::Cores => "cores",
-            Self::EtcdCpu => "etcd-cpu",
-            Self::Size => "size",
-            Self::Value => "value",
-        }
-    }
-
-    /// The base unit as written in reports.
-    pub fn unit(self) -> &'static str {
-        match self {
-            Self::ErrorRatio => "ratio",
-            Self::Rate => "requests-per-second",
-            Self::Memory | Self::Size => "bytes",
-            Self::Cores => "cores",
-            Self::Value => "",
-            Self::Throughput => "objects-per-second",
-            Self::Requests => "requests",
-            _ => "seconds",
-        }
-    }
-
-    pub(super) fn is_latency(self) -> bool {
-        matches!(
-            self,
-            Self::OverallLatency | Self::P50 | Self::P99 | Self::Mean
-        )
-    }
-
-    /// True if the measure neither affects the result nor widens other intervals. A tolerance that names it opts in.
-    pub(crate) fn is_informational(self, tolerances: &[Tolerance]) -> bool {
-        let is_named = |tolerance: &Tolerance| tolerance.measure == Some(self);
-        matches!(self, Self::Cores | Self::EtcdCpu | Self::Size | Self::Value)
-            && !tolerances.iter().any(is_named)
-    }
-
-    fn is_higher_better(self) -> bool {
-        matches!(self, Self::Rate | Self::Throughput)
-    }
-
-    /// The factor that makes a regression positive: -1 if higher is better, otherwise 1.
-    pub(crate) fn sign(self) -> f64 {
-        if self.is_higher_better() { -1.0 } else { 1.0 }
-    }
-
-    /// Converts a value to the comparison scale: its logarithm, except for the error ratio, which may be 0.
-    pub(super) fn scaled(self, value: f64) -> f64 {
-        match self {
-            Self::ErrorRatio => value,
-            _ => value.ln(),
-        }
-    }
-
-    pub(super) fn unscaled(self, scaled: f64) -> f64 {
-        match self {
-            Self::ErrorRatio => scaled,
-            _ => scaled.exp(),
-        }
-    }
-
-    /// Converts a difference on the scale to a relative change: 0.1 is an increase of 10 %. The error ratio keeps the
-    /// absolute difference.
-    pub(super) fn relative_change(self, difference: f64) -> f64 {
-        match self {
-            Self::ErrorRatio => difference,
-            _ => difference.exp_m1(),
-        }
-    }
-
-    /// The difference on the scale that corresponds to a regression by `fraction`.
-    pub(crate) fn scaled_regression(self, fraction: f64) -> f64 {
-        match self {
-            Self::ErrorRatio => fraction,
-            // On a logarithmic scale, a decrease of 10 % is larger than an increase of 10 %.
-            _ if self.is_higher_better() => -(-fraction.min(0.99)).ln_1p(),
-            _ => fraction.ln_1p(),
-        }
-    }
-
-    /// The difference on the scale that is as important as a latency increase by `fraction`.
-    pub(crate) fn scaled_margin(self, fraction: f64) -> f64 {
-        match self {
-            Self::ErrorRatio => fraction * ERROR_RATIO_SCALE,
-            _ => fraction.ln_1p(),
-        }
-    }
-}
-
-impl fmt::Display for Measure {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name())
-    }
-}
-
-impl FromStr for Measure {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        Self::ALL
-            .into_iter()
-            .find(|measure| measure.name() == text)
-            .ok_or_else(|| {
-                let names = Self::ALL.map(Self::name).join(", ");
-                format!("unknown measure `{text}`: expected one of {names}")
-            })
     }
 }
 
@@ -288,13 +113,7 @@ pub(super) fn observations(report: &Report) -> Vec<Observation> {
     }
     collector.add_server_metrics(report);
     collector.add_controller_metrics(report);
-    for (name, measure, metric) in component_rows::from_report(report) {
-        if let Some(observation) = collector.add(&name, measure, metric.value, false) {
-            // Tables print the unit without escaping it.
-            observation.unit = metric.unit.replace(|c: char| !c.is_alphanumeric(), "-");
-            observation.bound = bound_of(metric, report);
-        }
-    }
+    collector.add_component_metrics(report);
     collector.0
 }
 
@@ -452,115 +271,6 @@ impl Collector {
             // The bytes include the error responses.
             let error_ratio = series.failed as f64 / series.sent as f64;
             size.bound = (error_ratio > MATERIAL_ERROR_INCREASE).then_some(Bound::AtMost);
-        }
-    }
-
-    /// Adds the metrics with which a benchmark describes a controller. The peak queue depth is left out: it is often 0,
-    /// and the queue wait shows the same backlog.
-    fn add_controller_metrics(&mut self, report: &Report) {
-        // The steps of a search have different rates in each run.
-        for metric in report
-            .metrics
-            .iter()
-            .filter(|metric| metric.label("part").is_none())
-        {
-            let (name, measure) = match &MetricName(&metric.name) {
-                metric::RECONCILE_THROUGHPUT => (
-                    metric
-                        .label("operation")
-                        .unwrap_or(RowKind::CONTROLLER_THROUGHPUT.subject()),
-                    Measure::Throughput,
-                ),
-                metric::CONTROLLER_CPU_PER_OBJECT => {
-                    (RowKind::CONTROLLER_CPU.subject(), Measure::Cpu)
-                }
-                metric::CONTROLLER_REQUESTS_PER_OBJECT => {
-                    (RowKind::CONTROLLER_REQUESTS.subject(), Measure::Requests)
-                }
-                metric::CONTROLLER_PEAK_MEMORY => {
-                    (RowKind::CONTROLLER_MEMORY.subject(), Measure::Memory)
-                }
-                metric::CONTROLLER_QUEUE_WAIT => {
-                    (RowKind::CONTROLLER_QUEUE_WAIT.subject(), Measure::Mean)
-                }
-                _ => continue,
-            };
-            let name = format!("controller: {name}");
-            if let Some(observation) = self.add(&name, measure, metric.value, false) {
-                observation.bound = bound_of(metric, report);
-            }
-        }
-        let count = |name| {
-            let mut metrics = report.metrics.iter();
-            let total = metrics.find(|metric| metric.name == name && metric.labels.is_empty());
-            total.map(|metric| metric.value as u64)
-        };
-        if let Some((failed, all)) =
-            count(metric::CONTROLLER_RECONCILE_ERRORS).zip(count(metric::CONTROLLER_RECONCILES))
-        {
-            self.add_error_ratio(
-                &RowKind::RECONCILE_ERRORS.in_scope("controller"),
-                failed.min(all),
-                all,
-                false,
-            );
-        }
-    }
-
-    fn add_server_metrics(&mut self, report: &Report) {
-        let (metrics, own_traffic) = (&report.metrics, OwnTraffic::from_report(report));
-        let named = |name: &'static str| metrics.iter().filter(move |metric| metric.name == name);
-        if let Some(cpu) = own_traffic.server_cpu_per_request() {
-            self.add(
-                &RowKind::SERVER_CPU.in_scope("server"),
-                Measure::Cpu,
-                cpu,
-                false,
-            );
-        }
-        if let Some(cpu) = own_traffic.etcd_cpu_per_request() {
-            self.add(
-                &RowKind::ETCD_CPU.in_scope("server"),
-                Measure::EtcdCpu,
-                cpu,
-                false,
-            );
-        }
-        let mut peaks =
-            named(metric::SERVER_MEMORY).filter(|metric| metric.label("when") == Some("max"));
-        let memory = peaks.clone().map(|metric| metric.value).sum();
-        if let Some(observation) = self.add(
-            &RowKind::SERVER_MEMORY.in_scope("server"),
-            Measure::Memory,
-            memory,
-            false,
-        ) {
-            observation.bound = peaks.find_map(|peak| bound_of(peak, report));
-        }
-        for name in [
-            metric::SERVER_LATENCY,
-            metric::SERVER_ETCD_LATENCY,
-            metric::SERVER_QUEUE_WAIT,
-        ] {
-            for metric in named(name).filter(|metric| metric.label("quantile") == Some("mean")) {
-                let labels: Vec<&str> = metric
-                    .labels
-                    .iter()
-                    .filter(|(key, _)| *key != "quantile")
-                    .rev()
-                    .map(|(_, text)| &**text)
-                    .collect();
-                // Skip `(others)`: it may group different series in each run.
-                if !labels.contains(&OTHERS) && own_traffic.includes(metric) {
-                    let labels = labels.join(" ");
-                    let name = match name {
-                        metric::SERVER_QUEUE_WAIT => apf_queue_row(&labels),
-                        metric::SERVER_ETCD_LATENCY => format!("server: etcd {labels}"),
-                        _ => format!("server: {labels}"),
-                    };
-                    self.add(&name, Measure::Mean, metric.value, false);
-                }
-            }
         }
     }
 }

@@ -1,0 +1,133 @@
+//! Extracts the metrics that a run scraped from the API server, a controller and the observed components.
+
+use kperf_formats::report_names::MetricName;
+use kperf_report::Report;
+use run_result::comparison::{RowKind, apf_queue_row};
+
+use super::Collector;
+use crate::{
+    compare::{Measure, component_rows, own_traffic::OwnTraffic},
+    lower_bound::bound_of,
+    names::{OTHERS, metric},
+};
+
+impl Collector {
+    /// Adds the metrics with which a benchmark describes a controller. The peak queue depth is left out: it is often 0,
+    /// and the queue wait shows the same backlog.
+    pub(super) fn add_controller_metrics(&mut self, report: &Report) {
+        // The steps of a search have different rates in each run.
+        for metric in report
+            .metrics
+            .iter()
+            .filter(|metric| metric.label("part").is_none())
+        {
+            let (name, measure) = match &MetricName(&metric.name) {
+                metric::RECONCILE_THROUGHPUT => (
+                    metric
+                        .label("operation")
+                        .unwrap_or(RowKind::CONTROLLER_THROUGHPUT.subject()),
+                    Measure::Throughput,
+                ),
+                metric::CONTROLLER_CPU_PER_OBJECT => {
+                    (RowKind::CONTROLLER_CPU.subject(), Measure::Cpu)
+                }
+                metric::CONTROLLER_REQUESTS_PER_OBJECT => {
+                    (RowKind::CONTROLLER_REQUESTS.subject(), Measure::Requests)
+                }
+                metric::CONTROLLER_PEAK_MEMORY => {
+                    (RowKind::CONTROLLER_MEMORY.subject(), Measure::Memory)
+                }
+                metric::CONTROLLER_QUEUE_WAIT => {
+                    (RowKind::CONTROLLER_QUEUE_WAIT.subject(), Measure::Mean)
+                }
+                _ => continue,
+            };
+            let name = format!("controller: {name}");
+            if let Some(observation) = self.add(&name, measure, metric.value, false) {
+                observation.bound = bound_of(metric, report);
+            }
+        }
+        let count = |name| {
+            let mut metrics = report.metrics.iter();
+            let total = metrics.find(|metric| metric.name == name && metric.labels.is_empty());
+            total.map(|metric| metric.value as u64)
+        };
+        if let Some((failed, all)) =
+            count(metric::CONTROLLER_RECONCILE_ERRORS).zip(count(metric::CONTROLLER_RECONCILES))
+        {
+            self.add_error_ratio(
+                &RowKind::RECONCILE_ERRORS.in_scope("controller"),
+                failed.min(all),
+                all,
+                false,
+            );
+        }
+    }
+
+    pub(super) fn add_server_metrics(&mut self, report: &Report) {
+        let (metrics, own_traffic) = (&report.metrics, OwnTraffic::from_report(report));
+        let named = |name: &'static str| metrics.iter().filter(move |metric| metric.name == name);
+        if let Some(cpu) = own_traffic.server_cpu_per_request() {
+            self.add(
+                &RowKind::SERVER_CPU.in_scope("server"),
+                Measure::Cpu,
+                cpu,
+                false,
+            );
+        }
+        if let Some(cpu) = own_traffic.etcd_cpu_per_request() {
+            self.add(
+                &RowKind::ETCD_CPU.in_scope("server"),
+                Measure::EtcdCpu,
+                cpu,
+                false,
+            );
+        }
+        let mut peaks =
+            named(metric::SERVER_MEMORY).filter(|metric| metric.label("when") == Some("max"));
+        let memory = peaks.clone().map(|metric| metric.value).sum();
+        if let Some(observation) = self.add(
+            &RowKind::SERVER_MEMORY.in_scope("server"),
+            Measure::Memory,
+            memory,
+            false,
+        ) {
+            observation.bound = peaks.find_map(|peak| bound_of(peak, report));
+        }
+        for name in [
+            metric::SERVER_LATENCY,
+            metric::SERVER_ETCD_LATENCY,
+            metric::SERVER_QUEUE_WAIT,
+        ] {
+            for metric in named(name).filter(|metric| metric.label("quantile") == Some("mean")) {
+                let labels: Vec<&str> = metric
+                    .labels
+                    .iter()
+                    .filter(|(key, _)| *key != "quantile")
+                    .rev()
+                    .map(|(_, text)| &**text)
+                    .collect();
+                // Skip `(others)`: it may group different series in each run.
+                if !labels.contains(&OTHERS) && own_traffic.includes(metric) {
+                    let labels = labels.join(" ");
+                    let name = match name {
+                        metric::SERVER_QUEUE_WAIT => apf_queue_row(&labels),
+                        metric::SERVER_ETCD_LATENCY => format!("server: etcd {labels}"),
+                        _ => format!("server: {labels}"),
+                    };
+                    self.add(&name, Measure::Mean, metric.value, false);
+                }
+            }
+        }
+    }
+
+    pub(super) fn add_component_metrics(&mut self, report: &Report) {
+        for (name, measure, metric) in component_rows::from_report(report) {
+            if let Some(observation) = self.add(&name, measure, metric.value, false) {
+                // Tables print the unit without escaping it.
+                observation.unit = metric.unit.replace(|c: char| !c.is_alphanumeric(), "-");
+                observation.bound = bound_of(metric, report);
+            }
+        }
+    }
+}
