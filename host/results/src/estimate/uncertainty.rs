@@ -40,6 +40,8 @@ pub enum MissingCause {
     /// The work finished, but its start or its end was not observed.
     Untimed,
     NeverSent,
+    /// The run ended early, and did not wait for the response.
+    Abandoned,
 }
 
 impl Uncertainty {
@@ -59,6 +61,7 @@ impl Uncertainty {
                 MissingCause::Untimed => {
                     "use objects that stay in each state long enough to be observed, or a lower rate"
                 }
+                MissingCause::Abandoned => "run the load to its end",
                 MissingCause::NeverSent => "use --client auto, or lower the rate",
             },
             Self::HistogramBucket => {
@@ -97,6 +100,9 @@ impl fmt::Display for Uncertainty {
                     MissingCause::Failed => write!(f, "{noun} failed or were rejected"),
                     MissingCause::Unfinished => write!(f, "{noun} did not finish"),
                     MissingCause::Untimed => write!(f, "{noun} were not timed"),
+                    MissingCause::Abandoned => {
+                        write!(f, "{noun} were abandoned when the run ended early")
+                    }
                     MissingCause::NeverSent => write!(f, "scheduled {noun} were never sent"),
                 }
             }

@@ -99,6 +99,7 @@ impl ThresholdSpec {
             if failures == Failures::CountAsSlow {
                 estimate = self.bound_by_failures(estimate, report);
             }
+            estimate = self.bound_by_abandoned(estimate, report);
             estimate = self.bound_by_last_response(estimate, report);
             measurement.estimate = self.count_unfinished_as_failed(estimate, report);
         }
@@ -201,9 +202,7 @@ impl ThresholdSpec {
             Subject::Errors(selector) => selector
                 .series(report)
                 .into_iter()
-                .filter_map(|series| {
-                    self.error_statistic(series, never_sent_ratio(report, &[series]))
-                })
+                .filter_map(|series| self.error_statistic(series, series.failed, report))
                 .collect(),
             Subject::Named(selector) if self.has_statistic() => selector
                 .distributions(report)
@@ -230,11 +229,17 @@ impl ThresholdSpec {
         }
     }
 
-    /// The error count or ratio of a series. `never_sent` is the fraction of the scheduled requests that were never
-    /// sent, in all phases with this series. Their series is unknown, so the same fraction is assumed for each series.
-    fn error_statistic(&self, series: &Series, never_sent: f64) -> Option<Measurement> {
+    /// The error count or ratio of a series with `failed` failures. The series of requests that were never sent is unknown,
+    /// so the same fraction is assumed for each series of their phase.
+    pub(super) fn error_statistic(
+        &self,
+        series: &Series,
+        failed: u64,
+        report: &Report,
+    ) -> Option<Measurement> {
+        let never_sent = never_sent_ratio(report, &[series]);
         let arrivals = series.sent as f64 / (1.0 - never_sent);
-        let errors = series.failed as f64 + (arrivals - series.sent as f64);
+        let errors = failed as f64 + (arrivals - series.sent as f64);
         if self.statistic == Statistic::Count {
             return Some(Measurement::count(errors.round() as u64));
         }

@@ -309,7 +309,7 @@ impl ThresholdSpec {
         let slowest = population.latencies.times.max_ns as f64 / 1e9;
         let counts_as_slow = |cause| match cause {
             _ if population.was_cut_short => false,
-            MissingCause::Failed | MissingCause::Unfinished => true,
+            MissingCause::Failed | MissingCause::Unfinished | MissingCause::Abandoned => true,
             MissingCause::TimedOut => {
                 generator.is_none_or(|generator| !generator.explains_timeouts(Some(slowest)))
             }

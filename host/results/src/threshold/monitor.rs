@@ -268,7 +268,10 @@ impl Monitor {
                 continue;
             }
             let mut worst: BTreeMap<String, WindowResult> = BTreeMap::new();
-            for evaluation in trackers.into_values().filter_map(Tracker::into_worst) {
+            for mut evaluation in trackers.into_values().filter_map(Tracker::into_worst) {
+                if report.is_completed() {
+                    evaluation.count_abandoned_as_failed();
+                }
                 let expression = evaluation.expression();
                 if worst
                     .get(expression)

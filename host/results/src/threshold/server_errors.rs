@@ -5,7 +5,10 @@ use kperf_report::{Report, Series};
 use run_result::workflow::{NAME_LABEL, Workflow};
 
 use super::{Selector, Statistic, Subject, ThresholdSpec, never_sent_ratio};
-use crate::{estimate::GeneratorEffect, names::metric};
+use crate::{
+    estimate::{Estimate, GeneratorEffect, MissingCause, Uncertainty},
+    names::metric,
+};
 
 /// Error classes whose members are mostly timeouts and local errors.
 const CLIENT_CLASSES: [&str; 2] = ["connection/", "unknown/"];
@@ -16,8 +19,41 @@ const CLOSED_BY_SERVER: [&str; 4] = [
     "connection/EOF",
     "connection/unexpected EOF",
 ];
+/// The classes of the requests for whose response the load generator has stopped waiting.
+const ABANDONED: [&str; 2] = [
+    "connection/given up after the end of the load",
+    "unknown/aborted",
+];
 
 impl ThresholdSpec {
+    /// Lowers the lower bound of errors by the requests that a run has abandoned because it ended early. They might have
+    /// succeeded.
+    pub(super) fn bound_by_abandoned(&self, estimate: Estimate, report: &Report) -> Estimate {
+        let series = self.error_series(report);
+        let total: f64 = series.iter().map(|series| abandoned(series) as f64).sum();
+        if report.is_completed() || total == 0.0 {
+            return estimate;
+        }
+        let lower = match self.subject {
+            Subject::Errors(_) => series
+                .iter()
+                .filter_map(|series| {
+                    let failed = series.failed.saturating_sub(abandoned(series));
+                    Some(self.error_statistic(series, failed, report)?.value())
+                })
+                .fold(0.0, f64::max),
+            _ => estimate.value - total,
+        };
+        let sent: f64 = series.iter().map(|series| series.sent as f64).sum();
+        let reason = Uncertainty::MissingSamples {
+            ratio: total / sent.max(total),
+            noun: "requests",
+            cause: MissingCause::Abandoned,
+        };
+        let value = estimate.value;
+        estimate.widen(lower, value, reason)
+    }
+
     /// The value of an upper limit on failures, had every request succeeded that timed out or was never sent.
     pub(super) fn server_errors(&self, report: &Report) -> f64 {
         if self.is_on_workflows() {
@@ -94,6 +130,11 @@ fn workflow_errors(selector: &Selector, report: &Report) -> f64 {
             }
         })
         .fold(0.0, f64::max)
+}
+
+fn abandoned(series: &Series) -> u64 {
+    let counts = ABANDONED.iter().filter_map(|class| series.errors.get(*class));
+    counts.copied().fold(0, u64::saturating_add)
 }
 
 fn server_errors(series: &Series) -> u64 {

@@ -16,7 +16,7 @@ use super::{
     window::{Rounding, Slice, Window},
 };
 use crate::{
-    estimate::Decision,
+    estimate::{Decision, MissingCause, Uncertainty},
     names::code,
     terminal_summary::number_format,
     threshold::{Evaluation, ThresholdSpec},
@@ -46,6 +46,17 @@ impl WindowResult {
                 own.spec.is_worse(value, other_value)
             }
             _ => own.decision < other.decision,
+        }
+    }
+
+    /// A window cannot show whether its run ends early. In a completed run, `--drain` has limited the wait for responses.
+    pub(super) fn count_abandoned_as_failed(&mut self) {
+        if let Some(Uncertainty::MissingSamples {
+            cause: MissingCause::Abandoned,
+            ..
+        }) = self.evaluation.uncertainty()
+        {
+            self.evaluation.decision = Decision::Fail;
         }
     }
 
