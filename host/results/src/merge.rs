@@ -27,13 +27,10 @@ use kperf_report::{Finding, Report};
 use self::{accumulator::Accumulator, parse_and_validate::ValidatedReport, profile_check::Profile};
 pub use self::{
     parallel::{MergeOutput, merge_all},
-    runner_summaries::{DEFAULT_MAX_RUNNERS, RunnerSummary},
+    runner_summaries::{DEFAULT_MAX_RUNNERS, GROUP_KEY, RunnerSummary},
     threshold_evaluation::EvaluatedReport,
 };
-use crate::{
-    names::{code, metric},
-    overall_result::ConclusionInputs,
-};
+use crate::{names::code, overall_result::ConclusionInputs};
 
 /// Maximum number of missing runners that are listed by name.
 const MAX_LISTED_MISSING: usize = 100;
@@ -130,11 +127,7 @@ impl Merger {
     /// Records the ID of a run, and the IDs of the runs that it was merged from. Fails if any of them was already
     /// added.
     fn record_run_ids(&mut self, runner: &str, report: &Report) -> anyhow::Result<()> {
-        let per_runner = report
-            .metrics
-            .iter()
-            .filter(|metric| metric.name == metric::RUNNER_SENT);
-        let merged = per_runner.filter_map(|metric| metric.labels.get("run"));
+        let merged = runner_summaries::merged_run_ids(report);
         let ids: Vec<&String> = once(&report.run_id).chain(merged).collect();
         if let Some((run, first)) = ids.iter().find_map(|id| self.runs.get_key_value(*id)) {
             bail!("duplicate run `{run}`: it was already merged from {first}");

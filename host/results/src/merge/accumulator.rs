@@ -1,6 +1,6 @@
 //! Accumulates reports into the merged report.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use kperf_report::{
     Distribution, EndState, Finding, Labels, LoadGeneratorStatus, Metric, Outcome, Phase, Plugin,
@@ -17,7 +17,7 @@ use super::{
     metrics::Metrics,
     per_run_results::Outcomes,
     phase::PhaseAccumulator,
-    runner_summaries::RunnerSummary,
+    runner_summaries::{RunnerSummary, group_id},
 };
 use crate::{
     histogram::DecodeCache,
@@ -48,6 +48,8 @@ fn is_worse(result: &Threshold, other: &Threshold) -> bool {
 pub(super) struct Accumulator {
     /// One summary per report.
     pub(super) runners: Vec<RunnerSummary>,
+    /// The IDs of the runner groups, and of the runs outside a group.
+    groups: HashSet<String>,
     descriptions: DistinctValues<4>,
     labels: MergedLabels,
     environment: MergedLabels,
@@ -85,6 +87,8 @@ impl Accumulator {
         keeps_raw: bool,
     ) {
         let summary = RunnerSummary::new(runner, &report);
+        let group = group_id(&report).to_owned();
+        self.groups.insert(group.clone());
         self.outcomes.add(runner, &report);
         self.descriptions.add(runner, &report.description);
         self.labels.add_all(runner, &report.labels);
@@ -149,7 +153,7 @@ impl Accumulator {
             let key = (phase.name.clone(), *occurrence);
             *occurrence += 1;
             if let Some(sum) = self.phases.entry(key, MAX_ENTRIES) {
-                sum.add(runner, phase, decoded);
+                sum.add(runner, &group, phase, decoded);
             }
         }
     }
@@ -160,9 +164,7 @@ impl Accumulator {
         run_id: Option<String>,
         missing_reports: Vec<Finding>,
     ) -> Merged {
-        // Only the runners of a group have a common run ID.
-        let is_group = run_id.is_some();
-        if self.has_gaps() && !is_group {
+        if self.has_gaps() && self.groups.len() > 1 {
             self.intervals.discard_consecutive();
         }
         let generator_status = match self.generator_status.status {
@@ -182,7 +184,7 @@ impl Accumulator {
             .phases
             .entries
             .into_iter()
-            .map(|((name, _), phase)| phase.finish(name, is_group))
+            .map(|((name, _), phase)| phase.finish(name))
             .collect();
         let names: Vec<&str> = phases.iter().map(|phase| phase.name.as_str()).collect();
         let phases_length_ns = total_length_ns(&phases);

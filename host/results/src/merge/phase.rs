@@ -1,5 +1,7 @@
 //! Merges one phase of all runners.
 
+use std::collections::HashMap;
+
 use kperf_report::{Counts, EndState, Exchanges, Phase};
 use run_result::{rates, workflow::Workflow};
 
@@ -18,6 +20,14 @@ use crate::{
     workflow_results,
 };
 
+/// A runner group or a single run. The times are nanoseconds since the Unix epoch.
+#[derive(Debug)]
+struct ActiveGroup {
+    start_ns: u64,
+    end_ns: u64,
+    runners: i128,
+}
+
 #[derive(Debug, Default)]
 pub(super) struct PhaseAccumulator {
     counters: Counts,
@@ -25,8 +35,8 @@ pub(super) struct PhaseAccumulator {
     runners: usize,
     /// When the runners were in this phase.
     pub(super) periods: ActivePeriods,
-    /// When the number of active runners changed, in nanoseconds since the Unix epoch, and by how much.
-    runner_changes: Vec<(u64, i128)>,
+    /// By the ID of the group. Its runners count as concurrent, even if their load was too short to overlap.
+    groups: HashMap<String, ActiveGroup>,
     arrival_periods: ActivePeriods,
     completion_periods: ActivePeriods,
     settings: MergedLabels,
@@ -39,7 +49,7 @@ pub(super) struct PhaseAccumulator {
 }
 
 impl PhaseAccumulator {
-    pub(super) fn add(&mut self, runner: &str, phase: Phase, decoded: &DecodeCache) {
+    pub(super) fn add(&mut self, runner: &str, group: &str, phase: Phase, decoded: &DecodeCache) {
         self.ended.add(runner, phase.end_state());
         self.periods
             .add(phase.start_unix_us, phase.length_ns, &phase.metrics);
@@ -49,9 +59,14 @@ impl PhaseAccumulator {
             .add(phase.start_unix_us, rates::completion_ns(&phase), &[]);
         let start_ns = phase.start_unix_us.saturating_mul(1_000);
         let end_ns = start_ns.saturating_add(phase.length_ns.max(1));
-        let active = i128::from(concurrent_runners(&phase.settings));
-        self.runner_changes
-            .extend([(start_ns, active), (end_ns, -active)]);
+        let group = self.groups.entry(group.to_owned()).or_insert(ActiveGroup {
+            start_ns,
+            end_ns,
+            runners: 0,
+        });
+        group.start_ns = group.start_ns.min(start_ns);
+        group.end_ns = group.end_ns.max(end_ns);
+        group.runners += i128::from(concurrent_runners(&phase.settings));
         add_settings(&mut self.settings, runner, &phase.settings);
         add_counts(&mut self.counters, &phase.counters);
         self.metrics.add(runner, phase.metrics);
@@ -70,23 +85,25 @@ impl PhaseAccumulator {
         self.runners += 1;
     }
 
-    fn peak_runners(&mut self) -> u64 {
-        self.runner_changes.sort_unstable();
+    fn peak_runners(&self) -> u64 {
+        let mut changes: Vec<(u64, i128)> = self
+            .groups
+            .values()
+            .flat_map(|group| [(group.start_ns, group.runners), (group.end_ns, -group.runners)])
+            .collect();
+        changes.sort_unstable();
         let (mut active, mut peak) = (0, 1);
-        for (_, change) in &self.runner_changes {
+        for (_, change) in changes {
             active += change;
             peak = active.max(peak);
         }
         u64::try_from(peak).unwrap_or(u64::MAX)
     }
 
-    /// The runners of a group count as concurrent, even if their load was too short to overlap.
-    pub(super) fn finish(mut self, name: String, is_group: bool) -> Phase {
+    pub(super) fn finish(mut self, name: String) -> Phase {
         let peak_runners = self.peak_runners();
         let mut settings = self.settings.finish();
-        if !is_group {
-            limit_to_concurrent(&mut settings, peak_runners);
-        }
+        limit_to_concurrent(&mut settings, peak_runners);
         let length_ns = self.periods.length_ns();
         let series = self.series.finish();
         let overall = SeriesSum::total("overall", &series);

@@ -1,6 +1,6 @@
 //! Per-runner summaries. Each runner has one row in tables, and a few metrics in the merged report.
 
-use std::cmp::Reverse;
+use std::{cmp::Reverse, collections::BTreeSet};
 
 use kperf_report::{EndState, Metric, Report, labels};
 use run_result::rates::{Rates, total_length_ns};
@@ -10,6 +10,8 @@ use crate::names::metric;
 /// Default maximum number of runners with their own metrics in a report: enough for any realistic group, while the
 /// report stays small.
 pub const DEFAULT_MAX_RUNNERS: usize = 1_000;
+/// The entry of a report's environment that names the group of a runner.
+pub const GROUP_KEY: &str = "runner-group";
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RunnerSummary {
@@ -71,6 +73,25 @@ impl RunnerSummary {
             }
             Some(metric)
         })
+    }
+}
+
+/// The IDs of the runs that a report was merged from.
+pub(super) fn merged_run_ids(report: &Report) -> impl Iterator<Item = &String> {
+    run_result::named(report, metric::RUNNER_SENT).filter_map(|metric| metric.labels.get("run"))
+}
+
+/// The run ID of the runner group that all data of the report comes from, or else the report's own ID.
+pub(super) fn group_id(report: &Report) -> &str {
+    let mut runs = Vec::from_iter(merged_run_ids(report));
+    if runs.is_empty() {
+        runs.push(&report.run_id);
+    }
+    // The ID of a runner consists of the group's ID and the runner's index.
+    let groups = runs.iter().map(|id| Some(id.rsplit_once('-')?.0));
+    match Vec::from_iter(BTreeSet::from_iter(groups))[..] {
+        [Some(group)] if report.environment.contains_key(GROUP_KEY) => group,
+        _ => &report.run_id,
     }
 }
 

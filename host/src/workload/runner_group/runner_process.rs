@@ -21,7 +21,7 @@ use kperf_pods::{
     runner_group::{BarrierError, PROFILE_FILE, Plan, agree_on_start, unpack},
 };
 use kperf_report::Finding;
-use kperf_results::{names::code, threshold::ThresholdSpec};
+use kperf_results::{merge::GROUP_KEY, names::code, threshold::ThresholdSpec};
 use serde_json::{Value, json};
 
 use super::{
@@ -234,7 +234,7 @@ fn measure(
     link.serve(runtime, job.load.interval, |listener| {
         let member = GroupMember {
             environment: vec![
-                ("runner-group".to_owned(), plan.name.clone()),
+                (GROUP_KEY.to_owned(), plan.name.clone()),
                 ("node".to_owned(), runner.node.clone()),
             ],
             ready: &mut ready,
