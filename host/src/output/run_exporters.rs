@@ -110,6 +110,8 @@ pub fn check_table_support(outputs: &[ExportTarget]) -> Result<(), ExitError> {
 pub struct ExportResult {
     /// The name and the error of each output that was not written completely.
     failures: Vec<(String, String)>,
+    /// A warning for each output that was written, but does not show all failures.
+    warnings: Vec<String>,
     /// A message that names the fallback file of an undelivered report, and the command that exports it again.
     fallback_message: Option<String>,
     /// True after [`Exporters::add_failure`].
@@ -267,6 +269,7 @@ impl ExportResult {
         for (name, reason) in &self.failures {
             terminal::print_message(format_args!("output {name}: {reason}"));
         }
+        self.warnings.iter().for_each(terminal::warn);
         if let Some(message) = &self.fallback_message {
             terminal::print_message(message);
         }

@@ -196,23 +196,19 @@ async fn serve(
 
 async fn write_checkpoint(outputs: &[ExportTarget], report: report::Report) -> anyhow::Result<()> {
     let run_id = report.run_id.clone();
-    rewrite(outputs, &run_id, &Arc::new(Reports::new(vec![report])?)).await
-}
-
-/// Uses new instances of the exporters, because an instance finishes only once.
-async fn rewrite(
-    outputs: &[ExportTarget],
-    run_id: &str,
-    reports: &Arc<Reports>,
-) -> anyhow::Result<()> {
+    let reports = Arc::new(Reports::new(vec![report])?);
     let mut result = Ok(());
     for output in outputs {
-        let finished = OpenExporter::open(output.clone(), run_id, &[])
-            .await?
-            .finish(reports);
-        result = result.and(finished.await.map_err(anyhow::Error::msg));
+        result = result.and(rewrite(output, &run_id, &reports).await);
     }
     result
+}
+
+/// Uses a new instance of the exporter, because an instance finishes only once.
+async fn rewrite(output: &ExportTarget, run_id: &str, reports: &Arc<Reports>) -> anyhow::Result<()> {
+    anyhow::ensure!(output.is_rewritable(), "it cannot be written twice");
+    let exporter = OpenExporter::open(output.clone(), run_id, &[]).await?;
+    exporter.finish(reports).await.map_err(anyhow::Error::msg)
 }
 
 /// Serialises the reports for built-in exporters and for third-party exporters, in this order. The latter do not receive
@@ -240,15 +236,16 @@ fn serialise(
     Ok([complete, Arc::new(Reports::new(redacted)?)])
 }
 
-/// Files precede URLs, so that an unresponsive server cannot block them. Streams cannot be written again, so they come
-/// last, when the failures of all other outputs are known.
-fn write_order(output: &ExportTarget) -> u8 {
-    match &output.destination {
-        _ if output.is_rewritable() => 0,
+/// Rewritable outputs come first, so that an unresponsive server cannot block them. Any other output shows only the
+/// failures before it, so the outputs that are most likely to fail come next.
+fn write_order(output: &OpenExporter) -> u8 {
+    match &output.target.destination {
+        _ if output.target.is_rewritable() => 0,
+        _ if output.failure.is_some() || output.is_cancelled => 1,
         Destination::Http(_) => 2,
-        Destination::Stdout => 3,
-        Destination::File(path) if is_job_summary(path) => 3,
-        _ => 1,
+        Destination::Stdout => 4,
+        Destination::File(path) if is_job_summary(path) => 4,
+        _ => 3,
     }
 }
 
@@ -264,7 +261,7 @@ async fn finish(mut exporters: Vec<OpenExporter>, reports: Vec<report::Report>) 
         }
     };
     let is_redacted = !Arc::ptr_eq(&reports, &redacted);
-    exporters.sort_by_key(|output| write_order(&output.target));
+    exporters.sort_by_key(write_order);
     let remote_count = exporters.iter().filter(|output| output.is_remote).count();
     let grace = SHUTDOWN_GRACE / u32::try_from(remote_count.max(1)).unwrap_or(u32::MAX);
     let (mut written, mut failures) = (Vec::new(), Vec::new());
@@ -282,7 +279,7 @@ async fn finish(mut exporters: Vec<OpenExporter>, reports: Vec<report::Report>) 
             output.finish(own).await
         };
         let Err(message) = finished else {
-            written.push(target);
+            written.push((target, failures.len()));
             continue;
         };
         let name = format!("output {}", target.name);
@@ -298,16 +295,24 @@ async fn finish(mut exporters: Vec<OpenExporter>, reports: Vec<report::Report>) 
     // A report from which the server's messages were withheld does not replace the fallback file.
     let is_saved = written
         .iter()
-        .any(|output| output.writes_whole_report() && (output.is_builtin || !is_redacted));
-    written.retain(|output| output.is_rewritable() && !failures.is_empty());
-    if let Err(error) = rewrite(&written, &run_id.unwrap_or_default(), &reports).await {
-        tracing::debug!("cannot add the failed outputs to the other outputs: {error:#}");
+        .any(|(output, _)| output.writes_whole_report() && (output.is_builtin || !is_redacted));
+    let (run_id, mut warnings) = (run_id.unwrap_or_default(), Vec::new());
+    for (output, shown_failures) in written {
+        if let Some((failed, _)) = failures.get(shown_failures)
+            && let Err(error) = rewrite(&output, &run_id, &reports).await
+        {
+            let name = output.name;
+            warnings.push(format!(
+                "output {name} does not show that output {failed} failed later: {error:#}"
+            ));
+        }
     }
     let is_lost = !failures.is_empty() && !is_saved;
     let lost = is_lost.then(|| reports.first()).flatten();
     ExportResult {
         fallback_message: lost.map(|report| save_fallback_report(&report)),
         failures,
+        warnings,
         has_other_failure: false,
     }
 }
