@@ -21,8 +21,6 @@ use crate::{
 /// Most cleanups end before their progress is first shown.
 const PROGRESS_DELAY: Duration = Duration::from_secs(2);
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(250);
-/// Without a terminal, each change of the remaining time prints a line.
-const COUNTDOWN_STEP_SECS: u64 = 5;
 const MAX_REASON_BYTES: usize = 600;
 
 #[derive(Clone, Copy, Debug)]
@@ -201,13 +199,15 @@ pub async fn with_progress<F: Future>(
     let show_status = async {
         tokio::time::sleep(PROGRESS_DELAY).await;
         let view = LiveView::new(is_plain).step_progress();
+        let (mut shown, mut seconds_left) = (String::new(), 0);
         loop {
-            let seconds_left = timeout.saturating_sub(started.elapsed()).as_secs();
-            view.set_status(format!(
-                "cleanup (up to {} s left): {}",
-                seconds_left.next_multiple_of(COUNTDOWN_STEP_SECS),
-                *status.borrow()
-            ));
+            let current = status.borrow().clone();
+            // Without a terminal, each change of the remaining time would repeat the line.
+            if !is_plain || current != shown {
+                seconds_left = timeout.saturating_sub(started.elapsed()).as_secs() + 1;
+                shown = current;
+            }
+            view.set_status(format!("cleanup (up to {seconds_left} s left): {shown}"));
             tokio::time::sleep(PROGRESS_INTERVAL).await;
         }
     };
