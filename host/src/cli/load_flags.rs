@@ -17,6 +17,7 @@ use crate::{
         profile::{ClientCount, ContentType, LoadSpec},
         units::parse_rate,
     },
+    plan::DEFAULT_MAX_OUTAGE,
     process::exit_code::{Exit, ExitError, OrExit as _},
 };
 
@@ -157,7 +158,7 @@ pub struct EngineArgs {
     #[arg(
         long,
         value_name = "TIME",
-        default_value = "5m",
+        default_value = DEFAULT_MAX_OUTAGE,
         value_parser = parse_seconds_or_duration,
         hide_short_help = true
     )]

@@ -35,7 +35,7 @@ mod stalled_waits;
 mod threshold_validation;
 mod virtual_nodes;
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use kperf_results::threshold::ThresholdSpec;
 use kperf_runtime::Plugin;
@@ -122,9 +122,6 @@ pub fn check_thresholds(
     threshold_validation::PlannedBenchmark::new(&benchmark.plugin, job).check_thresholds(thresholds)
 }
 
-/// The default of `--max-outage`.
-const DEFAULT_MAX_OUTAGE: Duration = Duration::from_secs(5 * 60);
-
 /// Goes as far as the benchmark's [`Mode`]. Returns an error only if nothing was run.
 pub fn run(
     mut job: Job,
@@ -134,11 +131,6 @@ pub fn run(
 ) -> Result<FinishedRun, ExitError> {
     check_thresholds(&job, &benchmark, &job.thresholds).or_exit(Exit::Usage)?;
     grant_preflight::check(&job, &benchmark, &live)?;
-    if job.load.max_outage != Some(DEFAULT_MAX_OUTAGE) {
-        live.warn(
-            "--max-outage does not end a benchmark's waits, or its loads that have a duration; use --timeout to limit them",
-        );
-    }
     job.access.targets_simulator |= benchmark
         .runners
         .as_ref()
