@@ -59,7 +59,8 @@ fn live_view_uses_alternate_screen_and_restores_terminal() {
         "--rate",
         "100",
     ];
-    let command = kperf.command(&[&load_args[..], &["--duration", "3s", "--live"]].concat());
+    // With a duration, a delay near the end would drop requests.
+    let command = kperf.command(&[&load_args[..], &["--total", "300", "--live"]].concat());
     for size in [(80, 24), (200, 50)] {
         let transcript = run_in_terminal(&kperf, size, &command, 0);
         let (before, live_view) = transcript

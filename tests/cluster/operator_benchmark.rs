@@ -17,8 +17,9 @@ rules:
 ";
 const COUNT: u32 = 10;
 /// The mean time that the audit log does not cover: the way to the server, and the delivery of the watch event. It is
-/// below the 0.9 s that measuring from the first request instead of each object's own would add.
-const MAX_UNLOGGED_SECONDS: f64 = 0.5;
+/// below the 1.5 s that measuring from the first request instead of each object's own would add, and above the 0.7 s that
+/// a server adds by reading no request for 2 s.
+const MAX_UNLOGGED_SECONDS: f64 = 0.8;
 /// The same for the fastest object. Overload delays some objects, but a constant error delays all of them.
 const MAX_UNLOGGED_SECONDS_OF_MIN: f64 = 0.15;
 
@@ -96,7 +97,7 @@ fn deployment_latencies_agree_with_the_audit_log() {
         "--set",
         &count,
         "--set",
-        "rate=5",
+        "rate=3",
         "--output",
         "json=r.json",
     ];

@@ -1,12 +1,14 @@
 //! Queries against a real Prometheus that scrapes either the simulator or a real API server.
 
-use std::{fs, path::Path, process::Command};
+use std::{fs, path::Path, process::Command, time::Instant};
 
+use kperf_control_plane::Client;
 use kperf_tests::{
     ChildProcess, Kperf, Port, ProcessOutput, kperf, repo_root,
     report_assertions::{assert_matches_schema, finding, metric},
     require_programs,
 };
+use serde_json::json;
 
 use crate::kwok_cluster;
 
@@ -112,7 +114,7 @@ fn clusterloader2_measurements_query_prometheus() {
     let config = repo_root().join("tests/data/measurements/config.yaml");
     kperf.write(
         "overrides.yaml",
-        "HAS_BALANCERS: false\nSLEEP: 5s\nLIMIT: 0.000001\n",
+        "HAS_BALANCERS: false\nJOBS: 4\nLIMIT: 0.000001\n",
     );
     let kubeconfig = path_to_string(&plane.kubeconfig());
     let run_args = [
@@ -123,10 +125,10 @@ fn clusterloader2_measurements_query_prometheus() {
     ];
     let target_args = ["--kubeconfig", &kubeconfig, "--prometheus", &address];
     let output_args = ["--output", "json=r.json"];
+    let mut running = kperf.start(&[&run_args[..], &target_args, &output_args].concat());
+    create_last_job_after_scrapes(&kperf, &mut running, plane.client().unwrap(), &address);
     // No server meets a latency threshold of one microsecond.
-    let output = kperf
-        .run(&[&run_args[..], &target_args, &output_args].concat())
-        .assert_exit_code(3);
+    let output = running.wait().assert_exit_code(3);
     assert!(
         output.text().contains("Latency: Perc99 is"),
         "{}",
@@ -155,6 +157,39 @@ fn clusterloader2_measurements_query_prometheus() {
         names.contains(&&"GenericPrometheusQuery API latency".into()),
         "{names:?}"
     );
+}
+
+/// On a busy machine, many scrapes time out. The run waits for one more Job than it creates, so that its measurements last
+/// until Prometheus has enough samples. Their window is rounded down, and may exclude the first of three samples.
+fn create_last_job_after_scrapes(
+    kperf: &Kperf,
+    running: &mut ChildProcess,
+    client: &Client,
+    prometheus_url: &str,
+) {
+    let namespace = running.wait_until("the run has created a Job", || {
+        let jobs = client
+            .get("/apis/batch/v1/jobs?fieldSelector=metadata.name%3Djob-0")
+            .unwrap()
+            .json();
+        let namespace = jobs["items"][0]["metadata"]["namespace"].as_str();
+        namespace.map(str::to_owned).ok_or_else(|| jobs.to_string())
+    });
+    let started = Instant::now();
+    running.wait_until("three scrapes during the run", || {
+        let seconds = started.elapsed().as_secs().max(1);
+        let query = format!(
+            "  - {{name: scrapes, expr: 'count_over_time(process_start_time_seconds[{seconds}s])', thresholds: ['>= 3']}}\n"
+        );
+        let queries = write_queries_file("scrapes.yaml", kperf, &query);
+        let audit = ["audit", "--prometheus", prometheus_url, "--queries", &queries];
+        let output = kperf.run(&[&audit[..], &["--last", "5s"]].concat());
+        (output.code == Some(0)).then_some(()).ok_or(output.stdout)
+    });
+    let pod = json!({"restartPolicy": "Never", "containers": [{"name": "c", "image": "i"}]});
+    let job = json!({"metadata": {"name": "last"}, "spec": {"template": {"spec": pod}}});
+    let response = client.post(&format!("/apis/batch/v1/namespaces/{namespace}/jobs"), &job);
+    response.unwrap().error_for_status().unwrap();
 }
 
 fn assert_query_thresholds(

@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 
 use crate::cluster::{self, Cluster, images, under_both_policies};
 
-const NAMESPACE: &str = "runnergroups-kperf-io";
+pub(crate) const NAMESPACE: &str = "runnergroups-kperf-io";
 const JOBS: &str = "/apis/batch/v1/namespaces/runnergroups-kperf-io/jobs";
 const FLOW_SCHEMAS: &str = "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas";
 /// URL-encoded.

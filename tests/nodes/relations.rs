@@ -1,9 +1,14 @@
 //! The rows of the relations that need runner pods. [`sim/relations`](../sim/relations.rs) has the others.
 
+use std::sync::{Mutex, PoisonError};
+
 use kperf_tests::{ChildProcess, Kperf, ProcessOutput, eventually, kperf};
 use serde_json::{Value, json};
 
-use crate::cluster::{self, Cluster, images};
+use crate::{
+    cluster::{self, Cluster, images},
+    kperf_scenarios::NAMESPACE as RUNNER_NAMESPACE,
+};
 
 const TOTAL: u64 = 20;
 const ENDLESS: u64 = 36_000;
@@ -118,8 +123,10 @@ impl<'a> Test<'a> {
     fn check(&self, output: &ProcessOutput, code: i32) -> Value {
         let context = format!("{:?}\n{}", self.kind, output.text());
         let report = self.kperf.json("live.json");
-        // A busy machine may saturate a runner.
-        let code = if code == 0 && report["verdict"] == "invalid" {
+        // A runner that a busy machine has saturated leaves the threshold inconclusive, unless it was only late.
+        let is_inconclusive =
+            report["verdict"] == "invalid" && report["answer"]["outcome"] == "no-answer";
+        let code = if code == 0 && is_inconclusive {
             3
         } else {
             code
@@ -184,10 +191,49 @@ fn conclusion(report: &Value) -> Value {
     ])
 }
 
+/// Keeps the namespace that all runs with `--runners` share, while any of these tests runs. A run deletes that namespace
+/// only if a run has created it, and could then delete it just before another test's run creates its group.
+struct RunnerNamespace<'a>(&'a Cluster);
+
+static RUNNER_NAMESPACE_USERS: Mutex<usize> = Mutex::new(0);
+
+impl<'a> RunnerNamespace<'a> {
+    fn acquire(cluster: &'a Cluster) -> Self {
+        let mut users = RUNNER_NAMESPACE_USERS
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        if *users == 0 {
+            let namespace = json!({"metadata": {"name": RUNNER_NAMESPACE}});
+            // An earlier test may have left the namespace behind.
+            let response = cluster
+                .client()
+                .post("/api/v1/namespaces", &namespace)
+                .unwrap();
+            assert!(matches!(response.status, 201 | 409), "{}", response.text);
+        }
+        *users += 1;
+        Self(cluster)
+    }
+}
+
+impl Drop for RunnerNamespace<'_> {
+    fn drop(&mut self) {
+        let mut users = RUNNER_NAMESPACE_USERS
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        *users -= 1;
+        if *users == 0 {
+            // kubectl waits until the namespace is gone, which other tests expect.
+            let _ = self.0.kubectl(&["delete", "namespace", RUNNER_NAMESPACE]);
+        }
+    }
+}
+
 /// Runs the kinds concurrently. The threads inherit the cluster's network namespace.
 fn for_each_kind(kinds: &[Kind], total: u64, check: impl Fn(&Test<'_>) + Sync) {
     let guard = cluster::restricted();
     let (cluster, check) = (&*guard, &check);
+    let _namespace = RunnerNamespace::acquire(cluster);
     std::thread::scope(|scope| {
         for kind in kinds {
             scope.spawn(move || check(&Test::new(cluster, *kind, total)));

@@ -51,8 +51,9 @@ fn post_del_pods_have_run_label_and_honour_virtual_nodes_setting() {
     let kubeconfig = plane.kubeconfig();
     let target = ["--kubeconfig", path_str(&kubeconfig)];
     for (virtual_nodes, node_prefix) in [("true", "pool-"), ("false", "node-")] {
+        // The deletions are random. With a higher ratio, they could leave too few pods.
         let generator = format!(
-            "post_del version=v1 resource=pods namespace=ns-0 deleteRatio=0.3 virtualNodes={virtual_nodes}"
+            "post_del version=v1 resource=pods namespace=ns-0 deleteRatio=0.15 virtualNodes={virtual_nodes}"
         );
         let report = run(&kperf, &generator, &target, "--total 40 --client 4");
         assert_eq!(report["overall"]["succeeded"], 40, "{report:#}");

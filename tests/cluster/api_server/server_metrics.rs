@@ -2,6 +2,7 @@
 
 use std::{
     net::TcpListener,
+    thread,
     time::{Duration, Instant},
 };
 
@@ -9,6 +10,7 @@ use kperf_control_plane::{Client, ControlPlane, Options};
 use kperf_tests::{
     Kperf, kperf,
     report_assertions::{assert_matches_schema, finding, metric, metrics},
+    send_signal,
 };
 use serde_json::{Value, json};
 
@@ -151,10 +153,14 @@ fn server_metrics_match_requests_sent() {
     let mut load = kperf.start_load(&run_args(
         "quorum_list version=v1 resource=podtemplates",
         &["--kubeconfig", kubeconfig],
-        "--rate 20 --duration 12s --server-metrics-interval=1s",
+        "--rate 20 --total 200 --server-metrics-interval=1s",
     ));
     plane.kill_api_server().unwrap();
+    // The run sees an outage of one scrape interval. It is then paused, so that it outlasts even a slow restart.
+    thread::sleep(Duration::from_secs(1));
+    send_signal(load.id(), "STOP");
     plane.start_api_server().unwrap();
+    send_signal(load.id(), "CONT");
     let _ = load.wait().assert_exit_code(0);
     let report = kperf.json("r.json");
     assert_matches_schema(&report);

@@ -24,14 +24,20 @@ fn start(kperf: &Kperf, arguments: &[String]) -> ChildProcess {
 
 const INSTANCES: &str = "/apis/kubevirt.io/v1/virtualmachineinstances?resourceVersion=0";
 
-/// Waits until the list at `path` has at least `count` objects.
+/// Waits until the list at `path` has at least `count` objects, or until the run has begun to delete them. The list is
+/// complete only briefly, so a poll may miss that state.
 #[track_caller]
 fn wait_for_objects(run: &mut ChildProcess, plane: &ControlPlane, path: &str, count: usize) {
     let client = plane.client().unwrap();
+    let mut peak = 0;
     run.wait_until(&format!("{path} lists at least {count} objects"), || {
         let list = client.get(path).map_err(|error| error.to_string())?.json();
-        let listed = list["items"].as_array().map_or(0, Vec::len);
-        (listed >= count)
+        let listed = list["items"]
+            .as_array()
+            .ok_or_else(|| list.to_string())?
+            .len();
+        peak = peak.max(listed);
+        (listed >= count || listed < peak)
             .then_some(())
             .ok_or(format!("found {listed}"))
     });

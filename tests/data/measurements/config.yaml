@@ -49,10 +49,10 @@ steps:
       objectResource: jobs
       namespaceRange: {min: 1, max: 1}
       successfulConditions: ["Complete=True"]
-      minDesiredObjectCount: 3
+      minDesiredObjectCount: {{DefaultParam .JOBS 3}}
       timeout: 2m
   - {identifier: Time, method: Timer, params: {action: stop, label: creation}}
-  - {identifier: Sleep, method: Sleep, params: {duration: {{DefaultParam .SLEEP "0s"}}}}
+  - {identifier: Sleep, method: Sleep, params: {duration: 0s}}
 - name: Delete
   phases:
   - namespaceRange: {min: 1, max: 1}
