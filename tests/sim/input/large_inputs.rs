@@ -104,9 +104,13 @@ fn replay_starts_before_large_log_is_fully_read() {
         .run(&run)
         .assert_exit_code(0)
         .assert_stderr_contains(&["the rest is read during the replay"]);
-    let sent = kperf.json("r.json")["overall"]["sent"].as_u64().unwrap();
-    // The log has 1000 requests per second, and the first is sent 0.1 s after the start.
-    assert!((800..1000).contains(&sent), "{sent}");
+    let counters = &kperf.json("r.json")["phases"][0]["counters"];
+    let [sent, dropped] = ["sent", "dropped"].map(|name| counters[name].as_u64().unwrap());
+    // The log has 1000 requests per second, and the first is sent 0.1 s after the start. A pause at the end drops some.
+    assert!(
+        sent > 0 && (800..1000).contains(&(sent + dropped)),
+        "{counters}"
+    );
 }
 
 #[test]

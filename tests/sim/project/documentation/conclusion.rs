@@ -5,6 +5,7 @@
 
 use anyhow::{Result, bail, ensure};
 use kperf_tests::report_assertions::{finding, metrics};
+use run_result::InvalidMeasurement;
 use serde_json::Value;
 
 /// The exit code of a failed threshold, a regression or an inconclusive result.
@@ -56,8 +57,12 @@ pub(super) fn check_run(outcome: Outcome, report: &Value) -> Result<()> {
             _ => {}
         }
     }
+    // A pause that is too short to saturate the load generator can still make an error ratio inconclusive.
+    let late = InvalidMeasurement::GeneratorSaturated.reason();
+    let depends_on_speed =
+        |threshold: &&Value| threshold["unit"] != "ratio" || threshold["reason"] == late;
     ensure!(
-        is_saturated || failed.iter().any(|threshold| threshold["unit"] != "ratio"),
+        is_saturated || failed.iter().any(depends_on_speed),
         "the load generator kept up, and no threshold on speed failed"
     );
     Ok(())

@@ -310,7 +310,17 @@ fn copy_directory(source: &Path, destination: &Path) {
 
 #[test]
 fn rejects_broken_commands() {
-    let mut session = Session::new(kperf_tests::kperf!());
+    let run = "run --plugin stale_get --sim=pods=0 --total 5";
+    let kperf = kperf_tests::kperf!();
+    // The comparison uses copies of one run, because noise can make separate runs differ significantly.
+    let arguments = Vec::from_iter(run.split(' ').chain(["--output=json=r.json"]));
+    let _ = kperf.run(&arguments).assert_exit_code(0);
+    let mut report = kperf.json("r.json");
+    for name in ["before/1", "before/2", "after/1", "after/2"] {
+        report["run_id"] = name.replace('/', "-").into();
+        kperf.write(&format!("{name}.json"), &report.to_string());
+    }
+    let mut session = Session::new(kperf);
     let mut enter = |args: &str, exit_code| {
         session.enter(&ShellCommand {
             script: format!("kperf-host {args}"),
@@ -318,21 +328,8 @@ fn rejects_broken_commands() {
             has_prerequisite: false,
         })
     };
-    let run = "run --plugin stale_get --sim=pods=0 --total 5";
     let search =
         "search --grow examples/search/pod.yaml --condition Ready --sim=pods=0 --from 1 --to 2";
-    for (name, latency) in [
-        ("slow/1", 200),
-        ("slow/2", 200),
-        ("fast/1", 1),
-        ("fast/2", 1),
-    ] {
-        enter(
-            &format!("{run} --sim-faults latency={latency}ms --output json={name}.json"),
-            0,
-        )
-        .unwrap();
-    }
     for (command, flags, exit_code, reason) in [
         ("run", "missing.yaml --sim", 0, "got Some(2)"),
         (
@@ -379,7 +376,7 @@ fn rejects_broken_commands() {
         ),
         (
             "compare",
-            "slow/ -- fast/",
+            "before/ -- after/",
             3,
             "the later runs are not slower",
         ),

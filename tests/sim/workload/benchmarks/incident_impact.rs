@@ -5,9 +5,9 @@ use std::{fs, path::Path};
 use kperf_tests::{ProcessOutput, kperf, report_assertions::metric};
 use serde_json::json;
 
-/// A background load that only reads one object.
+/// A background load that only reads one object. It has clients to spare, because unsent requests can void a threshold.
 fn measured_load(thresholds: &[&str]) -> serde_json::Value {
-    json!([{"name": "reads", "rate": 20, "client": 40, "thresholds": thresholds, "requests": [
+    json!([{"name": "reads", "rate": 20, "client": 100, "thresholds": thresholds, "requests": [
         {"shares": 1, "staleGet": {"version": "v1", "resource": "nodes", "name": "node-1"}},
     ]}])
 }

@@ -238,10 +238,17 @@ fn density_workload_applies_and_validates_options() {
     }
     kperf.assert_no_leftovers(sim.kubeconfig(), Some(&output.run_id()));
 
-    // No VM can start within 1 ms: the run fails, reports the VMs that did not start, and cleans up.
+    // No node matches the VMs: the run fails, reports the VMs that did not start, and cleans up.
     let short_timeout = kperf.write_density_workload(|text| {
         quick(text).replace("maxWaitTimeout: 30m", "maxWaitTimeout: 1ms")
     });
+    let template = "templates/vmi-ephemeral.yaml";
+    let vmi = std::fs::read_to_string(kperf.path(template)).unwrap();
+    let (head, spec) = vmi.split_once("\nspec:\n").unwrap();
+    kperf.write(
+        template,
+        &format!("{head}\nspec:\n  nodeSelector: {{pool: none}}\n{spec}"),
+    );
     let output = run(&short_timeout, 3);
     assert!(
         output

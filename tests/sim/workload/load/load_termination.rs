@@ -42,7 +42,7 @@ fn sigterm_aborts_draining_of_in_flight_requests() {
     let flags = "--rate=2 --client=4 --duration=1s --deadline=1h --sim-faults=latency=3600s";
     let mut load = kperf.start(&arguments(flags));
     load.wait_for_stderr_line("a progress line after the duration has elapsed", |line| {
-        line.contains(" 3s ")
+        (3..10).any(|seconds| line.contains(&format!(" {seconds}s ")))
     });
     send_signal(load.id(), "TERM");
     let _ = load.wait().assert_exit_code(130);

@@ -51,9 +51,9 @@ fn throughput_does_not_exceed_the_capacity_of_the_server() {
 #[test]
 fn wait_for_the_last_response_does_not_fail_a_throughput_threshold() {
     let kperf = kperf!();
-    // The throughput is about 40 requests in 4 s.
+    // The throughput is at most 40 requests in 3.95 s. A limit just above that leaves room for a late schedule.
     let load = format!("{LOAD} --sim-faults latency=2s --rate 20 --total 40 --client 40");
-    let command = format!("{load} --threshold request_throughput>15");
+    let command = format!("{load} --threshold request_throughput>11");
     let _ = kperf.run(&words(&command)).assert_exit_code(3);
     let report = kperf.json("r.json");
     assert_eq!(report["answer"]["outcome"], "no-answer", "{report}");

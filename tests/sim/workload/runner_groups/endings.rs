@@ -81,6 +81,13 @@ impl Testbed {
         })
     }
 
+    /// The pod may exist before the launcher has finished creating the group, and a signal at that time deletes the group.
+    fn interrupt_wait(&self, launcher: &mut ChildProcess) {
+        self.wait_for_pod(launcher, "g");
+        launcher.wait_for_stderr("created runner group g");
+        launcher.interrupt();
+    }
+
     fn start_runner(&self, group: &str) -> ChildProcess {
         let plan = mount_projected_volume(&self.kperf, &self.client, group);
         start_runner(&self.kperf, &self.server, &plan, group, 0)
@@ -144,12 +151,10 @@ fn result_agrees_with_the_launcher() {
         let _runner = testbed.start_runner("g");
         let live_output = launcher.wait();
         let (live, kperf) = (testbed.kperf.json("live.json"), &testbed.kperf);
-        // A busy machine may saturate the runner.
-        let code = if live["verdict"] == "saturated" {
-            3
-        } else {
-            code
-        };
+        // A busy machine may saturate the runner, which can make a threshold inconclusive.
+        let is_inconclusive =
+            live["verdict"] == "invalid" && live["answer"]["outcome"] == "no-answer";
+        let code = if is_inconclusive { 3 } else { code };
         let _ = live_output.assert_exit_code(code);
         let _ = rg(
             kperf,
@@ -217,8 +222,7 @@ fn runners_stop_before_their_setup_is_deleted() {
             }],
         );
         if ending == "signal" {
-            testbed.wait_for_pod(&mut launcher, "g");
-            launcher.interrupt();
+            testbed.interrupt_wait(&mut launcher);
         }
         // The Job controller counts a deleted pod as failed. The simulator replaces the pod instead, so that the launcher
         // would wait for a report until its timeout.
@@ -250,8 +254,7 @@ fn runners_without_a_setup_outlive_the_wait() {
     let testbed = Testbed::new();
     let mut launcher =
         testbed.start_group(&format!("specs: [{{rate: 1, duration: 1h, {NODES}}}]"), &[]);
-    testbed.wait_for_pod(&mut launcher, "g");
-    launcher.interrupt();
+    testbed.interrupt_wait(&mut launcher);
     let _ = launcher.wait().assert_exit_code(130);
     assert_eq!(testbed.deleted_resources(), Vec::<String>::new());
     assert_eq!(
