@@ -13,6 +13,7 @@ mod load_cleanup;
 mod load_interruptions;
 mod load_setup;
 mod measured_period;
+mod object_thresholds;
 mod result_consistency;
 mod safeguards;
 mod server_warnings;

@@ -1,7 +1,7 @@
 //! Thresholds: pass/fail criteria such as `pod_startup p99 <= 5s`, `errors ratio <= 0.1%` or `achieved_rate >= 950`.
 //!
 //! - A threshold passes if every value within the bounds of its [estimate](crate::estimate) passes, and fails if every
-//!   value fails. Otherwise it is inconclusive, as it is if its metric has no samples.
+//!   value fails. Otherwise it is inconclusive, as it is if its metric has neither samples nor failed work.
 //! - NaN, as from 0/0, counts as no sample. Infinity counts as a sample, and exceeds any limit.
 //! - Requests, iterations and objects without a latency count as slower than the limit (`missing_samples`).
 //! - Scheduled requests that were never sent count as errors, and unfinished iterations as failed.

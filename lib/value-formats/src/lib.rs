@@ -6,6 +6,7 @@ pub mod go_json;
 pub mod gzip_base64;
 pub mod json_pointer;
 pub mod latency_component;
+pub mod missing_samples;
 pub mod quantity;
 pub mod report_names;
 pub mod rfc3339;

@@ -37,6 +37,8 @@ pub enum MissingCause {
     TimedOut,
     Failed,
     Unfinished,
+    /// The work was in progress when the measurement ended, and had not exceeded the limit.
+    Pending,
     /// The work finished, but its start or its end was not observed.
     Untimed,
     NeverSent,
@@ -58,6 +60,10 @@ impl Uncertainty {
                 MissingCause::TimedOut => "raise --deadline or --drain",
                 MissingCause::Failed => "fix the errors, or limit them with a threshold",
                 MissingCause::Unfinished => "allow more time for the work to finish",
+                MissingCause::Pending => {
+                    "make the benchmark wait for its objects, as with kube-burner's waitWhenFinished or perfscale's \
+                     iterationCreationWait"
+                }
                 MissingCause::Untimed => {
                     "use objects that stay in each state long enough to be observed, or a lower rate"
                 }
@@ -99,6 +105,7 @@ impl fmt::Display for Uncertainty {
                     MissingCause::TimedOut => write!(f, "{noun} timed out"),
                     MissingCause::Failed => write!(f, "{noun} failed or were rejected"),
                     MissingCause::Unfinished => write!(f, "{noun} did not finish"),
+                    MissingCause::Pending => write!(f, "{noun} were still in progress at the end"),
                     MissingCause::Untimed => write!(f, "{noun} were not timed"),
                     MissingCause::Abandoned => {
                         write!(f, "{noun} were abandoned when the run ended early")

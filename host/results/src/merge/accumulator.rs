@@ -48,6 +48,8 @@ fn is_worse(result: &Threshold, other: &Threshold) -> bool {
 pub(super) struct Accumulator {
     /// One summary per report.
     pub(super) runners: Vec<RunnerSummary>,
+    /// The documents that describe the missing samples of the distributions.
+    missing_samples: Vec<kperf_report::Document>,
     /// The IDs of the runner groups, and of the runs outside a group.
     groups: HashSet<String>,
     descriptions: DistinctValues<4>,
@@ -137,6 +139,10 @@ impl Accumulator {
                 *worst = Some(threshold);
             }
         }
+        let documents = report.documents.into_iter();
+        self.missing_samples.extend(
+            documents.filter(|document| document.name == kperf_formats::missing_samples::DOCUMENT),
+        );
         for distribution in report.distributions {
             let key = (distribution.name, distribution.labels);
             if let Some((times, missing)) = self.distributions.entry(key, MAX_ENTRIES) {
@@ -241,6 +247,7 @@ impl Accumulator {
             series,
             intervals: self.intervals.finish(&names),
             phases,
+            documents: self.missing_samples,
             // Results, object tables and other tools' documents belong to a single run, so they are not merged.
             ..Report::default()
         };

@@ -1,7 +1,7 @@
 //! Evaluates the values of a threshold, and converts the result to the report's format.
 
 use kperf_report::{Finding, Report, Threshold};
-use run_result::InvalidMeasurement;
+use run_result::{FAILED_WITHOUT_SAMPLES, InvalidMeasurement};
 
 use super::{Failures, Measurement, Operator, ThresholdSpec, Unit, api_slos};
 use crate::{
@@ -40,10 +40,6 @@ impl ThresholdSpec {
         if values.is_empty() && self.is_preset {
             return self.without_value(Some(api_slos::NO_CALLS.to_owned()));
         }
-        if values.is_empty() && self.needs_api_calls() {
-            let missing = self.main_missing_samples(report, failures);
-            return self.without_value(missing.map(|missing| describe_missing(self, missing)));
-        }
         let depends_on_load = self.is_load_threshold() || self.is_server_threshold();
         self.evaluate_values(
             values,
@@ -58,7 +54,8 @@ impl ThresholdSpec {
         generator: Option<GeneratorEffect>,
     ) -> Evaluation {
         let mut evaluation = self.without_value(None);
-        for mut measurement in values.into_iter().filter(|value| !value.value().is_nan()) {
+        let counts = |value: &Measurement| !value.value().is_nan() || value.lacks_all_samples();
+        for mut measurement in values.into_iter().filter(counts) {
             let Some(divisor) = self.unit.divisor_for(&measurement.unit) else {
                 evaluation.problem = Some(format!(
                     "the metric's unit is {}, but the threshold's unit is {}",
@@ -77,7 +74,8 @@ impl ThresholdSpec {
                 measurement.estimate = measurement.estimate.widen(lower, upper, generator.reason);
             }
             let value = measurement.value();
-            if (evaluation.value).is_none_or(|worst| self.is_worse(value, worst)) {
+            if !value.is_nan() && (evaluation.value).is_none_or(|worst| self.is_worse(value, worst))
+            {
                 evaluation.value = Some(value);
             }
             let decision = self.decide(&measurement.estimate);
@@ -135,16 +133,19 @@ impl Evaluation {
 
     /// The reason for the bound that contradicts the measured value.
     pub(super) fn uncertainty(&self) -> Option<Uncertainty> {
-        let reasons = self.measurement.as_ref()?.estimate.reasons.iter().copied();
+        let measurement = self.measurement.as_ref()?;
+        let reasons = measurement.estimate.reasons.iter().copied();
         let is_missing =
             |reason: &Uncertainty| matches!(reason, Uncertainty::MissingSamples { .. });
         match self.decision {
             Decision::Pass => None,
-            Decision::Fail => reasons.filter(|_| self.is_within_limit()).find(is_missing),
+            Decision::Fail => reasons
+                .filter(|_| self.is_within_limit() || measurement.lacks_all_samples())
+                .find(is_missing),
             Decision::Inconclusive => reasons.min_by_key(|reason| match reason {
                 Uncertainty::GeneratorFailed | Uncertainty::UndeliveredLoad => 0,
                 Uncertainty::MissingSamples {
-                    cause: MissingCause::Untimed,
+                    cause: MissingCause::Failed | MissingCause::Pending | MissingCause::Untimed,
                     ..
                 } if self.is_within_limit() => 1,
                 // This reason is recorded only if it exceeds the effect of the send lag.
@@ -176,6 +177,9 @@ impl Evaluation {
                 describe_bounds(measurement)
             }
             None => String::new(),
+            Some(missing) if self.decision == Decision::Fail && self.value.is_none() => {
+                format!("{missing}, {FAILED_WITHOUT_SAMPLES}")
+            }
             Some(missing) if self.decision == Decision::Fail => describe_missing(spec, missing),
             Some(reason) => match invalid_measurement(reason) {
                 Some(invalid) => invalid.reason().to_owned(),
@@ -279,6 +283,7 @@ fn describe_bounds(measurement: &Measurement) -> String {
         None => "the value".to_owned(),
     };
     match (lower > 0.0 && lower.is_finite(), upper.is_finite()) {
+        _ if value.is_nan() => format!("{subject} is unknown"),
         (true, true) => format!(
             "{subject} is between {} and {}",
             format(lower),

@@ -65,6 +65,12 @@ impl Measurement {
         ) && self.estimate.upper.is_infinite()
     }
 
+    /// True for a latency of which only bounds are known, because none of its work has a sample.
+    pub(super) fn lacks_all_samples(&self) -> bool {
+        let reason = self.estimate.reasons.first();
+        self.value().is_nan() && matches!(reason, Some(Uncertainty::MissingSamples { .. }))
+    }
+
     pub(super) fn value(&self) -> f64 {
         self.estimate.value
     }
@@ -124,12 +130,17 @@ impl ThresholdSpec {
         generator: Option<&GeneratorEffect>,
         report: &Report,
     ) -> Option<Measurement> {
-        let mut estimate = self.measured_latency(population, generator)?;
-        if failures == Failures::CountAsSlow {
-            estimate = self.bound_by_failures(estimate, report);
-        }
+        let estimate = match self.measured_latency(population, generator) {
+            Some(mut estimate) => {
+                if failures == Failures::CountAsSlow {
+                    estimate = self.bound_by_failures(estimate, report);
+                }
+                self.add_missing_samples(estimate, population, failures, generator)
+            }
+            None => self.estimate_without_samples(population, failures, generator)?,
+        };
         Some(Measurement {
-            estimate: self.add_missing_samples(estimate, population, failures, generator),
+            estimate,
             ..Measurement::new(0.0, "seconds")
         })
     }

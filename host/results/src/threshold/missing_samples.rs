@@ -1,13 +1,14 @@
 //! Accounts for requests, iterations and objects whose latency is unknown, so that they cannot make a threshold pass.
 //!
-//! Work that the server has failed or left unfinished counts as slower than any limit. Other missing samples may have any
-//! latency, so they widen the bounds.
+//! Work that the server has failed or left unfinished counts as slower than any limit. So does an object in progress that is
+//! already older than the limit. Other missing samples may have any latency, so they widen the bounds.
 
 mod missing_work;
+mod objects;
 
 use kperf_engine::phase_result::counter;
 use kperf_formats::report_names::MetricName;
-use kperf_report::{Distribution, EndState, Histogram, Phase, Report, Series};
+use kperf_report::{Distribution, Histogram, Phase, Report, Series};
 use run_result::{
     rates::measured,
     workflow::{self, NAME_LABEL, Workflow},
@@ -18,7 +19,7 @@ use super::{Statistic, Subject, ThresholdSpec, api_slos, workflows};
 use crate::{
     estimate::{Estimate, GeneratorEffect, Latencies, MissingCause, Uncertainty},
     histogram,
-    names::{code, metric},
+    names::metric,
     workflow_results,
 };
 
@@ -43,10 +44,14 @@ pub(crate) struct Population<'a> {
     /// Failures without a sample.
     failed: u64,
     unfinished: u64,
+    /// The objects that were still in progress at the end: an age in seconds, and the number of objects of that age.
+    pending: Vec<(f64, u64)>,
     /// Work that finished without a sample.
     untimed: u64,
     /// The highest possible latency of that work, in seconds.
     max_untimed: f64,
+    /// The benchmark has not described its missing samples, so untimed objects may really be unfinished.
+    is_cause_unknown: bool,
     never_sent_ratio: f64,
     /// The run was stopped early, so objects without a sample may not have been due, or may still have been on time.
     was_cut_short: bool,
@@ -54,7 +59,7 @@ pub(crate) struct Population<'a> {
 
 /// The fractions of the planned work that have no latency, and that count against a threshold.
 struct Missing {
-    by_cause: [(MissingCause, f64); 5],
+    by_cause: [(MissingCause, f64); 6],
     /// No statistic is representative without most of the work.
     is_majority: bool,
 }
@@ -90,8 +95,10 @@ impl<'a> Population<'a> {
             timed_out: 0,
             failed: 0,
             unfinished: 0,
+            pending: Vec::new(),
             untimed: 0,
             max_untimed: f64::INFINITY,
+            is_cause_unknown: false,
             never_sent_ratio: 0.0,
             was_cut_short: false,
         }
@@ -157,36 +164,10 @@ impl<'a> Population<'a> {
         }
     }
 
-    fn from_objects(latency: &'a Distribution, report: &Report) -> Self {
-        let find = |name: &str| {
-            report.metrics.iter().find(|metric| {
-                metric.name == name
-                    && metric.label("transition") == Some(&latency.name)
-                    && (latency.labels.iter()).all(|(key, value)| metric.label(key) == Some(value))
-            })
-        };
-        let may_be_slow = find(metric::OBJECTS_WITHOUT_TIMES).is_some();
-        // The bound of one run does not apply to the other runs of a merged report.
-        let reported_bound = find(metric::UNTIMED_UPPER_BOUND)
-            .filter(|bound| run_result::run_of(bound).is_none())
-            .map(|bound| bound.value);
-        let run_length = (report.length_ns > 0).then_some(report.length_ns as f64 / 1e9);
-        let has_finding = |code| report.findings.iter().any(|finding| finding.code == code);
-        let was_cut_short =
-            report.end_state() == Some(EndState::Interrupted) || has_finding(code::PLUGIN_TIMEOUT);
-        let noun = if may_be_slow && (was_cut_short || has_finding(code::THRESHOLD_ABORTED)) {
-            "planned objects, including any that were not yet created when the run ended early,"
-        } else {
-            "objects"
-        };
-        let unfinished = if may_be_slow { latency.missing } else { 0 };
-        Self {
-            unfinished,
-            untimed: latency.missing - unfinished,
-            max_untimed: reported_bound.or(run_length).unwrap_or(f64::INFINITY),
-            was_cut_short,
-            ..Self::new(noun, &latency.times)
-        }
+    /// Returns the number of objects in progress whose age in seconds is included.
+    fn count_pending(&self, includes: impl Fn(f64) -> bool) -> u64 {
+        let included = self.pending.iter().filter(|(age, _)| includes(*age));
+        included.map(|(_, count)| count).sum()
     }
 
     /// Returns `count` as a fraction of the planned work.
@@ -195,6 +176,7 @@ impl<'a> Population<'a> {
             self.latencies.times.count,
             self.failed,
             self.unfinished,
+            self.count_pending(|_| true),
             self.untimed,
         ]
         .into_iter()
@@ -271,16 +253,22 @@ impl ThresholdSpec {
         selector.matches_series(&series.name, &series.labels)
     }
 
-    /// Describes the missing samples of a threshold that has no value.
-    pub(super) fn main_missing_samples(
+    /// Returns the bounds of a latency without samples, whose value is NaN. Returns `None` if there was no work.
+    pub(super) fn estimate_without_samples(
         &self,
-        report: &Report,
+        population: &Population<'_>,
         failures: Failures,
-    ) -> Option<Uncertainty> {
-        self.populations(report).iter().find_map(|population| {
-            let missing = self.missing(population, failures);
-            missing.reason(population.noun, |_| true)
-        })
+        generator: Option<&GeneratorEffect>,
+    ) -> Option<Estimate> {
+        let missing = self.missing(population, failures);
+        let reason = missing.reason(population.noun, |_| true)?;
+        let mut estimate =
+            self.add_missing_samples(Estimate::exact(0.0), population, failures, generator);
+        if estimate.lower.is_finite() {
+            estimate = Estimate::default().widen(f64::NEG_INFINITY, f64::INFINITY, reason);
+        }
+        estimate.value = f64::NAN;
+        Some(estimate)
     }
 
     pub(super) fn populations<'a>(&self, report: &'a Report) -> Vec<Population<'a>> {
@@ -315,7 +303,8 @@ impl ThresholdSpec {
             }
             MissingCause::NeverSent => generator
                 .is_none_or(|generator| !generator.explains_unsent(population.never_sent_ratio)),
-            MissingCause::Untimed => missing.is_majority,
+            MissingCause::Pending => false,
+            MissingCause::Untimed => population.is_cause_unknown && missing.is_majority,
         };
         if let Some(reason) = missing.reason(population.noun, counts_as_slow) {
             let slow = missing.sum(counts_as_slow);
@@ -331,25 +320,40 @@ impl ThresholdSpec {
             let without_untimed = self.with_slow_work(population, missing.sum(is_timed));
             let with_all = self.with_slow_work(population, missing.sum(|_| true));
             let upper = with_all.min(population.max_untimed).max(without_untimed);
-            let value = estimate.value;
-            estimate = estimate.widen(value, upper, reason);
+            let mut lower = estimate.lower;
+            if missing.sum(counts_as_slow) == 0.0 {
+                let fast = missing
+                    .sum(|cause| matches!(cause, MissingCause::Pending | MissingCause::Untimed));
+                let decrease =
+                    estimate.value - self.with_fast_work(population, fast, estimate.value);
+                lower = (lower - decrease).max(0.0);
+            }
+            estimate = estimate.widen(lower, upper, reason);
         }
         estimate
     }
 
-    /// A server's latency does not describe the planned work if most requests failed. Nor does the delivery of events if
-    /// most watches or most writes failed.
+    /// A server's latency does not describe the planned work if most requests failed. The delivery of events lacks the
+    /// events of failed watches and writes.
     pub(super) fn bound_by_failures(&self, estimate: Estimate, report: &Report) -> Estimate {
         let error_ratio = |series: &Series| series.failed as f64 / series.sent.max(1) as f64;
-        let (ratio, noun) = if self.is_on_server_latency() {
-            (error_ratio(&report.overall), "requests")
+        let (ratio, tolerated, noun) = if self.is_on_server_latency() {
+            (error_ratio(&report.overall), MAJORITY, "requests")
         } else if self.is_on(metric::WATCH_DELIVERY) && self.is_latency() {
+            let tolerated = match self.statistic {
+                Statistic::Quantile(q) => (1.0 - q).clamp(NEGLIGIBLE_FAILURES, MAJORITY),
+                _ => NEGLIGIBLE_FAILURES,
+            };
             let ratios = measured::series(report).map(error_ratio);
-            (ratios.fold(0.0, f64::max), "requests of one type")
+            (
+                ratios.fold(0.0, f64::max),
+                tolerated,
+                "requests of one type",
+            )
         } else {
             return estimate;
         };
-        if ratio <= MAJORITY {
+        if ratio <= tolerated {
             return estimate;
         }
         let (value, cause) = (estimate.value, MissingCause::Failed);
@@ -377,16 +381,54 @@ impl ThresholdSpec {
         }
     }
 
+    /// Returns the statistic if the fraction `fast` of the work took no time. `value` is the statistic of the samples.
+    fn with_fast_work(&self, population: &Population<'_>, fast: f64, value: f64) -> f64 {
+        match self.statistic {
+            _ if fast == 0.0 => value,
+            Statistic::Quantile(q) if q > fast => {
+                let level = (q - fast) / (1.0 - fast);
+                histogram::quantile_seconds(population.latencies.times, level)
+                    .map_or(value, |seconds| seconds.min(value))
+            }
+            Statistic::Quantile(_) | Statistic::Min => 0.0,
+            Statistic::Mean => value * (1.0 - fast),
+            _ => value,
+        }
+    }
+
+    /// Returns the number of objects in progress whose age already counts against the limit.
+    fn count_overdue(&self, population: &Population<'_>) -> u64 {
+        let exceeds = |seconds| self.is_upper_bound() && !self.operator.holds(seconds, self.limit);
+        if self.statistic != Statistic::Mean {
+            return population.count_pending(exceeds);
+        }
+        let times = population.latencies.times;
+        let ages = population
+            .pending
+            .iter()
+            .map(|(age, count)| age * *count as f64);
+        let total = times.mean_ns / 1e9 * times.count as f64 + ages.sum::<f64>();
+        let lowest_mean = total * population.ratio(1);
+        population.count_pending(|_| exceeds(lowest_mean))
+    }
+
     fn missing(&self, population: &Population<'_>, failures: Failures) -> Missing {
-        let [mut timed_out, mut failed, unfinished, untimed] = [
+        let overdue = self.count_overdue(population);
+        let [mut timed_out, mut failed, unfinished, pending, untimed] = [
             population.timed_out,
             population.failed,
-            population.unfinished,
+            population.unfinished + overdue,
+            population.count_pending(|_| true) - overdue,
             population.untimed,
         ]
         .map(|count| population.ratio(count));
         let never_sent = population.never_sent_ratio;
-        let is_majority = timed_out + failed + unfinished + untimed + never_sent > MAJORITY;
+        let unknown = if population.is_cause_unknown {
+            untimed
+        } else {
+            0.0
+        };
+        let is_majority = timed_out + failed + unfinished + unknown + never_sent > MAJORITY;
         if !is_majority {
             // Timeouts are usually the slowest samples. Those above the limit are already in the measured value.
             if timed_out > 0.0 {
@@ -401,6 +443,7 @@ impl ThresholdSpec {
                 (MissingCause::TimedOut, timed_out),
                 (MissingCause::Failed, failed),
                 (MissingCause::Unfinished, unfinished),
+                (MissingCause::Pending, pending),
                 (MissingCause::Untimed, untimed),
                 (MissingCause::NeverSent, never_sent),
             ],

@@ -28,7 +28,7 @@ use kperf_runtime::{
     failure,
 };
 
-use self::latency_monitor::LatencyMonitors;
+use self::{latency::TrackingPeriod, latency_monitor::LatencyMonitors};
 use super::{
     cluster_operations::{to_api_scope, to_selection},
     host_state::{Host, to_plugin_failure, unless_stopped},
@@ -78,6 +78,7 @@ impl TrackingHost for Host {
             resource,
             selection: to_selection(&options.of, to_api_scope(options.within.clone())),
             stalls: Arc::clone(&self.stalls),
+            period: TrackingPeriod::start(self.epoch),
             monitors: LatencyMonitors::new(
                 self.loads.thresholds.clone(),
                 Arc::clone(&self.recorder.pauses),
@@ -253,6 +254,7 @@ struct PluginTracker {
     resource: Arc<Resource>,
     selection: Arc<Selection>,
     stalls: Arc<StalledWaits>,
+    period: TrackingPeriod,
     monitors: LatencyMonitors,
     session: Arc<Session>,
     recorder: Arc<Recorder>,
@@ -336,7 +338,17 @@ impl TrackerHandle for PluginTracker {
                 .unless_aborted(self.named.wait(&milestone, count, timeout)),
         );
         if self.named.is_deletion(&milestone) {
-            return wait.await;
+            let result = wait.await;
+            if result
+                .as_ref()
+                .is_err_and(|failure| failure.code == "timeout")
+            {
+                self.named
+                    .deletion_milestones
+                    .iter()
+                    .for_each(|name| self.give_up(name));
+            }
+            return result;
         }
         let result = tokio::select! {
             biased;
@@ -344,6 +356,9 @@ impl TrackerHandle for PluginTracker {
             failure = self.wait_for_permanent_stall(count) => Err(failure),
         };
         result.map_err(|mut failure| {
+            if !matches!(&*failure.code, "interrupted" | "aborted") {
+                self.give_up(&milestone);
+            }
             if let Some(reason) = self.stalls.reason().filter(|_| failure.code == "timeout") {
                 failure.message.push_str(&format!("; {reason}"));
             }
@@ -404,6 +419,7 @@ impl TrackerHandle for PluginTracker {
             missing,
             preexisting,
             has_unfinished,
+            description,
         } = self.latencies(from, to, clock)?;
         let labels = labels.into_iter().map(Into::into);
         if has_unfinished {
@@ -417,6 +433,7 @@ impl TrackerHandle for PluginTracker {
                 labels,
             );
         }
+        self.recorder.describe_missing_samples(description);
         let distribution = self
             .recorder
             .add_distribution(name, labels, values_ns, missing);
@@ -471,6 +488,7 @@ impl TrackerHandle for PluginTracker {
     }
 
     fn stop(&self) {
+        self.period.stop();
         self.monitors.stop();
         self.named.tracker.request_stop();
         self.progress.remove_tracker(&self.named);

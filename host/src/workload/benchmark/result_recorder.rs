@@ -1,6 +1,8 @@
 //! Records the results that a benchmark reports while it runs. The host stores them, so none are lost if the benchmark
 //! fails later.
 
+mod failed_creations;
+
 use std::{
     collections::BTreeSet,
     sync::Arc,
@@ -10,6 +12,7 @@ use std::{
 use kperf_engine::{phase_result::EndReason, request::redaction::redact_output};
 use kperf_formats::{
     finding_subjects::{NEXT_SUBJECT, Subjects},
+    missing_samples::{self, MissingSamples},
     report_names::{EVALUATED_THRESHOLD_DOCUMENT, PENDING_THRESHOLD_DOCUMENT},
 };
 use kperf_report::{self as report, Severity};
@@ -35,6 +38,8 @@ const MAX_LABELS: usize = 32;
 const MAX_VALUES: usize = 20_000_000;
 /// Across all object tables.
 const MAX_ROWS: usize = 1_000_000;
+/// For the missing samples of one distribution.
+const MAX_DESCRIPTION_BYTES: usize = 64 << 10;
 const MAX_DOCUMENT_BYTES: usize = 4 << 20;
 /// Below the 1000 files that an exporter may write.
 const MAX_DOCUMENTS: usize = 900;
@@ -150,6 +155,9 @@ struct RecorderState {
     subjects: Subjects,
     /// The subject of the plugin's next finding.
     next_subject: Option<String>,
+    missing_samples: Vec<MissingSamples>,
+    /// The description of the next distribution.
+    next_missing_samples: Option<MissingSamples>,
     /// The subjects of the plugin's own thresholds that it has not evaluated yet.
     pending_thresholds: BTreeSet<String>,
     /// The name of the plugin's next bulk, if that bulk is set-up or cleanup.
@@ -169,6 +177,28 @@ impl RecorderState {
             self.dropped += 1;
         }
         fits
+    }
+
+    /// Stores the description of a new distribution, if the distribution lacks any object.
+    fn add_missing_samples(&mut self, mut missing: MissingSamples, latency: &report::Distribution) {
+        if let Some(tracked) = missing.tracked.take() {
+            let existing = latency.times.count.saturating_add(latency.missing);
+            missing.failed = failed_creations::count(&self.phases, &tracked, existing);
+        }
+        if latency.missing > 0 || missing.failed > 0 {
+            missing.distribution.clone_from(&latency.name);
+            missing.labels.clone_from(&latency.labels);
+            self.missing_samples.push(missing);
+        }
+    }
+
+    fn missing_samples_document(&self) -> Option<report::Document> {
+        let descriptions = Some(&self.missing_samples).filter(|all| !all.is_empty())?;
+        Some(report::Document {
+            name: missing_samples::DOCUMENT.to_owned(),
+            labels: report::Labels::new(),
+            text: serde_json::to_string(descriptions).ok()?,
+        })
     }
 
     fn admit_entry(&mut self, length: impl Fn(&ExtraResults) -> usize) -> bool {
@@ -222,6 +252,14 @@ impl Recorder {
         latest.map_or(0, |metric| metric.value as u64)
     }
 
+    /// Describes the next distribution, unless the plugin has done so.
+    pub(crate) fn describe_missing_samples(&self, missing: MissingSamples) {
+        self.state
+            .lock()
+            .next_missing_samples
+            .get_or_insert(missing);
+    }
+
     pub(crate) fn add_distribution(
         &self,
         name: String,
@@ -235,7 +273,11 @@ impl Recorder {
         let mut state = self.state.lock();
         let fits =
             state.values + count <= MAX_VALUES && state.results.distributions.len() < MAX_ENTRIES;
+        let description = state.next_missing_samples.take();
         if state.admit(fits) {
+            if let Some(description) = description {
+                state.add_missing_samples(description, &distribution);
+            }
             state.values += count;
             state.results.distributions.push(distribution.clone());
         }
@@ -261,6 +303,11 @@ impl Recorder {
         let mut state = self.state.lock();
         let subject = |text| truncate(text, MAX_TEXT_BYTES);
         match &*name {
+            missing_samples::NEXT_DISTRIBUTION => {
+                let fits = state.admit(text.len() <= MAX_DESCRIPTION_BYTES);
+                state.next_missing_samples =
+                    fits.then(|| serde_json::from_str(&text).ok()).flatten();
+            }
             NEXT_SUBJECT => state.next_subject = Some(subject(text)),
             PENDING_THRESHOLD_DOCUMENT => {
                 let fits = state.pending_thresholds.len() < MAX_ENTRIES;
@@ -456,6 +503,7 @@ impl Recorder {
                 .filter(|distribution| belongs_to_part(&distribution.labels))
                 .cloned()
                 .collect(),
+            documents: Vec::from_iter(state.missing_samples_document()),
             ..ExtraResults::default()
         };
         let mut phases: Vec<MeasuredPhase> = phases.cloned().collect();
@@ -496,6 +544,8 @@ impl Recorder {
                 .filter(|phase| phase.report.name != *part);
             others.for_each(MeasuredPhase::discard_self_check);
         }
+        let document = state.missing_samples_document();
+        state.results.documents.extend(document);
         state.results.add_subjects(state.subjects);
         self.add_pauses(&mut state.phases);
         state.results.length = Some(length);

@@ -1,6 +1,7 @@
 //! Jobs on virtual nodes.
 
 use kperf_sdk::benchmark::prelude::*;
+use workload::{MissingSamples, tracked_objects};
 
 use crate::{
     names::metric,
@@ -18,6 +19,8 @@ const FIRST_POD_TIMEOUT_MS: u64 = 30_000;
 /// The milestones which show that a pod of a Job has run. A short pod may succeed before the Job counts it as ready.
 const POD_READY: &str = "pod-ready";
 const POD_SUCCEEDED: &str = "pod-succeeded";
+/// The index of the milestone `complete`.
+const COMPLETE: usize = 3;
 
 /// The parameters of a Job whose pods run to completion.
 #[derive(Clone, Copy, Debug)]
@@ -100,13 +103,7 @@ fn run_rounds(phase: &load::Phase, job: &JobParams<'_>) -> Result<String, Failur
             break;
         }
     }
-    tracker.report_latency(
-        metric::JOB_COMPLETION,
-        &[],
-        "created",
-        "complete",
-        clock::RECEIVED,
-    )?;
+    report_completion(&tracker);
     run::report_metric(metric::JOBS_BEGUN, started as f64, "objects", &[]);
     run::report_metric(metric::JOBS_COMPLETED, completed as f64, "objects", &[]);
     Ok(format!(
@@ -114,6 +111,39 @@ fn run_rounds(phase: &load::Phase, job: &JobParams<'_>) -> Result<String, Failur
         job.pods,
         if completed == 1 { "" } else { "s" }
     ))
+}
+
+/// Reports how long the Jobs took. The end of the load cuts a Job short, which matters only if that Job is already
+/// slower than all completed Jobs.
+pub fn report_completion(tracker: &Tracker) {
+    let (mut latencies_ns, mut ages_ns, mut untimed) = (Vec::new(), Vec::new(), 0);
+    for job in tracked_objects::objects(tracker) {
+        let exact_ns = |index: usize| {
+            let stamp = job.stamps.get(index).filter(|stamp| stamp.exact);
+            stamp.map(|stamp| stamp.received_ns)
+        };
+        if let Some(age_ns) = tracked_objects::pending_age_ns(&job, COMPLETE, run::now_ns()) {
+            ages_ns.push(age_ns);
+        } else if let Some((start_ns, end_ns)) = exact_ns(0).zip(exact_ns(COMPLETE))
+            && start_ns < end_ns
+        {
+            latencies_ns.push(end_ns - start_ns);
+        } else {
+            untimed += 1;
+        }
+    }
+    ages_ns.retain(|age_ns| Some(age_ns) > latencies_ns.iter().max());
+    let mut description = MissingSamples::default();
+    for age_ns in &ages_ns {
+        description.add_pending(*age_ns);
+    }
+    workload::describe_missing_samples(&description);
+    workload::report_latencies(
+        metric::JOB_COMPLETION,
+        &[],
+        &latencies_ns,
+        ages_ns.len() + untimed,
+    );
 }
 
 /// Waits until `count` Jobs have reached the milestone. Returns false if the load ends first, and fails

@@ -40,6 +40,7 @@ pub(crate) struct Execution<'a> {
     pub(crate) problems: Problems,
     pub(crate) namespaces: Namespaces,
     pub(crate) created: u64,
+    pub(crate) failed_creations: u64,
     /// Number of objects that jobs patched, read, deleted or ran a KubeVirt operation on.
     pub(crate) changed: u64,
     /// Rate limiter of the current job.
@@ -108,6 +109,7 @@ pub(crate) fn run(
         problems: Problems::default(),
         namespaces: Namespaces::default(),
         created: 0,
+        failed_creations: 0,
         changed: 0,
         limiter: RateLimiter::for_job(&default_job),
         namespace_limiter: RateLimiter::for_job(&default_job),
@@ -320,7 +322,9 @@ impl<'a> Execution<'a> {
     /// decides.
     pub(crate) fn report_failed_creations(&mut self, outcome: &BulkOutcome, message: String) {
         // Other conflicts, such as quota update conflicts, have the same HTTP status as AlreadyExists.
-        if bulk_operations::error_count(outcome, "already-exists") < outcome.failed {
+        let existing = bulk_operations::error_count(outcome, "already-exists");
+        if existing < outcome.failed {
+            self.failed_creations += outcome.failed - existing;
             self.problems.add(code::CREATION_FAILED, message);
         } else {
             self.warn_once(code::ALREADY_THERE, message);

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
-use workload::{label, tracked_objects};
+use workload::{MissingSamples, label, tracked_objects};
 
 mod definitions;
 mod exec_pod;
@@ -36,19 +36,26 @@ use vm_creation::VmCreationTimes;
 
 const SERVICE_LATENCY: &str = "serviceLatency";
 
-/// Declares the watches of a job's measurements, for a dry run.
-pub(crate) fn declare_watches(global: &[Measurement], job: &Job) {
-    for definition in MEASUREMENTS
-        .iter()
-        .filter(|definition| definition.applies_to(job))
-    {
-        if (global.iter().chain(&job.measurements)).any(|wanted| wanted.name == definition.name) {
-            workload::dry_run_preview::declare_watch(
-                Kind::new(definition.api_version, definition.kind),
-                "",
-            );
+/// Declares the watches and the helpers of a job's measurements, for a dry run.
+pub(crate) fn declare_requests(global: &[Measurement], job: &Job) {
+    for measurement in merge_measurements(global, &job.measurements) {
+        MEASUREMENTS
+            .iter()
+            .filter(|definition| definition.name == measurement.name && definition.applies_to(job))
+            .for_each(MeasurementDefinition::declare_watches);
+        match &*measurement.name {
+            "pprof" => pprof::declare_requests(&measurement),
+            SERVICE_LATENCY if probes_services(job) => service_latency::declare_requests(),
+            network_policy_latency::NAME if job.job_type == "create" => {
+                network_policy_latency::declare_requests();
+            }
+            _ => {}
         }
     }
+}
+
+fn probes_services(job: &Job) -> bool {
+    matches!(&*job.job_type, "create" | "patch") || job.metrics_aggregate
 }
 
 /// Merges the job's measurements into the global measurements.
@@ -97,6 +104,9 @@ struct MeasurementTracker {
     thresholds: Vec<Threshold>,
     /// Measure only objects in the namespaces of this job; `None` measures all tracked objects.
     namespace_filter: Option<Job>,
+    start_unix_us: u64,
+    /// When the watch was stopped.
+    end_ns: u64,
 }
 
 impl MeasurementTracker {
@@ -127,6 +137,8 @@ impl MeasurementTracker {
             vm_trackers,
             thresholds: thresholds.to_vec(),
             namespace_filter: (definition.filters_by_namespace() && has_jobs).then(|| job.clone()),
+            start_unix_us: execution.start_unix_us + run::now_ns() / 1000,
+            end_ns: 0,
         })
     }
 
@@ -140,7 +152,42 @@ impl MeasurementTracker {
         count
     }
 
-    /// Gives the youngest objects of a job that does not wait as much time as the thresholds allow.
+    fn stop(&mut self) {
+        self.tracker.stop();
+        self.vm_trackers.iter().for_each(Tracker::stop);
+        self.end_ns = run::now_ns();
+    }
+
+    /// Returns the ages at `end_ns` of the objects that have not reached a condition.
+    fn pending_ages_ns(&self, condition: &str, end_ns: u64) -> Vec<u64> {
+        let milestones = self.tracker.counts().milestones;
+        let index = milestones
+            .iter()
+            .position(|milestone| milestone.name == condition);
+        let mut ages_ns = Vec::new();
+        self.for_each(|object, _| {
+            ages_ns.extend(
+                index.and_then(|index| tracked_objects::pending_age_ns(object, index, end_ns)),
+            );
+        });
+        ages_ns
+    }
+
+    /// Explains the missing samples of the next distribution.
+    fn describe_missing_samples(&self, condition: &str, has_given_up: bool) {
+        // The kinds of all measurements have a regular plural.
+        let plural = format!("{}s", self.definition.kind.to_lowercase());
+        let mut description = MissingSamples::for_resource(&plural, self.start_unix_us);
+        for age_ns in self.pending_ages_ns(condition, self.end_ns) {
+            match has_given_up {
+                true => description.unfinished += 1,
+                false => description.add_pending(age_ns),
+            }
+        }
+        workload::describe_missing_samples(&description);
+    }
+
+    /// Gives the youngest objects, for which the job may not have waited, as much time as the thresholds allow.
     fn wait_until_due(&self) -> Result<(), Failure> {
         let limits = self
             .thresholds
@@ -151,11 +198,14 @@ impl MeasurementTracker {
         let Some(limit_ns) = limit_ns.filter(|_| !condition.is_empty()) else {
             return Ok(());
         };
-        let count = self.tracker.counts().seen;
-        match self.tracker.wait(condition, count, workload::ms(limit_ns)) {
-            Err(failure) if failure.code == "interrupted" => Err(failure),
-            _ => Ok(()),
-        }
+        let youngest_ns = self
+            .pending_ages_ns(condition, run::now_ns())
+            .into_iter()
+            .min();
+        youngest_ns.map_or(Ok(()), |age_ns| {
+            let timeout_ns = limit_ns.saturating_sub(age_ns);
+            workload::wait_for_milestones([(&self.tracker, condition, 0)], timeout_ns)
+        })
     }
 
     /// Calls `visit` for each measured object. The second argument is false for objects created since the measurement
@@ -194,10 +244,9 @@ fn start_service_probes(
     job: &Job,
     measurements: &[Measurement],
 ) -> Result<Option<ServiceLatency>, Failure> {
-    let applies_to_job = matches!(&*job.job_type, "create" | "patch") || job.metrics_aggregate;
     let Some(measurement) = measurements
         .iter()
-        .find(|candidate| applies_to_job && candidate.name == SERVICE_LATENCY)
+        .find(|candidate| probes_services(job) && candidate.name == SERVICE_LATENCY)
     else {
         return Ok(None);
     };
@@ -267,6 +316,24 @@ pub(crate) fn warn_unevaluated_thresholds(execution: &Execution<'_>) {
     }
 }
 
+/// The totals of a run, or the part of them that a job has added.
+#[derive(Clone, Copy, Default)]
+struct Counts {
+    created: u64,
+    failed_creations: u64,
+    problems: usize,
+}
+
+impl Counts {
+    fn since(execution: &Execution<'_>, start: Self) -> Self {
+        Self {
+            created: execution.created - start.created,
+            failed_creations: execution.failed_creations - start.failed_creations,
+            problems: execution.problems.0.len() - start.problems,
+        }
+    }
+}
+
 /// The running measurements of a job.
 pub(crate) struct JobMeasurements {
     job: String,
@@ -274,6 +341,9 @@ pub(crate) struct JobMeasurements {
     step: Option<u64>,
     /// True if the job waits for its objects to be ready.
     waits_for_ready: bool,
+    start_counts: Counts,
+    /// Known once the job has ended.
+    job_counts: Counts,
     /// Failure messages for the thresholds of skipped measurements.
     skipped_thresholds: Vec<String>,
     /// The subjects of the announced thresholds.
@@ -351,6 +421,8 @@ impl JobMeasurements {
             job: job.name.clone(),
             step,
             waits_for_ready: job.wait_when_finished || job.pod_wait || job.churn().is_some(),
+            start_counts: Counts::since(execution, Counts::default()),
+            job_counts: Counts::default(),
             trackers,
             pvc_resize,
             policies,
@@ -384,9 +456,11 @@ impl JobMeasurements {
         if is_complete {
             intervals?;
         }
+        self.job_counts = Counts::since(execution, self.start_counts);
         if self.waits_for_ready && is_complete {
             self.catch_up(creation)?;
-        } else if is_complete {
+        }
+        if is_complete && !self.has_given_up() {
             self.trackers
                 .iter()
                 .try_for_each(MeasurementTracker::wait_until_due)?;
@@ -424,9 +498,8 @@ impl JobMeasurements {
                 self.fail_threshold(execution, "skipped measurement", message.clone());
             }
         }
+        self.trackers.iter_mut().for_each(MeasurementTracker::stop);
         for tracked in &self.trackers {
-            tracked.tracker.stop();
-            tracked.vm_trackers.iter().for_each(Tracker::stop);
             let vms = VmCreationTimes::from_trackers(&tracked.vm_trackers);
             if execution.source.report_objects {
                 tracked.tracker.report_objects();
@@ -438,6 +511,8 @@ impl JobMeasurements {
                 for violation in self.report_and_evaluate(tracked, &vms, is_complete)? {
                     self.fail_threshold(execution, tracked.definition.name, violation);
                 }
+            } else if self.job_counts.failed_creations > 0 {
+                self.report_without_samples(tracked, tracked.definition.ready_condition);
             }
         }
         for subject in self.pending_thresholds.iter().filter(|_| is_complete) {
@@ -446,6 +521,22 @@ impl JobMeasurements {
         self.pprof
             .filter(|_| is_complete)
             .map_or(Ok(()), |pprof| pprof.collect("end"))
+    }
+
+    /// True if the job has waited for its objects, and has failed.
+    fn has_given_up(&self) -> bool {
+        self.waits_for_ready && self.job_counts.problems > 0
+    }
+
+    /// Reports a condition that no object has reached, if the objects should reach it. Without a distribution, a
+    /// threshold would evaluate only the other jobs.
+    fn report_without_samples(&self, tracked: &MeasurementTracker, condition: &str) {
+        if !condition.is_empty() && condition == tracked.definition.ready_condition {
+            let labels = [self.labels(), vec![label("condition", condition)]].concat();
+            tracked.describe_missing_samples(condition, self.has_given_up());
+            let missing = tracked.count() as usize;
+            workload::report_latencies(tracked.definition.distribution, &labels, &[], missing);
+        }
     }
 
     /// The subject of the finding names a JUnit test case, so it must not change.
@@ -463,7 +554,24 @@ impl JobMeasurements {
         latency: &Latency,
         samples_ns: &[u64],
     ) -> Option<String> {
-        let violation = evaluate(measurement, threshold, latency, samples_ns);
+        let Counts {
+            created,
+            failed_creations: failed,
+            ..
+        } = self.job_counts;
+        let violation = evaluate(measurement, threshold, latency, samples_ns).or_else(|| {
+            // A failed creation is assumed to stand for as many objects as a successful creation.
+            let absent = (failed * (latency.count + latency.missing)).div_ceil(created.max(1));
+            let planned = Latency {
+                missing: latency.missing + absent,
+                ..*latency
+            };
+            let message = evaluate(measurement, threshold, &planned, samples_ns)?;
+            Some(format!(
+                "{message}, because {failed} of {} creations failed",
+                created + failed
+            ))
+        });
         if violation.is_none() {
             let subject = format!("{}: {measurement}", self.job);
             let (metric, condition) = (&threshold.metric, &threshold.condition_type);
@@ -515,6 +623,10 @@ impl JobMeasurements {
             {
                 let (samples_ns, total) = services.finish()?;
                 let missing = total as usize - samples_ns.len();
+                workload::describe_missing_samples(&MissingSamples {
+                    unfinished: missing as u64,
+                    ..MissingSamples::for_resource("services", tracked.start_unix_us)
+                });
                 workload::report_latencies(distribution, &labels, &samples_ns, missing);
                 let latency = latency_evaluation::summarise(&samples_ns, total);
                 violations.extend(applicable.iter().filter_map(|threshold| {
@@ -522,12 +634,8 @@ impl JobMeasurements {
                 }));
                 continue;
             }
-            // Without a distribution, a threshold would evaluate only the other jobs.
-            let is_awaited = self.waits_for_ready && *name == definition.ready_condition;
             if reached.is_none_or(|count| count.reached == 0) {
-                if is_awaited {
-                    workload::report_latencies(distribution, &labels, &[], total as usize);
-                }
+                self.report_without_samples(tracked, name);
                 // A threshold on `Lost` passes if no PVC was lost.
                 let applicable = applicable.iter().filter(|_| *name != "Lost");
                 violations.extend(applicable.map(|threshold| {
@@ -542,13 +650,15 @@ impl JobMeasurements {
             let needs_samples = !applicable.is_empty() || !uses_tracker_statistics;
             let samples_ns = needs_samples.then(|| latencies_ns(tracked, name, vms));
             let samples_ns = samples_ns.unwrap_or_default();
+            let is_optional = applicable.is_empty() && *name != definition.ready_condition;
+            if !uses_tracker_statistics && samples_ns.is_empty() && is_optional {
+                continue;
+            }
+            tracked.describe_missing_samples(name, self.has_given_up());
             let latency = if uses_tracker_statistics {
                 let (from, clock) = ("created", clock::RECEIVED);
                 tracker.report_latency(distribution, &labels, from, name, clock)?
             } else {
-                if samples_ns.is_empty() && applicable.is_empty() && !is_awaited {
-                    continue;
-                }
                 let missing = (total as usize).saturating_sub(samples_ns.len());
                 workload::report_latencies(distribution, &labels, &samples_ns, missing);
                 latency_evaluation::summarise(&samples_ns, total)

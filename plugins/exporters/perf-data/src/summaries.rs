@@ -51,7 +51,7 @@ pub(crate) fn from_report(report: &report::Report) -> Result<Vec<Summary>, Failu
         summaries.extend(measurement_summary(report, group)?);
     }
     // Job configurations, profiles and alerts belong to kube-burner's output and are not summaries.
-    // The subjects of findings, the codes of thresholds and the time series are for other exporters.
+    // The other documents describe the report itself.
     let documents = report.documents.iter().filter(|document| {
         !matches!(
             &*document.name,
@@ -59,6 +59,7 @@ pub(crate) fn from_report(report: &report::Report) -> Result<Vec<Summary>, Failu
                 | "pprof"
                 | "kube-burner-alerts"
                 | kperf_formats::finding_subjects::DOCUMENT
+                | kperf_formats::missing_samples::DOCUMENT
                 | run_result::InvalidMeasurement::DOCUMENT
         ) && run_result::time_series::Timeline::from_document(document).is_none()
     });

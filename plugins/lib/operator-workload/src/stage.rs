@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use kperf_sdk::benchmark::{prelude::*, tracking::ObjectWrites};
-use workload::{bulk_operations, label, ms};
+use workload::{MissingSamples, bulk_operations, label, ms};
 
 use crate::{
     file::Child,
@@ -332,6 +332,10 @@ impl Stages<'_> {
                 findings::warning(code::NOT_MEASURED, &message);
             }
         }
+        workload::describe_missing_samples(&MissingSamples {
+            unfinished: self.count.saturating_sub(reached.len() as u64),
+            ..MissingSamples::default()
+        });
         self.report_latencies(stage.write, &latencies_ns);
         if self.part.is_none() || stage.write == Write::Create {
             crate::object_counts::report(stage.write, &observed.objects, self.start_unix_us);

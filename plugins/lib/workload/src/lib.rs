@@ -25,12 +25,13 @@ pub mod tracked_objects;
 pub use bulk_operations::RateLimit;
 pub use duration::GoDuration;
 pub use exec_and_http::{IMMEDIATELY, fetch, report_packed, wait_for_reply, wait_for_running_pods};
+pub use kperf_formats::missing_samples::MissingSamples;
 pub use object_group::{Group, GroupOptions};
 pub use yaml::find_duplicate_key;
 
 use std::collections::BTreeSet;
 
-use kperf_formats::report_names::FindingCode;
+use kperf_formats::{missing_samples, report_names::FindingCode};
 use kperf_sdk::{
     Failure,
     benchmark::{
@@ -74,7 +75,15 @@ const CATCH_UP_TIMEOUT_NS: u64 = 2_000_000_000;
 pub fn catch_up<'t>(
     trackers: impl IntoIterator<Item = (&'t Tracker, &'t str, u64)>,
 ) -> Result<(), Failure> {
-    let deadline_ns = run::now_ns() + CATCH_UP_TIMEOUT_NS;
+    wait_for_milestones(trackers, CATCH_UP_TIMEOUT_NS)
+}
+
+/// Like [`catch_up`], with any timeout.
+pub fn wait_for_milestones<'t>(
+    trackers: impl IntoIterator<Item = (&'t Tracker, &'t str, u64)>,
+    timeout_ns: u64,
+) -> Result<(), Failure> {
+    let deadline_ns = run::now_ns().saturating_add(timeout_ns);
     for (tracker, milestone, min_count) in trackers {
         loop {
             let count = tracker.counts().seen.max(min_count);
@@ -88,6 +97,12 @@ pub fn catch_up<'t>(
         }
     }
     Ok(())
+}
+
+/// Explains the missing samples of the next distribution. Without this call, they all count as unfinished.
+pub fn describe_missing_samples(missing: &MissingSamples) {
+    let text = serde_json::to_string(missing).unwrap_or_default();
+    run::report_document(missing_samples::NEXT_DISTRIBUTION, &[], &text);
 }
 
 /// Reports a latency distribution, preceded by the number of objects without a sample, which the host counts as

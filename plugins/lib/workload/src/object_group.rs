@@ -51,8 +51,6 @@ pub struct Group {
     never_ran: u64,
     /// Number of created objects that are no longer waited for; see [`Group::abandon_pending`].
     abandoned: u64,
-    /// The index of the last milestone that the benchmark has waited for.
-    awaited: Cell<Option<usize>>,
     has_follow_up_timed_out: Cell<bool>,
 }
 
@@ -76,7 +74,6 @@ impl Group {
             deleted: 0,
             never_ran: 0,
             abandoned: 0,
-            awaited: Cell::new(None),
             has_follow_up_timed_out: Cell::new(false),
         })
     }
@@ -136,8 +133,6 @@ impl Group {
         let readiness = &self.readiness;
         let kind = &self.kind.kind;
         let expected = self.expected_running();
-        let last = readiness.follow_up.as_ref().unwrap_or(&readiness.running);
-        self.awaited.set(readiness.position(last));
         loop {
             run::progress(
                 &format!("wait for {kind} objects to be running"),
@@ -174,10 +169,17 @@ impl Group {
         }
     }
 
+    /// Returns the index of the last milestone that every healthy object reaches.
+    fn last_due_milestone(&self) -> Option<usize> {
+        let readiness = &self.readiness;
+        readiness.position(readiness.follow_up.as_ref().unwrap_or(&readiness.running))
+    }
+
     /// Waits until the running objects have reached the follow-up milestone, or have ended. Churn waits in every cycle,
     /// so a timeout disables later waits.
     fn wait_follow_up(&self, deadline: u64) -> Result<(), Failure> {
-        let (Some(name), Some(index)) = (&self.readiness.follow_up, self.awaited.get()) else {
+        let (Some(name), Some(index)) = (&self.readiness.follow_up, self.last_due_milestone())
+        else {
             return Ok(());
         };
         let (kind, expected) = (&self.kind.kind, self.expected_running());

@@ -22,6 +22,13 @@ fn all_pages<T>(read_page: impl Fn(u64) -> Vec<T>) -> impl Iterator<Item = T> {
     pages.flatten()
 }
 
+/// Returns the time from an object's first milestone to `end_ns`, or `None` if the object has reached `milestone`.
+pub fn pending_age_ns(object: &Tracked, milestone: usize, end_ns: u64) -> Option<u64> {
+    let created_ns = object.stamps.first()?.received_ns;
+    let is_pending = object.stamps.get(milestone)?.received_ns == 0;
+    is_pending.then(|| end_ns.saturating_sub(created_ns))
+}
+
 /// Returns the value of a captured field, or null if the object does not have it.
 pub fn capture(object: &Tracked, index: usize) -> Value {
     let json = object.captures.get(index).map_or("", String::as_str);

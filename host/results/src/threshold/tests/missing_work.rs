@@ -175,12 +175,18 @@ fn server_latency_does_not_pass_if_most_requests_failed() {
 }
 
 #[test]
-fn watch_delivery_does_not_pass_if_most_watches_failed() {
-    for (failed, passes) in [(0, true), (25, false)] {
+fn watch_delivery_does_not_pass_if_watches_or_writes_failed() {
+    for (writes, watches, passes) in [
+        (0, 0, true),
+        (1, 0, true),
+        (100, 0, false),
+        (0, 1, false),
+        (0, 25, false),
+    ] {
         let report = Report {
             series: vec![
-                series("PATCH /x", &[MS; 300], 0),
-                series("WATCH /x", &[MS; 4], failed),
+                series("PATCH /x", &[MS; 300], writes),
+                series("WATCH /x", &[MS; 4], watches),
             ],
             distributions: vec![distribution("watch_delivery", &[], &[MS; 100], 0)],
             ..Report::default()

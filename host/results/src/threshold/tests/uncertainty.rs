@@ -137,3 +137,79 @@ fn untimed_objects_void_only_the_limits_that_they_could_exceed() {
         &[("d p99 < 2s", Passed), ("d p99 < 1.2s", NotEvaluated)],
     );
 }
+
+#[test]
+fn latency_fails_if_every_request_failed() {
+    use run_result::ThresholdStatus::{Failed, NotEvaluated};
+    for (failed, expected) in [(10, Failed), (0, NotEvaluated)] {
+        let report = Report {
+            overall: series("overall", &[], failed),
+            ..Report::default()
+        };
+        assert_statuses(&report, &[("response p99 < 1s", expected)]);
+    }
+}
+
+/// The samples of `d` take one second each. `description` explains its missing objects.
+fn object_report(samples: usize, missing: u64, mut description: serde_json::Value) -> Report {
+    description["distribution"] = "d".into();
+    Report {
+        length_ns: 10_000_000_000,
+        distributions: vec![distribution(
+            "d",
+            &[],
+            &vec![1_000_000_000; samples],
+            missing,
+        )],
+        documents: vec![kperf_report::Document {
+            name: kperf_formats::missing_samples::DOCUMENT.to_owned(),
+            labels: kperf_report::Labels::new(),
+            text: format!("[{description}]"),
+        }],
+        ..Report::default()
+    }
+}
+
+#[test]
+fn objects_in_progress_are_slow_only_beyond_their_age() {
+    use run_result::ThresholdStatus::{Failed, NotEvaluated, Passed};
+    let pending = serde_json::json!({"pending": {"100": 2, "3000": 1}});
+    assert_statuses(
+        &object_report(17, 3, pending.clone()),
+        &[
+            ("d p80 < 2s", Passed),
+            ("d p90 < 2s", NotEvaluated),
+            ("d p99 < 2s", Failed),
+            ("d p99 < 5s", NotEvaluated),
+            ("d mean < 2s", NotEvaluated),
+            ("d mean < 900ms", Failed),
+        ],
+    );
+    assert_statuses(
+        &object_report(0, 3, pending),
+        &[("d p50 < 2s", NotEvaluated), ("d p99 < 2s", Failed)],
+    );
+}
+
+#[test]
+fn untimed_objects_may_be_fast() {
+    use run_result::ThresholdStatus::{Failed, NotEvaluated, Passed};
+    assert_statuses(
+        &object_report(4, 6, serde_json::json!({})),
+        &[
+            ("d p25 < 2s", Passed),
+            ("d p50 < 500ms", NotEvaluated),
+            ("d p99 < 500ms", Failed),
+            ("d p99 < 1m", Passed),
+        ],
+    );
+}
+
+#[test]
+fn distribution_without_samples_counts_among_the_others() {
+    use run_result::ThresholdStatus::Failed;
+    let mut report = object_report(0, 0, serde_json::json!({"failed": 3}));
+    let healthy = distribution("d", &[("job", "healthy")], &[1_000_000_000], 0);
+    report.distributions.push(healthy);
+    assert_statuses(&report, &[("d p99 < 2s", Failed)]);
+}

@@ -1,7 +1,15 @@
 //! Computes the latency of tracked objects from a request or a milestone to another milestone.
 
+use std::{
+    collections::BTreeMap,
+    sync::OnceLock,
+    time::{Instant, SystemTime, UNIX_EPOCH},
+};
+
 use kperf_cluster::object_tracking::ObjectRecord;
+use kperf_formats::missing_samples::MissingSamples;
 use kperf_runtime::{Failure, failure};
+use parking_lot::Mutex;
 
 use super::PluginTracker;
 
@@ -27,9 +35,58 @@ pub(super) struct Latencies {
     pub(super) preexisting: u64,
     /// True if an object is missing because its end was not observed in time, so that it may have been arbitrarily slow.
     pub(super) has_unfinished: bool,
+    pub(super) description: MissingSamples,
+}
+
+/// For how long a plugin has observed and awaited the objects of a tracker.
+pub(super) struct TrackingPeriod {
+    /// The origin of the timestamps.
+    epoch: Instant,
+    start_unix_us: u64,
+    end: OnceLock<Instant>,
+    /// For each milestone, the number of objects that had been seen when a wait last failed.
+    failed_waits: Mutex<BTreeMap<usize, u64>>,
+}
+
+impl TrackingPeriod {
+    pub(super) fn start(epoch: Instant) -> Self {
+        let now = SystemTime::now().duration_since(UNIX_EPOCH);
+        Self {
+            epoch,
+            start_unix_us: now.map_or(0, |now| now.as_micros() as u64),
+            end: OnceLock::new(),
+            failed_waits: Mutex::default(),
+        }
+    }
+
+    pub(super) fn stop(&self) {
+        self.end.get_or_init(Instant::now);
+    }
+
+    fn end_ns(&self) -> u64 {
+        let end = self.end.get().copied().unwrap_or_else(Instant::now);
+        end.duration_since(self.epoch).as_nanos() as u64
+    }
+
+    /// True if a wait for the object failed, and the object has not reached that milestone since. `position` is its
+    /// position in the tracker.
+    fn has_given_up(&self, object: &ObjectRecord, position: u64) -> bool {
+        let failed_waits = self.failed_waits.lock();
+        failed_waits
+            .iter()
+            .any(|(milestone, seen)| position < *seen && received_ns(object, *milestone).is_none())
+    }
 }
 
 impl PluginTracker {
+    /// Records that a wait for the objects seen so far has failed.
+    pub(super) fn give_up(&self, milestone: &str) {
+        if let Ok(milestone) = self.named.milestone_index(milestone) {
+            let seen = self.named.tracker.counts().seen;
+            self.period.failed_waits.lock().insert(milestone, seen);
+        }
+    }
+
     pub(super) fn latencies(
         &self,
         from: &str,
@@ -56,17 +113,51 @@ impl PluginTracker {
                 ));
             }
         };
-        let mut latencies = Latencies::default();
-        self.named
-            .for_each(|object| match self.latency_ns(object, &from, to, clock) {
+        let mut latencies = Latencies {
+            description: MissingSamples::for_resource(
+                &self.resource.plural,
+                self.period.start_unix_us,
+            ),
+            ..Latencies::default()
+        };
+        let mut position = 0;
+        self.named.for_each(|object| {
+            match self.latency_ns(object, &from, to, clock) {
                 Some(latency_ns) => latencies.values_ns.push(latency_ns),
                 None if self.is_preexisting(object, &from) => latencies.preexisting += 1,
                 None => {
                     latencies.missing += 1;
-                    latencies.has_unfinished |= self.is_unfinished(object, &from, to, clock);
+                    let is_unfinished = self.is_unfinished(object, &from, to, clock);
+                    latencies.has_unfinished |= is_unfinished;
+                    if is_unfinished && received_ns(object, to).is_none() {
+                        let description = &mut latencies.description;
+                        match self.period.has_given_up(object, position) {
+                            true => description.unfinished += 1,
+                            false => description.add_pending(self.age_ns(object, &from)),
+                        }
+                    }
                 }
-            });
+            }
+            position += 1;
+        });
         Ok(latencies)
+    }
+
+    /// Returns for how long an unfinished object is known to have been in progress.
+    fn age_ns(&self, object: &ObjectRecord, from: &StartPoint) -> u64 {
+        let created = self.creation_timestamps(object);
+        let start_ns = match *from {
+            StartPoint::RequestSent => created.map(|created| created.sent_ns),
+            StartPoint::ResponseReceived => created.map(|created| created.response_ns),
+            StartPoint::Milestone(from) => received_ns(object, from),
+        };
+        // A deleted object was in progress at least until its last milestone.
+        let stamps = object.timestamps.iter().flatten();
+        let end_ns = match object.alive {
+            true => self.period.end_ns(),
+            false => stamps.map(|stamp| stamp.received_ns).max().unwrap_or(0),
+        };
+        start_ns.map_or(0, |start_ns| end_ns.saturating_sub(start_ns))
     }
 
     fn is_preexisting(&self, object: &ObjectRecord, from: &StartPoint) -> bool {
@@ -114,6 +205,10 @@ impl PluginTracker {
             _ => since_sent,
         })
     }
+}
+
+fn received_ns(object: &ObjectRecord, milestone: usize) -> Option<u64> {
+    Some(object.timestamps.get(milestone)?.as_ref()?.received_ns)
 }
 
 /// Returns the time of a milestone, or `None` if its timestamp is missing or inexact.

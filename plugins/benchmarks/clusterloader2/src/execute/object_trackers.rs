@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use kperf_sdk::benchmark::prelude::*;
+use workload::MissingSamples;
 
 use crate::{measurements::Selector, names::code};
 
@@ -48,6 +49,7 @@ pub(crate) struct TrackerSet {
     scopes: Vec<Scope>,
     /// If set, a cluster-wide watch is filtered to these namespaces.
     namespace_filter: Option<BTreeSet<String>>,
+    start_ns: u64,
 }
 
 impl TrackerSet {
@@ -71,6 +73,7 @@ impl TrackerSet {
                         scopes: vec![scope("")],
                         namespace_filter: (!includes_others)
                             .then(|| namespaces.into_iter().collect()),
+                        start_ns: run::now_ns(),
                     });
                 }
                 // Fall back to the test's namespaces if a cluster-wide watch is denied or has too many objects.
@@ -93,6 +96,7 @@ impl TrackerSet {
             trackers,
             scopes,
             namespace_filter: None,
+            start_ns: run::now_ns(),
         })
     }
 
@@ -158,6 +162,17 @@ impl TrackerSet {
     /// Waits briefly for late watch events. Some objects may never reach the milestone.
     pub(crate) fn catch_up(&self, milestone: &str) -> Result<(), Failure> {
         workload::catch_up(self.trackers.iter().map(|tracker| (tracker, milestone, 0)))
+    }
+
+    /// Waits until all objects have reached the milestone, or until the timeout.
+    pub(crate) fn wait(&self, milestone: &str, timeout_ns: u64) -> Result<(), Failure> {
+        let trackers = self.trackers.iter().map(|tracker| (tracker, milestone, 0));
+        workload::wait_for_milestones(trackers, timeout_ns)
+    }
+
+    /// Starts the description of a distribution of these objects. `plural` is their resource.
+    pub(crate) fn missing_samples(&self, plural: &str, context: &RunContext) -> MissingSamples {
+        MissingSamples::for_resource(plural, context.start_unix_us + self.start_ns / 1000)
     }
 
     pub(crate) fn report_objects(&self) {

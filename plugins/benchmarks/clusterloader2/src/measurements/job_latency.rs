@@ -112,6 +112,15 @@ async fn gather(
             true => milestone_latencies::from_api_timestamps(&stamps, from, to),
             false => milestone_latencies::from_receive_times(&stamps, from, to),
         };
+        let mut description = jobs.missing_samples("jobs", execution.shared.context);
+        jobs.for_each(|job| {
+            let is_reached = job
+                .stamps
+                .get(to)
+                .is_some_and(|stamp| stamp.received_ns > 0);
+            description.unfinished += u64::from(!is_reached);
+        });
+        workload::describe_missing_samples(&description);
         workload::report_latencies(name, &labels, &times, stamps.len() - times.len());
     }
     Ok(())

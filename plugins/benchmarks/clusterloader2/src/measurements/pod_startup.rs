@@ -5,11 +5,11 @@ pub mod transition_latencies;
 use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
 use kperf_text::time;
-use workload::label;
+use workload::{MissingSamples, label, tracked_objects::pending_age_ns};
 
 use self::transition_latencies::{
-    Definition, Latencies, PodSet, PodStartups, ScheduleTimes, TimestampExtractor, is_preexisting,
-    parse_unix_us,
+    Definition, Latencies, PodSet, PodStartups, RUN, SUCCEED, ScheduleTimes, TimestampExtractor,
+    is_preexisting, parse_unix_us,
 };
 use super::{
     Selector,
@@ -23,6 +23,8 @@ use crate::{
 
 /// Maximum number of pods listed in a finding.
 const MAX_LISTED: usize = 10;
+/// `gather` waits for no pod that is older than this, because test configs disable a threshold by setting it to an hour.
+const MAX_AWAITED_AGE_NS: u64 = 15 * super::SEC;
 
 #[derive(Clone, Debug)]
 pub enum Task {
@@ -41,6 +43,23 @@ pub(crate) struct State {
     listed_ns: u64,
     selector: Selector,
     thresholds: ResolvedThresholds,
+}
+
+impl State {
+    /// Gives the youngest pod as much time as the thresholds allow, in case no step has waited for it.
+    fn wait_until_due(&self) -> Result<(), Failure> {
+        let (now_ns, mut youngest_ns) = (run::now_ns(), u64::MAX);
+        self.pods.for_each(|pod| {
+            let age_ns = pending_age_ns(pod, RUN, now_ns).and(pending_age_ns(pod, SUCCEED, now_ns));
+            youngest_ns = youngest_ns.min(age_ns.unwrap_or(u64::MAX));
+        });
+        let limits_ns = self.thresholds.by_percentile().map(|(_, ns)| ns);
+        let due_ns = limits_ns
+            .into_iter()
+            .fold(0, u64::max)
+            .min(MAX_AWAITED_AGE_NS);
+        self.pods.wait("run", due_ns.saturating_sub(youngest_ns))
+    }
 }
 
 impl Task {
@@ -118,6 +137,7 @@ impl Execution<'_> {
     fn gather_startup(&mut self, identifier: &str, scheduler: &str) -> Result<(), StepError> {
         let state = self.state.pod_startup.get()?;
         state.pods.catch_up("run")?;
+        state.wait_until_due()?;
         let scheduled_at = match self.shared.config.definition() {
             Definition::Api2024 => self.scheduled_at(&state.selector, scheduler)?,
             Definition::Watch2026 => ScheduleTimes::new(),
@@ -169,12 +189,7 @@ impl Execution<'_> {
             );
             findings::warning(code::EARLIER_PODS, &message);
         }
-        self.report_startup(
-            identifier,
-            &startups,
-            &state.thresholds,
-            evaluate_thresholds,
-        );
+        self.report_startup(identifier, &startups, state, evaluate_thresholds);
     }
 
     /// Reads the scheduling timestamp of each pod from the scheduler's Events.
@@ -226,9 +241,10 @@ impl Execution<'_> {
         &mut self,
         identifier: &str,
         startups: &PodStartups,
-        thresholds: &ResolvedThresholds,
+        state: &State,
         evaluate_thresholds: bool,
     ) {
+        let thresholds = &state.thresholds;
         let definition = self.shared.config.definition();
         let base = [
             label("measurement", identifier),
@@ -246,6 +262,10 @@ impl Execution<'_> {
             for transition in definition.transitions() {
                 let latencies = startups.latencies(transition, set);
                 let values: Vec<u64> = latencies.sorted.iter().map(|(ns, _)| *ns).collect();
+                workload::describe_missing_samples(&MissingSamples {
+                    unfinished: startups.count_unfinished(transition, set) as u64,
+                    ..state.pods.missing_samples("pods", self.shared.context)
+                });
                 run::report_distribution(transition.name, &set_labels, &values);
                 if let Some(ns) = latencies.untimed_upper_bound_ns() {
                     let labels =

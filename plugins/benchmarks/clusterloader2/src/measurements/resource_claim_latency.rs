@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use kperf_sdk::benchmark::prelude::*;
+use workload::{MissingSamples, tracked_objects::pending_age_ns};
 
 use super::{
     MINUTE, Selector,
@@ -93,7 +94,14 @@ fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), StepErr
     });
     // Timestamps of each claim: pod creation, claim creation, allocation.
     let (mut stamps, mut pod_owned_count) = (Vec::new(), 0);
+    let mut description = state
+        .claims
+        .missing_samples("resourceclaims", execution.shared.context);
+    let end_ns = run::now_ns();
     state.claims.for_each(|claim| {
+        if let Some(age_ns) = pending_age_ns(claim, 1, end_ns) {
+            description.add_pending(age_ns);
+        }
         let owner: Option<String> = claim
             .captures
             .first()
@@ -107,6 +115,7 @@ fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), StepErr
     let labels = execution.distribution_labels("ResourceClaimAllocationLatency", identifier);
     let allocation = from_receive_times(&stamps, 1, 2);
     let missing = stamps.len() - allocation.len();
+    workload::describe_missing_samples(&description);
     workload::report_latencies(metric::CLAIM_ALLOCATION, &labels, &allocation, missing);
     if missing > 0 {
         let message = format!(
@@ -118,6 +127,8 @@ fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), StepErr
     }
     let after_pod = from_receive_times(&stamps, 0, 1);
     let without_pod = pod_owned_count - after_pod.len();
+    // Every claim that was observed has been created.
+    workload::describe_missing_samples(&MissingSamples::default());
     workload::report_latencies(
         metric::POD_CREATE_TO_CLAIM_CREATE,
         &labels,

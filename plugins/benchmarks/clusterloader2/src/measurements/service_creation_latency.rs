@@ -240,11 +240,15 @@ fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), StepErr
             let times = milestone_latencies::from_receive_times(&exact, from, to);
             // Objects that never reached the first milestone, such as objects that are never deleted, do not count as
             // missing.
-            let started = received
-                .iter()
-                .filter(|stamps| is_reached(stamps, from))
-                .count();
-            let missing = started - times.len();
+            let started = received.iter().filter(|stamps| is_reached(stamps, from));
+            let missing = started.clone().count() - times.len();
+            let context = execution.shared.context;
+            let mut description = tracker.services.missing_samples("services", context);
+            let pending = started.filter(|stamps| !is_reached(stamps, to));
+            for start_ns in pending.filter_map(|stamps| stamps.get(from)) {
+                description.add_pending(run::now_ns().saturating_sub(*start_ns));
+            }
+            workload::describe_missing_samples(&description);
             workload::report_latencies(&format!("{name}_{service_type}"), &labels, &times, missing);
         }
     }

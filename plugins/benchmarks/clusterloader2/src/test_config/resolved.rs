@@ -13,7 +13,7 @@ use super::model::{
 use super::object_templates::ObjectTemplate;
 use super::reconcile_replicas::ObjectSetKey;
 use super::tuning_sets::Tuning;
-use crate::measurements::Call;
+use crate::measurements::{Call, Task};
 
 /// A loaded and validated test config.
 #[derive(Clone, Debug)]
@@ -129,6 +129,7 @@ impl Test {
                 work,
             });
         }
+        notes.extend(ungathered_notes(&validated_steps));
         notes.sort();
         notes.dedup();
         unknown.0.sort();
@@ -316,6 +317,32 @@ impl StepFlattener<'_> {
         }
         Ok(())
     }
+}
+
+/// Warns about the measurements whose last `start` has no later `gather`.
+fn ungathered_notes(steps: &[TestStep]) -> impl Iterator<Item = String> {
+    let mut running = BTreeSet::new();
+    for step in steps {
+        let StepWork::Measurements(calls) = &step.work else {
+            continue;
+        };
+        let needs_gather =
+            |call: &&Call| !matches!(call.task, Task::Timer(_) | Task::Unsupported { .. });
+        for call in calls.iter().filter(needs_gather) {
+            let key = (&call.method, &call.identifier);
+            match &*call.action {
+                "start" => running.insert(key),
+                "gather" => running.remove(&key),
+                _ => false,
+            };
+        }
+    }
+    running.into_iter().map(|(method, identifier)| {
+        format!(
+            "{method} with identifier `{identifier}` is started but never gathered, so it has no results and its \
+             thresholds have no effect; add a `gather` action"
+        )
+    })
 }
 
 /// Before anything is created, checks that each `gather` has an earlier `start`.

@@ -6,6 +6,7 @@
 //! in `virtualnodes-kperf-io` read the first pod in that namespace.
 
 use kperf_sdk::benchmark::prelude::*;
+use workload::dry_run_preview::Need;
 
 use crate::{
     LoadConfig, PreparedLoad, Scenario, declare_namespace,
@@ -94,6 +95,7 @@ impl Scenario for Node100Job10Pod10k {
     fn declare_writes(config: &Config) {
         config.nodes.create_pool(POOL, NODES).ok();
         declare_namespace(NAMESPACE, &jobs::kind());
+        Need::Required.declare_watch(&jobs::kind(), NAMESPACE);
     }
 
     fn run(_: &RunContext, config: &Config, load: &PreparedLoad) -> Result<Verdict, Failure> {
@@ -104,13 +106,7 @@ impl Scenario for Node100Job10Pod10k {
         let phase = load.start()?;
         let workload = WorkloadOutcome::from_result(wait_for_jobs(&phase, &tracker, config))?;
         let verdict = scenario_result::conclude(&phase, workload)?;
-        tracker.report_latency(
-            metric::JOB_COMPLETION,
-            &[],
-            "created",
-            "complete",
-            clock::RECEIVED,
-        )?;
+        jobs::report_completion(&tracker);
         Ok(verdict)
     }
 }

@@ -17,12 +17,12 @@ impl Group {
         }
         for (index, milestone) in self.readiness.milestones.iter().enumerate() {
             let name = &milestone.name;
-            // An awaited milestone needs a distribution even without samples, or a threshold would evaluate only the
+            // A due milestone needs a distribution even without samples, or a threshold would evaluate only the
             // other groups.
-            let is_awaited = self.awaited.get().is_some_and(|last| index <= last);
+            let is_due = self.last_due_milestone().is_some_and(|last| index <= last);
             if milestone.on_deletion
                 || self.latency_origin == name
-                || (self.reached(name) == 0 && !is_awaited)
+                || (self.reached(name) == 0 && !is_due)
             {
                 continue;
             }

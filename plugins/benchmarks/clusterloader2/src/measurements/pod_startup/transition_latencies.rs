@@ -399,6 +399,17 @@ impl PodStartups {
             .map(|&index| self.pods.get(index).map_or("", String::as_str))
     }
 
+    /// Returns the number of pods of a set that lack the latency of a transition, and never ran.
+    pub fn count_unfinished(&self, transition: &Transition, set: PodSet) -> usize {
+        let lacks_latency = |pod: usize| {
+            let timestamps = self.timestamps.get(pod);
+            timestamps.is_some_and(|timestamps| timestamps.latency_ns(transition).is_none())
+        };
+        let pods = self.never_ran.iter();
+        pods.filter(|&&pod| self.is_in_set(pod, set) && lacks_latency(pod))
+            .count()
+    }
+
     /// Returns the counts to report for a set: the total as `pods`, and `pods_without_times` for each transition with
     /// missing latencies.
     pub fn counts(&self, definition: Definition, set: PodSet) -> Vec<PodCount> {

@@ -1,0 +1,73 @@
+//! Classifies the objects of a benchmark that have no sample in a distribution.
+
+use kperf_formats::missing_samples::{DOCUMENT, MissingSamples};
+use kperf_report::{Distribution, EndState, Report};
+
+use super::Population;
+use crate::names::{code, metric};
+
+impl<'a> Population<'a> {
+    pub(super) fn from_objects(latency: &'a Distribution, report: &Report) -> Self {
+        let find = |name: &str| {
+            report.metrics.iter().find(|metric| {
+                metric.name == name
+                    && metric.label("transition") == Some(&latency.name)
+                    && (latency.labels.iter()).all(|(key, value)| metric.label(key) == Some(value))
+            })
+        };
+        // The bound of one run does not apply to the other runs of a merged report.
+        let reported_bound = find(metric::UNTIMED_UPPER_BOUND)
+            .filter(|bound| run_result::run_of(bound).is_none())
+            .map(|bound| bound.value);
+        let run_length = (report.length_ns > 0).then_some(report.length_ns as f64 / 1e9);
+        let has_finding = |code| report.findings.iter().any(|finding| finding.code == code);
+        let was_cut_short =
+            report.end_state() == Some(EndState::Interrupted) || has_finding(code::PLUGIN_TIMEOUT);
+        let mut population = Self {
+            max_untimed: reported_bound.or(run_length).unwrap_or(f64::INFINITY),
+            was_cut_short,
+            ..Self::new("objects", &latency.times)
+        };
+        let descriptions = descriptions(latency, report);
+        if descriptions.is_empty() {
+            match find(metric::OBJECTS_WITHOUT_TIMES) {
+                Some(_) => population.unfinished = latency.missing,
+                None => population.untimed = latency.missing,
+            }
+            population.is_cause_unknown = true;
+        } else {
+            population.add_descriptions(descriptions, latency.missing);
+        }
+        if population.unfinished > 0 && (was_cut_short || has_finding(code::THRESHOLD_ABORTED)) {
+            population.noun = "planned objects, including any that were not yet created when the run ended early,";
+        }
+        population
+    }
+
+    fn add_descriptions(&mut self, descriptions: Vec<MissingSamples>, missing: u64) {
+        self.untimed = missing;
+        for description in descriptions {
+            self.failed = self.failed.saturating_add(description.failed);
+            let unfinished = description.unfinished.min(self.untimed);
+            self.unfinished += unfinished;
+            self.untimed -= unfinished;
+            for (age_ms, count) in description.pending {
+                let count = count.min(self.untimed);
+                self.pending.push((age_ms as f64 / 1e3, count));
+                self.untimed -= count;
+            }
+        }
+    }
+}
+
+/// A merged report has one description for each run.
+fn descriptions(latency: &Distribution, report: &Report) -> Vec<MissingSamples> {
+    report
+        .documents
+        .iter()
+        .filter(|document| document.name == DOCUMENT)
+        .filter_map(|document| serde_json::from_str::<Vec<MissingSamples>>(&document.text).ok())
+        .flatten()
+        .filter(|missing| missing.distribution == latency.name && missing.labels == latency.labels)
+        .collect()
+}

@@ -1,0 +1,61 @@
+//! Why objects of a benchmark have no sample in a distribution.
+//!
+//! A plugin describes its next distribution by reporting one [`MissingSamples`] as the document [`NEXT_DISTRIBUTION`].
+//! The host collects these descriptions, and those of its trackers, in the report's document [`DOCUMENT`].
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+/// A JSON array of [`MissingSamples`].
+pub const DOCUMENT: &str = "missing-samples";
+/// The host does not add this document to the report.
+pub const NEXT_DISTRIBUTION: &str = "kperf-host.io/missing-samples";
+
+/// Ages are rounded down to fewer digits than this number has, which limits the size of a description.
+const AGE_PRECISION: u64 = 1000;
+
+/// The `missing` objects of the distribution that are neither unfinished nor pending have finished without a timestamp.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct MissingSamples {
+    /// The host sets the name and the labels.
+    pub distribution: String,
+    pub labels: BTreeMap<String, String>,
+    /// Objects that do not exist because a creation failed. The distribution does not count them as `missing`.
+    pub failed: u64,
+    /// Objects that the run gave up on.
+    pub unfinished: u64,
+    /// The numbers of objects that were still in progress when the measurement ended, by their age in milliseconds.
+    pub pending: BTreeMap<u64, u64>,
+    /// If this is set, the host derives `failed` from the run's requests.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub tracked: Option<TrackedResource>,
+}
+
+/// The objects that a distribution describes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TrackedResource {
+    pub plural: String,
+    pub since_unix_us: u64,
+}
+
+impl MissingSamples {
+    pub fn for_resource(plural: &str, since_unix_us: u64) -> Self {
+        Self {
+            tracked: Some(TrackedResource {
+                plural: plural.to_owned(),
+                since_unix_us,
+            }),
+            ..Self::default()
+        }
+    }
+
+    pub fn add_pending(&mut self, age_ns: u64) {
+        let (age_ms, mut step) = (age_ns / 1_000_000, 1);
+        while age_ms / step >= AGE_PRECISION {
+            step *= 10;
+        }
+        *self.pending.entry(age_ms - age_ms % step).or_default() += 1;
+    }
+}

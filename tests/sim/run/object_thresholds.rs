@@ -1,0 +1,178 @@
+//! Latency thresholds on objects that are young, stuck or were never created, in every format of a benchmark.
+//!
+//! No run comes near the limit of an hour, and a pod cannot start without nodes, so no result depends on timing.
+
+use kperf_tests::kperf;
+use serde_json::{Value, json};
+
+const HEALTHY: &str = "--sim=nodes=5,pods=0,kubevirt=true";
+const NO_NODES: &str = "--sim=nodes=0,pods=0,kubevirt=true";
+const REJECT_SOME: &str = "--sim-faults=respond=422:create:pods:2";
+const REJECT_ALL: &str = "--sim-faults=respond=422:create:pods";
+
+const POD_SPEC: &str = "{containers: [{name: c, image: pause}]}";
+
+struct Workload {
+    file: Value,
+    template: String,
+    distribution: &'static str,
+}
+
+fn pod(name: &str) -> String {
+    format!("apiVersion: v1\nkind: Pod\nmetadata:\n  name: {name}\nspec: {POD_SPEC}\n")
+}
+
+fn kube_burner(waits: bool, timeout: &str) -> Workload {
+    let job = json!({
+        "name": "j", "namespace": "j", "namespacedIterations": false, "jobIterations": 6, "qps": 20, "burst": 1,
+        "preLoadImages": false, "waitWhenFinished": waits, "maxWaitTimeout": timeout, "jobPause": "20ms",
+        "objects": [{"objectTemplate": "object.yaml", "replicas": 1}],
+    });
+    Workload {
+        file: json!({"global": {"measurements": [{"name": "podLatency"}]}, "jobs": [job]}),
+        template: pod("p-{{.Iteration}}"),
+        distribution: r#"pod_latency{condition="Ready"}"#,
+    }
+}
+
+fn perfscale(waits: bool, timeout: &str) -> Workload {
+    let workload = json!({
+        "name": "w", "iterationCount": 1, "iterationCreationWait": waits, "maxWaitTimeout": timeout, "qps": 20, "burst": 1,
+        "objects": [{"templateFile": "object.yaml", "replicas": 6, "inputVars": {"namespace": "w"}}],
+    });
+    Workload {
+        file: json!({"globalConfig": {"qps": 0}, "workloads": [workload]}),
+        template: pod("p-{{.replica}}"),
+        distribution: "sent_to_running",
+    }
+}
+
+/// `gather` waits for the pods until they are as old as `timeout`.
+fn clusterloader2(timeout: &str) -> Workload {
+    let call = |params: Value| json!({"measurements": [{"identifier": "P", "method": "PodStartupLatency", "params": params}]});
+    let phase = json!({
+        "namespaceRange": {"min": 1, "max": 1}, "replicasPerNamespace": 6, "tuningSet": "q",
+        "objectBundle": [{"basename": "p", "objectTemplatePath": "object.yaml"}],
+    });
+    Workload {
+        file: json!({
+            "name": "t", "namespace": {"number": 1}, "tuningSets": [{"name": "q", "qpsLoad": {"qps": 10}}],
+            "steps": [
+                call(json!({"action": "start", "threshold": timeout})),
+                {"phases": [phase]},
+                call(json!({"action": "gather"})),
+            ],
+        }),
+        template: pod("{{.Name}}"),
+        distribution: "pod_startup",
+    }
+}
+
+fn operator(timeout: &str) -> Workload {
+    let spec = json!({"containers": [{"name": "c", "image": "pause"}]});
+    Workload {
+        file: json!({
+            "operator": "o", "count": 6, "rate": 20, "timeout": timeout, "ready": {"condition": "Ready"},
+            "manifest": {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p-$index"}, "spec": spec},
+        }),
+        template: String::new(),
+        distribution: "create_to_ready",
+    }
+}
+
+fn waiting_workloads(timeout: &str) -> [Workload; 4] {
+    [
+        kube_burner(true, timeout),
+        perfscale(true, timeout),
+        clusterloader2(timeout),
+        operator(timeout),
+    ]
+}
+
+/// Returns the status of each limit on the workload's distribution, and the output with its lines joined.
+fn run(workload: &Workload, flags: &[&str], limits: &[&str]) -> (Vec<&'static str>, String) {
+    let kperf = kperf!();
+    kperf.write("f.yaml", &workload.file.to_string());
+    kperf.write("object.yaml", &workload.template);
+    let thresholds = limits
+        .iter()
+        .map(|limit| format!("--threshold={} {limit}", workload.distribution));
+    let thresholds: Vec<String> = thresholds.collect();
+    let mut args = vec!["run", "f.yaml", "--server-metrics=off"];
+    args.extend(flags);
+    args.extend(thresholds.iter().map(String::as_str));
+    let text = kperf.run(&args).text();
+    let text = Vec::from_iter(text.split_whitespace()).join(" ");
+    let status = |limit: &&str| {
+        let mut statuses = ["PASS", "FAIL", "NOT EVALUATED"].into_iter();
+        statuses
+            .find(|status| text.contains(&format!("{status} {} {limit}", workload.distribution)))
+            .unwrap_or_else(|| panic!("{limit}: {text}"))
+    };
+    (limits.iter().map(status).collect(), text)
+}
+
+#[test]
+fn objects_in_progress_fail_only_the_limits_that_they_have_exceeded() {
+    for workload in [kube_burner(false, "1h"), perfscale(false, "1h")] {
+        let (statuses, text) = run(&workload, &[NO_NODES], &["p99 < 1h", "max < 1ms"]);
+        assert_eq!(statuses, ["NOT EVALUATED", "FAIL"], "{text}");
+        assert!(text.contains("wait for its objects"), "{text}");
+        let (statuses, text) = run(&workload, &[HEALTHY], &["p99 < 1h", "mean < 1h"]);
+        assert!(!statuses.contains(&"FAIL"), "{text}");
+    }
+}
+
+#[test]
+fn objects_that_the_run_gave_up_on_fail_any_limit() {
+    for workload in waiting_workloads("1s") {
+        let (statuses, text) = run(&workload, &[NO_NODES], &["p99 < 1h"]);
+        assert_eq!(statuses, ["FAIL"], "{text}");
+    }
+}
+
+#[test]
+fn failed_creations_count_as_slow() {
+    for workload in waiting_workloads("1m") {
+        for (flags, expected) in [
+            (&[HEALTHY][..], ["PASS", "PASS"]),
+            (&[HEALTHY, REJECT_SOME], ["FAIL", "PASS"]),
+            (&[HEALTHY, REJECT_ALL], ["FAIL", "FAIL"]),
+        ] {
+            let (statuses, text) = run(&workload, flags, &["p99 < 1h", "p50 < 1h"]);
+            assert_eq!(statuses, expected, "{text}");
+        }
+    }
+}
+
+#[test]
+fn failed_creations_of_owners_count_against_the_thresholds_on_their_pods() {
+    let mut workload = kube_burner(true, "1m");
+    workload.template = format!(
+        "apiVersion: apps/v1\nkind: Deployment\nmetadata:\n  name: d-{{{{.Iteration}}}}\nspec:\n  replicas: 2\n  \
+         selector: {{matchLabels: {{app: a}}}}\n  template: {{metadata: {{labels: {{app: a}}}}, spec: {POD_SPEC}}}\n"
+    );
+    workload.file["global"]["measurements"][0]["thresholds"] =
+        json!([{"conditionType": "Ready", "metric": "P99", "threshold": "1h"}]);
+    let fault = "--sim-faults=respond=422:create:deployments:2";
+    for (flags, expected) in [(&[HEALTHY][..], "PASS"), (&[HEALTHY, fault], "FAIL")] {
+        let (statuses, text) = run(&workload, flags, &["p99 < 1h"]);
+        assert_eq!(statuses, [expected], "{text}");
+        assert!(
+            text.contains(&format!("{expected} j: podLatency")),
+            "{text}"
+        );
+    }
+}
+
+#[test]
+fn warns_about_a_measurement_that_is_never_gathered() {
+    let mut workload = clusterloader2("1s");
+    let warns = |workload: &Workload| {
+        let (_, text) = run(workload, &[HEALTHY, "--dry-run"], &[]);
+        text.contains("`P` is started but never gathered")
+    };
+    assert!(!warns(&workload));
+    workload.file["steps"].as_array_mut().unwrap().pop();
+    assert!(warns(&workload));
+}
