@@ -2,6 +2,7 @@
 //! launcher's commands.
 
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -44,6 +45,9 @@ pub struct StatusMessage {
     /// The duration of a runner's read from the store before it became ready, in milliseconds; 0 if unknown.
     #[serde(default)]
     pub round_trip_ms: u64,
+    /// The verbs and resources of a runner's request series, which its report lacks; null if unknown.
+    #[serde(default, skip_serializing_if = "Value::is_null")]
+    pub series_classes: Value,
     pub message: String,
     pub parts: u32,
     pub bytes: u64,
@@ -59,6 +63,7 @@ impl StatusMessage {
             ready_unix_us: 0,
             clock_ahead_ms: None,
             round_trip_ms: 0,
+            series_classes: Value::Null,
             message: String::new(),
             parts: 0,
             bytes: 0,

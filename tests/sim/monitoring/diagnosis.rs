@@ -2,6 +2,7 @@
 
 use kperf_tests::{
     kperf,
+    metrics_endpoint::MetricsEndpoint,
     report_assertions::{finding, metric, metrics},
 };
 use serde_json::{Value, json};
@@ -44,6 +45,37 @@ fn load_test_attributes_server_time_of_paginated_lists() {
     // The simulator has no storage, and a load test has no baseline.
     assert_eq!(added(&report, "etcd"), None);
     assert_eq!(metric(&report, "latency_cause", &[]), None);
+}
+
+#[test]
+fn launcher_knows_the_verb_and_resource_of_named_requests() {
+    let (kperf, endpoint) = (kperf!(), MetricsEndpoint::planted(0.1, 1));
+    let manifest = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "m-$unique", "namespace": "default"}});
+    let requests = json!([{"name": "write", "request": {"verb": "create", "manifest": manifest}}]);
+    let profile = json!({"version": 1, "specs": [{"rate": 20, "total": 10, "requests": requests}]});
+    kperf.write("load.yaml", &profile.to_string());
+    let run = format!(
+        "run load.yaml --sim --sim-faults=latency=100ms --runners=2 --local --observe=x={} --output=json=r.json",
+        endpoint.url()
+    );
+    let output = kperf.run(&Vec::from_iter(run.split(' ')));
+    let report = kperf.json("r.json");
+    // Only creates count as objects.
+    let cost = metric(&report, "component_cpu_per_object", &[]);
+    assert!(cost.is_some(), "{}", output.text());
+    // Runners do not wait for the first scrape, which misses requests if a busy machine delays it.
+    let served = metric(
+        &report,
+        "server_requests",
+        &[("verb", "POST"), ("resource", "configmaps")],
+    );
+    if served == Some(10.0) {
+        assert!(
+            added(&report, "apiserver") >= Some(0.099),
+            "{}",
+            output.text()
+        );
+    }
 }
 
 #[test]

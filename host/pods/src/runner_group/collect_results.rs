@@ -23,6 +23,8 @@ pub struct CollectedRunner {
     pub node: String,
     /// How far the runner's clock is ahead of the API server's, in milliseconds; `None` if unknown.
     pub clock_ahead_ms: Option<i64>,
+    /// See [`StatusMessage::series_classes`].
+    pub series_classes: serde_json::Value,
     pub outcome: RunnerOutcome,
 }
 
@@ -68,6 +70,7 @@ async fn fetch_runner(store: &Store, index: u32) -> Result<CollectedRunner, Stor
         name: String::new(),
         node: String::new(),
         clock_ahead_ms: None,
+        series_classes: serde_json::Value::Null,
         outcome,
     };
     let (status, first_part) = match store.read_status_and_first_part(index).await {
@@ -84,6 +87,7 @@ async fn fetch_runner(store: &Store, index: u32) -> Result<CollectedRunner, Stor
         name: status.name,
         node: status.node,
         clock_ahead_ms: status.clock_ahead_ms,
+        series_classes: status.series_classes,
         outcome,
     })
 }

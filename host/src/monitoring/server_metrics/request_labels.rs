@@ -38,6 +38,13 @@ pub(crate) struct ClassifiedSeries {
     is_held_watch: bool,
 }
 
+impl ClassifiedSeries {
+    /// Whether the launcher finds the same key without this record.
+    pub(crate) fn follows_from_name(&self) -> bool {
+        self.key == SeriesClasses::default().key(&self.name)
+    }
+}
+
 impl SeriesClasses {
     pub(crate) fn export(&self) -> Vec<ClassifiedSeries> {
         let scopes = self.scopes.lock().clone();

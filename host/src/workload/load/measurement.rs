@@ -229,7 +229,7 @@ impl Measurement for LoadMeasurement<'_> {
             Role::Runner(member) => member.listener.take(),
         };
         if run.period.is_monitored()
-            || launcher.is_some()
+            || !is_standalone
             || !run.job.thresholds_and_measured().is_empty()
         {
             self.connected

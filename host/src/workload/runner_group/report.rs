@@ -70,6 +70,7 @@ fn merge(
             result.plan.name
         ));
     }
+    run.classes.import(result.classes.export());
     let missing = result.describe_missing();
     let mut evaluated = result.into_report()?;
     if run.job.server == ServerMetrics::Off && !live_results.requires_server_metrics {

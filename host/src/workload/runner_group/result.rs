@@ -12,10 +12,12 @@ use kperf_results::{
     names::{code, metric},
 };
 use kperf_text as text;
+use serde::Deserialize as _;
 
 pub(super) use kperf_pods::runner_group::MissingRunner;
 
 use crate::{
+    monitoring::server_metrics::request_labels::SeriesClasses,
     process::exit_code::{Exit, ExitError, OrExit as _},
     run::add_group_totals,
 };
@@ -66,6 +68,8 @@ pub struct GroupResult {
     pub runners: Vec<RunnerStatus>,
     /// A warning about clock skew between the runners. The report contains it too.
     pub clock_skew_warning: Option<String>,
+    /// The classes of the series whose names do not tell their verb and resource.
+    pub classes: SeriesClasses,
 }
 
 impl GroupResult {
@@ -125,6 +129,7 @@ pub(super) struct ReportCollector {
     merger: Merger,
     runners: Vec<RunnerStatus>,
     clock_offsets: Vec<(String, i64)>,
+    classes: SeriesClasses,
 }
 
 impl ReportCollector {
@@ -139,6 +144,7 @@ impl ReportCollector {
             }),
             runners: Vec::new(),
             clock_offsets: Vec::new(),
+            classes: SeriesClasses::default(),
         }
     }
 
@@ -151,6 +157,9 @@ impl ReportCollector {
     pub(super) fn add(&mut self, runner: CollectedRunner) {
         let missing = match &runner.outcome {
             RunnerOutcome::Reported(report) => {
+                // Runners of earlier releases send no classes.
+                let classes = Vec::deserialize(&runner.series_classes);
+                self.classes.import(classes.unwrap_or_default());
                 let rejected = self.merger.add(&runner.name, report).err();
                 rejected.map(|rejected| format!("invalid report: {}", rejected.error))
             }
@@ -246,6 +255,7 @@ impl ReportCollector {
             report,
             runners: self.runners,
             clock_skew_warning,
+            classes: self.classes,
         }
     }
 }

@@ -231,7 +231,7 @@ fn measure(
     job.id = Some(format!("{}-{}", plan.run, runner.index));
     job.stop = stop.clone();
     job.classes = Arc::clone(&link.classes);
-    link.serve(runtime, job.load.interval, |listener| {
+    let exit = link.serve(runtime, job.load.interval, |listener| {
         let member = GroupMember {
             environment: vec![
                 (GROUP_KEY.to_owned(), plan.name.clone()),
@@ -245,7 +245,12 @@ fn measure(
             role: Role::Runner(member),
         };
         Ok(driver::run(vec![(job, load)], Mode::Execute, live)?.exit)
-    })
+    });
+    let mut classes = link.classes.export();
+    classes.retain(|series| !series.follows_from_name());
+    classes.truncate(MAX_REPORTED_CLASSES);
+    status.series_classes = json!(classes);
+    exit
 }
 
 /// Returns `None` for a closed loop that only ends after a number of requests.
@@ -320,6 +325,9 @@ fn build_job(
     job.load.raw = plan.raw_data;
     Ok((job, phases))
 }
+
+/// The status shares its ConfigMap with the first part of the report.
+const MAX_REPORTED_CLASSES: usize = 200;
 
 /// Larger groups omit intervals, which would take too much space in ConfigMaps.
 const MAX_RUNNERS_WITH_INTERVALS: u32 = 20;

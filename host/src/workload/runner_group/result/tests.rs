@@ -29,6 +29,7 @@ fn reports_clock_skew_of_failed_runners() {
             name: format!("g-{index}"),
             node: String::new(),
             clock_ahead_ms,
+            series_classes: serde_json::Value::Null,
             outcome: RunnerOutcome::Failed("the others started 60000 ms ago".to_owned()),
         });
     }
@@ -72,6 +73,7 @@ fn prints_reason_once_and_only_last_log_lines() {
             name: String::new(),
             node: String::new(),
             clock_ahead_ms: None,
+            series_classes: serde_json::Value::Null,
             outcome: RunnerOutcome::NoReport { was_ready: true },
         };
         let details = MissingRunner {

@@ -166,6 +166,7 @@ impl GroupLoad {
         stream: &StreamSummary,
     ) -> Result<LoadOutcome, ExitError> {
         let count = group_outcome.plan.count;
+        self.classes.import(group_outcome.classes.export());
         for excerpt in group_outcome.log_excerpts() {
             self.progress.print_message(excerpt);
         }
