@@ -29,7 +29,7 @@ mod workload;
 pub use self::{
     conclusion::{FinishedRun, conclude, conclude_and_export, export, print_and_export},
     live_thresholds::{LiveThresholds, LoadFeed},
-    observation::{Observation, add_work},
+    observation::{Observation, count_work},
     period::{Opening, Period},
     remaining_objects::add_group_totals,
     start::{Run, describe_plugins, environment, format_grants},

@@ -14,6 +14,7 @@ mod gaps;
 mod instance_record;
 mod observer;
 mod pprof;
+mod profiles;
 mod recorder;
 mod report_metrics;
 #[cfg(test)]
@@ -21,5 +22,6 @@ mod tests;
 
 pub use self::{
     observer::{Observer, Period},
+    profiles::Profiles,
     report_metrics::{Observed, Work},
 };

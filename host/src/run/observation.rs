@@ -1,20 +1,22 @@
 //! Observes the components of a run during its measurement.
 
 use std::{
-    path::{Path, PathBuf},
+    path::Path,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
     time::Instant,
 };
 
-use kperf_engine::StopSignal;
-use kperf_report::{Finding, Report, Series};
+use kperf_report::{Report, Series};
 use parking_lot::Mutex;
 use run_result::rates::measured;
-use tokio::task::JoinSet;
 
 use super::{LiveThresholds, Run};
 use crate::{
     monitoring::{
-        observe::{Observer, Period, Work},
+        observe::{Observer, Period, Profiles, Work},
         server_metrics::request_labels::SeriesClasses,
     },
     output::{run_exporters::ExportTarget, sink::Destination},
@@ -26,12 +28,12 @@ pub struct Observation {
     period: Mutex<Option<Period>>,
     /// Replaces `period` and `unmeasured` if only unmeasured work has followed.
     provisional: Mutex<Option<(Period, Option<Work>)>>,
-    pprof_directory: PathBuf,
-    profilers: Mutex<JoinSet<Vec<Finding>>>,
-    end: StopSignal,
+    pub(super) profiles: Profiles,
+    /// False during a benchmark's set-up and cleanup.
+    can_abort: Arc<AtomicBool>,
     /// The number of objects that a benchmark has stated. By default, the successful creates count.
     pub objects: Mutex<Option<u64>>,
-    /// The warm-ups and deletions within the period, which the totals omit. `None` if it is unknown.
+    /// The requests within the period that the totals omit. `None` if their number is unknown.
     pub unmeasured: Mutex<Option<Work>>,
 }
 
@@ -42,27 +44,24 @@ impl Observation {
             Destination::Directory(directory) => Some(directory.as_path()),
             _ => None,
         });
+        let directory = directory
+            .unwrap_or(Path::new(""))
+            .join(format!("pprof-{run_id}"));
         Self {
+            profiles: Profiles::new(observer.clone(), directory),
             observer,
             period: Mutex::default(),
             provisional: Mutex::default(),
-            pprof_directory: directory
-                .unwrap_or(Path::new(""))
-                .join(format!("pprof-{run_id}")),
-            profilers: Mutex::default(),
-            end: StopSignal::new(),
+            can_abort: Arc::default(),
             objects: Mutex::default(),
             unmeasured: Mutex::default(),
         }
     }
 
     /// Starts the observation. Work with a `scheduled` start does not wait for this call, and may even end first.
-    pub(super) async fn begin(&self, thresholds: &LiveThresholds, scheduled: Option<Instant>) {
-        // A process serves only one CPU profile at a time, so a second call keeps the profilers.
+    pub(super) async fn begin(&self, scheduled: Option<Instant>) {
         let is_first = self.period.lock().is_none();
-        if is_first {
-            *self.profilers.lock() = self.observer.profile(&self.pprof_directory, &self.end);
-        }
+        self.profiles.start();
         let period = match scheduled {
             Some(at) => self.observer.start_period(at),
             None => self.observer.open().await,
@@ -77,9 +76,21 @@ impl Observation {
                 kperf_text::line(&failure)
             ));
         }
+    }
+
+    /// Evaluates the aborting thresholds from now on, on the values since the last call of [`Self::begin`].
+    pub(super) fn enable_aborts(&self, thresholds: &LiveThresholds) {
+        let Some(period) = self.period.lock().clone() else {
+            return;
+        };
+        self.can_abort.store(true, Relaxed);
+        let can_abort = Arc::clone(&self.can_abort);
         let (thresholds, start) = (thresholds.clone(), Instant::now());
         let mut unchecked = thresholds.run_specs();
         period.on_round(move |metrics| {
+            if !can_abort.load(Relaxed) {
+                return;
+            }
             unchecked.retain(|spec| {
                 let problem = spec.type_problem(metrics);
                 problem
@@ -91,9 +102,9 @@ impl Observation {
     }
 
     /// The costs are divided by these requests too, because the components have served them within the period.
-    pub fn add_unmeasured(&self, series: &[Series], classes: &SeriesClasses) {
+    pub fn add_unmeasured(&self, added: Work) {
         if let Some(work) = &mut *self.unmeasured.lock() {
-            *work = add_work(*work, series, classes);
+            *work = *work + added;
         }
     }
 
@@ -103,15 +114,18 @@ impl Observation {
             let copy = period.stopped_copy().await;
             *self.provisional.lock() = Some((copy, *self.unmeasured.lock()));
         }
+        self.can_abort.store(false, Relaxed);
     }
 
     pub(super) fn resume(&self) {
         *self.provisional.lock() = None;
+        self.can_abort.store(true, Relaxed);
+        self.profiles.start();
     }
 
     /// Ends the observation, without waiting for its last values.
     pub(super) fn end(&self) {
-        self.end.stop();
+        self.profiles.stop();
         self.period.lock().iter().for_each(Period::stop);
     }
 }
@@ -129,24 +143,22 @@ impl Run {
         let provisional = observation.provisional.lock().take();
         let (period, unmeasured) = provisional.unwrap_or((period, *observation.unmeasured.lock()));
         let mut work = unmeasured.map_or_else(Work::default, |work| {
-            add_work(work, measured::series(report), &self.classes)
+            work + count_work(measured::series(report), &self.classes)
         });
         work.objects = observation.objects.lock().unwrap_or(work.objects);
         let runtime = observation.observer.runtime();
         runtime.block_on(period.results(work)).add_to(report);
-        let profilers = std::mem::take(&mut *observation.profilers.lock());
-        report
-            .findings
-            .extend(runtime.block_on(profilers.join_all()).concat());
+        runtime.block_on(observation.profiles.finish());
+        report.findings.extend(observation.profiles.take_findings());
     }
 }
 
-/// Adds the successful requests, and the creates among them.
-pub fn add_work<'a>(
-    mut work: Work,
+/// Counts the successful requests, and the creates among them.
+pub fn count_work<'a>(
     all_series: impl IntoIterator<Item = &'a Series>,
     classes: &SeriesClasses,
 ) -> Work {
+    let mut work = Work::default();
     for series in all_series {
         work.requests += series.succeeded;
         let key = classes.key(&series.name);

@@ -56,6 +56,13 @@ impl Period {
 
     /// Takes the baselines. They replace those of an earlier call.
     pub async fn open(&self, opening: Opening) {
+        self.open_provisionally(opening).await;
+        self.confirm_start();
+    }
+
+    /// Like [`Self::open`], if the next activity may still be set-up. No component aborts the run before the start is
+    /// confirmed, or the period is opened again.
+    pub async fn open_provisionally(&self, opening: Opening) {
         let servers = self.servers.get();
         let mut scheduled = None;
         match opening {
@@ -76,9 +83,22 @@ impl Period {
             }
         }
         if let Some(components) = &self.components {
-            components.begin(&self.thresholds, scheduled).await;
+            components.begin(scheduled).await;
         }
         self.bounds.lock().0 = SystemTime::now();
+    }
+
+    pub fn confirm_start(&self) {
+        if let Some(components) = &self.components {
+            components.enable_aborts(&self.thresholds);
+        }
+    }
+
+    /// Discards the profiles since a provisional start. The next opening starts them again.
+    pub async fn discard_profiles(&self) {
+        if let Some(components) = &self.components {
+            components.profiles.discard().await;
+        }
     }
 
     /// Opens the period in the background at the start time of runners, unless the returned task is dropped first.
@@ -96,10 +116,14 @@ impl Period {
         self.bounds.lock().1 = Some(SystemTime::now());
         // The components come first, because the API server may be one of them and is busy with its scrape.
         if let Some(components) = &self.components {
+            components.profiles.stop();
             components.end_provisionally().await;
         }
         if let Some(servers) = self.servers.get() {
             servers.finish_provisionally().await;
+        }
+        if let Some(components) = &self.components {
+            components.profiles.finish().await;
         }
     }
 

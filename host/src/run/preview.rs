@@ -181,6 +181,8 @@ struct Preview {
     conflicts: Vec<String>,
     /// The error is the reason why the permissions could not be checked.
     missing_permissions: Result<Vec<String>, String>,
+    /// The missing permissions that the run can do without.
+    missing_optional: Vec<String>,
 }
 
 impl Preview {
@@ -202,7 +204,16 @@ impl Preview {
         let missing = inspect(target, stop, async |inspector| {
             inspector.missing_permissions(intents).await
         })?;
+        let mut missing_optional = Vec::new();
+        if let Ok(missing) = &missing {
+            let reviewed = inspect(target, stop, async |inspector| {
+                inspector.missing_permissions(&intents.to_optional()).await
+            })?;
+            missing_optional = reviewed.unwrap_or_default();
+            missing_optional.retain(|permission| !missing.contains(permission));
+        }
         Ok(Self {
+            missing_optional,
             target: format!("{} at {}", target.description, target.server.url()),
             objects,
             conflicts,
@@ -250,6 +261,12 @@ fn print_dry_run(preview: Option<&Preview>, intents: &Intents) {
             truncated(missing.clone(), MAX_PERMISSIONS),
         )),
         Err(reason) => warn(format_args!("RBAC permissions were not checked: {reason}")),
+    }
+    if !preview.missing_optional.is_empty() {
+        print_message(format_list(
+            "note: the run would continue without these optional permissions, which are missing:",
+            truncated(preview.missing_optional.clone(), MAX_PERMISSIONS),
+        ));
     }
     print_caveats(intents);
 }

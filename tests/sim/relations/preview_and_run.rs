@@ -2,12 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use kperf_tests::{ProcessOutput, kperf, repo_root};
+use kperf_control_plane::Client;
+use kperf_tests::{ProcessOutput, kperf};
 use serde_json::{Value, json};
 
 use super::{
     Violations,
     access_reviews::ReviewProxy,
+    audit_log::{AuditLog, Request},
     check_rows, differences,
     execution::{Counts, Execution, Outcome},
     input_files::{DELETED, GENERATOR_PATHS, MODIFIED},
@@ -61,38 +63,81 @@ fn dry_run_names_what_the_run_uses() {
         let outcome = execution.run(violations);
         violations.require(outcome.reported().succeeded > 0, "the run measured nothing");
         check_objects(kind, &preview, &outcome, violations);
-        check_permissions(&proxy, &outcome, violations);
-        if matches!(kind, Kind::Operator | Kind::KubeBurner) {
-            check_watches(&proxy, &outcome, violations);
-        }
+        check_permissions(&proxy, &outcome.requests, violations);
     });
 }
 
+/// Each row has a command, its file, and resources that only its waits, measurements and helpers watch.
 #[test]
-fn dry_run_reviews_the_watches_of_waits_and_measurements() {
-    let kperf = kperf!();
-    let sim = kperf.start_sim(&[]);
-    for file in ["kube-burner/density.yml", "clusterloader2/config.yaml"] {
+fn dry_run_reviews_the_requests_of_waits_and_measurements() {
+    let measurements = |action| {
+        json!({"name": action, "measurements": [
+            {"Identifier": "p", "Method": "PodStartupLatency", "Params": {"action": action}},
+            {"Identifier": "o", "Method": "ClusterOOMsTracker", "Params": {"action": action, "clusterOOMsTrackerEnabled": true}},
+            {"Identifier": "d", "Method": "WaitForControlledPodsRunning", "Params": {"action": action, "apiVersion": "apps/v1", "kind": "Deployment"}},
+        ]})
+    };
+    let job = json!({
+        "name": "a", "namespace": "a", "jobIterations": 1, "gc": true, "preLoadPeriod": "1ms",
+        "objects": [{"objectTemplate": "pod.yaml", "replicas": 1}],
+    });
+    let global = json!({"deletionStrategy": "gvr", "measurements": [{"name": "podLatency"}]});
+    let containers = json!([{"name": "c", "image": "registry.k8s.io/pause:3.10"}]);
+    let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p"}, "spec": {"containers": containers}});
+    let rows: [(&str, Value, &[&str]); 4] = [
+        (
+            "run f.yaml --set=definition=api-2024",
+            json!({"name": "a", "namespace": {"number": 1}, "steps": [measurements("start"), measurements("gather")]}),
+            &["deployments", "events", "pods"],
+        ),
+        (
+            "run f.yaml",
+            json!({"global": global, "jobs": [job]}),
+            &["daemonsets", "nodes", "pods"],
+        ),
+        (
+            "search f.yaml --from=20 --to=20 --step=1s",
+            pod.clone(),
+            &["pods"],
+        ),
+        (
+            "bench read_update --read-update-configmap-total=1 --total=1",
+            Value::Null,
+            &["configmaps"],
+        ),
+    ];
+    let commands = Vec::from_iter(0..rows.len());
+    check_rows(&commands, &commands, |&index, violations| {
+        let (command, file, watched) = &rows[index];
+        let kperf = kperf!();
+        let sim = kperf.start_sim(&["--audit-log=audit.log"]);
+        kperf.write("f.yaml", &file.to_string());
+        kperf.write("pod.yaml", &pod.to_string());
+        // Images are not pre-pulled on the simulator's own nodes.
+        let client = Client::from_kubeconfig(&sim.kubeconfig).unwrap();
+        let node = json!({"metadata": {"name": "real"}});
+        client.post("/api/v1/nodes", &node).unwrap();
+        let run = |flags: &[&str]| {
+            kperf.run(&Vec::from_iter(
+                command.split(' ').chain(flags.iter().copied()),
+            ))
+        };
         let proxy = ReviewProxy::start(&sim.kubeconfig, None);
-        let path = repo_root().join("examples/workloads").join(file);
-        let _ = kperf
-            .run(&[
-                "run",
-                path.to_str().unwrap(),
-                "--dry-run",
-                "--server",
-                &proxy.url(),
-            ])
-            .assert_exit_code(0);
-        for resource in ["pods", "deployments"] {
-            for verb in ["list", "watch"] {
-                assert!(
-                    proxy.has_reviewed(verb, resource),
-                    "{file}: {verb} {resource}"
-                );
-            }
+        let preview = run(&["--dry-run", "--server", &proxy.url()]);
+        violations.record(&preview);
+        violations.require_eq("exit code of the dry run", preview.code, Some(0));
+        violations.record(&run(&["--kubeconfig", sim.kubeconfig()]));
+
+        let mut log = AuditLog::open(&kperf.path("audit.log"));
+        let requests = log.read();
+        for resource in *watched {
+            let is_read = requests
+                .iter()
+                .any(|request| request.resource == *resource && !request.is_write());
+            violations.require(is_read, format_args!("the run did not read {resource}"));
         }
-    }
+        check_permissions(&proxy, requests, violations);
+    });
 }
 
 /// With `$index`, each runner and each faster step of a search addresses further objects. No row exceeds the 30 objects
@@ -229,37 +274,21 @@ fn check_objects(
     }
 }
 
-/// The dry run has reviewed the permission for every write of the run.
-fn check_permissions(proxy: &ReviewProxy, outcome: &Outcome, violations: &mut Violations) {
-    let unreviewed: BTreeSet<String> = outcome
-        .requests
+/// The dry run has reviewed the permissions for every write and every watch of the run.
+fn check_permissions(proxy: &ReviewProxy, requests: &[Request], violations: &mut Violations) {
+    let unreviewed: BTreeSet<String> = requests
         .iter()
-        .filter(|request| request.is_from_run && request.is_write())
-        // The cleanup first empties the run's namespace. If that is denied, deleting the namespace suffices.
-        .filter(|request| request.verb != "deletecollection")
-        .filter(|request| !proxy.has_reviewed(&request.verb, &request.resource))
-        .map(|request| format!("{} {}", request.verb, request.resource))
+        .filter(|request| request.is_from_run)
+        .flat_map(|request| {
+            let verbs = match &*request.verb {
+                "watch" => vec!["list", "watch"],
+                verb if request.is_write() => vec![verb],
+                _ => Vec::new(),
+            };
+            verbs.into_iter().map(|verb| (verb, &request.resource))
+        })
+        .filter(|(verb, resource)| !proxy.has_reviewed(verb, resource))
+        .map(|(verb, resource)| format!("{verb} {resource}"))
         .collect();
-    violations.require_eq("writes without a review", unreviewed, BTreeSet::new());
-}
-
-/// The dry run has reviewed the permissions for the waits and measurements of the run.
-fn check_watches(proxy: &ReviewProxy, outcome: &Outcome, violations: &mut Violations) {
-    let watched: BTreeSet<&str> = outcome
-        .requests
-        .iter()
-        .filter(|request| request.is_from_run && request.verb == "watch")
-        .map(|request| &*request.resource)
-        // A run only counts the nodes, and continues if that is denied.
-        .filter(|resource| *resource != "nodes")
-        .collect();
-    violations.require(!watched.is_empty(), "the run watched nothing");
-    for resource in watched {
-        for verb in ["list", "watch"] {
-            violations.require(
-                proxy.has_reviewed(verb, resource),
-                format_args!("no review of {verb} {resource}"),
-            );
-        }
-    }
+    violations.require_eq("requests without a review", unreviewed, BTreeSet::new());
 }

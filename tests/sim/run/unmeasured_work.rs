@@ -2,7 +2,7 @@
 
 use kperf_tests::{
     kperf,
-    metrics_endpoint::MetricsEndpoint,
+    metrics_endpoint::{MetricsEndpoint, Response},
     report_assertions::{finding, metric},
 };
 use serde_json::{Value, json};
@@ -38,7 +38,7 @@ fn test_objects_of_a_scenario_count_towards_no_threshold() {
     }
 }
 
-/// The component spends one second on each write of a ConfigMap.
+/// The component spends one second on each write of a ConfigMap or a namespace.
 #[test]
 fn metrics_include_a_garbage_collection_only_between_measured_jobs() {
     let kperf = kperf!();
@@ -50,7 +50,8 @@ fn metrics_include_a_garbage_collection_only_between_measured_jobs() {
             .lines()
             .filter_map(|line| serde_json::from_str::<Value>(line).ok());
         let writes = events.filter(|event| {
-            event["objectRef"]["resource"] == "configmaps"
+            let resource = &event["objectRef"]["resource"];
+            (resource == "configmaps" || resource == "namespaces")
                 && (event["verb"] == "create" || event["verb"] == "delete")
         });
         format!(
@@ -93,6 +94,91 @@ fn metrics_include_a_garbage_collection_only_between_measured_jobs() {
             deleted > 0.0
         );
         assert_eq!(metric(&report, "component_cpu_per_request", &[]), Some(1.0));
+    }
+}
+
+/// While the benchmark sets up or cleans up, the component has too much memory, and marks its profiles.
+#[test]
+fn component_outside_the_period_neither_aborts_nor_is_profiled() {
+    let job = json!({
+        "name": "a", "namespace": "a", "jobIterations": 1, "preLoadImages": false, "gc": true,
+        "objects": [{"objectTemplate": "map.yaml", "replicas": 1}],
+    });
+    let steps = json!([{"name": "wait", "measurements": [{"Identifier": "s", "Method": "Sleep", "Params": {"duration": "1ms"}}]}]);
+    // The command, its file, and the request that ends its set-up or starts its cleanup.
+    let rows = [
+        (
+            "bench list_configmaps --config=f.yaml",
+            json!({"configmapAmount": 1, "size": 1, "runners": 1, "total": 1}),
+            ("create", "configmaps"),
+        ),
+        (
+            "run f.yaml",
+            json!({"name": "a", "namespace": {"number": 2}, "steps": steps}),
+            ("create", "namespaces"),
+        ),
+        (
+            "run f.yaml",
+            json!({"jobs": [job]}),
+            ("delete", "namespaces"),
+        ),
+    ];
+    for (command, file, (verb, resource)) in rows {
+        let kperf = kperf!();
+        let sim = kperf.start_sim(&["--audit-log=audit.log"]);
+        let log = kperf.path("audit.log");
+        let endpoint = MetricsEndpoint::start(move |request| {
+            let log = std::fs::read_to_string(&log).unwrap();
+            let has_request = log
+                .lines()
+                .filter_map(|line| serde_json::from_str::<Value>(line).ok())
+                .any(|event| event["verb"] == verb && event["objectRef"]["resource"] == resource);
+            let is_outside = has_request == (verb == "delete");
+            if request.path.starts_with("/debug/pprof") {
+                return Response::new(200, [0x1f, 0x8b, u8::from(is_outside)]);
+            }
+            let bytes = if is_outside { 1e10 } else { 1.0 };
+            format!("process_cpu_seconds_total 1\nprocess_resident_memory_bytes {bytes}\n").into()
+        });
+        kperf.write(
+            "map.yaml",
+            "{apiVersion: v1, kind: ConfigMap, metadata: {name: m}}",
+        );
+        kperf.write("f.yaml", &file.to_string());
+        let observe = format!(
+            "--observe={{name: x, url: '{}', pprof: [cpu, heap]}}",
+            endpoint.url()
+        );
+        let threshold = "--threshold=component_memory max < 1GiB abort";
+        let flags = [
+            &observe,
+            threshold,
+            "-o",
+            "r.json",
+            "--kubeconfig",
+            sim.kubeconfig(),
+        ];
+        let output = kperf.run(&Vec::from_iter(command.split(' ').chain(flags)));
+
+        let report = kperf.json("r.json");
+        assert_eq!(
+            finding(&report, "threshold/aborted"),
+            None,
+            "{}",
+            output.text()
+        );
+        let peak = metric(&report, "component_memory", &[("statistic", "max")]);
+        assert_eq!(peak, Some(1.0), "{file}");
+        let directory = format!("pprof-{}/x", report["run_id"].as_str().unwrap());
+        let profiles = Vec::from_iter(std::fs::read_dir(kperf.path(&directory)).unwrap().flatten());
+        assert!(profiles.len() >= 3, "{file}: {profiles:?}");
+        for profile in profiles {
+            assert_eq!(
+                std::fs::read(profile.path()).unwrap()[2],
+                0,
+                "{file}: {profile:?}"
+            );
+        }
     }
 }
 
@@ -239,9 +325,10 @@ fn search_applies_the_warm_up_of_its_profile_to_the_first_step() {
 #[test]
 fn search_warns_about_steps_that_its_timeout_shortens() {
     let kperf = kperf!();
-    let command = "search --plugin=stale_get --set=name=node-0 --sim --from=10 --to=10 --step=1s --timeout=1s -o r.json";
+    // Only a step that passes has the warning. Two requests are too few for a stall to look like a backlog.
+    let command = "search --plugin=stale_get --set=name=node-0 --sim --from=2 --to=2 --step=1s --timeout=1s -o r.json";
     let arguments = Vec::from_iter(command.split(' ').chain(["--threshold=errors ratio < 1%"]));
-    let warning = "--timeout shortens a step at 10/s from 60 s to 1 s";
+    let warning = "--timeout shortens a step at 2/s from 60 s to 1 s";
     let preview = kperf.run(&[&arguments[..], &["--dry-run"]].concat());
     assert!(
         preview.text().contains("runs steps of 1 s each"),

@@ -129,6 +129,8 @@ pub struct Intents {
     unclassified: BTreeSet<String>,
     caveats: BTreeSet<String>,
     has_failed: bool,
+    /// The requests that the run tries, and can do without.
+    optional: Option<Box<Self>>,
 }
 
 impl Intents {
@@ -296,6 +298,43 @@ impl Intents {
         }
     }
 
+    /// The requests that the run tries, and can do without.
+    pub fn optional_mut(&mut self) -> &mut Self {
+        self.optional.get_or_insert_default()
+    }
+
+    /// Returns the optional requests that are not also required, including those that only shorten the cleanup.
+    pub fn to_optional(&self) -> Self {
+        let mut optional = self.optional.as_deref().cloned().unwrap_or_default();
+        optional.add_cleanup(|_| true);
+        let all: Vec<Intent> = self
+            .groups
+            .keys()
+            .chain(optional.groups.keys())
+            .cloned()
+            .collect();
+        let deletes_namespaces = all
+            .iter()
+            .any(|intent| intent.verb == Verb::Delete && intent.is_on_namespaces());
+        for creation in all.iter().filter(|intent| intent.creates_object()) {
+            let with_verb = |verb| Intent {
+                verb,
+                ..creation.clone()
+            };
+            if creation.is_on_namespaces() {
+                // Shortens the grace period of the pods in a terminating namespace.
+                optional.add_access(Verb::DeleteCollection, "v1", "Pod", "");
+            } else if deletes_namespaces || self.groups.contains_key(&with_verb(Verb::Delete)) {
+                optional.add(with_verb(Verb::List), "", 1);
+                optional.add(with_verb(Verb::DeleteCollection), "", 1);
+            }
+        }
+        optional
+            .groups
+            .retain(|intent, _| !self.groups.contains_key(intent));
+        optional
+    }
+
     /// Marks all requests added so far as impersonating other users.
     pub fn mark_impersonated(&mut self) {
         for targets in self.groups.values_mut() {
@@ -334,6 +373,9 @@ impl Intents {
         self.unclassified.extend(other.unclassified.iter().cloned());
         self.caveats.extend(other.caveats.iter().cloned());
         self.has_failed |= other.has_failed;
+        if let Some(optional) = &other.optional {
+            self.optional_mut().merge(optional);
+        }
     }
 
     /// True if a request would modify or delete an object, provided that the object exists.

@@ -83,13 +83,13 @@ impl Session {
     }
 
     /// Deletes the run's objects of a kind within the scope. An empty namespace means every namespace in which the run
-    /// created that kind. Does not wait until the objects are gone.
+    /// created that kind. Does not wait until the objects are gone. Returns the number of delete requests.
     pub async fn delete_all(
         &self,
         api_version: &str,
         kind: &str,
         scope: &Scope,
-    ) -> Result<(), ApiFailure> {
+    ) -> Result<u64, ApiFailure> {
         let resource = self.resource(api_version, kind).await?;
         if resource.is("", "namespaces") {
             return Err(ApiFailure::invalid(
@@ -105,6 +105,7 @@ impl Session {
         if !scope.label_selector.trim().is_empty() {
             label_selector = format!("{label_selector},{}", scope.label_selector);
         }
+        let mut requests = 0;
         for namespace in namespaces {
             self.authorize_resource(Verb::DeleteCollection, &resource, "", &namespace, "")?;
             let namespace_scope = Scope::namespace(namespace)
@@ -117,11 +118,12 @@ impl Session {
                         .delete_collection(&resource, &namespace_scope, &options)
                 })
                 .await?;
+                requests += 1;
             } else {
-                self.delete_created(&resource, &namespace_scope).await?;
+                requests += self.delete_created(&resource, &namespace_scope).await?;
             }
         }
-        Ok(())
+        Ok(requests)
     }
 
     /// Deletes by name, because a selector would also match the objects to which a controller has copied the run label.
@@ -129,7 +131,7 @@ impl Session {
         &self,
         resource: &Arc<Resource>,
         scope: &Scope,
-    ) -> Result<(), ApiFailure> {
+    ) -> Result<u64, ApiFailure> {
         let mut objects = Vec::new();
         self.for_each_metadata(resource, scope, |metadata| {
             let is_recorded = self
@@ -152,7 +154,8 @@ impl Session {
                 &options,
             )
         })
-        .await
+        .await?;
+        Ok(objects.len() as u64)
     }
 
     /// `namespace` is empty for cluster-scoped kinds.

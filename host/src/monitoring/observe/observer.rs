@@ -100,7 +100,7 @@ impl Observer {
     }
 
     /// Saves the Go profiles of the components until `end`.
-    pub fn profile(&self, directory: &Path, end: &StopSignal) -> JoinSet<Vec<Finding>> {
+    pub(super) fn profile(&self, directory: &Path, end: &StopSignal) -> JoinSet<Vec<Finding>> {
         let _guard = self.runtime.enter();
         self.components
             .iter()

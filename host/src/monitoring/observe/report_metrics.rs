@@ -34,6 +34,17 @@ pub struct Work {
     pub objects: u64,
 }
 
+impl std::ops::Add for Work {
+    type Output = Self;
+
+    fn add(self, other: Self) -> Self {
+        Self {
+            requests: self.requests + other.requests,
+            objects: self.objects + other.objects,
+        }
+    }
+}
+
 #[derive(Debug, Default)]
 pub struct Observed {
     pub metrics: Vec<Metric>,

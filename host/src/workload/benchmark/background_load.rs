@@ -55,7 +55,7 @@ use crate::{
     output::run_exporters::IntervalSender,
     plugins::Plugins,
     process::{blocking_runtime::BlockingRuntime, exit_code::Exit},
-    run::{LiveThresholds, LoadFeed, Observation, Opening, Period, Run},
+    run::{LiveThresholds, LoadFeed, Observation, Opening, Period, Run, count_work},
     workload::{
         load::{
             kind_discovery::{self, UnknownKind},
@@ -136,7 +136,9 @@ impl LoadHost for Host {
             for threshold in &request.thresholds {
                 self.loads.thresholds.add(threshold.clone());
             }
-            let work = self.start_load_work(request.profile.warm_up.is_some());
+            let work = self
+                .start_load_work(request.profile.warm_up.is_some())
+                .await;
             match &self.benchmark.runners {
                 Some(placement) => self.start_group(placement, request, work).await,
                 None => self.start_thread(&request, work).await,
@@ -469,7 +471,8 @@ impl InProcessLoad {
         runner.warm_up(&specs, &stop, &mut |interval| {
             request_log.add(interval);
             if let Some(observation) = &observation {
-                observation.add_unmeasured(&report_builder::interval(interval).series, &classes);
+                let series = report_builder::interval(interval).series;
+                observation.add_unmeasured(count_work(&series, &classes));
             }
         });
         if let Some(period) = period_to_open.filter(|_| !session.stop().is_stopped()) {
@@ -492,23 +495,6 @@ impl InProcessLoad {
         };
         let phases = runner.run(&specs, &stop, &mut listener);
         Ok(load_outcome(&phases))
-    }
-}
-
-impl Host {
-    /// Whatever a built-in benchmark does before its first load or bulk is set-up, such as creating nodes.
-    fn start_load_work(&self, has_warm_up: bool) -> MeasuredWork {
-        let work = self.start_measured_work(has_warm_up || self.benchmark.is_builtin);
-        if has_warm_up && work.period_to_open.is_none() {
-            self.report_unmeasured_work();
-            // Runners do not report the requests of their warm-up.
-            if let Some(observation) = &self.observation
-                && self.benchmark.runners.is_some()
-            {
-                *observation.unmeasured.lock() = None;
-            }
-        }
-        work
     }
 }
 

@@ -12,10 +12,10 @@ use std::{sync::Arc, time::Duration};
 use kperf_cluster::{
     Operation, OperationType, RawRequest,
     access::grant::Verb,
-    api::{ApiFailure, Code, Command, PatchType, Scope as ApiScope},
+    api::{Code, Command, PatchType, Scope as ApiScope},
     session::stall_diagnosis::Selection,
 };
-use kperf_formats::report_names::DECLARATION;
+use kperf_formats::report_names::{DECLARATION, OPTIONAL_DECLARATION};
 use kperf_runtime::{
     Failure, Label, async_trait,
     benchmark::{
@@ -26,15 +26,8 @@ use kperf_runtime::{
 use serde_json::Value;
 
 use self::{background_call::CallRequest, dry_run_bulk::DryRunBulk, url_fetch::UrlFetch};
-use super::{
-    host_state::{Host, to_plugin_failure},
-};
-
-fn to_json_string(object: Result<Value, ApiFailure>) -> Result<String, Failure> {
-    object
-        .map(|object| object.to_string())
-        .map_err(to_plugin_failure)
-}
+use super::host_state::{Host, to_plugin_failure};
+use crate::monitoring::observe::Work;
 
 pub(super) fn to_api_scope(scope: Scope) -> ApiScope {
     ApiScope {
@@ -84,8 +77,7 @@ impl ClusterHost for Host {
             Operation::for_object(OperationType::Create, "v1", "Namespace", "", &name)
         })?;
         let labels: Vec<(String, String)> = labels.into_iter().map(Into::into).collect();
-        let created = self.session.create_namespace(&name, &labels).await;
-        created.map_err(to_plugin_failure)
+        self.count_request(self.session.create_namespace(&name, &labels).await)
     }
 
     async fn delete_namespace(&self, name: String) -> Result<(), Failure> {
@@ -95,8 +87,7 @@ impl ClusterHost for Host {
         self.check_can_perform(|| {
             Operation::for_object(OperationType::Delete, "v1", "Namespace", "", &name)
         })?;
-        let deleted = self.session.delete_namespace(&name).await;
-        deleted.map_err(to_plugin_failure)
+        self.count_request(self.session.delete_namespace(&name).await)
     }
 
     async fn wait_namespaces_gone(
@@ -115,28 +106,37 @@ impl ClusterHost for Host {
 
     async fn create(&self, manifest: String) -> Result<String, Failure> {
         self.check_can_perform(|| Operation::from_manifest(OperationType::Create, &manifest))?;
-        to_json_string(self.session.create(&manifest).await)
+        let created = self.session.create(&manifest).await;
+        let object = created.map_err(to_plugin_failure)?;
+        // A namespace only holds the objects whose cost is of interest.
+        let objects = u64::from(object["kind"] != "Namespace");
+        self.add_single_requests(Work {
+            requests: 1,
+            objects,
+        });
+        Ok(object.to_string())
     }
 
     async fn apply(&self, manifest: String) -> Result<String, Failure> {
         self.check_can_perform(|| Operation::from_manifest(OperationType::Apply, &manifest))?;
-        to_json_string(self.session.apply(&manifest).await)
+        let object = self.count_request(self.session.apply(&manifest).await)?;
+        Ok(object.to_string())
     }
 
     async fn get(&self, gvk: Kind, namespace: String, name: String) -> Result<String, Failure> {
         let (version, kind) = (&gvk.api_version, &gvk.kind);
-        let object = to_json_string(self.session.get(version, kind, &namespace, &name).await)?;
+        let object =
+            self.count_request(self.session.get(version, kind, &namespace, &name).await)?;
         let scope = ApiScope::namespace(namespace).fields(format!("metadata.name={name}"));
         self.stalls.on_read(&to_selection(&gvk, scope), 0);
-        Ok(object)
+        Ok(object.to_string())
     }
 
     async fn list(&self, gvk: Kind, scope: Scope) -> Result<Vec<String>, Failure> {
         self.declare_access(&[Verb::List], &gvk, &scope.namespace);
         let (version, kind) = (&gvk.api_version, &gvk.kind);
         let scope = to_api_scope(scope);
-        let listed = self.session.list(version, kind, &scope).await;
-        let objects = listed.map_err(to_plugin_failure)?;
+        let objects = self.count_request(self.session.list(version, kind, &scope).await)?;
         self.stalls
             .on_read(&to_selection(&gvk, scope), objects.len() as u64);
         Ok(objects.iter().map(Value::to_string).collect())
@@ -168,7 +168,7 @@ impl ClusterHost for Host {
             self::parse_patch_type(&patch_type)?,
             &body,
         );
-        to_json_string(patched.await)
+        Ok(self.count_request(patched.await)?.to_string())
     }
 
     async fn delete(&self, gvk: Kind, namespace: String, name: String) -> Result<(), Failure> {
@@ -176,8 +176,7 @@ impl ClusterHost for Host {
         self.check_can_perform(|| {
             Operation::for_object(OperationType::Delete, version, kind, &namespace, &name)
         })?;
-        let deleted = self.session.delete(version, kind, &namespace, &name).await;
-        deleted.map_err(to_plugin_failure)
+        self.count_request(self.session.delete(version, kind, &namespace, &name).await)
     }
 
     async fn delete_all(&self, gvk: Kind, scope: Scope) -> Result<(), Failure> {
@@ -189,12 +188,21 @@ impl ClusterHost for Host {
             .session
             .delete_all(version, kind, &to_api_scope(scope))
             .await;
-        deleted.map_err(to_plugin_failure)
+        self.add_single_requests(Work {
+            requests: deleted.map_err(to_plugin_failure)?,
+            objects: 0,
+        });
+        Ok(())
     }
 
     async fn bulk(&self, options: BulkOptions) -> Result<Box<dyn BulkHandle>, Failure> {
-        if options.name == DECLARATION || self.check_can_modify().is_err() {
-            return Ok(Box::new(DryRunBulk(Arc::clone(&self.declared))));
+        let is_optional = options.name == OPTIONAL_DECLARATION;
+        if is_optional || options.name == DECLARATION || self.check_can_modify().is_err() {
+            let declared = Arc::clone(&self.declared);
+            return Ok(Box::new(DryRunBulk {
+                declared,
+                is_optional,
+            }));
         }
         let bulk = bulk_operation::RunningBulk::start(self, options).await?;
         Ok(Box::new(bulk))

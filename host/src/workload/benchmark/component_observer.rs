@@ -16,6 +16,7 @@ use kperf_runtime::{
     benchmark::{Observation, ObserverHandle, OpenObserver},
     failure,
 };
+use parking_lot::Mutex;
 use run_result::time_series::DOCUMENT_NAME;
 use tokio::{sync::OwnedSemaphorePermit, time::timeout};
 
@@ -50,6 +51,9 @@ struct PluginObserver {
     /// The open period, and the number of phases that had ended before it.
     period: Option<(Period, usize)>,
     part: Option<String>,
+    single_requests: Arc<Mutex<Work>>,
+    /// The values of `single_requests` at the start and at the end of the period.
+    single_request_bounds: (Work, Option<Work>),
     thresholds: PluginThresholds,
     classes: Arc<SeriesClasses>,
     stop: StopSignal,
@@ -70,6 +74,8 @@ pub(super) fn create(host: &Host, entry: Option<&str>) -> Result<OpenObserver, F
         components,
         period: None,
         part: None,
+        single_requests: Arc::clone(&host.work.single_requests),
+        single_request_bounds: Default::default(),
         thresholds: host.thresholds.clone(),
         classes: Arc::clone(&host.loads.classes),
         stop: host.session.stop().clone(),
@@ -124,6 +130,7 @@ impl ObserverHandle for PluginObserver {
             period.on_round(move |metrics| {
                 let _ = thresholds.observe_components(metrics, part.as_deref(), start.elapsed());
             });
+            self.single_request_bounds = (*self.single_requests.lock(), None);
             self.period = Some((period, self.thresholds.recorder.with_phases(<[_]>::len)));
         }
         Ok(())
@@ -133,6 +140,8 @@ impl ObserverHandle for PluginObserver {
         if let Some((period, _)) = &self.period {
             period.stop();
         }
+        let (_, end) = &mut self.single_request_bounds;
+        end.get_or_insert(*self.single_requests.lock());
     }
 
     async fn finish(&mut self, objects: Option<u64>) -> Observation {
@@ -141,16 +150,18 @@ impl ObserverHandle for PluginObserver {
         {
             *observation.objects.lock() = objects;
         }
+        self.stop();
         let recorder = &self.thresholds.recorder;
         let mut observed = Observed::default();
         if let Some((period, earlier_phases)) = self.period.take() {
-            period.stop();
             let mut work = recorder.with_phases(|phases| {
                 let phases = phases.iter().skip(earlier_phases);
-                phases.fold(Work::default(), |work, phase| {
-                    run::add_work(work, &phase.report.series, &self.classes)
-                })
+                run::count_work(phases.flat_map(|phase| &phase.report.series), &self.classes)
             });
+            if let (start, Some(end)) = self.single_request_bounds {
+                work.requests += end.requests - start.requests;
+                work.objects += end.objects - start.objects;
+            }
             work.objects = objects.unwrap_or(work.objects);
             let results =
                 unless_stopped(&self.stop, async { Ok(period.results(work).await) }).await;

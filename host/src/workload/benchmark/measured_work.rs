@@ -1,16 +1,24 @@
 //! Fits the run's [`Period`] to a benchmark's loads and bulks.
 //!
 //! The host does not know a plugin's plan. It therefore opens the period again if the first measured work follows a set-up,
-//! and closes the period provisionally when the plugin announces its cleanup.
+//! and closes the period provisionally when the plugin announces its cleanup. It also counts the requests that belong to no
+//! phase, because the costs of components must cover them.
 
 use std::{mem, sync::Arc};
 
+use kperf_cluster::api::ApiFailure;
 use kperf_report::Severity;
 use kperf_results::names::code;
+use kperf_runtime::Failure;
 use parking_lot::Mutex;
 
-use super::host_state::Host;
-use crate::run::Period;
+use super::host_state::{Host, to_plugin_failure};
+use crate::{
+    monitoring::observe::Work,
+    run::{Opening, Period},
+};
+
+const LOAD_INTERFACE: &str = "kperf:benchmark/load";
 
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 enum Stage {
@@ -27,6 +35,8 @@ pub(super) struct WorkState {
     stage: Mutex<Stage>,
     /// Each [`MeasuredWork`] has a clone.
     running: Arc<()>,
+    /// The plugin's successful requests outside its loads and bulks, since its start.
+    pub(super) single_requests: Arc<Mutex<Work>>,
 }
 
 /// Keeps the period open while a load or a bulk runs.
@@ -37,14 +47,55 @@ pub(super) struct MeasuredWork {
 }
 
 impl Host {
+    /// Follows the user's set-up, which may install the observed components.
+    pub(super) async fn open_period(&self, opening: Opening) {
+        if self.benchmark.is_dry_run() {
+            return;
+        }
+        self.session.retries().clear();
+        self.period.open_provisionally(opening).await;
+        // Only a warm-up shows that the earlier activity of a third-party plugin was set-up.
+        let mut interfaces = self.benchmark.plugin.inspection().interfaces.iter();
+        if !self.benchmark.is_builtin && interfaces.all(|used| used.name != LOAD_INTERFACE) {
+            self.start_measurement().await;
+        }
+    }
+
+    /// Starts measured work without a warm-up.
+    pub(super) async fn start_measurement(&self) -> MeasuredWork {
+        let mut work = self.start_measured_work(false).await;
+        if let Some(period) = work.period_to_open.take() {
+            period.open(Opening::AfterPreparation).await;
+        }
+        work
+    }
+
+    /// Whatever a built-in benchmark does before its first load is set-up, such as creating nodes.
+    pub(super) async fn start_load_work(&self, has_warm_up: bool) -> MeasuredWork {
+        let follows_setup = has_warm_up || self.benchmark.is_builtin;
+        let work = self.start_measured_work(follows_setup).await;
+        if has_warm_up && work.period_to_open.is_none() {
+            self.report_unmeasured_work();
+            // Runners do not report the requests of their warm-up.
+            if self.benchmark.runners.is_some() {
+                self.add_unknown_requests();
+            }
+        }
+        work
+    }
+
     /// `follows_setup` is true if the plugin's earlier activity is set-up, whether or not the plugin has marked it.
-    pub(super) fn start_measured_work(&self, follows_setup: bool) -> MeasuredWork {
+    async fn start_measured_work(&self, follows_setup: bool) -> MeasuredWork {
         let previous = mem::replace(&mut *self.work.stage.lock(), Stage::Measuring);
-        if previous == Stage::CleaningUp {
+        let opens = previous == Stage::SettingUp || previous == Stage::Starting && follows_setup;
+        if opens {
+            self.period.discard_profiles().await;
+        } else if previous == Stage::Starting {
+            self.period.confirm_start();
+        } else if previous == Stage::CleaningUp {
             self.period.resume();
             self.report_unmeasured_work();
         }
-        let opens = previous == Stage::SettingUp || previous == Stage::Starting && follows_setup;
         MeasuredWork {
             period_to_open: opens.then(|| self.period.clone()),
             _running: Arc::clone(&self.work.running),
@@ -55,7 +106,10 @@ impl Host {
     pub(super) async fn start_unmeasured_work(&self, is_one_bulk: bool) {
         let stage = *self.work.stage.lock();
         match stage {
-            Stage::Starting => *self.work.stage.lock() = Stage::SettingUp,
+            Stage::Starting => {
+                *self.work.stage.lock() = Stage::SettingUp;
+                self.period.discard_profiles().await;
+            }
             Stage::Measuring if is_one_bulk || Arc::strong_count(&self.work.running) > 1 => {
                 self.report_unmeasured_work();
             }
@@ -67,7 +121,32 @@ impl Host {
         }
     }
 
-    pub(super) fn report_unmeasured_work(&self) {
+    /// Counts a single request if it has succeeded.
+    pub(super) fn count_request<T>(&self, result: Result<T, ApiFailure>) -> Result<T, Failure> {
+        let value = result.map_err(to_plugin_failure)?;
+        self.add_single_requests(Work {
+            requests: 1,
+            objects: 0,
+        });
+        Ok(value)
+    }
+
+    pub(super) fn add_single_requests(&self, added: Work) {
+        let mut total = self.work.single_requests.lock();
+        *total = *total + added;
+        if let Some(observation) = &self.observation {
+            observation.add_unmeasured(added);
+        }
+    }
+
+    /// Omits the costs of the whole run, unless the period is opened again.
+    pub(super) fn add_unknown_requests(&self) {
+        if let Some(observation) = &self.observation {
+            *observation.unmeasured.lock() = None;
+        }
+    }
+
+    fn report_unmeasured_work(&self) {
         if self.period.is_monitored() {
             let message = "the server and component metrics of the whole run include the warm-ups and deletions between its first and \
                            its last measured request";

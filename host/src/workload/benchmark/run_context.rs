@@ -4,7 +4,7 @@ pub(super) mod local_programs;
 
 use std::{sync::atomic::Ordering::Relaxed, time::Duration};
 
-use kperf_formats::report_names::UNMEASURED_BULK_DOCUMENT;
+use kperf_formats::report_names::{MEASUREMENT_START_DOCUMENT, UNMEASURED_BULK_DOCUMENT};
 use kperf_report::Severity;
 use kperf_results::names::code;
 use kperf_runtime::{
@@ -116,6 +116,10 @@ impl RunHost for Host {
     }
 
     async fn report_document(&self, name: String, labels: Vec<Label>, text: String) {
+        if name == MEASUREMENT_START_DOCUMENT {
+            self.start_measurement().await;
+            return;
+        }
         if name == UNMEASURED_BULK_DOCUMENT {
             let is_one_bulk = !text.is_empty();
             self.recorder.set_unmeasured_bulk(text);

@@ -7,7 +7,7 @@ use kperf_runtime::{Failure, failure};
 
 use super::{
     cluster_operations::bulk_operation,
-    host_state::{Host, interrupted, to_plugin_failure},
+    host_state::{Host, interrupted},
 };
 use crate::{
     input::profile::{Profile, RunScope},
@@ -94,14 +94,6 @@ impl Host {
         }
     }
 
-    /// Follows the set-up, which may install the observed components.
-    pub(super) async fn open_period(&self, opening: Opening) {
-        if !self.benchmark.is_dry_run() {
-            self.session.retries().clear();
-            self.period.open(opening).await;
-        }
-    }
-
     /// Returns whether the host provides this namespace, and the plugin does not own it.
     pub(super) fn is_provided_namespace(&self, name: &str) -> bool {
         self.setup.namespace() == Some(name)
@@ -138,8 +130,7 @@ impl Host {
             return Ok(());
         }
         let name = profile.scope.default_namespace();
-        let created = self.session.create_namespace(&name, &[]).await;
-        created.map_err(to_plugin_failure)
+        self.count_request(self.session.create_namespace(&name, &[]).await)
     }
 }
 

@@ -6,11 +6,11 @@ use kperf_sdk::benchmark::prelude::*;
 use workload::dry_run_preview;
 
 use crate::execute::count_existing_objects;
-use crate::measurements::Task;
+use crate::measurements::pod_startup::transition_latencies::Definition;
 use crate::test_config::reconcile_replicas::{BundleAction, Reconciler, Verb};
 use crate::test_config::resolved::{StepWork, Test, TestPhase};
 
-pub(crate) fn declare(test: &Test) {
+pub(crate) fn declare(test: &Test, definition: Definition) {
     let creates_namespaces = test.namespaces > 0;
     dry_run_preview::declare(creates_namespaces.then(dry_run_preview::namespace_creation));
     let own_namespaces = test.own_namespaces();
@@ -22,17 +22,8 @@ pub(crate) fn declare(test: &Test) {
     for step in &test.steps {
         match &step.work {
             StepWork::Measurements(calls) => {
-                let patches = calls.iter().filter_map(|call| match &call.task {
-                    Task::NodeSync(task) => task.preview(),
-                    _ => None,
-                });
-                dry_run_preview::declare(patches);
-                for (kind, namespace) in calls.iter().filter_map(|call| call.task.watch()) {
-                    match namespace {
-                        Some(namespace) => dry_run_preview::declare_watch(kind, namespace),
-                        None => (namespaces.iter())
-                            .for_each(|name| dry_run_preview::declare_watch(kind.clone(), name)),
-                    }
+                for call in calls {
+                    call.task.declare_requests(definition, &namespaces);
                 }
             }
             StepWork::Phases(phases) => {

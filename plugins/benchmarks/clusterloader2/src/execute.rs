@@ -111,7 +111,9 @@ pub(crate) fn run_test(
     test: &Test,
 ) -> Result<Verdict, Failure> {
     pending_thresholds::announce(test);
+    workload::bulk_operations::start_unmeasured_work();
     create_namespaces(test)?;
+    workload::bulk_operations::start_measurement();
     let shared = SharedState {
         context,
         config,

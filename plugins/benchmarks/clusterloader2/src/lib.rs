@@ -110,7 +110,7 @@ impl Benchmark for ClusterLoader2 {
                 run::progress(&line, 0, 0);
                 findings::info(code::DRY_RUN, &line);
             }
-            dry_run_preview::declare(&test);
+            dry_run_preview::declare(&test, config.definition());
             return Ok(Verdict::passed("nothing was created"));
         }
         execute::run_test(&context, &config, &test)

@@ -6,6 +6,7 @@ mod api_availability;
 pub mod api_responsiveness;
 mod control_plane_metrics;
 pub mod controlled_pods;
+mod declarations;
 mod exec;
 mod finished_jobs;
 mod job_latency;
@@ -30,7 +31,7 @@ mod wait_for_conditions;
 mod wait_for_nodes;
 mod wait_for_volumes;
 
-use kperf_sdk::{Failure, benchmark::prelude::Kind};
+use kperf_sdk::Failure;
 use serde_json::{Map, Value};
 use workload::ms;
 
@@ -162,38 +163,6 @@ const UNSUPPORTED_OPTIONAL_METHODS: [&str; 12] = [
 const UNSUPPORTED_REQUIRED_METHODS: [&str; 2] = ["WaitForResourceClaims", "RestartApiserver"];
 
 impl Task {
-    /// Returns the kind that the task watches, and the namespace unless the test's namespaces suffice.
-    pub(crate) fn watch(&self) -> Option<(Kind, Option<&str>)> {
-        let (kind, selector) = match self {
-            Self::Conditions(wait) => return Some(wait.watch()),
-            Self::ControlledPods(controlled_pods::Task::Start { kind, selector, .. }) => {
-                (kind.clone(), selector)
-            }
-            Self::PodStartup(pod_startup::Task::Start { selector, .. })
-            | Self::SchedulingThroughput(scheduling_throughput::Task::Start { selector, .. })
-            | Self::RunningPods(running_pods::WaitParams { selector, .. }) => {
-                (Kind::new("v1", "Pod"), selector)
-            }
-            Self::FinishedJobs(finished_jobs::Task::Start(selector))
-            | Self::JobLatency(job_latency::Task::Start(selector)) => {
-                (Kind::new("batch/v1", "Job"), selector)
-            }
-            Self::Claims(resource_claim_latency::Task::Start { selector, .. }) => {
-                (Kind::new("resource.k8s.io/v1", "ResourceClaim"), selector)
-            }
-            Self::Services(service_creation_latency::Task::Start { selector, .. }) => {
-                (Kind::new("v1", "Service"), selector)
-            }
-            Self::Volumes(wait) => (Kind::new("v1", wait.kind), &wait.selector),
-            Self::Nodes(_) => return Some((Kind::new("v1", "Node"), Some(""))),
-            _ => return None,
-        };
-        Some((
-            kind,
-            Some(&*selector.namespace).filter(|name| !name.is_empty()),
-        ))
-    }
-
     /// Returns `None` if the method has no such action.
     fn read(
         method: &str,

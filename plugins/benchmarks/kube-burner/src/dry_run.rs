@@ -1,10 +1,13 @@
 //! Dry run: describes each action of the jobs in one line, and declares the operations for the host's preview.
 
 use kperf_sdk::benchmark::prelude::*;
-use workload::{dry_run_preview, manifest};
+use workload::{
+    dry_run_preview::{self, Need},
+    manifest,
+};
 
 use crate::{
-    config_file::Object,
+    config_file::{Job, Object},
     config_loader::LoadedConfig,
     execute::JobPlan,
     existing_object_jobs, kubevirt, measure,
@@ -17,7 +20,16 @@ use crate::{
 };
 
 pub(crate) fn run(context: &RunContext, source: &LoadedConfig) -> Result<(), Failure> {
+    let global = &source.file.global;
+    // The number of nodes is only a fact in the report.
+    let need = if global.cluster_health {
+        Need::Required
+    } else {
+        Need::Optional
+    };
+    need.declare_watch(&Kind::new("v1", "Node"), "");
     if source.file.jobs.is_empty() {
+        measure::declare_requests(&global.measurements, &Job::default());
         print_message(&standalone_measurement::describe(&source.file));
     }
     for (job, templates) in source.file.jobs.iter().zip(&source.templates) {
@@ -25,37 +37,54 @@ pub(crate) fn run(context: &RunContext, source: &LoadedConfig) -> Result<(), Fai
             print_message(&line);
         }
         let plan = JobPlan { job, templates };
-        measure::declare_watches(&source.file.global.measurements, job);
+        measure::declare_requests(&global.measurements, job);
         if job.job_type == "create" {
-            declare_creations(context, plan)?;
+            preload_images::declare_requests(plan, &context.run_id)?;
+            declare_creations(context, plan, global.deletion_strategy == "gvr")?;
             continue;
         }
         for object in &job.objects {
             dry_run_preview::declare(selector_operations(&context.run_id, plan, object));
             let kind = existing_object_jobs::target_kind(plan, object);
             if let Some(wait) = WaitTarget::for_object(object, kind, &context.run_id)? {
-                dry_run_preview::declare_watch(Kind::from(&wait.kind), "");
+                Need::Required.declare_watch(&Kind::from(&wait.kind), "");
             }
         }
     }
     Ok(())
 }
 
-/// Declares the creation and the watches of each kind, and the job's namespaces if the job uses them.
-fn declare_creations(context: &RunContext, plan: JobPlan<'_>) -> Result<(), Failure> {
+/// Declares the creation, the watches and the deletion of each kind, and the job's namespaces if the job uses them.
+fn declare_creations(
+    context: &RunContext,
+    plan: JobPlan<'_>,
+    deletes_by_kind: bool,
+) -> Result<(), Failure> {
+    let job = plan.job;
+    let deletes_all = job.gc || job.incremental_load.is_some();
+    let churns_objects = job.churn().is_some_and(|churn| churn.mode == "objects");
+    let owns_namespaces = workload::namespaces::existing(context).is_none();
+    if owns_namespaces && (deletes_all || job.churn().is_some() && !churns_objects) {
+        Need::Required.declare(&["get", "delete"], &Kind::new("v1", "Namespace"), "");
+    }
     for (object, mut namespace, first) in plan.first_objects(&context.run_id)? {
         let kind = Kind::from(&manifest::Kind::from_manifest(&first));
+        let is_deleted = churns_objects
+            || object.group.gc
+            || deletes_all && (deletes_by_kind || !owns_namespaces || !namespace.is_empty());
         if namespace.is_empty() {
             namespace = namespaces::name_for_iteration(plan, 0);
-            let creates_namespace = workload::namespaces::existing(context).is_none();
-            dry_run_preview::declare(creates_namespace.then(dry_run_preview::namespace_creation));
+            dry_run_preview::declare(owns_namespaces.then(dry_run_preview::namespace_creation));
         }
         dry_run_preview::declare([dry_run_preview::creation(&kind, &namespace)]);
         if let Some(wait) = WaitSpec::for_object(object, &first, &context.run_id)? {
-            dry_run_preview::declare_watch(Kind::from(&wait.target.kind), "");
+            Need::Required.declare_watch(&Kind::from(&wait.target.kind), "");
         }
-        if plan.job.verify_objects {
-            dry_run_preview::declare_watch(kind, "");
+        if job.verify_objects || is_deleted {
+            Need::Required.declare_watch(&kind, "");
+        }
+        if is_deleted {
+            Need::Required.declare(&["delete"], &kind, &namespace);
         }
     }
     Ok(())

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
+use workload::dry_run_preview::Need;
 use workload::{label, manifest, pod_security};
 
 use crate::{
@@ -17,13 +18,14 @@ use crate::{
 const POLL_INTERVAL_MS: u64 = 200;
 /// Time to wait for the DaemonSet controller. Without one, the whole `preLoadPeriod` would be wasted.
 const CONTROLLER_TIMEOUT_NS: u64 = 30_000_000_000;
+const NAMESPACE_PREFIX: &str = "preload-kube-burner";
 const NAMESPACE_DELETION_TIMEOUT_MS: u64 = 60_000;
 /// Values of the `type` label of kwok nodes, which pull no images. kperf-host's own node pools use the second value.
 const VIRTUAL_NODE_TYPES: [&str; 2] = ["kwok", "kperf-virtualnodes"];
 
 pub(crate) fn pull(plans: &[JobPlan<'_>], context: &RunContext) -> Result<(), Failure> {
     // kube-burner uses a random number. The number must differ between runs with the same seed.
-    let namespace = format!("preload-kube-burner-{:05}", context.start_unix_us % 100_000);
+    let namespace = format!("{NAMESPACE_PREFIX}-{:05}", context.start_unix_us % 100_000);
     for plan in plans.iter().filter(|plan| is_enabled(plan)) {
         let job = &plan.job.name;
         let images = images(*plan, &context.run_id)?;
@@ -61,6 +63,21 @@ pub(crate) fn pull(plans: &[JobPlan<'_>], context: &RunContext) -> Result<(), Fa
             "job {job}: not all images were pre-pulled, so pod latencies may include image pulls: {reason}"
         );
         findings::warning(code::IMAGES_NOT_PULLED, &message);
+    }
+    Ok(())
+}
+
+/// The run only warns if the pre-pull fails.
+pub(crate) fn declare_requests(plan: JobPlan<'_>, run_id: &str) -> Result<(), Failure> {
+    if is_enabled(&plan) && !images(plan, run_id)?.is_empty() {
+        let (need, daemon_sets) = (Need::Optional, Kind::new("apps/v1", "DaemonSet"));
+        need.declare(
+            &["create", "get", "delete"],
+            &Kind::new("v1", "Namespace"),
+            "",
+        );
+        need.declare(&["create", "list", "watch"], &daemon_sets, NAMESPACE_PREFIX);
+        need.declare_watch(&Kind::new("v1", "Pod"), NAMESPACE_PREFIX);
     }
     Ok(())
 }

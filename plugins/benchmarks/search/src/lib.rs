@@ -36,6 +36,7 @@ mod step_loop;
 mod workflow_timing;
 
 use kperf_sdk::benchmark::prelude::*;
+use workload::{bulk_operations, dry_run_preview::Need};
 
 pub use crate::config::Config;
 use crate::{
@@ -101,10 +102,15 @@ impl Benchmark for Search {
                 register_thresholds(workload.thresholds())?;
                 if context.dry_run {
                     findings::info(code::DRY_RUN, &workload.describe_plan());
-                    declare_objects(&context, pod);
+                    declare_objects(&context, pod, "deletecollection");
+                    for kind in ["Node", "Pod"] {
+                        Need::Optional.declare(&["list"], &Kind::new("v1", kind), "");
+                    }
                     return Ok(Verdict::passed("nothing was created"));
                 }
+                bulk_operations::start_unmeasured_work();
                 let max_rate = workload.prepare()?;
+                bulk_operations::start_measurement();
                 let dimension = if max_rate < config.to {
                     Dimension {
                         upper_bound_hint: NO_CAPACITY_HINT,
@@ -136,15 +142,11 @@ impl Benchmark for Search {
 kperf_sdk::export_benchmark!(Search);
 
 /// Declares the objects of a search in a dry run. The host denies these calls, but checks the permissions for them.
-fn declare_objects(context: &RunContext, manifest: &Value) {
+fn declare_objects(context: &RunContext, manifest: &Value, deletion: &str) {
     let namespace = context.name("search");
     cluster::create_namespace(&namespace, &[]).ok();
-    let copy = json!({
-        "apiVersion": manifest["apiVersion"],
-        "kind": manifest["kind"],
-        "metadata": {"generateName": "copy-", "namespace": namespace},
-    });
-    cluster::create(&copy.to_string()).ok();
+    let kind = Kind::from(&workload::manifest::Kind::from_manifest(manifest));
+    Need::Required.declare(&["create", "list", "watch", deletion], &kind, &namespace);
 }
 
 /// Searches for the highest rate at which a controller reconciles the objects of an operator file.
@@ -187,7 +189,7 @@ fn search_growth(
     if context.dry_run {
         findings::info(code::DRY_RUN, &workload.describe_plan());
         if let scale_step::Grow::Objects { manifest, .. } = grow {
-            declare_objects(context, manifest);
+            declare_objects(context, manifest, "delete");
         }
         return Ok(Verdict::passed("nothing was created"));
     }

@@ -1,6 +1,6 @@
 //! Rate-limited bulk operations on objects.
 
-use kperf_formats::report_names::UNMEASURED_BULK_DOCUMENT;
+use kperf_formats::report_names::{MEASUREMENT_START_DOCUMENT, UNMEASURED_BULK_DOCUMENT};
 use kperf_sdk::benchmark::prelude::*;
 
 /// Number of operations passed to the host in one call.
@@ -26,6 +26,11 @@ pub fn exclude_from_totals(name: &str) {
 /// Marks the plugin's activity until its next load or bulk as set-up or cleanup.
 pub fn start_unmeasured_work() {
     exclude_from_totals("");
+}
+
+/// Ends the set-up. The host may scrape its baselines now, which would otherwise delay the first bulk.
+pub fn start_measurement() {
+    run::report_document(MEASUREMENT_START_DOCUMENT, &[], "");
 }
 
 /// Creates a bulk operation with a rate limit. Without a limit, it runs as fast as the server allows.

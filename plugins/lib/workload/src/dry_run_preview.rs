@@ -1,33 +1,83 @@
 //! Declares changes in a dry run. The host denies each change, and records it for its preview of the affected objects and
 //! the required permissions.
 
-use kperf_formats::report_names::DECLARATION;
+use kperf_formats::report_names::{DECLARATION, OPTIONAL_DECLARATION};
 use kperf_sdk::benchmark::prelude::*;
 
-use crate::names::code;
+use crate::{manifest, names::code};
 
 /// Number of operations passed to the host in one call.
 const BATCH_SIZE: usize = 100;
 
-/// In a real run, `run::apply_setup` rejects the run if these operations lack grants.
-pub fn declare(operations: impl IntoIterator<Item = Operation>) {
-    let bulk = Bulk::new(&BulkOptions::unpaced(DECLARATION, 1));
-    let mut actions = operations.into_iter().map(Action::of).peekable();
-    while actions.peek().is_some() {
-        let chunk: Vec<Action> = actions.by_ref().take(BATCH_SIZE).collect();
-        // The denial is expected.
-        bulk.push(&chunk).ok();
+/// Whether a run needs a permission.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Need {
+    Required,
+    /// The run continues if its requests are denied.
+    Optional,
+}
+
+impl Need {
+    /// Declares requests that change no existing object. An empty namespace stands for the whole cluster.
+    pub fn declare(self, verbs: &[&str], kind: &Kind, namespace: &str) {
+        self.declare_subresource(verbs, kind, "", namespace);
+    }
+
+    /// Like [`Self::declare`], for a subresource such as `proxy`.
+    pub fn declare_subresource(
+        self,
+        verbs: &[&str],
+        kind: &Kind,
+        subresource: &str,
+        namespace: &str,
+    ) {
+        self.push(verbs.iter().map(|&verb| Operation {
+            verb: verb.to_owned(),
+            subresource: subresource.to_owned(),
+            ..Operation::get(kind.clone(), namespace, "")
+        }));
+    }
+
+    /// Declares the list and the watch of a wait or a measurement.
+    pub fn declare_watch(self, kind: &Kind, namespace: &str) {
+        self.declare(&["list", "watch"], kind, namespace);
+    }
+
+    /// Declares the objects of a measurement's helper, and their namespace. `verb` is `create` or `apply`.
+    pub fn declare_helper(self, verb: &str, manifests: impl IntoIterator<Item = Value>) {
+        self.push([namespace_creation()]);
+        for object in manifests {
+            let kind = Kind::from(&manifest::Kind::from_manifest(&object));
+            let namespace = object["metadata"]["namespace"].as_str();
+            self.declare(&[verb], &kind, namespace.unwrap_or_default());
+        }
+    }
+
+    /// Declares the search for pods, and commands in them.
+    pub fn declare_exec(self, namespace: &str) {
+        let pods = Kind::new("v1", "Pod");
+        self.declare(&["list"], &pods, namespace);
+        self.declare_subresource(&["get", "create"], &pods, "exec", namespace);
+    }
+
+    fn push(self, operations: impl IntoIterator<Item = Operation>) {
+        let name = match self {
+            Self::Required => DECLARATION,
+            Self::Optional => OPTIONAL_DECLARATION,
+        };
+        let bulk = Bulk::new(&BulkOptions::unpaced(name, 1));
+        let mut actions = operations.into_iter().map(Action::of).peekable();
+        while actions.peek().is_some() {
+            let chunk: Vec<Action> = actions.by_ref().take(BATCH_SIZE).collect();
+            // The denial is expected.
+            bulk.push(&chunk).ok();
+        }
     }
 }
 
-/// Declares the list and the watch of a wait or a measurement. An empty namespace stands for the whole cluster.
-pub fn declare_watch(kind: Kind, namespace: &str) {
-    Tracker::start(&TrackerOptions::new(
-        DECLARATION,
-        kind,
-        Scope::namespace(namespace),
-    ))
-    .ok();
+/// In a real run, `run::apply_setup` rejects the run if these operations lack grants.
+pub fn declare(operations: impl IntoIterator<Item = Operation>) {
+    Need::Required.push(operations);
 }
 
 /// Returns a create operation for [`declare`], which does not need a complete manifest.

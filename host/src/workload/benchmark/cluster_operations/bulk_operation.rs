@@ -21,7 +21,7 @@ use kperf_runtime::{
 use super::{bulk_intervals::BulkIntervals, parse_patch_type};
 use crate::{
     monitoring::server_metrics::request_labels::SeriesClasses,
-    run::{LiveThresholds, Observation, Opening},
+    run::{LiveThresholds, Observation, count_work},
     workload::benchmark::{
         host_state::{Host, to_plugin_failure},
         measured_work::MeasuredWork,
@@ -49,10 +49,11 @@ pub(super) struct RunningBulk {
 impl RunningBulk {
     pub(super) async fn start(host: &Host, options: BulkOptions) -> Result<Self, Failure> {
         let is_unmeasured = host.recorder.take_unmeasured_bulk(&options.name);
-        let work = (!is_unmeasured).then(|| host.start_measured_work(false));
-        if let Some(period) = work.as_ref().and_then(|work| work.period_to_open.as_ref()) {
-            period.open(Opening::AfterPreparation).await;
-        }
+        let work = if is_unmeasured {
+            None
+        } else {
+            Some(host.start_measurement().await)
+        };
         let session_options = bulk::BulkOptions {
             name: options.name.clone(),
             rate_per_sec: options.rate_per_second,
@@ -141,7 +142,7 @@ impl BulkHandle for RunningBulk {
         let mut phase = to_phase(&self.options, &outcome);
         if self.work.is_none() {
             if let Some(observation) = &self.observation {
-                observation.add_unmeasured(&phase.report.series, &self.classes);
+                observation.add_unmeasured(count_work(&phase.report.series, &self.classes));
             }
             phase = phase.into_setup();
         }

@@ -15,7 +15,7 @@ use owned_pods::{OwnedPods, Owner};
 
 /// True for the built-in kinds whose status has pod counts. The group is checked because a custom resource may use the
 /// same kind name.
-fn has_pod_counts(kind: &Kind) -> bool {
+pub(super) fn has_pod_counts(kind: &Kind) -> bool {
     let group = kind
         .api_version
         .split_once('/')

@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 
 use kperf_sdk::benchmark::prelude::*;
+use workload::dry_run_preview::Need;
 use workload::{label, ms};
 
 use super::{MINUTE, SEC};
@@ -48,6 +49,20 @@ pub struct TrafficSpec {
 }
 
 impl Task {
+    pub(super) fn declare_requests(&self) {
+        if let Self::Start(_) = self {
+            let need = Need::Required;
+            need.declare_helper("apply", worker_manifests(0));
+            need.declare(&["list"], &Kind::new("v1", "Pod"), NAMESPACE);
+            need.declare(
+                &["create", "list"],
+                &Kind::new(API_VERSION, KIND),
+                NAMESPACE,
+            );
+            need.declare(&["get", "delete"], &Kind::new("v1", "Namespace"), "");
+        }
+    }
+
     pub(super) fn read(action: &str, fields: &mut Fields<'_>) -> Result<Option<Self>, Failure> {
         if action != "start" {
             fields.ignore_remaining();

@@ -4,6 +4,7 @@
 //! these latencies with `GenericPrometheusQuery`. Meanwhile, additional policies are created as background load.
 
 use kperf_sdk::benchmark::prelude::*;
+use workload::dry_run_preview::Need;
 
 use super::MINUTE;
 use crate::test_config::decode::{Fields, invalid};
@@ -80,6 +81,22 @@ impl TestType {
 }
 
 impl Task {
+    pub(super) fn declare_requests(&self) {
+        let Self::SetUp(setup) = self else {
+            return;
+        };
+        let (need, namespace) = (Need::Required, &setup.namespace);
+        need.declare_helper("create", setup.rbac_manifests());
+        let deployments = Kind::new("apps/v1", "Deployment");
+        need.declare(&["create", "deletecollection"], &deployments, namespace);
+        need.declare_watch(&Kind::new("v1", "Pod"), namespace);
+        if !setup.is_baseline {
+            need.declare(&["get"], &Kind::new("v1", "Endpoints"), "default");
+            let policies = Kind::new("networking.k8s.io/v1", "NetworkPolicy");
+            need.declare(&["create"], &policies, namespace);
+        }
+    }
+
     pub(super) fn read(action: &str, fields: &mut Fields<'_>) -> Result<Option<Self>, Failure> {
         let task = match action {
             "setup" => {

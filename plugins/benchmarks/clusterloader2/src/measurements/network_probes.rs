@@ -6,6 +6,7 @@
 
 use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
+use workload::dry_run_preview::Need;
 
 use super::{MINUTE, SEC, prometheus};
 use crate::test_config::decode::Fields;
@@ -93,6 +94,14 @@ impl Probe {
 }
 
 impl Task {
+    pub(super) fn declare_requests(&self) {
+        if let Self::Start { .. } = self {
+            let objects = [deployment("", &[], 0, ""), service(""), service_monitor("")];
+            Need::Required.declare_helper("apply", objects.into_iter().chain(prometheus_rbac()));
+            Need::Required.declare_watch(&Kind::new("v1", "Pod"), NAMESPACE);
+        }
+    }
+
     pub(super) fn read(
         method: &str,
         action: &str,

@@ -21,7 +21,7 @@ pub(super) use kubelet_scraper::KubeletScraper;
 /// The namespace whose pods are measured, and their resource constraints.
 #[derive(Clone, Debug)]
 pub struct UsageConfig {
-    namespace: String,
+    pub(super) namespace: String,
     /// Path of the resource constraints file. Empty if there is none.
     constraints_file: String,
     constraints: BTreeMap<String, ResourceConstraint>,

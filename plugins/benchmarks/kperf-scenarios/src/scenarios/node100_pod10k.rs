@@ -4,6 +4,7 @@
 use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
 use kperf_sdk::random::Random;
+use workload::dry_run_preview::Need;
 
 use crate::{
     LoadConfig, PreparedLoad, Scenario, declare_namespace,
@@ -103,7 +104,10 @@ impl Scenario for Node100Pod10k {
         for name in (0..config.deployments).map(deployment_name) {
             declare_namespace(&name, &kind());
             cluster::patch(&kind(), &name, &name, "strategic", "", "{}").ok();
+            Need::Required.declare(&["get"], &kind(), &name);
         }
+        let pods = Kind::new("v1", "Pod");
+        Need::Required.declare(&["get", "list", "watch"], &pods, &deployment_name(0));
     }
 
     fn run(context: &RunContext, config: &Config, load: &PreparedLoad) -> Result<Verdict, Failure> {

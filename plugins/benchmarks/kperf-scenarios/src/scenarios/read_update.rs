@@ -8,6 +8,7 @@
 //! * `readRatio` may be 1, and the error message states the range that is actually checked.
 
 use kperf_sdk::benchmark::prelude::*;
+use workload::dry_run_preview::Need;
 
 use crate::{
     LoadConfig, PreparedLoad, Scenario,
@@ -135,6 +136,7 @@ impl Scenario for ReadUpdate {
 
     fn declare_writes(config: &Config) {
         declare_namespace(&config.read_update_namespace, &Kind::new("v1", "ConfigMap"));
+        Need::Required.declare_watch(&Kind::new("v1", "ConfigMap"), &config.read_update_namespace);
     }
 
     fn run(context: &RunContext, config: &Config, load: &PreparedLoad) -> Result<Verdict, Failure> {

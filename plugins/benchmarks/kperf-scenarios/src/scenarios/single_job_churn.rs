@@ -8,6 +8,7 @@
 //!   an API server has too few CPU cores, and reports the number of cores afterwards.
 
 use kperf_sdk::benchmark::prelude::*;
+use workload::dry_run_preview::Need;
 
 use crate::{
     LoadConfig, PreparedLoad, Scenario, declare_namespace,
@@ -167,6 +168,7 @@ impl<S: OneJob> Scenario for S {
         let defaults = S::DEFAULTS;
         config.nodes.create_pool(defaults.pool, defaults.nodes).ok();
         declare_namespace(defaults.namespace, &jobs::kind());
+        Need::Required.declare_watch(&jobs::kind(), defaults.namespace);
         cluster::delete(&jobs::kind(), defaults.namespace, JOB_NAME).ok();
     }
 

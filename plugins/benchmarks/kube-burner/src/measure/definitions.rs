@@ -2,6 +2,7 @@
 
 use kperf_formats::report_names::MetricName;
 use kperf_sdk::benchmark::prelude::*;
+use workload::dry_run_preview::Need;
 
 use super::{
     latency_documents::{self, CAPTURES, DocumentSchema},
@@ -420,11 +421,6 @@ impl MeasurementDefinition {
         selector: &str,
         job: &Job,
     ) -> Result<Vec<Tracker>, Failure> {
-        let kinds: &[&str] = match (self.kind, self.objects) {
-            ("VirtualMachineInstance", _) => &["VirtualMachine"],
-            (_, ObjectFilter::Launchers) => &["VirtualMachine", "VirtualMachineInstance"],
-            _ => &[],
-        };
         let start_tracker = |kind: &&str| {
             let scope = Scope::everywhere().labels(selector);
             let name = format!("{kind}s of {}", job.name);
@@ -433,7 +429,22 @@ impl MeasurementDefinition {
                 &options.milestone(Milestone::new("created").api_time(CREATION_TIMESTAMP_PATH)),
             )
         };
-        kinds.iter().map(start_tracker).collect()
+        self.vm_kinds().iter().map(start_tracker).collect()
+    }
+
+    fn vm_kinds(&self) -> &'static [&'static str] {
+        match (self.kind, self.objects) {
+            ("VirtualMachineInstance", _) => &["VirtualMachine"],
+            (_, ObjectFilter::Launchers) => &["VirtualMachine", "VirtualMachineInstance"],
+            _ => &[],
+        }
+    }
+
+    pub(super) fn declare_watches(&self) {
+        Need::Required.declare_watch(&Kind::new(self.api_version, self.kind), "");
+        for kind in self.vm_kinds() {
+            Need::Required.declare_watch(&Kind::new("kubevirt.io/v1", *kind), "");
+        }
     }
 
     /// Returns the name of the VM to which an object belongs.

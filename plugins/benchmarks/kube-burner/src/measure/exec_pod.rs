@@ -1,8 +1,16 @@
 //! The helper pod in which a measurement runs its commands.
 
 use kperf_sdk::benchmark::prelude::*;
+use workload::dry_run_preview::Need;
 
 const TIMEOUT_NS: u64 = 300_000_000_000;
+
+/// Declares the requests of [`start`], and commands in the pod.
+pub(super) fn declare_requests(need: Need, namespace: &str) {
+    let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"namespace": namespace}});
+    need.declare_helper("apply", [pod]);
+    need.declare_exec(namespace);
+}
 
 /// Starts a pod in its own namespace unless it exists, and returns the pod once it is running. The container has the
 /// pod's name.

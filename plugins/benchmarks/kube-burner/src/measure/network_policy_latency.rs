@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 
 use kperf_formats::rfc3339;
 use kperf_sdk::benchmark::prelude::*;
+use workload::dry_run_preview::Need;
 use workload::{label, tracked_objects};
 
 use self::{
@@ -33,6 +34,13 @@ pub(super) struct NetworkPolicyLatency {
     probes: Probes,
     proxy: Proxy,
     thresholds: Vec<Threshold>,
+}
+
+pub(super) fn declare_requests() {
+    let need = Need::Required;
+    super::exec_pod::declare_requests(need, proxy_client::NAME);
+    need.declare(&["list"], &Kind::new("v1", "Pod"), "");
+    need.declare_watch(&Kind::new("networking.k8s.io/v1", "NetworkPolicy"), "");
 }
 
 impl NetworkPolicyLatency {

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use kperf_formats::rfc3339;
 use kperf_sdk::benchmark::prelude::*;
+use workload::dry_run_preview::Need;
 use workload::{label, ms};
 
 use crate::config_file::{Measurement, PprofTarget};
@@ -161,6 +162,21 @@ fn report(name: &str, profile: &[u8]) {
     workload::report_packed("pprof", label("file", name), |writer| {
         writer.write_all(profile)
     });
+}
+
+/// The run only warns about a missing profile.
+pub(super) fn declare_requests(measurement: &Measurement) {
+    let need = Need::Optional;
+    if !measurement.node_affinity.is_empty() {
+        need.declare_helper("apply", collector_manifests(&measurement.node_affinity));
+        need.declare(&["get"], &Kind::new("apps/v1", "DaemonSet"), COLLECTOR);
+    }
+    for target in &measurement.pprof_targets {
+        need.declare_exec(match target.label_selector {
+            Some(_) => &target.namespace,
+            None => COLLECTOR,
+        });
+    }
 }
 
 /// Turns a failure into a warning. As in kube-burner, a missing profile does not stop the job.

@@ -8,6 +8,7 @@ use std::{
 };
 
 use kperf_sdk::benchmark::prelude::*;
+use workload::dry_run_preview::Need;
 use workload::{
     background_task, ms,
     tracked_objects::{capture, objects},
@@ -40,6 +41,13 @@ struct Prober {
     /// The probes, each with the time at which it was requested.
     probes: Vec<(u64, Result<cluster::Call, Failure>)>,
     late_count: u64,
+}
+
+/// Without the probes, the measurement still times the load balancers.
+pub(super) fn declare_requests() {
+    exec_pod::declare_requests(Need::Optional, NAMESPACE);
+    Need::Optional.declare_watch(&Kind::new("v1", "Service"), "");
+    Need::Optional.declare_watch(&Kind::new("discovery.k8s.io/v1", "EndpointSlice"), "");
 }
 
 impl ServiceLatency {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use kperf_sdk::benchmark::prelude::*;
+use workload::dry_run_preview::Need;
 
 use crate::measurements::{MINUTE, SEC};
 
@@ -30,6 +31,13 @@ pub(super) struct ServiceProber {
     pub(super) available_ns: BTreeMap<String, u64>,
     /// The error of the most recent failed probe.
     pub(super) last_error: String,
+}
+
+/// Without the exec pods, the measurement only lacks the time until a service responds.
+pub(in crate::measurements) fn declare_prober() {
+    let deployment = json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"namespace": NAMESPACE}});
+    Need::Optional.declare_helper("apply", [deployment]);
+    Need::Optional.declare_exec(NAMESPACE);
 }
 
 impl ServiceProber {

@@ -5,7 +5,7 @@ use kperf_sdk::benchmark::prelude::*;
 use crate::measure::exec_pod;
 
 /// Name of the namespace, pod and container. The policies in kube-burner's files allow ingress from this namespace.
-const NAME: &str = "network-policy-proxy";
+pub(super) const NAME: &str = "network-policy-proxy";
 const IMAGE: &str = "quay.io/cloud-bulldozer/netpolproxy:latest";
 /// Retries, because the pod is running shortly before its server listens.
 const CURL: &str = "curl -fsS --noproxy '*' --retry 10 --retry-delay 1 --retry-connrefused";

@@ -1,0 +1,72 @@
+//! Starts and stops the Go profiles of all components with the measured period.
+
+use std::path::PathBuf;
+
+use kperf_engine::StopSignal;
+use kperf_report::Finding;
+use parking_lot::Mutex;
+use tokio::task::JoinSet;
+
+use super::Observer;
+
+pub struct Profiles {
+    observer: Observer,
+    directory: PathBuf,
+    running: Mutex<Option<(StopSignal, JoinSet<Vec<Finding>>)>>,
+    /// The findings of each finished recording.
+    finished: Mutex<Vec<Vec<Finding>>>,
+}
+
+impl Profiles {
+    pub fn new(observer: Observer, directory: PathBuf) -> Self {
+        Self {
+            observer,
+            directory,
+            running: Mutex::default(),
+            finished: Mutex::default(),
+        }
+    }
+
+    /// Keeps a running recording, because a process serves only one CPU profile at a time.
+    pub fn start(&self) {
+        let directory = match self.finished.lock().len() {
+            0 => self.directory.clone(),
+            earlier => self.directory.join(format!("part-{}", earlier + 1)),
+        };
+        self.running.lock().get_or_insert_with(|| {
+            let end = StopSignal::new();
+            let tasks = self.observer.profile(&directory, &end);
+            (end, tasks)
+        });
+    }
+
+    /// Does not wait for the last files.
+    pub fn stop(&self) {
+        if let Some((end, _)) = &*self.running.lock() {
+            end.stop();
+        }
+    }
+
+    /// Stops the recording, and waits for its last files.
+    pub async fn finish(&self) {
+        self.stop();
+        let running = self.running.lock().take();
+        if let Some((_, tasks)) = running {
+            let findings = tasks.join_all().await.concat();
+            self.finished.lock().push(findings);
+        }
+    }
+
+    /// Stops the recording, and deletes all files so far.
+    pub async fn discard(&self) {
+        self.finish().await;
+        // Each profile has a finding. Without profiles, there is no directory.
+        if !self.take_findings().is_empty() {
+            std::fs::remove_dir_all(&self.directory).ok();
+        }
+    }
+
+    pub fn take_findings(&self) -> Vec<Finding> {
+        std::mem::take(&mut *self.finished.lock()).concat()
+    }
+}
