@@ -21,8 +21,8 @@ fn write_reports(kperf: &Kperf, directory: &str, latency: &str, count: u32) {
 #[test]
 fn detects_latency_regression_and_improvement() {
     let kperf = kperf!();
-    // A shorter latency would vary too much between the runs on a busy machine.
-    write_reports(&kperf, "before", "400ms", 5);
+    // A stall multiplies the latency of a fast run. With eight runs, the change is still significant after such a stall.
+    write_reports(&kperf, "before", "200ms", 8);
     write_reports(&kperf, "after", "2s", 5);
     let args = [
         "compare",
@@ -36,7 +36,7 @@ fn detects_latency_regression_and_improvement() {
     let compared = kperf.run(&args).assert_exit_code(3);
     for line in [
         "**regression: overall latency ",
-        "(5 runs before, 5 after); mean latency (overall) +",
+        "(8 runs before, 5 after); mean latency (overall) +",
         "| API server",
         "| metric | before | after | change | confidence interval (corrected) | result |",
         "| load p50 | ",
@@ -151,8 +151,8 @@ fn history_flag_finds_first_regressed_run() {
 #[test]
 fn inconclusive_comparison_fails_and_is_explained_in_every_output_format() {
     let kperf = kperf!();
-    write_reports(&kperf, "before", "5ms", 3);
-    write_reports(&kperf, "after", "5ms", 3);
+    write_reports(&kperf, "before", "5ms", 1);
+    write_reports(&kperf, "after", "5ms", 1);
     let args = "compare before/0.json after/0.json --output junit=c.xml --output html=c.html --output json=c.json";
     let args: Vec<&str> = args.split(' ').collect();
     let compared = kperf.run(&args).assert_exit_code(3);

@@ -169,8 +169,9 @@ fn limit_inside_a_bucket_keeps_its_result_with_a_warning() {
             "--set=name=node-0",
             "--sim=nodes=1,pods=0",
             "--sim-faults=latency=1100ms",
-            "--total=10",
-            "--client=10",
+            // The median of an even number of samples can be the boundary of a bucket.
+            "--total=9",
+            "--client=9",
             "--output=json=r.json",
         ])
         .assert_exit_code(0);

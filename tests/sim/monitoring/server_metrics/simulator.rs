@@ -76,10 +76,6 @@ fn server_metrics_can_be_scraped_periodically_used_in_thresholds_or_disabled() {
             "version=v1",
             "--kubeconfig",
             sim.kubeconfig(),
-            "--rate",
-            "200",
-            "--duration",
-            "2s",
             "--output",
             "json=r.json",
         ];
@@ -88,7 +84,11 @@ fn server_metrics_can_be_scraped_periodically_used_in_thresholds_or_disabled() {
             .assert_exit_code(0);
         (output, kperf.json("r.json"))
     };
-    let (output, report) = run(&["--server-metrics-interval", "200ms"]);
+    let (output, report) = run(&[
+        "--rate=200",
+        "--duration=2s",
+        "--server-metrics-interval=200ms",
+    ]);
     assert_matches_schema(&report);
     output.assert_stderr_contains(&["server 127.0.0.1:", "/s served"]);
     // An idle machine produces ten intervals.
@@ -99,7 +99,7 @@ fn server_metrics_can_be_scraped_periodically_used_in_thresholds_or_disabled() {
     let succeeded = report["overall"]["succeeded"].as_f64();
     assert_eq!(metric(&report, "server_requests", &NODES), succeeded);
 
-    let (output, report) = run(&["--server-metrics=off"]);
+    let (output, report) = run(&["--total=20", "--server-metrics=off"]);
     let has_server_table = output
         .stdout
         .lines()
@@ -107,10 +107,13 @@ fn server_metrics_can_be_scraped_periodically_used_in_thresholds_or_disabled() {
     assert!(!has_server_table, "{}", output.stdout);
     assert_eq!(metric(&report, "server_cores", &[]), None);
 
-    // Thresholds can use any metric, including server metrics.
+    // Thresholds can use any metric, including server metrics. An undelivered load would void the threshold, so this load
+    // has no duration at whose end requests could be dropped.
     let (_, report) = run(&[
+        "--rate=50",
+        "--total=20",
         "--threshold",
-        "server-requests{verb=\"LIST\",resource=\"nodes\"} >= 100",
+        "server-requests{verb=\"LIST\",resource=\"nodes\"} >= 20",
     ]);
     assert_eq!(report["thresholds"][0]["passed"], true, "{report:#}");
 }
