@@ -90,9 +90,25 @@ pub async fn create(
             .await
             .map_err(without_cleanup)?;
     }
+    let result = create_in_namespace(cluster, spec, stop).await;
+    // The cleanup of another group deletes the shared namespace if it finds no group there.
+    if result.is_err()
+        && !stop.is_stopped()
+        && matches!(namespace_exists(cluster, &spec.namespace).await, Ok(false))
+    {
+        return create_in_namespace(cluster, spec, stop).await;
+    }
+    result
+}
+
+async fn create_in_namespace(
+    cluster: &Cluster,
+    spec: &GroupSpec,
+    stop: &StopSignal,
+) -> Result<(), (LaunchError, CleanupReport)> {
     ensure_namespace(cluster, &spec.namespace, stop)
         .await
-        .map_err(without_cleanup)?;
+        .map_err(|error| (error, CleanupReport::default()))?;
     let session = Arc::new(Session::new(
         cluster.clone(),
         spec.run.clone(),
@@ -446,6 +462,10 @@ pub async fn delete_namespace(
         match cluster.get(&namespaces, "", name).await {
             Err(failure) if failure.code == Code::NotFound => return Ok(true),
             Err(failure) => return Err(api_error()(failure)),
+            // Another group has already created the namespace again.
+            Ok(current) if current["metadata"]["uid"] != namespace["metadata"]["uid"] => {
+                return Ok(true);
+            }
             Ok(_) if Instant::now() >= deadline => {
                 return Err(StoreError::new(
                     format!("cannot delete namespace {name}"),

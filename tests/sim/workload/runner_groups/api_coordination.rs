@@ -131,6 +131,29 @@ fn pending_runner_does_not_block_the_group() {
         .assert_stderr_contains(&["ran without --raw-data"]);
 }
 
+/// The errors delay the group's first object, so the namespace is still empty when it is deleted.
+#[test]
+fn group_survives_the_deletion_of_the_shared_namespace_by_another_group() {
+    let kperf = kperf!();
+    let server = kperf.start_sim(&["--faults=respond=503:create:configmaps:3"]);
+    let client = Client::from_kubeconfig(&server.kubeconfig).unwrap();
+    write_mixed_example(&kperf, |text| text);
+    let mut launcher = kperf.start(&[
+        "rg",
+        "run",
+        "--runner-image=x",
+        "--runnergroup=mixed.yaml",
+        "--kubeconfig",
+        server.kubeconfig(),
+    ]);
+    get(&client, NAMESPACE);
+    client.delete(NAMESPACE).unwrap();
+    launcher
+        .wait()
+        .assert_exit_code(0)
+        .assert_stderr_contains(&["created runner group mixed"]);
+}
+
 #[test]
 fn runners_synchronise_and_report_through_the_kubernetes_api() {
     let kperf = kperf!();
