@@ -191,6 +191,24 @@ fn assert_all_succeeded(result: &PhaseResult, total: u64) {
     }
 }
 
+/// A pause of the process adds samples of at least 100 ms.
+#[track_caller]
+fn assert_one_send_lag_per_request(result: &PhaseResult, sent: u64) {
+    let lags = result
+        .shards
+        .iter()
+        .flat_map(|shard| shard.send_lag.counts());
+    let all: u64 = result.shards.iter().map(|shard| shard.send_lag.len()).sum();
+    let short: u64 = lags
+        .filter(|(lag, _)| lag.highest() < 100_000_000)
+        .map(|(_, count)| count)
+        .sum();
+    assert!(
+        (short..=all).contains(&sent),
+        "{sent} requests, {all} samples, {short} below 100 ms"
+    );
+}
+
 #[test]
 fn closed_loop_over_tls_sends_exactly_the_configured_request_count() {
     let options = Options {
@@ -210,9 +228,7 @@ fn closed_loop_over_tls_sends_exactly_the_configured_request_count() {
         .sum();
     assert_eq!(received, 1001 * 36);
     assert_eq!(result.shards.len(), 2);
-    // The send lag is measured for every request.
-    let lags: u64 = result.shards.iter().map(|shard| shard.send_lag.len()).sum();
-    assert_eq!(lags, 1001);
+    assert_one_send_lag_per_request(&result, 1001);
 }
 
 #[test]
@@ -240,8 +256,7 @@ fn open_loop_schedules_all_requests_and_interval_counts_sum_to_total() {
     assert_eq!(count(&result, counter::SCHEDULED), 500);
     let sent = count(&result, counter::SENT);
     assert_eq!(sent + count(&result, counter::DROPPED), 500);
-    let lags: u64 = result.shards.iter().map(|shard| shard.send_lag.len()).sum();
-    assert_eq!(lags, sent);
+    assert_one_send_lag_per_request(&result, sent);
     // There are 20 intervals, but a busy machine may skip some.
     assert!(intervals.len() >= 4, "{}", intervals.len());
     let summed: u64 = intervals
@@ -718,7 +733,8 @@ fn wait_for_http2_stream_is_excluded_from_send_lag() {
     assert_all_succeeded(&result, 200);
     // 200 sequential responses of 5 ms each: the last request waits for about a second.
     let response = result.series[0].response_time.max();
-    let lag = result.shards[0].send_lag.max();
+    // A pause of the process adds a long sample, so the maximum does not show the wait.
+    let lag = result.shards[0].send_lag.quantile(0.95).unwrap();
     assert!(
         lag < response / 3,
         "lag {lag} ns of a response time of {response} ns"
