@@ -16,7 +16,7 @@ use std::{error::Error, fmt};
 use serde_json::Value;
 
 pub use encoding::{EncodingError, decode};
-pub use markdown::markdown;
+pub use markdown::{markdown, markdown_code, markdown_message};
 pub use number_format::{Amount, bytes, seconds, time};
 pub use plural::{count, count_as};
 pub use shell_quoting::{flag, shell_quote};

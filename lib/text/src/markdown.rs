@@ -15,6 +15,7 @@ pub fn markdown(text: &str) -> String {
         if is_plain(word) {
             return word.to_owned();
         }
+        let (prefix, word, suffix) = split_punctuation(word);
         // A `|` ends a table cell even inside a code span, so write it between two spans.
         let parts = word.split('|').map(|part| match part {
             "" => String::new(),
@@ -23,16 +24,65 @@ pub fn markdown(text: &str) -> String {
             }
             part => format!("{fence}{part}{fence}"),
         });
-        parts.collect::<Vec<_>>().join("\\|")
+        [prefix, &parts.collect::<Vec<_>>().join("\\|"), suffix].concat()
     });
     words.collect::<Vec<_>>().join(" ")
+}
+
+/// Like [`markdown`], but text between backticks remains code.
+pub fn markdown_message(text: &str) -> String {
+    let parts: Vec<&str> = text.split('`').collect();
+    let mut quoted = parts.iter().skip(1).step_by(2);
+    if parts.len().is_multiple_of(2) || quoted.any(|part| part.trim().is_empty()) {
+        return markdown(text);
+    }
+    let mut message = String::new();
+    for (index, part) in parts.into_iter().enumerate() {
+        let part = if index.is_multiple_of(2) {
+            markdown(part)
+        } else {
+            markdown_code(part)
+        };
+        // Adjacent code spans would merge.
+        if message.ends_with('`') && part.starts_with('`') {
+            message.push(' ');
+        }
+        message.push_str(&part);
+    }
+    message
+}
+
+/// Formats text as one code span, if that is safe in a table cell.
+pub fn markdown_code(text: &str) -> String {
+    let text = super::line(text);
+    if text.is_empty() || text.contains(['`', '|']) {
+        markdown(&text)
+    } else {
+        format!("`{text}`")
+    }
+}
+
+/// Splits off the punctuation of the sentence. A parenthesis that opens within the word belongs to the word.
+fn split_punctuation(word: &str) -> (&str, &str, &str) {
+    let rest = word.trim_start_matches('(');
+    let mut unmatched = (rest.matches(')').count()).saturating_sub(rest.matches('(').count());
+    let core = rest.trim_end_matches(|c| match c {
+        ')' if unmatched > 0 => {
+            unmatched -= 1;
+            true
+        }
+        c => matches!(c, ',' | ';' | ':' | '.' | '?'),
+    });
+    let prefix = word.strip_suffix(rest).unwrap_or_default();
+    (prefix, core, rest.strip_prefix(core).unwrap_or_default())
 }
 
 /// Returns true for an alphanumeric word, which may be surrounded by punctuation.
 fn is_plain(word: &str) -> bool {
     let word = word.trim_start_matches(['(', '+', '-']);
-    let word = word.trim_end_matches([')', ',', ';', ':', '.', '%', '…', '-']);
-    word.chars().all(|c| c.is_alphanumeric() || c == '.') && !word.to_lowercase().contains("www.")
+    let word = word.trim_end_matches([')', ',', ';', ':', '.', '?', '%', '…', '-']);
+    let is_letter = |c: char| c.is_alphanumeric() || matches!(c, '.' | '\'');
+    word.chars().all(is_letter) && !word.to_lowercase().contains("www.")
 }
 
 #[cfg(test)]

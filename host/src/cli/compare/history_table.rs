@@ -70,7 +70,7 @@ pub(super) fn render_markdown(history: &History) -> String {
         .iter()
         .map(|finding| format!("{}: {}", finding.severity, finding.message));
     for line in omitted_summary(history).into_iter().chain(findings) {
-        writeln!(text, "- {}", kperf_text::markdown(&line));
+        writeln!(text, "- {}", kperf_text::markdown_message(&line));
     }
     text.into_text()
 }

@@ -5,6 +5,7 @@ fn plain_text_is_not_escaped() {
     for plain in [
         "load p50",
         "regression: overall latency +12.0 % and 2 more (3 runs before, 3 after)",
+        "the server's limit?",
         "-",
     ] {
         assert_eq!(markdown(plain), plain);
@@ -18,7 +19,11 @@ fn wraps_potential_markup_in_code_spans() {
             "![i](http://h/i) <b>fine</b>",
             "`![i](http://h/i)` `<b>fine</b>`",
         ),
-        ("ask @team of #1, :tada:", "ask `@team` of `#1,` `:tada:`"),
+        ("ask @team of #1, :tada:", "ask `@team` of `#1`, `:tada`:"),
+        (
+            "(a=1,b=2): x=f(y), (g(z)).",
+            "(`a=1,b=2`): `x=f(y)`, (`g(z)`).",
+        ),
         (
             "www.example.com **x** _y_",
             "`www.example.com` `**x**` `_y_`",

@@ -11,45 +11,18 @@ pub(crate) const NO_VALUE: &str = "-";
 
 /// Formats a name or an expression as code.
 pub(crate) fn code(text: &str) -> String {
-    code_span(&truncate(text, MAX_NAME_BYTES))
+    kperf_text::markdown_code(&truncate(text, MAX_NAME_BYTES))
 }
 
 /// Formats a sentence. Text between backticks remains code. The result must not start a line, where `1.` or `-` would
 /// start a list.
 pub(crate) fn message(text: &str) -> String {
-    let text = truncate(text, MAX_MESSAGE_BYTES);
-    let parts: Vec<&str> = text.split('`').collect();
-    let mut quoted = parts.iter().skip(1).step_by(2);
-    if parts.len().is_multiple_of(2) || quoted.any(|part| part.trim().is_empty()) {
-        return kperf_text::markdown(&text);
-    }
-    let mut message = String::new();
-    for (index, part) in parts.into_iter().enumerate() {
-        let part = if index.is_multiple_of(2) {
-            kperf_text::markdown(part)
-        } else {
-            code_span(part)
-        };
-        // Adjacent code spans would merge.
-        if message.ends_with('`') && part.starts_with('`') {
-            message.push(' ');
-        }
-        message.push_str(&part);
-    }
-    message
+    kperf_text::markdown_message(&truncate(text, MAX_MESSAGE_BYTES))
 }
 
 fn truncate(text: &str, max_bytes: usize) -> String {
     // Every escaped word gets a fence that is longer than the longest run of backticks, so limit these runs.
     kperf_text::one_line(text, max_bytes).replace("```", "'''")
-}
-
-fn code_span(text: &str) -> String {
-    if text.is_empty() || text.contains(['`', '|']) {
-        kperf_text::markdown(text)
-    } else {
-        format!("`{text}`")
-    }
 }
 
 /// Formats a name with the labels that are not empty and for which `is_relevant` returns true.
